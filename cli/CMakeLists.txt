@@ -24,6 +24,7 @@ set(sources
   prediction/array_predictions.cpp
   prediction/predict.cpp
   run/notices.cpp
+  run/trained_start.cpp
   program.cpp
   run/program_run.cpp
   run/seeds.cpp
@@ -43,6 +44,8 @@ set(sources
   init/command.cpp
   init/data_settings.cpp
   init/draft.cpp
+  init/module_trial.cpp
+  init/plain_guesses.cpp
   init/private_settings.cpp
   init/public_columns.cpp
   init/table_profile.cpp
@@ -70,7 +73,7 @@ set(sources
   run/initial_scale.cpp
   run/blas_watchdog.cpp)
 if(GOSSAMER_HAVE_MPI)
-  list(APPEND sources train.cpp train_peers.cpp run/shared_evaluation.cpp)
+  list(APPEND sources train.cpp train_peers.cpp run/shared_evaluation.cpp run/job_log.cpp)
 endif()
 if(GOSSAMER_HAVE_ZMQ)
   list(APPEND sources client.cpp fleet/keygen.cpp fleet/many_clients.cpp fleet/second_server.cpp fleet/site_commands.cpp server.cpp

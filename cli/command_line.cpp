@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "cli/help/help.h"
+#include "cli/init/plain_guesses.h"
 #include "core/error.h"
 #include "core/key_hint.h"
 #include "core/run_folder.h"
@@ -65,7 +66,7 @@ class Grammar {
     if (const CommandFlag* flag = command_flag(name)) {
       return flag->value.empty() ? WordKind::on_off_switch : WordKind::valued;
     }
-    if (takes_config() && Options::is_app_key(name)) return WordKind::valued;
+    if (takes_config() && (Options::is_app_key(name) || Options::is_guess_key(name))) return WordKind::valued;
     const OptionSpec* key = takes_config() ? schema_.find(name) : nullptr;
     if (key == nullptr) refuse(name);
     return key->kind == OptionKind::flag ? WordKind::flag_key : WordKind::valued;
@@ -271,8 +272,12 @@ CommandLine parse_command_line(const std::vector<std::string>& arguments,
       for (std::string& warning : read_config_file(configs[i], options))
         line.warnings.push_back(std::move(warning));
     }
+    const Options of_file = options;
     for (const auto& [key, value] : keys) options.set_by_user(key, value);
     const bool keeps_run = line.command == "simulate" || line.command == "train" || line.command == "server";
+    if (i < configs.size() && keeps_run) {
+      if (auto warning = init::outdated_guesses(configs[i], of_file, options)) line.warnings.push_back(std::move(*warning));
+    }
     const bool names_run = std::ranges::any_of(keys, [](const auto& key) { return key.first == "run.name"; });
     if (i < configs.size() && keeps_run && !names_run && schema->find("run.resume") != nullptr)
       resume_in_folder_of(configs[i], options);

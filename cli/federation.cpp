@@ -9,6 +9,7 @@
 #include "cli/run/model_files.h"
 #include "cli/run/notices.h"
 #include "cli/run/teacher_setup.h"
+#include "cli/run/trained_start.h"
 #include "cli/stages/pipelines.h"
 #include "cli/stages/split_run.h"
 #include "client/datasets/absent_data.h"
@@ -28,6 +29,7 @@
 #include "engine/configuration.h"
 #include "engine/coordinators.h"
 #include "engine/rules/forecast.h"
+#include "engine/rules/guesses.h"
 #include "engine/rules/notices.h"
 #include "server/phases/registry.h"
 
@@ -94,7 +96,10 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
                        : line.command == "server" || line.command == "client" ? RunsIn::zmq
                                                                               : RunsIn::anywhere;
   if (place == RunsIn::anywhere) check_settled(options);
-  if (line.command == "client") options.set("model.initial", "");  // clients are sent the server's
+  if (line.command == "client") {  // clients are sent the server's
+    initial_of_site = options.text("model.initial");
+    options.set("model.initial", "");
+  }
   take_keys_of_initial_model(options, user);
   const bool begins_run = place != RunsIn::anywhere && line.command != "client";
   const InitialScale initial_scale = begins_run ? InitialScale::of(options) : InitialScale();
@@ -107,6 +112,7 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
   const Options given = options;
   const auto settle = [&](Options& any) { resolve(any, place, examples_a_client(any, *data)); };
   settle(options);
+  if (begins_run) announce_guesses(given, options);
   if ((place == RunsIn::mpi || place == RunsIn::zmq) && !options.text("model.file").empty())
     options.set("model.file_checksum", module_checksum(options.text("model.file"), has_own_loss(options)));
   if (place != RunsIn::anywhere) inherited = set_up_teacher(options, *data, line.command == "client");
@@ -174,6 +180,9 @@ void Federation::report(const RunResult& result) const {
   announce_lacks(for_release(*this, describe_model(*this), {}),
                  RunFolder::described(RunFolder(result.folder).model()));
   announce_outcome(options, result.summary, examples.classes);
+  if (model && has_data && result.summary.final_test_accuracy && may_compare_with_start(options) &&
+      result.summary.stopped_by != "signal")
+    warn_of_lost_start(options, data->test(), measures_of(result.summary));
   warn_of_overfitting(options, RunFolder(result.folder), data->shape().features.size() > 1);
   if (options.changed("client.class_weights"))
     log_info("client.class_weights = " + options.text("client.class_weights") +

@@ -36,6 +36,7 @@ struct Federation : ProgramRun {
   bool has_data = true;                     // false in a server that reads none
   bool is_fill_given = false;               // data.fill, which is otherwise measured
   std::optional<FeatureKind> initial_kind;  // by model.initial; a server without data knows no other
+  std::string initial_of_site;              // the model.initial that a client was given, and does not train from
   std::optional<PrivacyGuarantee> inherited;  // from a teacher, by distillation.public = data
 };
 

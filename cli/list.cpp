@@ -4,6 +4,8 @@
 #include <cctype>
 #include <cmath>
 #include <iostream>
+#include <sstream>
+#include <utility>
 
 #include "core/error.h"
 #include "core/files.h"
@@ -168,18 +170,31 @@ std::string method_tables(const std::vector<MethodGroup>& groups) {
   return text;
 }
 
+// `head`, and beside it the words in lines of at most 80 columns.
+std::string wrapped(const std::string& head, const std::string& words) {
+  constexpr std::size_t kColumns = 80;
+  std::string text, line = head;
+  std::istringstream in(words);
+  for (std::string word; in >> word;) {
+    if (line.size() > head.size() && line.size() + word.size() > kColumns) {
+      line.back() = '\n';
+      text += std::exchange(line, padded("", head.size()));
+    }
+    line += word + ' ';
+  }
+  return text + line.erase(line.find_last_not_of(' ') + 1) + '\n';
+}
+
 }  // namespace
 
 std::string list_methods(const std::vector<MethodGroup>& groups, std::string_view kind) {
   const std::vector<Kind> kinds = kinds_of(groups);
   std::vector<std::string> names;
   std::size_t name_width = 0;
-  std::size_t help_width = 0;
   for (const Kind& k : kinds) {
     names.push_back(k.name);
     for (const MethodInfo& method : k.methods) {
       name_width = std::max(name_width, method.name.size());
-      if (!method.paper.empty()) help_width = std::max(help_width, method.help.size());
     }
   }
   if (!kind.empty() && std::ranges::find(names, kind) == names.end()) {
@@ -191,10 +206,8 @@ std::string list_methods(const std::vector<MethodGroup>& groups, std::string_vie
     if (!kind.empty() && k.name != kind) continue;
     text += (text.empty() ? "" : "\n") + k.name + " (" + joined(k.choosers) + ")\n";
     for (const MethodInfo& method : k.methods) {
-      std::string line = "  " + padded(method.name, name_width + 2);
-      line += method.paper.empty() ? method.help : padded(method.help, help_width + 2) + method.paper;
-      line.erase(line.find_last_not_of(' ') + 1);
-      text += line + '\n';
+      text += wrapped(padded("  " + method.name, name_width + 4), method.help);
+      if (!method.paper.empty()) text += wrapped(padded("", name_width + 4), '(' + method.paper + ')');
     }
   }
   return text;

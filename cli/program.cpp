@@ -86,7 +86,9 @@ int run(int argc, char** argv, Standby* standby) {
     return 0;
   }
   set_up_logging(line.verbosity, line.options.flag("run.timestamps"));
-  for (const std::string& warning : line.warnings) log_warning(warning);
+  if (line.command != "train") {  // which logs them once for all ranks
+    for (const std::string& warning : line.warnings) log_warning(warning);
+  }
   // What all-reduces are compared with is measured as other programs have it, unless it is asked for as runs
   // do.
   const bool compares = line.command == "bench" && line.positional.at(0) == "allreduce";

@@ -14,6 +14,7 @@
 #include "cli/federation.h"
 #include "cli/peers.h"
 #include "cli/run/dry_run.h"
+#include "cli/run/job_log.h"
 #include "cli/run/model_files.h"
 #include "cli/stages/pipelines.h"
 #include "cli/stages/split_run.h"
@@ -252,9 +253,8 @@ void fit_peers_to_ranks(Options& options, const MpiSession& session) {
     if (ranks == options.integer("data.clients") || !options.flag("data.own") || !options.given("data.dataset") ||
         options.text("privacy.mechanism") != "none" || has_natural_clients(options))
       return;
-    if (session.rank() == 0)
-      log_info("data.clients = " + options.raw("data.clients") + ": each rank is a peer, so the data is divided among " +
-               std::to_string(ranks));
+    log_info("data.clients = " + options.raw("data.clients") + ": each rank is a peer, so the data is divided among " +
+             std::to_string(ranks));
   }
   options.set("data.clients", std::to_string(ranks));
 }
@@ -287,8 +287,13 @@ void check_same_data(const Federation& federation, const MpiSession& session) {
 
 int run_rank(CommandLine line, MpiSession& session) {
   check_same_additions(line.options, session);
-  fit_peers_to_ranks(line.options, session);
-  Federation federation(line);
+  std::optional<Federation> made;
+  log_once_per_job(session, [&] {
+    for (const std::string& warning : line.warnings) log_warning(warning);
+    fit_peers_to_ranks(line.options, session);
+    made.emplace(line);
+  });
+  Federation& federation = *made;
   if (line.dry_run) return session.rank() == 0 ? print_plan(federation) : 0;
   if (federation.options.flag("data.own") || is_added(federation.options, "data.dataset"))
     check_same_data(federation, session);

@@ -18,6 +18,9 @@ class FeatureSums {
   // Requires as many features, here and below.
   void add(std::span<const float> example);
   void add(const FeatureSums& others);
+  // For a feature that is the mean of several numbers of an example: adds their variance, so that the
+  // deviation is that of all numbers.
+  void add_variance(std::size_t feature, double variance) { squares_[feature] += variance; }
 
   double examples() const noexcept { return count_; }
   double values(std::size_t feature) const { return count_ - missing_[feature]; }

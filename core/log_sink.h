@@ -12,4 +12,8 @@ enum class LogLevel : std::uint8_t { debug, info, warning, error };
 using LogSink = void (*)(LogLevel level, const std::string& line);
 void redirect_log(LogSink sink) noexcept;
 
+// From now on a line is logged only if `filter` returns true for it. Null lets all pass.
+using LogFilter = bool (*)(LogLevel level, const std::string& message);
+void filter_log(LogFilter filter) noexcept;
+
 }  // namespace gossamer

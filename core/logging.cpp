@@ -26,10 +26,12 @@ spdlog::logger& logger() {
 constexpr const char* kTimePattern = "%Y-%m-%dT%H:%M:%S.%eZ ";
 
 std::atomic<LogSink> log_sink = nullptr;
+std::atomic<LogFilter> log_filter = nullptr;
 
 void log_line(LogLevel level, const std::string& message) {
   constexpr std::array kLevels{spdlog::level::debug, spdlog::level::info, spdlog::level::warn,
                                spdlog::level::err};
+  if (const LogFilter filter = log_filter; filter != nullptr && !filter(level, message)) return;
   if (const LogSink sink = log_sink) return sink(level, printable(message));
   logger().log(kLevels[static_cast<std::size_t>(level)], "{}", printable(message));
 }
@@ -57,6 +59,7 @@ void set_up_logging(int verbosity, bool timestamps) {
 }
 
 void redirect_log(LogSink sink) noexcept { log_sink = sink; }
+void filter_log(LogFilter filter) noexcept { log_filter = filter; }
 
 void log_error(const std::string& message) { log_line(LogLevel::error, message); }
 void log_warning(const std::string& message) { log_line(LogLevel::warning, message); }

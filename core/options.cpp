@@ -89,6 +89,23 @@ void check_app_setting(std::string_view key, std::string_view value) {
     throw ConfigError(std::string(key) + ": expected one line of at most 4,000 bytes as its value");
 }
 
+Options::Guess parse_guess(const OptionSchema& schema, std::string_view name, std::string_view value) {
+  const std::string rest(name.substr(name.find('.') + 1));
+  const std::string section = rest.substr(0, rest.find('.'));
+  std::vector<std::string> sections{"client", "cohort", "steps"};
+  if (const OptionSpec* optimizer = schema.find("client.optimizer"))
+    sections.insert(sections.end(), optimizer->choices.begin(), optimizer->choices.end());
+  const std::string given = std::string(name) + " = " + std::string(value);
+  if (std::ranges::find(sections, section) == sections.end())
+    throw ConfigError(given + ": expected one of " + joined(sections) + " after guess.");
+  const bool is_general = section == "client" || section == "cohort";
+  const std::string key = is_general ? rest : "client" + rest.substr(section.size());
+  const OptionSpec* spec = schema.find(key);
+  if (spec == nullptr)
+    throw ConfigError(given + ": unknown setting " + key + "; the nearest known one is " + schema.nearest(key));
+  return {is_general ? "" : section, key, canonical(*spec, value)};
+}
+
 OptionSpec option(std::string key, OptionKind kind, std::string default_value, std::string help) {
   OptionSpec spec;
   spec.key = std::move(key);
@@ -194,6 +211,12 @@ void Options::set(std::string_view key, std::string_view value) {
   if (is_app_key(key)) {
     check_app_setting(key, value);
     app_[std::string(key)] = value;
+    return;
+  }
+  if (is_guess_key(key)) {
+    Guess guess = parse_guess(*schema_, key, value);
+    std::erase_if(guesses_, [&](const Guess& old) { return old.condition == guess.condition && old.key == guess.key; });
+    guesses_.push_back(std::move(guess));
     return;
   }
   const OptionSpec* spec = schema_->find(key);

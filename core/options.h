@@ -160,6 +160,17 @@ class Options {
   const std::map<std::string, std::string>& app() const noexcept { return app_; }
   static bool is_app_key(std::string_view key) noexcept { return key.starts_with("app."); }
 
+  // A value that resolve() gives a setting unless the user or the algorithm decides otherwise. set() takes one
+  // as guess.client.NAME, guess.cohort.NAME, or guess.CONDITION.NAME for client.NAME. Guesses are no part of
+  // to_ini() or digest().
+  struct Guess {
+    std::string condition;  // a value of client.optimizer, "steps" for algorithms that count steps, or empty
+    std::string key, value;
+  };
+  const std::vector<Guess>& guesses() const noexcept { return guesses_; }
+  void drop_guesses() noexcept { guesses_.clear(); }
+  static bool is_guess_key(std::string_view key) noexcept { return key.starts_with("guess."); }
+
  private:
   struct Value {
     std::string text;
@@ -173,6 +184,7 @@ class Options {
   std::shared_ptr<const OptionSchema> schema_;
   std::vector<Value> values_;  // parallel to schema_->specs()
   std::map<std::string, std::string> app_;
+  std::vector<Guess> guesses_;
 };
 
 }  // namespace gossamer

@@ -31,6 +31,8 @@ class ProgressPrinter {
   void follow(const Metric& metric) noexcept { metric_ = &metric; }
   // A resumed run: rounds up to `round` took `wall_s` seconds, in an earlier process.
   void start_at(Round round, double wall_s);
+  // Counts traffic of an earlier process.
+  void add_bytes(std::uint64_t up, std::uint64_t down) noexcept { bytes_ += up + (between_peers_ ? 0 : down); }
   // The wait for clients is over. It counts neither for speeds nor for the time left.
   void work_begins(double wall_s);
   // Inside a round (live only): `arrived` of `cohort` updates are there. At most ten lines a second.

@@ -17,7 +17,8 @@ std::filesystem::path resumed_folder(const Options& options);
 std::optional<std::string> stored_setting(const Options& options, std::string_view key, std::string fallback);
 
 // For a setting whose default has changed since a release: unless it is given, a run that resumes from a
-// checkpoint or a journal takes its stored value.
-void keep_stored_value(Options& options, std::string_view key);
+// checkpoint or a journal takes its stored value. One that has none takes `older`, or else the default.
+void keep_stored_value(Options& options, std::string_view key,
+                       std::optional<std::string> older = std::nullopt);
 
 }  // namespace gossamer

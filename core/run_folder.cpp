@@ -165,12 +165,12 @@ std::optional<std::string> stored_setting(const Options& options, std::string_vi
   return value_in(folder, key, std::move(fallback));
 }
 
-void keep_stored_value(Options& options, std::string_view key) {
+void keep_stored_value(Options& options, std::string_view key, std::optional<std::string> older) {
   if (options.given(key) || options.schema().find("run.resume") == nullptr || !options.flag("run.resume")) return;
   const RunFolder folder(resumed_folder(options));
   if (!fs::exists(folder.config())) return;
   if (!checkpoint_rounds(folder.checkpoint_dir()).empty() || fs::exists(folder.journal()))
-    options.set(key, value_in(folder, key, options.schema().find(key)->default_value));
+    options.set(key, value_in(folder, key, std::move(older).value_or(options.schema().find(key)->default_value)));
 }
 
 fs::path new_run_folder(const std::string& name) { return named_folder(name, false); }

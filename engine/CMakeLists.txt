@@ -6,7 +6,7 @@ set(sources
   rules/table/added_methods.cpp rules/table/cut_models.cpp rules/table/feature_list.cpp rules/table/feature_table.cpp rules/table/own_loops.cpp
   rules/table/privacy.cpp rules/table/topologies.cpp rules/table/training.cpp rules/table/strategies.cpp
   rules/compression_defaults.cpp rules/compression_notices.cpp rules/method_notices.cpp rules/privacy_notices.cpp
-  rules/sum_notices.cpp rules/forecast.cpp rules/forecast_advice.cpp rules/device_notices.cpp
+  rules/sum_notices.cpp rules/forecast.cpp rules/forecast_advice.cpp rules/device_notices.cpp rules/guesses.cpp
 
   configuration.cpp foreign_loop.cpp schema.cpp second_link.cpp
   adoption.cpp coordinators.cpp emulated_network.cpp limits.cpp plan.cpp run.cpp simulate.cpp site_privacy.cpp

@@ -15,6 +15,7 @@
 #include "engine/changed_sites.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
+#include "engine/rules/guesses.h"
 #include "engine/rules/notices.h"
 #include "pipeline/plan.h"
 #include "server/cohort/cohort_sampler.h"
@@ -223,9 +224,7 @@ std::string with_up_for_down(std::string text) {
   return text;
 }
 
-}  // namespace
-
-void resolve(Options& options, RunsIn place, double examples_a_client) {
+void resolve_plain(Options& options, RunsIn place, double examples_a_client) {
   check_given_settings(options, place);
   check_features(options, Checked::before_presets);
   const AlgorithmTraits traits = apply_presets(options);
@@ -240,6 +239,12 @@ void resolve(Options& options, RunsIn place, double examples_a_client) {
     throw Coded(ConfigError(with_up_for_down(error.what())),
                 {failure.code, with_up_for_down(failure.subject)});
   }
+}
+
+}  // namespace
+
+void resolve(Options& options, RunsIn place, double examples_a_client) {
+  resolve_with_guesses(options, [&](Options& plain) { resolve_plain(plain, place, examples_a_client); });
 }
 
 }  // namespace gossamer

@@ -248,6 +248,7 @@ void RunKeeper::commit_again(const RoundMetrics& metrics, const VersionedModel& 
   wall_offset_ += metrics.wall_s - wall_s();
   round_began_s_ = metrics.wall_s;
   progress_.start_at(metrics.round, metrics.wall_s);
+  progress_.add_bytes(metrics.bytes_up, metrics.bytes_down);
 }
 
 Arrived RunKeeper::ask_second_server(const SendModel& question) {
@@ -337,6 +338,8 @@ std::optional<CheckpointReader> RunKeeper::resume(VersionedModel& subject, bool 
   round_began_s_ = wall_offset_ = recorder_->wall_s();
   last_checkpoint_ = *round;
   progress_.start_at(*round, wall_offset_);
+  const RunSummary totals = recorder_->summary("", "");
+  progress_.add_bytes(totals.bytes_up, totals.bytes_down);
   take_over_folder(journaled);
   return reader;
 }

@@ -57,7 +57,7 @@ void add_entry(Experiment& experiment, const IniEntry& entry, const OptionSchema
   const std::string kind = take_part(rest);
   const auto is_in_section = [&](const OptionSpec& spec) { return spec.key.starts_with(kind + "."); };
   // [app.NAME] is a section of a variable with that name.
-  const bool is_own = kind == "app" && rest.find('.') == std::string::npos;
+  const bool is_own = (kind == "app" && rest.find('.') == std::string::npos) || kind == "guess";
   if (rest.empty() || is_own || whole.kind != Setting::Kind::plain ||
       std::ranges::any_of(schema.specs(), is_in_section))
     return add_setting(experiment.base, whole);
@@ -102,7 +102,8 @@ void check_name(const Setting& setting, const Experiment& experiment, const Opti
                      nearest_word(setting.name, experiment.variables));
     return;
   }
-  if (schema.find(setting.name) == nullptr && !Options::is_app_key(setting.name))
+  if (schema.find(setting.name) == nullptr && !Options::is_app_key(setting.name) &&
+      !Options::is_guess_key(setting.name))
     setting.refuse("unknown setting; the nearest known one is " + schema.nearest(setting.name));
   if (is_among({"run.out", "run.seeds", "run.resume", "run.overwrite", "client.state_dir"}, setting.name))
     setting.refuse("the experiment decides this; --runs names the folder, and seeds = N the number of seeds");

@@ -222,7 +222,7 @@ class SweepPlanner {
       const std::string said = setting.name + " = " + setting.value + ": ";
       setting.refuse(reason.starts_with(said) ? reason.substr(said.size()) : reason);
     }
-    return Options::is_app_key(setting.name) ? value : options_.raw(setting.name);
+    return options_.schema().find(setting.name) == nullptr ? value : options_.raw(setting.name);
   }
 
   // A value without a section would silently train the base configuration.

@@ -104,8 +104,8 @@ const fs::path& Store::folder_of(const Keys& keys) {
   std::string identity;
   for (const auto& [key, value] : keys) {
     if (std::ranges::count(kWithoutEffect, key) > 0) continue;
-    const FileUse use =
-        Options::is_app_key(key) ? FileUse::none : file_use_of(*options.schema().find(key), value);
+    const OptionSpec* const spec = options.schema().find(key);
+    const FileUse use = spec == nullptr ? FileUse::none : file_use_of(*spec, value);
     identity += key + '=' + (use == FileUse::input || use == FileUse::model ? fingerprint(value) : value);
     if (std::error_code ignored; use == FileUse::model && fs::is_regular_file(twin_of(value), ignored))
       identity += fingerprint(twin_of(value));
@@ -143,7 +143,7 @@ std::string Store::resolved(const Keys& keys, const std::string& key) {
       if (entry.key == key) return entry.value;
     }
   }
-  return Options::is_app_key(key) ? "" : defaults_.raw(key);
+  return defaults_.schema().find(key) == nullptr ? "" : defaults_.raw(key);
 }
 
 double Store::value_of(const Keys& keys, const Measure& measure) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "cli/run/model_files.h"
+#include "cli/run/trained_start.h"
 #include "client/models/files/described_model.h"
 #include "core/error.h"
 #include "core/files.h"
@@ -30,6 +31,19 @@ std::filesystem::path next_numbered(const std::filesystem::path& file) {
         !std::filesystem::exists(std::filesystem::path(path).replace_extension(".pt")))
       return path;
   }
+}
+
+// A server without data cannot do that.
+void compare_with_start(const Federation& site, Model& model, const FinalModel& last, ClientId client) {
+  Options options = site.options;
+  options.set("model.initial", site.initial_of_site);
+  if (options.text("server.evaluate") != "clients" || !options.text("model.personal").empty() ||
+      !may_compare_with_start(options))
+    return;
+  const auto tests = site.data->test_of(client);
+  if (tests->size() == 0) return;
+  model.show(last.values.values);
+  warn_of_lost_start(options, tests, measure_sample(model, options, tests));
 }
 
 }  // namespace
@@ -88,6 +102,7 @@ void keep_final_model(const Federation& federation, Model& model, const ModelInb
     return;
   }
   log_info("the final model is in " + path.string());
+  compare_with_start(federation, model, received.value(), client);
   announce_lacks(for_release(federation, describe_model(federation, client), {}), path);
   if (!options.text("model.personal").empty() && !personal)
     log_warning(path.string() +

@@ -9,7 +9,9 @@
 
 #include "cli/commands.h"
 #include "cli/flags.h"
+#include "cli/init/module_trial.h"
 #include "cli/init/settings.h"
+#include "cli/run/initial_model.h"
 #include "client/datasets/data_options.h"
 #include "core/error.h"
 #include "core/files.h"
@@ -85,11 +87,14 @@ void name_run(Draft& draft, const std::string& place) {
 Options from_data(Draft& draft, const std::string& place) {
   choose_data(draft);
   Options loaded = draft.options();
+  take_keys_of_initial_model(loaded, DataUser::all_clients);
   name_run(draft, place);
   // The data is read as a run reads it, so a file that a run would refuse is refused now.
   const std::unique_ptr<FederatedData> data = make_dataset(loaded);
   choose_training(draft, loaded, *data);
-  return settled(draft, loaded);
+  Options options = settled(draft, loaded);
+  try_model(options, *data, /*has_examples=*/true);
+  return options;
 }
 
 Options from_public_facts(Draft& draft, const CommandLine& line) {
@@ -102,10 +107,11 @@ Options from_public_facts(Draft& draft, const CommandLine& line) {
   Options loaded = draft.options();
   const std::string evaluate = loaded.text("server.evaluate");
   loaded.set("server.evaluate", "never");
-  make_dataset(loaded, DataUser::server);
+  const std::unique_ptr<FederatedData> absent = make_dataset(loaded, DataUser::server);
   loaded.set("server.evaluate", evaluate);
   choose_private_rate(draft, settled(draft, loaded));
   Options options = settled(draft, loaded);
+  try_model(options, *absent, /*has_examples=*/false);
   note_guarantee(draft, options);
   return options;
 }
@@ -115,7 +121,8 @@ void note_training(Draft& draft, const Options& options) {
   const bool is_judged = options.text("server.evaluate") != "never";
   const bool weighs = options.changed("client.class_weights");
   draft.note("training", (file.empty() ? options.text("model.name") : file) + ", " +
-                             counted(options.integer("run.rounds"), "round") +
+                             counted(options.integer("run.rounds"), "round") + " with " +
+                             options.text("client.optimizer") +
                              (is_judged ? ", judged by " + options.text("run.metric") : "") +
                              (weighs ? ", with class weights" : ""));
 }

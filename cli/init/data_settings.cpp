@@ -17,6 +17,7 @@
 #include "client/datasets/arrays/array_options.h"
 #include "client/datasets/arrays/stored_examples.h"
 #include "client/datasets/arrays/token_files.h"
+#include "client/datasets/arrays/token_layouts.h"
 #include "client/datasets/data_file.h"
 #include "client/datasets/data_kind.h"
 #include "client/datasets/methods.h"
@@ -65,13 +66,15 @@ std::optional<std::string> published_at(const fs::path& place) {
        {"data_batch_1.bin", "cifar-10-batches-bin", "data_batch_1", "cifar-10-batches-py"}) {
     if (has_file(place, name)) return "cifar10";
   }
-  if (has_file(place, "input.txt")) return "shakespeare";
+  // nanoGPT leaves the text beside its tokens.
+  if (has_file(place, "input.txt") && !has_token_files(place)) return "shakespeare";
   return std::nullopt;
 }
 
 std::string kind_at(const fs::path& place) {
   if (std::optional<std::string> kind = published_at(place)) return std::move(*kind);
   if (std::optional<std::string> kind = dataset_at(place)) return std::move(*kind);
+  refuse_several_kinds(place);
   throw FileError(
       place.string() +
       ": no data of a known kind; expected a table saved as CSV, or a folder with tables, NumPy arrays, "
@@ -104,10 +107,30 @@ bool has_quantities(const ArrayFile& labels) {
          (*values.rbegin() > static_cast<float>(values.size()) || values.size() * 3 > all.size());
 }
 
+// In masks, 255 marks pixels without a class, or is the lightest of a few shades.
+void choose_for_255(Draft& draft, const std::vector<float>& values) {
+  constexpr float kWhite = 255;
+  constexpr std::size_t kMostShades = 8;
+  const auto is_byte = [](float value) {
+    return value >= 0 && value <= kWhite && value == std::floor(value);
+  };
+  if (draft.given().given("data.ignore_index") || !std::ranges::all_of(values, is_byte)) return;
+  std::set<float> found(values.begin(), values.end());
+  if (found.erase(kWhite) == 0 || found.empty()) return;
+  const float largest = *found.rbegin();
+  if (largest > 0 && largest <= std::min(200.0F, 2 * static_cast<float>(found.size()) + 8)) {
+    draft.guess("data.ignore_index", "255", "Such labels count in no loss and no metric.");
+    draft.note("ignored", "the label 255");
+  } else if (found.size() < kMostShades) {
+    std::string shades;
+    for (const float shade : found) shades += shortest_float(shade) + ',';
+    draft.guess("data.classes", shades + "255", "The values of the masks.");
+  }
+}
+
 // The value of data.target for several values per example.
-std::string kind_of_targets(const Draft& draft, const ArrayFile& labels) {
-  std::vector<std::int64_t> extents;
-  std::vector<float> values = read_ordered(labels, extents);
+std::string kind_of_targets(const Draft& draft, std::vector<float> values,
+                            const std::vector<std::int64_t>& extents) {
   bool is_one_hot = extents.size() == 2;
   const auto width = static_cast<std::size_t>(extents.back());
   for (std::span<const float> rest = values; is_one_hot && !rest.empty(); rest = rest.subspan(width)) {
@@ -115,7 +138,7 @@ std::string kind_of_targets(const Draft& draft, const ArrayFile& labels) {
                  std::ranges::count(rest.first(width), 0.0F) == extents.back() - 1;
   }
   if (is_one_hot) return "class";
-  std::erase(values, static_cast<float>(draft.given().integer("data.ignore_index")));
+  std::erase(values, static_cast<float>(draft.options().integer("data.ignore_index")));
   if (std::ranges::any_of(values, [](float value) { return value < 0 || value != std::floor(value); }))
     return "number";
   if (extents.size() == 2 && std::ranges::all_of(values, [](float value) { return value <= 1; }))
@@ -127,9 +150,13 @@ std::string kind_of_targets(const Draft& draft, const ArrayFile& labels) {
 void choose_array_target(Draft& draft, const ArrayFile& labels) {
   const NpyArray array = parse_npy(labels.file, std::as_bytes(std::span(labels.bytes)));
   const bool are_several = product_of(array.shape) > array.shape[0];
+  std::vector<std::int64_t> extents;
+  const std::vector<float> values = are_several ? read_ordered(labels, extents) : std::vector<float>();
+  if (are_several && draft.given().text("data.target") != "number" && has_users_module(draft.given()))
+    choose_for_255(draft, values);
   if (!draft.given().given("data.target")) {
     if (are_several) {
-      if (const std::string kind = kind_of_targets(draft, labels); kind != "class")
+      if (const std::string kind = kind_of_targets(draft, values, extents); kind != "class")
         draft.guess("data.target", kind);
     } else if (!draft.given().given("data.classes") && has_quantities(labels)) {
       draft.guess("data.target", "number");
@@ -142,7 +169,9 @@ void choose_array_target(Draft& draft, const ArrayFile& labels) {
         labels.file +
         ": no built-in model gives a class per pixel or token; give --model.file, or --data.target "
         "number if these are quantities");
-  if (target == "number" && !are_several)
+  // A module for several numbers within 1 may end with a sigmoid or tanh.
+  const bool is_large = std::ranges::any_of(values, [](float value) { return std::abs(value) > 1; });
+  if (target == "number" && (!are_several || is_large))
     draft.guess("data.standardize_target", "true", "Scaled for training; predictions have the file's units.");
   draft.note("target", target == "multi_label" ? "several labels, each 0 or 1"
                        : target == "classes"   ? "a class per pixel or token"
@@ -270,14 +299,24 @@ void choose_for_pictures(Draft& draft, const fs::path& place) {
   // Scans of 16 bits use a small part of their range.
   if (sample.is_deep) choose_shared_scale(draft);
   draft.note("data", "images in a folder per class");
+  if (!folders.test_place.empty() && !draft.given().given("data.test_path"))
+    draft.note("test",
+               folders.test_place.string() +
+                   (folders.test_table.empty() ? "" : ", with the labels of " + folders.test_table.string()));
   choose_for_sites(draft, false, is_large);
 }
 
-void choose_for_tokens(Draft& draft) {
+void choose_for_tokens(Draft& draft, const fs::path& place) {
+  const std::vector<fs::path> files = find_token_files(place).train;
+  if (const auto type =
+          !files.empty() && ending_of(files[0]) == ".bin" ? likely_token_type(files[0]) : std::nullopt)
+    draft.guess("data.tokens.type", *type);
   const std::vector<std::int64_t> sizes = sizes_of_module_input(draft);
   draft.guess("data.tokens.window", sizes.size() == 2 && sizes[1] > 1 ? std::to_string(sizes[1]) : "256",
               "Tokens per example.");
-  draft.note("data", "tokens");
+  const std::string type = draft.options().text("data.tokens.type");
+  draft.note("data", "tokens" + (type == "auto" ? "" : " of type " + type) + " in " +
+                         counted(std::ssize(files), "file"));
   choose_for_sites(draft, false, /*is_large=*/true);
 }
 
@@ -328,7 +367,7 @@ void choose_data(Draft& draft) {
   } else if (kind == "pictures") {
     choose_for_pictures(draft, whole);
   } else if (kind == "tokens") {
-    choose_for_tokens(draft);
+    choose_for_tokens(draft, whole);
   } else {
     draft.note("data", kind);
     if (const auto name = emnist_split_at(whole); name && kind == "emnist")

@@ -1,26 +1,20 @@
 #include "cli/init/draft.h"
 
 #include <algorithm>
-#include <cctype>
+#include <functional>
 #include <utility>
 
 #include "core/ini.h"
 #include "core/printable.h"
 #include "core/text.h"
+#include "engine/rules/guesses.h"
 
 namespace gossamer::init {
 namespace {
 
-std::string section_of(const std::string& key) { return key.substr(0, key.find('.')); }
-
-// The position of the whole key: client.lr is not in client.lr_schedule.
-std::size_t mention_of(const std::string& key, std::string_view text) {
-  for (std::size_t at = text.find(key); at != std::string_view::npos; at = text.find(key, at + 1)) {
-    const std::size_t end = at + key.size();
-    if (end == text.size() || (text[end] != '_' && std::isalpha(static_cast<unsigned char>(text[end])) == 0))
-      return at;
-  }
-  return std::string_view::npos;
+// [guess.NAME] has two parts.
+std::string section_of(const std::string& key) {
+  return key.substr(0, key.find('.', Options::is_guess_key(key) ? key.find('.') + 1 : 0));
 }
 
 }  // namespace
@@ -57,6 +51,14 @@ void Draft::prefer(const std::string& key, std::string value, std::string commen
   put_unless_given({key, std::move(value), std::move(comment), State::preferred, std::move(fallback)});
 }
 
+void Draft::leave_to_run(Options::Guess guess, std::string comment) {
+  // The guessed rate is relative to the guessed momentum.
+  if (given_.given(guess.key) && guess.key != "client.momentum") return;
+  const std::string name =
+      guess.condition.empty() ? guess.key : guess.condition + guess.key.substr(guess.key.find('.'));
+  put({"guess." + name, std::move(guess.value), std::move(comment)});
+}
+
 std::optional<std::string> Draft::yield_to(std::string_view error) {
   const auto mention = [&](const Setting& setting) {
     return setting.state == State::preferred ? mention_of(setting.key, error) : std::string_view::npos;
@@ -82,7 +84,8 @@ Options Draft::options() const {
 
 void Draft::apply_preferred(Options& options) const {
   for (const Setting& setting : settings_) {
-    if (setting.state == State::preferred || setting.state == State::fallen_back)
+    if (setting.state == State::preferred || setting.state == State::fallen_back ||
+        Options::is_guess_key(setting.key))
       options.set(setting.key, setting.value);
   }
 }
@@ -99,8 +102,14 @@ std::string Draft::text(const std::string& heading) const {
     if (std::ranges::find(sections, section_of(setting.key)) == sections.end())
       sections.push_back(section_of(setting.key));
   }
+  const auto guesses = std::ranges::stable_partition(sections, std::not_fn(Options::is_guess_key));
   std::string text = "# " + printable(heading) + '\n';
   for (const std::string& section : sections) {
+    if (!guesses.empty() && section == guesses.front())
+      text +=
+          "\n# Guesses, which you may edit. They yield to flags, to the sections above and to "
+          "algorithm.name.\n"
+          "# A section with the name of an optimizer counts only with that client.optimizer.\n";
     std::string lines;
     for (const Setting& setting : all) {
       if (section_of(setting.key) != section) continue;

@@ -25,12 +25,14 @@ class Draft {
   void suggest(const std::string& key, std::string value, std::string comment);
   // Like guess(), but the key yields if the user's keys do not go with it: to `fallback`, or to its default.
   void prefer(const std::string& key, std::string value, std::string comment = "", std::string fallback = "");
+  // A guess that the run weighs against its own flags (Options::Guess), unless the user has set the key.
+  void leave_to_run(Options::Guess guess, std::string comment = "");
   // Withdraws the first preferred key that an error names, and returns it. Not set if the error names none.
   std::optional<std::string> yield_to(std::string_view error);
 
   // The user's keys and all that are set.
   Options options() const;
-  // Sets the preferred keys, or their fallbacks.
+  // Sets the preferred keys or their fallbacks, and the guesses for the run.
   void apply_preferred(Options& options) const;
   // As INI, with `heading` as its first comment.
   std::string text(const std::string& heading) const;

@@ -126,17 +126,18 @@ void choose_private(Draft& draft, double epsilon, std::int64_t rows) {
     draft.guess("model.name", "logistic", "Every weight gets noise, so few weights learn best.");
   draft.guess("run.rounds", "40");
   if (!given.given("cohort.size")) draft.prefer("cohort.fraction", "1", "Every site trains in every round.");
+  draft.leave_to_run({"", "client.local_epochs", "1"}, "The length of a round.");
   choose_noise(draft, epsilon, rows);
 }
 
 void choose_private_rate(Draft& draft, const Options& resolved) {
-  if (!may_choose_optimizer(draft.given())) {
-    if (!draft.given().given("client.lr"))
-      log_warning("client.lr is fitted to the noise only for fedavg with plain SGD; give your own");
-    return;
-  }
-  draft.prefer("client.lr", with_digits(fitted_step_length(resolved) / resolved.real("privacy.clip_norm"), 2),
-               "Fits the noise. For another epsilon or number of rounds or sites, run gossamer init again.");
+  const bool is_plain =
+      resolved.text("client.optimizer") == "sgd" && !draft.given().changed("algorithm.name");
+  if (!is_plain && !draft.given().given("client.lr"))
+    log_warning("client.lr is fitted to the noise only for fedavg with SGD; give your own");
+  draft.leave_to_run(
+      {"sgd", "client.lr", with_digits(fitted_step_length(resolved) / resolved.real("privacy.clip_norm"), 2)},
+      "Fits the noise. For another epsilon or number of rounds or sites, run gossamer init again.");
 }
 
 void note_guarantee(Draft& draft, const Options& resolved) {

@@ -27,9 +27,6 @@ void choose_shared_scale(Draft& draft);
 // knows its shape. `loaded` is the draft's configuration after make_dataset().
 void choose_training(Draft& draft, const Options& loaded, const FederatedData& data);
 
-// The rate of one optimizer ruins another, and those that the user names have defaults of their own.
-bool may_choose_optimizer(const Options& given);
-
 // In place of choose_data() and choose_training(): DP-SGD on a table, from the user's keys alone. `rows`: per
 // site, 0 if not given. Throws one ConfigError with all that is missing.
 void choose_private(Draft& draft, double epsilon, std::int64_t rows);

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "cli/init/module_trial.h"
 #include "client/datasets/arrays/array_options.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/on_demand/passes.h"
@@ -19,6 +20,7 @@ namespace gossamer::init {
 namespace {
 
 constexpr std::int64_t kLargestFullCohort = 20;
+constexpr std::int64_t kBatchOfNorms = 16;  // the least with which batch norm works well
 
 struct Sizes {
   std::int64_t examples = 0;  // for training
@@ -107,8 +109,8 @@ void choose_metric(Draft& draft, const Options& loaded, const FederatedData& dat
 }
 
 // A power of two that gives a client about so many steps per epoch.
-std::string batch_for(const Sizes& sizes, std::int64_t steps, std::int64_t least, std::int64_t most) {
-  return std::to_string(
+std::int64_t batch_for(const Sizes& sizes, std::int64_t steps, std::int64_t least, std::int64_t most) {
+  return static_cast<std::int64_t>(
       std::bit_floor(static_cast<std::uint64_t>(std::clamp(sizes.per_client() / steps, least, most))));
 }
 
@@ -122,28 +124,66 @@ void choose_model(Draft& draft, const std::string& name) {
   if (!has_users_module(draft.given())) draft.prefer("model.name", name);
 }
 
-// With weight decay a small network is as good as a linear model on small tables, and better on others.
-void train_on_vectors(Draft& draft, const ExampleShape& shape, const Sizes& sizes) {
-  constexpr std::int64_t kSmall = 2000, kLarge = 20'000;
-  choose_model(draft, "mlp");
-  if (!has_users_module(draft.given()))
-    draft.prefer("model.mlp.hidden", sizes.examples < kLarge ? "64" : "128,64",
-                 "Units of each hidden layer.");
-  draft.prefer("run.rounds", rounds_for(sizes, 1'500'000, 100));
-  const bool weighs = draft.options().given("client.class_weights");
-  draft.prefer("client.batch_size",
-               batch_for(sizes, 10, weighs ? 32 : 4, sizes.examples < kLarge ? 32 : 128));
-  if (!may_choose_optimizer(draft.given())) return;
-  draft.prefer("client.lr", shape.has_numbers() ? "0.03" : "0.2");
-  draft.prefer("client.lr_schedule", "cosine");
-  const char* const of_small = shape.has_numbers() ? "0.05" : "0.005";
-  draft.prefer("client.weight_decay", sizes.examples < kSmall   ? of_small
-                                      : sizes.examples < kLarge ? "0.002"
-                                                                : "0.0001");
-  draft.prefer("client.clip_gradients", "5", "Keeps outliers from derailing the training.");
+// The settings of [client], of which the run takes those for its optimizer. Empty values are left out.
+struct Recipe {
+  std::int64_t batch_size = 0;
+  std::string optimizer{};
+  std::string sgd_rate{}, momentum{}, adam_rate{};
+  std::string penalty{};  // L2, for sgd and adam
+  std::string schedule = "cosine", clip = "5";
+  std::int64_t most_steps = 0;  // of a round; 0: an epoch
+};
+
+void write_recipe(Draft& draft, const Recipe& recipe, const Sizes& sizes) {
+  const auto write = [&](const char* condition, const char* name, const std::string& value,
+                         const char* comment = "") {
+    if (!value.empty()) draft.leave_to_run({condition, std::string("client.") + name, value}, comment);
+  };
+  const Options& given = draft.given();
+  const std::int64_t batch =
+      given.given("client.batch_size") ? given.integer("client.batch_size") : recipe.batch_size;
+  const std::int64_t epoch = batch > 0 ? (sizes.per_client() - 1) / batch + 1 : 1;
+  const bool is_cut_short = recipe.most_steps > 0 && epoch > recipe.most_steps;
+  write("", "optimizer", recipe.optimizer);
+  write("", "batch_size", std::to_string(recipe.batch_size));
+  write("", is_cut_short ? "local_steps" : "local_epochs",
+        std::to_string(is_cut_short ? recipe.most_steps : 1), "The length of a round.");
+  write("", "lr_schedule", recipe.schedule);
+  write("", "clip_gradients", recipe.clip, "Keeps outliers from derailing the training.");
+  write("sgd", "lr", recipe.sgd_rate);
+  write("sgd", "momentum", recipe.momentum);
+  write("sgd", "weight_decay", recipe.penalty);
+  write("adam", "lr", recipe.adam_rate);
+  write("adam", "weight_decay", recipe.penalty);
+  write("adamw", "lr", recipe.adam_rate);
+  write("adamw", "weight_decay", "0.01");
+  if (!is_cut_short)
+    write("steps", "local_steps", std::to_string(epoch),
+          "An epoch, for algorithms that count steps, such as easgd.");
 }
 
-void train_on_pictures(Draft& draft, const ExampleShape& shape, const Sizes& sizes) {
+// With weight decay a small network is as good as a linear model on small tables, and better on others.
+Recipe train_on_vectors(Draft& draft, const ExampleShape& shape, const Sizes& sizes) {
+  constexpr std::int64_t kSmall = 2000, kLarge = 20'000;
+  choose_model(draft, "mlp");
+  draft.prefer("run.rounds", rounds_for(sizes, 1'500'000, 100));
+  const std::int64_t most = sizes.examples < kLarge ? 32 : 128;
+  if (has_users_module(draft.given()))
+    return {batch_for(sizes, 10, kBatchOfNorms, most), "adamw", shape.has_numbers() ? "0.01" : "0.02", "0.9",
+            "0.003"};
+  draft.prefer("model.mlp.hidden", sizes.examples < kLarge ? "64" : "128,64", "Units of each hidden layer.");
+  const bool weighs = draft.options().given("client.class_weights");
+  const char* const of_small = shape.has_numbers() ? "0.05" : "0.005";
+  return {.batch_size = batch_for(sizes, 10, weighs ? 32 : 4, most),
+          .sgd_rate = shape.has_numbers() ? "0.03" : "0.2",
+          .adam_rate = "0.003",
+          .penalty = sizes.examples < kSmall   ? of_small
+                     : sizes.examples < kLarge ? "0.002"
+                                               : "0.0001"};
+}
+
+Recipe train_on_pictures(Draft& draft, const ExampleShape& shape, const Sizes& sizes,
+                         const ModuleTraits& module) {
   // On pixels from 0 to 1 the first rounds learn next to nothing.
   if (shape.kind == FeatureKind::pixels && !draft.options().given("data.standardize")) {
     draft.guess("data.mean", "0.5", "Centres the pixels.");
@@ -151,27 +191,19 @@ void train_on_pictures(Draft& draft, const ExampleShape& shape, const Sizes& siz
   }
   choose_model(draft, "lenet");
   constexpr std::int64_t kFewPictures = 5000;
-  if (sizes.examples < kFewPictures && draft.options().text("data.dataset") == "pictures" &&
-      !has_users_module(draft.given()))
+  const bool is_built_in = !has_users_module(draft.given());
+  if (sizes.examples < kFewPictures && draft.options().text("data.dataset") == "pictures" && is_built_in)
     draft.note("advice",
                "so few photos learn far better from a pretrained network; docs/images.md has a recipe");
-  draft.prefer("run.rounds", rounds_for(sizes, 600'000, 50));
-  draft.prefer("client.batch_size", batch_for(sizes, 20, 4, 32));
-  if (!may_choose_optimizer(draft.given())) return;
-  draft.prefer("client.lr", "0.02");
-  draft.prefer("client.momentum", "0.9");
-  draft.prefer("client.lr_schedule", "cosine");
-  draft.prefer("client.clip_gradients", "5", "Keeps outliers from derailing the training.");
+  draft.prefer("run.rounds", rounds_for(sizes, 600'000, module.is_trained ? 20 : 50));
+  return {batch_for(sizes, 20, is_built_in ? 4 : kBatchOfNorms, 32), module.is_convolutional ? "" : "adamw",
+          "0.02", "0.9", module.is_convolutional ? "0.003" : "0.001"};
 }
 
-// An epoch over a corpus takes days, and a fifth of it is far more than a test needs. Returns the number of
-// test examples.
+// A fifth of a corpus is far more than a test needs. Returns the number of test examples.
 std::int64_t fit_to_corpus(Draft& draft, const FederatedData& data, const Sizes& sizes) {
-  constexpr std::int64_t kMostSteps = 100, kTestTokens = 200'000;
+  constexpr std::int64_t kTestTokens = 200'000;
   const Options& given = draft.given();
-  if (sizes.per_client() > kMostSteps * given.integer("client.batch_size") &&
-      !given.given("client.local_epochs"))
-    draft.prefer("client.local_steps", std::to_string(kMostSteps), "Steps per round.");
   const std::int64_t tests = data.test()->size(), enough = 1 + kTestTokens / data.shape().labels;
   if (!data.source().held_out || tests <= enough || given.given("data.test_fraction")) return tests;
   draft.guess("data.test_fraction",
@@ -180,36 +212,32 @@ std::int64_t fit_to_corpus(Draft& draft, const FederatedData& data, const Sizes&
   return enough;
 }
 
-// A module that takes input_ids is most likely a transformer, whose pretrained weights large steps destroy.
-void train_on_token_arrays(Draft& draft, const Sizes& sizes) {
+// A module that takes input_ids is most likely a transformer, and those learn little by plain SGD.
+Recipe train_on_token_arrays(Draft& draft, const Sizes& sizes) {
   draft.prefer("run.rounds", rounds_for(sizes, 100'000, 50));
-  draft.prefer("client.batch_size", batch_for(sizes, 10, 4, 32));
-  if (!may_choose_optimizer(draft.given())) return;
-  draft.prefer("client.optimizer", "adamw");
-  draft.prefer("client.lr", "0.00005", "For pretrained weights; random ones take about 0.001.");
-  draft.prefer("client.clip_gradients", "1");
+  return {batch_for(sizes, 10, 4, 32), "adamw", "0.02", "0.9", "0.001", "", "cosine", "1"};
 }
 
-void train_on_text(Draft& draft) {
+Recipe train_on_text(Draft& draft) {
   choose_model(draft, "char_lstm");
   draft.prefer("run.rounds", "100");
   draft.prefer("run.eval_every", "10");
-  if (!may_choose_optimizer(draft.given())) return;
-  // Transformers learn little by plain SGD.
-  if (has_users_module(draft.given()) && draft.options().text("data.dataset") == "tokens") {
-    draft.prefer("client.optimizer", "adamw");
-  } else {
-    draft.prefer("client.lr", "1");
-  }
-  draft.prefer("client.clip_gradients", "5");
+  const bool is_corpus = draft.options().text("data.dataset") == "tokens";
+  const std::int64_t most_steps = is_corpus ? 100 : 0;  // an epoch may take days
+  if (is_corpus && has_users_module(draft.given()))
+    return {10, "adamw", "0.02", "0.9", "0.001", "", "cosine", "1", most_steps};
+  return {10, "", "1", "", "0.003", "", "", "5", most_steps};
+}
+
+// The usual rates for new weights destroy trained ones.
+void fit_to_trained_weights(Draft& draft, Recipe& recipe, bool has_convolutions) {
+  draft.note("module", "its weights look trained, so the learning rates are those of fine-tuning");
+  recipe.sgd_rate = has_convolutions ? "0.005" : "0.001";
+  recipe.momentum = "0.9";
+  recipe.adam_rate = has_convolutions ? "0.0003" : "0.00005";
 }
 
 }  // namespace
-
-bool may_choose_optimizer(const Options& given) {
-  return given.text("client.optimizer") == "sgd" && !given.changed("client.momentum") &&
-         !given.changed("algorithm.name");
-}
 
 void choose_training(Draft& draft, const Options& loaded, const FederatedData& data) {
   Sizes sizes{0, data.clients(), std::min(data.clients(), kLargestFullCohort)};
@@ -225,25 +253,30 @@ void choose_training(Draft& draft, const Options& loaded, const FederatedData& d
 
   if (!draft.given().given("cohort.size") && !draft.given().given("cohort.fraction")) {
     if (sizes.cohort == sizes.clients) {
-      draft.prefer("cohort.fraction", "1", "Every client trains in every round.");
+      draft.leave_to_run({"", "cohort.fraction", "1"}, "Every client trains in every round.");
     } else {
-      draft.prefer("cohort.size", std::to_string(sizes.cohort), "Clients per round.");
+      draft.leave_to_run({"", "cohort.size", std::to_string(sizes.cohort)}, "Clients per round.");
     }
   }
   const ExampleShape& shape = data.shape();
   const std::vector<std::int64_t>& extents = shape.features;
   constexpr std::int64_t kSmallestPicture = 16;  // lenet's
+  const bool are_pictures =
+      extents.size() > 1 && std::min(extents.back(), extents[extents.size() - 2]) >= kSmallestPicture;
+  const ModuleTraits module = traits_of_module(loaded, shape);
+  Recipe recipe;
   if (shape.kind == FeatureKind::tokens) {
-    train_on_text(draft);
+    recipe = train_on_text(draft);
   } else if (has_users_module(draft.given()) &&
              std::ranges::count(shape.arrays, "input_ids", &InputArray::name) > 0) {
-    train_on_token_arrays(draft, sizes);
-  } else if (extents.size() > 1 &&
-             std::min(extents.back(), extents[extents.size() - 2]) >= kSmallestPicture) {
-    train_on_pictures(draft, shape, sizes);
+    recipe = train_on_token_arrays(draft, sizes);
+  } else if (are_pictures && (extents.size() > 2 || !has_users_module(draft.given()))) {
+    recipe = train_on_pictures(draft, shape, sizes, module);
   } else {
-    train_on_vectors(draft, shape, sizes);
+    recipe = train_on_vectors(draft, shape, sizes);
   }
+  if (module.is_trained) fit_to_trained_weights(draft, recipe, are_pictures && module.is_convolutional);
+  write_recipe(draft, recipe, sizes);
 }
 
 }  // namespace gossamer::init

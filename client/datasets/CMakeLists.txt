@@ -16,6 +16,7 @@ gossamer_library(gossamer_datasets
     pictures/formats/tiff.cpp pictures/formats/webp.cpp pictures/formats/stb.cpp pictures/fast_scaler.cpp
     pictures/scaling.cpp pictures/crops.cpp pictures/picture_remarks.cpp arrays/stored_array.cpp
     arrays/stored_examples.cpp arrays/token_files.cpp on_demand/pass_results.cpp on_demand/passes.cpp
+    part_names.cpp pictures/label_tables.cpp arrays/token_layouts.cpp
   LINKS gossamer_core gossamer_descriptions
   PACKAGES PkgConfig::ZLIB nlohmann_json::nlohmann_json PkgConfig::HWY)
 target_link_libraries(gossamer_datasets PRIVATE PkgConfig::JPEG PkgConfig::PNG PkgConfig::TIFF PkgConfig::WEBP)

@@ -25,6 +25,8 @@ class ArrayFiles {
   explicit ArrayFiles(std::filesystem::path place);
 
   bool has(const std::string& name) const;
+  // All of them, sorted.
+  std::vector<std::string> names() const;
   // The file that find() would read; empty in an archive.
   std::filesystem::path path_of(const std::vector<std::string>& names) const;
   // The first of these names that is there.

@@ -161,6 +161,15 @@ void add_data_options(OptionSchema& schema) {
                  .at_most(0.9)
                  .newer()
                  .in(Mode::inputs));
+  schema.add(
+      integer_option("data.reader_version", 2,
+                     "1, which runs begun with version 0.3.0 or older keep: only x_test has test arrays, and "
+                     "a .bin file of tokens has no header")
+          .at_least(1)
+          .at_most(2)
+          .local()
+          .shared()
+          .in(Mode::inputs));
   schema.add(real_option("data.validation_fraction", 0,
                          "fraction of the training examples held out as a validation set, which is evaluated "
                          "in place of the test set; digits: examples of further writers")

@@ -1,6 +1,7 @@
 #include "client/datasets/data_kind.h"
 
 #include <algorithm>
+#include <array>
 #include <initializer_list>
 #include <string_view>
 #include <vector>
@@ -11,6 +12,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
+#include "core/text.h"
 
 namespace gossamer {
 namespace {
@@ -23,14 +25,34 @@ bool has_file_ending(const std::filesystem::path& folder, std::initializer_list<
   return false;
 }
 
-bool has_picture_folders(const std::filesystem::path& folder) {
+// `depth`: of the pictures below `folder`, at most.
+bool has_picture_folders(const std::filesystem::path& folder, int depth) {
   std::error_code ignored;
   for (const auto& entry : std::filesystem::directory_iterator(folder, ignored)) {
     if (has_file_ending(entry.path(), {".png", ".jpg", ".jpeg", ".bmp", ".gif", ".pgm", ".ppm", ".pnm",
-                                       ".tif", ".tiff", ".webp"}))
+                                       ".tif", ".tiff", ".webp"}) ||
+        (depth > 1 && has_picture_folders(entry.path(), depth - 1)))
       return true;
   }
   return false;
+}
+
+// Several if the folder leaves it open. Tables beside class folders under train describe those images.
+std::vector<std::string> kinds_in_folder(const std::filesystem::path& place) {
+  std::vector<std::string> kinds;
+  const bool has_tokens = !has_file_ending(place, {".npz"}) && has_token_files(place);
+  if (has_file_ending(place, {".npy", ".npz"}) && !has_tokens) kinds.emplace_back("npy");
+  if (has_file_ending(place / "train", {".json"}) || has_file_ending(place / "data" / "train", {".json"}))
+    kinds.emplace_back("leaf");
+  const bool has_classes =
+      std::ranges::any_of(std::array{"train", "Train", "training", "Training"},
+                          [&](const char* name) { return has_picture_folders(place / name, 2); });
+  if (has_classes || has_picture_folders(place, 1)) kinds.emplace_back("pictures");
+  if (!has_classes && !find_tables(place).train.empty()) kinds.emplace_back("csv");
+  if (has_tokens && kinds.size() == 1)
+    log_warning(place.string() + ": read as data.dataset = " + kinds.front() + ", but tokens would fit too");
+  if (has_tokens && kinds.empty()) kinds.emplace_back("tokens");
+  return kinds;
 }
 
 }  // namespace
@@ -43,15 +65,14 @@ std::optional<std::string> dataset_at(const std::filesystem::path& place) {
     if (has_token_files(place)) return "tokens";
     return std::nullopt;
   }
-  std::vector<std::string> kinds;
-  const bool has_tokens = !has_file_ending(place, {".npz"}) && has_token_files(place);
-  if (has_file_ending(place, {".npy", ".npz"}) && !has_tokens) kinds.emplace_back("npy");
-  if (has_file_ending(place / "train", {".json"}) || has_file_ending(place / "data" / "train", {".json"}))
-    kinds.emplace_back("leaf");
-  if (has_picture_folders(place) || has_picture_folders(place / "train")) kinds.emplace_back("pictures");
-  if (!find_tables(place).train.empty()) kinds.emplace_back("csv");
-  if (kinds.empty() && has_tokens) return "tokens";
+  const std::vector<std::string> kinds = kinds_in_folder(place);
   return kinds.size() == 1 ? std::optional(kinds.front()) : std::nullopt;
+}
+
+void refuse_several_kinds(const std::filesystem::path& place) {
+  if (const std::vector<std::string> kinds = kinds_in_folder(place); kinds.size() > 1)
+    throw ConfigError(place.string() +
+                      ": has data of several kinds; give data.dataset = " + joined(kinds, " or "));
 }
 
 void settle_dataset(Options& options) {
@@ -79,6 +100,7 @@ void settle_dataset(Options& options) {
   if (!kind) {
     if (std::error_code ignored; !std::filesystem::exists(path, ignored))
       throw FileError(key + " = " + path + ": no such file or folder");
+    refuse_several_kinds(path);
     throw ConfigError(key + " = " + path + ": the kind of its data is not clear; give data.dataset = csv, " +
                       "npy, pictures, tokens, leaf, shakespeare, mnist, fashion_mnist, emnist or cifar10");
   }

@@ -29,6 +29,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/pooled_data.h"
+#include "core/resumed_folder.h"
 #include "core/settings/added_methods.h"
 #include "core/system/input_memory.h"
 #include "core/text.h"
@@ -131,6 +132,7 @@ std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user) {
   spell_columns(options);
   check_missing(options);
   settle_split(options);
+  if (name == "npy" || name == "tokens") keep_stored_value(options, "data.reader_version", "1");
   settle_scaler(options);
   settle_crops(options);
   const bool own = options.flag("data.own");
@@ -223,7 +225,8 @@ std::int64_t count_classes(const Options& options, const std::string& dataset, s
   const std::int64_t chosen = chosen_classes(options).count;
   if (chosen > 0 && most >= chosen)
     throw ConfigError("data.classes = " + options.text("data.classes") + ": " + dataset + " has the label " +
-                      std::to_string(most) + "; expected at least " + std::to_string(most + 1));
+                      std::to_string(most) + "; expected at least " + std::to_string(most + 1) +
+                      (has_class_arrays(options) ? ", or data.ignore_index = " + std::to_string(most) : ""));
   return chosen > 0 ? chosen : std::max<std::int64_t>(2, most + 1);
 }
 

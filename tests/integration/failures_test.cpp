@@ -102,10 +102,19 @@ TEST(SmallSharedMemory, ChangesNoResult) {
     GTEST_SKIP() << "no mounts of our own here: " << probe.output();
   const Words keys{"--data.clients", "3", "--model.name",    "mlp",
                    "--run.rounds",   "2", "--topology.name", "all_to_all"};
-  const Words tcp{
-      "mpirun", "--allow-run-as-root", "--oversubscribe", "--mca", "btl", "tcp,self",
-      "--mca", "btl_tcp_if_include", "lo", "-n", "3", kProgram,
-      "train"};
+  const Words tcp{"mpirun",
+                  "--allow-run-as-root",
+                  "--oversubscribe",
+                  "--mca",
+                  "btl",
+                  "tcp,self",
+                  "--mca",
+                  "btl_tcp_if_include",
+                  "lo",
+                  "-n",
+                  "3",
+                  kProgram,
+                  "train"};
   const auto out = folder / "small";
   Process job(in_small + tcp + keys + Words{"--run.out", out.string()}, folder / "log");
   const Outcome small = outcome_of(finish(job, out));

@@ -23,6 +23,12 @@ def write_table(name, rows):
     path.write_text("".join(",".join(map(str, row)) + "\n" for row in rows))
 
 
+def keys_in(text):
+    parser = configparser.ConfigParser(interpolation=None)
+    parser.read_string(text)
+    return {f"{section}.{key}": value for section in parser.sections() for key, value in parser[section].items()}
+
+
 class Init(Runs):
     def setUp(self):
         super().setUp()
@@ -37,12 +43,19 @@ class Init(Runs):
     def init(self, path, *words):
         """Returns the keys that it writes to it.ini."""
         self.said = self.gossamer("init", path, "--out", "it.ini", "--overwrite", *words)
-        parser = configparser.ConfigParser(interpolation=None)
-        parser.read("it.ini")
-        return {f"{section}.{key}": value for section in parser.sections() for key, value in parser[section].items()}
+        return keys_in(pathlib.Path("it.ini").read_text())
 
-    def trained(self):
-        self.gossamer("simulate", "it.ini", "--run.out", "out", "--run.overwrite", "--run.threads", "1")
+    def resolved(self, *words):
+        """Returns the settings of a run of it.ini."""
+        done = subprocess.run([PROGRAM, "simulate", "it.ini", "--dry-run", *words], capture_output=True, text=True,
+                              timeout=LIMIT_S)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.said = done.stderr
+        return keys_in(done.stdout)
+
+    def trained(self, *words):
+        self.said = self.gossamer("simulate", "it.ini", "--run.out", "out", "--run.overwrite", "--run.threads", "1",
+                                  *words)
         return json.loads(pathlib.Path("out/summary.json").read_text())
 
     def assert_has(self, keys, wanted):

@@ -56,7 +56,8 @@ class Facts(init_test.Init):
         self.assertRegex(self.said, "protected +each row, with epsilon 4 .*\nfrom +the server, the other sites")
         scale = {key: keys[key] for key in ("data.columns", "data.mean", "data.deviation")}
         self.assertEqual(self.init("rows.csv", *flags(scale)), keys)
-        self.assertLess(float(self.init("rows.csv", *flags({"private": 1}))["client.lr"]), float(keys["client.lr"]) / 3)
+        stricter = self.init("rows.csv", *flags({"private": 1}))
+        self.assertLess(float(stricter["guess.sgd.lr"]), float(keys["guess.sgd.lr"]) / 3)
 
     def test_public_test_rows_are_evaluated(self):
         self.write(self.rows[100:])

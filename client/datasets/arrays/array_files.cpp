@@ -1,6 +1,7 @@
 #include "client/datasets/array_files.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "client/datasets/data_file.h"
@@ -38,6 +39,14 @@ bool ArrayFiles::has(const std::string& name) const {
   return files_.contains(name) || std::ranges::any_of(members_, [&](const ZipMember& member) {
            return in_lower_case(member.name) == name + ".npy";
          });
+}
+
+std::vector<std::string> ArrayFiles::names() const {
+  std::set<std::string> all;
+  for (const auto& file : files_) all.insert(file.first);
+  for (const ZipMember& member : members_)
+    all.insert(in_lower_case(std::filesystem::path(member.name).stem().string()));
+  return {all.begin(), all.end()};
 }
 
 std::filesystem::path ArrayFiles::path_of(const std::vector<std::string>& names) const {

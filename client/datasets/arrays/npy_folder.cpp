@@ -1,9 +1,10 @@
-// Arrays x_train, y_train, x_test and y_test, in files of their own or in one archive; and client_train, if
-// there is one.
+// Arrays x_train, y_train, and x_test and y_test or the like, in files of their own or in one archive; and
+// client_train, if there is one.
 #include <algorithm>
 #include <bit>
 #include <cmath>
 #include <filesystem>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -22,8 +23,10 @@
 #include "client/datasets/methods.h"
 #include "client/datasets/missing.h"
 #include "client/datasets/npy.h"
+#include "client/datasets/part_names.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/parsing.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -46,9 +49,18 @@ std::vector<std::int32_t> labels_among(const Options& options, const std::string
   const bool is_multi_label = options.text("data.target") == "multi_label";
   const auto ignored = static_cast<float>(options.integer("data.ignore_index"));
   const std::int32_t most = is_multi_label ? 1 : kLargestExactInteger - 1;
+  // Masks that were images have shades, such as data.classes = 0,255.
+  std::map<float, float> shades;
+  const std::vector<std::string> names = chosen_classes(options).names;
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    const std::optional<float> shade = parse_number<float>(names[i]);
+    if (shade && *shade >= static_cast<float>(names.size()) && *shade != ignored)
+      shades[*shade] = static_cast<float>(i);
+  }
   std::vector<std::int32_t> labels;
   labels.reserve(values.size());
-  for (const float value : values) {
+  for (float value : values) {
+    if (const auto shade = shades.find(value); shade != shades.end()) value = shade->second;
     if (value != ignored && (value < 0 || value > static_cast<float>(most) || value != std::floor(value)))
       refuse_file(file, 0,
                   "label " + shortest_float(value) + "; data.target = " + options.text("data.target") +
@@ -116,14 +128,40 @@ std::shared_ptr<const ExampleSet> examples_of_part(Part part, std::shared_ptr<Pa
   return make_stored_examples(std::move(part.features), std::move(part.targets), std::move(passes));
 }
 
-void check_alike(const std::filesystem::path& place, const ExampleShape& train, const ExampleShape& test) {
+void check_alike(const std::filesystem::path& place, const std::string& suffix, const ExampleShape& train,
+                 const ExampleShape& test) {
   const std::string& name = train.arrays.front().name;
   if (!have_same_features(train, test) || train.kind != test.kind)
-    refuse_file((place / (name + "_test.npy")).string(), 0,
+    refuse_file((place / (name + suffix + ".npy")).string(), 0,
                 "examples of another shape or kind than in " + name + "_train.npy" +
                     (train.arrays.size() > 1 ? ", here or in a further array of data.inputs" : ""));
   if (train.label_extents != test.label_extents)
-    refuse_file((place / "y_test.npy").string(), 0, "targets of another shape than in y_train.npy");
+    refuse_file((place / ("y" + suffix + ".npy")).string(), 0,
+                "targets of another shape than in y_train.npy");
+}
+
+// Such as "_val"; empty if there are no test arrays. Inputs without targets count last, and are refused.
+std::string suffix_of_tests(const Options& options, const ArrayFiles& arrays, const std::string& input) {
+  const bool only_test = options.integer("data.reader_version") == 1 || options.changed("data.test_fraction");
+  for (const std::string_view name : std::span(kTestNames).first(only_test ? 1 : kTestNames.size())) {
+    std::string suffix = '_' + std::string(name);
+    if (arrays.has(input + suffix) && arrays.has('y' + suffix)) return suffix;
+  }
+  return arrays.has(input + "_test") ? "_test" : "";
+}
+
+void warn_of_unused_arrays(const Options& options, const ArrayFiles& arrays, const std::string& suffix) {
+  std::vector<std::string> unused = arrays.names(), used = input_names(options);
+  const std::string first = used.front();
+  used.emplace_back("y");
+  std::erase(unused, kNpyOwners);
+  for (const std::string& name : used) {
+    std::erase(unused, arrays.has(name + "_train") ? name + "_train" : name);
+    if (!suffix.empty()) std::erase(unused, name + suffix);
+  }
+  warn_of_unused(unused, "the inputs are data.inputs = " + options.text("data.inputs") +
+                             ", and the test examples " +
+                             (suffix.empty() ? "are held out from them" : "are in " + first + suffix));
 }
 
 std::vector<std::int32_t> owners_of(const ArrayFile& file, std::size_t examples) {
@@ -157,12 +195,14 @@ std::unique_ptr<FederatedData> make_npy(const Options& options) {
     examples.owners = owners_of(*file, static_cast<std::size_t>(train.features.examples));
   std::int32_t highest = train.highest;
   std::optional<Part> test;
-  if (const std::string first = shape.arrays.front().name + "_test"; arrays.has(first)) {
-    test = read_part(options, arrays, {"_test"}, *passes);
-    check_alike(place, shape, test->features.shape);
+  const std::string first = shape.arrays.front().name, suffix = suffix_of_tests(options, arrays, first);
+  warn_of_unused_arrays(options, arrays, suffix);
+  if (!suffix.empty()) {
+    test = read_part(options, arrays, {suffix}, *passes);
+    check_alike(place, suffix, shape, test->features.shape);
     highest = std::max(highest, test->highest);
   } else {
-    log_info("no " + first + ".npy: data.test_fraction = " + options.raw("data.test_fraction") +
+    log_info("no " + first + "_test.npy: data.test_fraction = " + options.raw("data.test_fraction") +
              " of the examples are held out for testing");
   }
   shape.classes = has_numbers(options) ? 1 : count_classes(options, place.string(), highest);

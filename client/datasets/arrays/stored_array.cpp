@@ -12,13 +12,14 @@
 
 namespace gossamer {
 
-StoredArray::StoredArray(const std::filesystem::path& path, std::optional<NpyType> type)
+StoredArray::StoredArray(const std::filesystem::path& path, std::optional<NpyType> type, std::size_t offset)
     : name_(path.string()), file_(path), written_ns_(written_ns()) {
   if (type) {
     const std::size_t each = npy_value_bytes(*type);
     if (bytes() % each != 0)
       refuse_file(name_, bytes(), "ends within a value of " + std::to_string(each) + " bytes");
-    array_ = {*type, {static_cast<std::int64_t>(bytes() / each)}};
+    array_ = {*type, {static_cast<std::int64_t>((bytes() - offset) / each)}};
+    array_.offset = offset;
     return;
   }
   std::vector<std::byte> head(std::min<std::uint64_t>(bytes(), kMostNpyHeadBytes));

@@ -16,8 +16,9 @@ namespace gossamer {
 // signal. Thread-safe. All members throw FileError.
 class StoredArray {
  public:
-  // A .npy file, or with a type one of bare values.
-  explicit StoredArray(const std::filesystem::path& path, std::optional<NpyType> type = std::nullopt);
+  // A .npy file, or with a type one of bare values, which begin at `offset`. Requires so many bytes.
+  explicit StoredArray(const std::filesystem::path& path, std::optional<NpyType> type = std::nullopt,
+                       std::size_t offset = 0);
   // Null unless it is an uncompressed .npy file in which each example lies in one piece.
   static std::shared_ptr<const StoredArray> open(const std::filesystem::path& path);
 

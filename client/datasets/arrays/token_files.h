@@ -4,7 +4,7 @@
 
 namespace gossamer {
 
-// Returns whether this is a flat file of tokens, or a folder with one named train.
+// Returns whether this is a flat file of tokens, or a folder with such files for training.
 bool has_token_files(const std::filesystem::path& place);
 
 }  // namespace gossamer

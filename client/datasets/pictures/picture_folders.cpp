@@ -5,7 +5,9 @@
 #include <span>
 #include <string_view>
 
+#include "client/datasets/part_names.h"
 #include "client/datasets/pictures/formats/raster.h"
+#include "client/datasets/pictures/label_tables.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/text.h"
@@ -14,8 +16,6 @@ namespace gossamer {
 namespace {
 
 constexpr auto kTrainFolders = std::to_array<std::string_view>({"train", "training"});
-constexpr auto kTestFolders =
-    std::to_array<std::string_view>({"test", "val", "valid", "validation", "testing"});
 
 bool has_hidden_name(const std::filesystem::path& path) { return path.filename().string().starts_with('.'); }
 
@@ -111,6 +111,43 @@ std::vector<ClassFolder> class_folders(const FolderEntries& entries, const std::
   return classes;
 }
 
+// Returns whether the images lie in the folder itself, or in one subfolder whose name is that of no class.
+bool is_flat(const std::filesystem::path& part, const std::vector<ClassFolder>& train) {
+  constexpr auto kNoClasses =
+      std::to_array<std::string_view>({"images", "imgs", "unknown", "unlabeled", "unlabelled"});
+  return std::ranges::all_of(sorted_entries(part), [&](const std::filesystem::directory_entry& entry) {
+    if (std::error_code ignored; !entry.is_directory(ignored) || has_hidden_name(entry)) return true;
+    const std::filesystem::path name = entry.path().filename();
+    return (name == part.filename() || std::ranges::count(kNoClasses, in_lower_case(name.string())) > 0) &&
+           std::ranges::none_of(train, [&](const ClassFolder& one) { return one.folder.filename() == name; });
+  });
+}
+
+// Takes the first part that has labels. Folders count before tables, which may be misread.
+void find_test_part(const FolderEntries& entries, const std::filesystem::path& place, PictureFolders& all) {
+  std::vector<std::filesystem::path> flat;
+  for (const std::string_view name : kTestNames) {
+    const std::filesystem::path part = first_part(entries, {&name, 1});
+    if (part.empty()) continue;
+    if (!is_flat(part, all.train)) {
+      all.test_place = part;
+      all.test = class_folders(sorted_entries(part), place, all);
+      return;
+    }
+    flat.push_back(part);
+  }
+  for (const std::filesystem::path& part : flat) {
+    const PictureList list = files_below(part, {place});
+    std::optional<TableLabels> labels = labels_from_table(part, list.pictures, all.train);
+    if (!labels) continue;
+    all.test_place = part;
+    all.test = std::move(labels->classes);
+    all.test_table = labels->table;
+    all.left_out.insert(all.left_out.end(), list.left_out.begin(), list.left_out.end());
+    return;
+  }
+}
+
 }  // namespace
 
 PictureList list_pictures(const std::filesystem::path& folder) { return files_below(folder, {}); }
@@ -120,27 +157,28 @@ PictureFolders find_picture_folders(const std::filesystem::path& place) {
   const std::filesystem::path train_part = first_part(entries, kTrainFolders);
   PictureFolders all;
   all.train_place = train_part.empty() ? place : train_part;
-  all.test_place = first_part(entries, kTestFolders);
-  FolderEntries train_entries;
+  FolderEntries train_entries, others;
   for (const auto& entry : entries) {
-    if (entry.path() == train_part || entry.path() == all.test_place) continue;
-    if (train_part.empty() && first_part({entry}, kTestFolders).empty()) {
-      train_entries.push_back(entry);
-    } else {
-      leave_out(entry, all);
-    }
+    if (entry.path() != train_part)
+      (train_part.empty() && first_part({entry}, kTestNames).empty() ? train_entries : others)
+          .push_back(entry);
   }
   all.train = class_folders(train_part.empty() ? train_entries : sorted_entries(train_part), place, all);
-  if (!all.test_place.empty()) all.test = class_folders(sorted_entries(all.test_place), place, all);
+  find_test_part(others, place, all);
+  for (const auto& entry : others) {
+    if (entry.path() != all.test_place) leave_out(entry, all);
+  }
+  std::erase_if(all.left_out, [&](const auto& file) { return file.lexically_normal() == all.test_table; });
   return all;
 }
 
 void warn_of_left_out(const std::vector<std::filesystem::path>& files) {
   if (files.empty()) return;
-  // A picture or a folder matters more than a text.
-  const auto weighty = std::ranges::find_if(files, [](const std::filesystem::path& file) {
-    return is_picture_folder(file) || is_picture_file(file);
-  });
+  // A folder matters more than a picture, and that more than a text.
+  auto weighty = std::ranges::find_if(files, is_picture_folder);
+  if (weighty == files.end())
+    weighty =
+        std::ranges::find_if(files, [](const std::filesystem::path& file) { return is_picture_file(file); });
   log_warning((weighty == files.end() ? files.front() : *weighty).string() +
               (files.size() == 1
                    ? " is"

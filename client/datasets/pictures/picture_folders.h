@@ -22,11 +22,12 @@ struct ClassFolder {
 // A folder per class, directly in the data set's folder or in its folders train and test.
 struct PictureFolders {
   std::filesystem::path train_place;
-  std::filesystem::path test_place;  // empty if there is none
+  std::filesystem::path test_place;  // empty if there is none with labels
+  std::filesystem::path test_table;  // has its labels; empty if it has a folder per class
   std::vector<ClassFolder> train, test;
   std::vector<std::filesystem::path> left_out;  // all other files
 };
-// Opens only files with unknown endings, and logs nothing. Throws FileError.
+// Opens only tables and files with unknown endings, and logs nothing. Throws FileError.
 PictureFolders find_picture_folders(const std::filesystem::path& place);
 
 // One warning with their number and one name, if there are some.

@@ -10,6 +10,7 @@
 #include "client/datasets/data_options.h"
 #include "client/datasets/labelled_data.h"
 #include "client/datasets/methods.h"
+#include "client/datasets/part_names.h"
 #include "client/datasets/pictures/picture_folders.h"
 #include "client/datasets/pictures/picture_reader.h"
 #include "core/error.h"
@@ -73,7 +74,10 @@ void check_class_folders(const PictureFolders& folders) {
       if (nested == nullptr) nested = &one;
     }
   }
-  if (has_direct || nested == nullptr) return;
+  // As in train/CLASS/images.
+  const bool are_classes =
+      folders.train.size() > 1 && has_word(folders.train_place.filename().string(), "train");
+  if (has_direct || nested == nullptr || are_classes) return;
   log_warning(
       nested->folder.string() +
       " is taken for one class, with all its subfolders; if these are the classes, give data.path = " +
@@ -96,6 +100,8 @@ std::shared_ptr<const ExampleSet> read_test_pictures(PictureFolders& folders, co
   extents.scales = chosen.scales;
   extents.scaler = chosen.scaler;
   extents.budget = chosen.budget;
+  if (!folders.test_table.empty())
+    log_info(place.string() + ": its labels are in " + folders.test_table.string());
   LabelledFiles test = labelled_files(has_part ? folders.test : folders.train, shape.class_names);
   if (test.files.empty())
     throw FileError(place.string() + ": no images; expected a folder for each class, with its images");

@@ -1,6 +1,7 @@
 #include "client/datasets/shared_scale.h"
 
 #include <algorithm>
+#include <array>
 #include <bit>
 #include <cmath>
 #include <mutex>
@@ -94,7 +95,13 @@ class SharedlyScaledData final : public WrappedData, public SharedScale {
     std::vector<float> values(width_);
     pass_over<float>(*examples, [&](auto features, auto labels) {
       std::ranges::copy(features, values.begin());
-      if (width_ > features_) values.back() = std::bit_cast<float>(static_cast<std::int32_t>(labels[0]));
+      if (width_ > features_) {
+        FeatureSums numbers(1);
+        for (const std::int64_t label : labels)
+          numbers.add(std::array{std::bit_cast<float>(static_cast<std::int32_t>(label))});
+        values.back() = static_cast<float>(numbers.mean(0));
+        sums.add_variance(features_, std::pow(numbers.deviation(0), 2));
+      }
       sums.add(values);
     });
     return sums;
@@ -116,11 +123,12 @@ class SharedlyScaledData final : public WrappedData, public SharedScale {
     ExampleShape shape = examples->shape();
     shape.kind = FeatureKind::reals;
     const auto width = static_cast<std::size_t>(shape.feature_count());
-    auto map = [holder = holder_, fills = fills_, width](std::size_t count, float* features,
-                                                         std::int64_t* labels) {
+    const auto numbers = static_cast<std::size_t>(shape.labels);
+    auto map = [holder = holder_, fills = fills_, width, numbers](std::size_t count, float* features,
+                                                                  std::int64_t* labels) {
       if (const auto scale = holder->get()) {
         standardize(scale->features, count, features);
-        scale_targets(scale->target, count, labels);
+        scale_targets(scale->target, count * numbers, labels);
       }
       const auto is_nan = [](float value) { return std::isnan(value); };
       if (fills) std::replace_if(features, features + count * width, is_nan, 0.0F);  // the mean is 0 by now
@@ -164,12 +172,6 @@ std::unique_ptr<FederatedData> with_shared_scale(const Options& options,
   if (data->shape().kind == FeatureKind::tokens)
     throw ConfigError("data.standardize = shared: data.dataset = " + options.text("data.dataset") +
                       " has text, not numbers; leave it out");
-  if (data->shape().has_label_array() && options.flag("data.standardize_target"))
-    throw ConfigError(
-        "data.standardize_target = true: data.standardize = shared agrees on the scale of a single number, "
-        "and "
-        "an example has " +
-        std::to_string(data->shape().labels) + "; scale them beforehand, or use data.standardize = true");
   auto together = std::make_unique<SharedlyScaledData>(std::move(data), options);
   if (!scale.empty() && !together->settle(scale))
     throw ConfigError(std::string(kScale) + " = " + options.text(kScale) +

@@ -1,0 +1,107 @@
+#include "cli/init/module_trial.h"
+
+#include <torch/torch.h>
+
+#include <vector>
+
+#include "cli/run/initial_model.h"
+#include "cli/run/notices.h"
+#include "cli/run/teacher_setup.h"
+#include "client/datasets/data_options.h"
+#include "client/evaluator.h"
+#include "client/models/model_options.h"
+#include "client/models/torch_reason.h"
+#include "client/trainers/federated_model.h"
+#include "core/error.h"
+#include "core/settings/added_methods.h"
+#include "core/split_learning.h"
+#include "engine/configuration.h"
+#include "engine/rules/notices.h"
+#include "pipeline/plan.h"
+
+namespace gossamer::init {
+namespace {
+
+// Such a model may not fit into one process.
+bool is_cut(const Options& options) { return is_pipelined(options) || is_split_learning(options); }
+
+// The scales of a new norm are all alike.
+bool is_trained_norm(const TensorSpec& tensor, const at::Tensor& values) {
+  return values.dim() == 1 && values.numel() > 1 && tensor.name.ends_with("weight") &&
+         values.max().item<float>() > values.min().item<float>();
+}
+
+// New weights are uniform or normal, with a kurtosis of at most 3. Long training gives them heavy tails.
+bool has_heavy_tails(const at::Tensor& values) {
+  constexpr std::int64_t kFewest = 4096, kEnough = 1 << 20;
+  constexpr double kHeavy = 3.5;
+  if (values.numel() < kFewest) return false;
+  const at::Tensor sample = values.flatten().slice(0, 0, kEnough).to(at::kDouble);
+  const at::Tensor squares = (sample - sample.mean()).square();
+  return (squares.square().mean() / squares.mean().square()).item<double>() > kHeavy;
+}
+
+void take_gradient(Model& model, const FederatedData& data, bool has_examples) {
+  constexpr std::int64_t kExamples = 4;
+  const ExampleShape& shape = data.shape();
+  at::Tensor features = model.trial_features(kExamples);
+  at::Tensor labels = at::zeros({kExamples * shape.labels}, at::kLong);
+  if (has_examples) {
+    const auto examples = data.client(0);
+    std::vector<std::int64_t> indices(kExamples), extents = shape.features;
+    for (std::size_t i = 0; i < indices.size(); ++i)
+      indices[i] = static_cast<std::int64_t>(i) * examples->size() / kExamples;
+    extents.insert(extents.begin(), kExamples);
+    features = at::empty(extents, shape.kind == FeatureKind::tokens ? at::kLong : at::kFloat);
+    if (shape.kind == FeatureKind::tokens) {
+      examples->gather(indices, features.data_ptr<std::int64_t>(), labels.data_ptr<std::int64_t>());
+    } else {
+      examples->gather(indices, features.data_ptr<float>(), labels.data_ptr<std::int64_t>());
+    }
+  }
+  if (features.defined()) model.loss(model.forward(features), labels).backward();
+}
+
+}  // namespace
+
+ModuleTraits traits_of_module(Options options, const ExampleShape& shape) {
+  if (!has_users_module(options) || is_cut(options)) return {};
+  options.set("model.fast_layers", "false");
+  const auto model = make_model(options, shape);
+  if (!options.text("model.initial").empty()) load_initial_model(options, *model);
+  std::int64_t all = 0, heavy = 0, kernels = 0, matrices = 0;
+  ModuleTraits traits;
+  const auto& tensors = model->layout()->tensors();
+  for (std::size_t i = 0; i < model->parameters().size(); ++i) {
+    const at::Tensor values = model->parameters()[i].detach();
+    traits.is_trained = traits.is_trained || is_trained_norm(tensors[i], values);
+    all += values.numel();
+    heavy += has_heavy_tails(values) ? values.numel() : 0;
+    kernels += values.dim() > 3 ? 1 : 0;
+    matrices += values.dim() == 2 ? 1 : 0;
+  }
+  traits.is_trained = traits.is_trained || 2 * heavy > all;
+  constexpr std::int64_t kLayersOfHead = 3;
+  traits.is_convolutional = matrices <= kernels + kLayersOfHead;
+  return traits;
+}
+
+void try_model(Options options, const FederatedData& data, bool has_examples) {
+  check_metric(options, data.shape());
+  if (is_cut(options)) return;
+  set_up_teacher(options, data, false);
+  const auto model = make_federated_model(options, data.shape());
+  check_prunable(options, *model->layout());
+  if (!options.text("model.initial").empty()) load_initial_model(options, *model);
+  check_example_gradients(options, *model);
+  if (!has_users_module(options)) return;
+  try {
+    take_gradient(*model, data, has_examples && data.examples(0) > 0);
+  } catch (const Error&) {
+    throw;
+  } catch (const std::exception& error) {
+    throw ConfigError(chosen_model_of(options) + "fails on a batch of the data: " + torch_reason(error));
+  }
+}
+
+}  // namespace gossamer::init

@@ -1,0 +1,21 @@
+#pragma once
+
+#include "client/datasets/dataset.h"
+#include "core/options.h"
+
+// gossamer init looks at the model before it writes a file. Both functions throw ConfigError and FileError,
+// as a run would.
+namespace gossamer::init {
+
+// What the trainable weights of a user's module tell about its recipe.
+struct ModuleTraits {
+  bool is_trained = false;
+  bool is_convolutional = true;  // or without a deep part that trains
+};
+ModuleTraits traits_of_module(Options options, const ExampleShape& shape);
+
+// Makes the model as a run with these resolved options does, and takes the gradient of a few examples. These
+// are made up if `data` has none.
+void try_model(Options options, const FederatedData& data, bool has_examples);
+
+}  // namespace gossamer::init

@@ -1,0 +1,147 @@
+#include "engine/rules/guesses.h"
+
+#include <algorithm>
+#include <array>
+#include <cctype>
+#include <set>
+#include <sstream>
+#include <utility>
+#include <vector>
+
+#include "client/trainers/training_rules.h"
+#include "core/error.h"
+#include "core/kept_momentum.h"
+#include "core/logging.h"
+#include "core/text.h"
+#include "engine/configuration.h"
+#include "engine/coordinators.h"
+#include "engine/rules/configuration_checks.h"
+
+namespace gossamer {
+namespace {
+
+using Guess = Options::Guess;
+
+Options with_algorithm(Options options) {
+  set_pipeline_defaults(options);
+  rules_of_algorithm(options).preset(options);
+  return options;
+}
+
+// Returns whether the setting is given, or another one that answers the same question.
+bool is_answered(const Options& options, const std::string& key) {
+  constexpr std::array kAlternatives{std::pair{"client.local_epochs", "client.local_steps"},
+                                     std::pair{"cohort.fraction", "cohort.size"}};
+  for (const auto& [one, other] : kAlternatives) {
+    if (key == one || key == other) return options.given(one) || options.given(other);
+  }
+  return options.given(key);
+}
+
+// Returns whether the algorithm fixes the setting, or has a better default. A default number of steps is no
+// better, since it knows nothing of the data.
+bool is_up_to_algorithm(Options options, const Guess& guess) {
+  if (guess.key == "client.lr" && rules_of_algorithm(options).traits.adds_up) return true;
+  options.set_default(guess.key, guess.value);
+  options = with_algorithm(std::move(options));
+  // A server's clients would forget their momentum after each step.
+  if ((guess.key == "client.momentum" || guess.key == "client.optimizer") && is_one_step(options) &&
+      !options.given("client.optimizer_state") && !are_peers(options))
+    return true;
+  return options.raw(guess.key) != guess.value &&
+         (guess.key != "client.local_steps" || options.given(guess.key));
+}
+
+// Momentum m makes steps 1 / (1 - m) times as long, so a guessed rate follows the momentum of the run.
+std::string rate_for_momentum(const Options& options, const std::vector<Guess>& guesses) {
+  const auto guessed = std::ranges::find_if(
+      guesses, [](const Guess& guess) { return guess.condition == "sgd" && guess.key == "client.momentum"; });
+  const double planned = guessed == guesses.end() ? 0 : std::stod(guessed->value);
+  const double momentum = with_algorithm(options).real("client.momentum");
+  if (momentum == planned) return options.raw("client.lr");
+  std::ostringstream rate;
+  rate.precision(3);
+  rate << options.real("client.lr") * (1 - momentum) / (1 - planned);
+  return rate.str();
+}
+
+// `taken` gets the names of the settings that it sets.
+void take_guesses(Options& options, const std::vector<Guess>& guesses, const std::set<std::string>& withdrawn,
+                  std::vector<std::string>& taken) {
+  const auto take = [&](const std::string& condition, const std::string& only = "") {
+    for (const Guess& guess : guesses) {
+      if (guess.condition != condition || (!only.empty() && guess.key != only)) continue;
+      if (withdrawn.contains(guess.key) || is_answered(options, guess.key)) continue;
+      taken.push_back(guess.key);  // before the algorithm may refuse it
+      if (is_up_to_algorithm(options, guess)) {
+        taken.pop_back();
+      } else {
+        options.set(guess.key, guess.value);
+      }
+    }
+  };
+  take("", "client.optimizer");
+  const std::string optimizer = with_algorithm(options).text("client.optimizer");
+  take(optimizer);
+  if (optimizer == "sgd" && std::ranges::count(taken, "client.lr") > 0)
+    options.set("client.lr", rate_for_momentum(options, guesses));
+  Options by_epochs = options;
+  by_epochs.set("client.local_epochs", "1");
+  if (with_algorithm(by_epochs).integer("client.local_steps") > 0) take("steps");
+  take("");
+}
+
+}  // namespace
+
+void resolve_with_guesses(Options& options, const std::function<void(Options&)>& check) {
+  if (options.guesses().empty()) return check(options);
+  for (std::set<std::string> withdrawn;;) {
+    Options trial = options;
+    trial.drop_guesses();
+    std::vector<std::string> taken;
+    try {
+      take_guesses(trial, options.guesses(), withdrawn, taken);
+      check(trial);
+      options = std::move(trial);
+      return;
+    } catch (const ConfigError& error) {
+      const auto mention = [&](const std::string& key) { return mention_of(key, error.what()); };
+      const auto first = std::ranges::min_element(taken, {}, mention);
+      if (first == taken.end() || mention(*first) == std::string_view::npos) throw;
+      withdrawn.insert(*first);
+    }
+  }
+}
+
+void announce_guesses(const Options& given, const Options& resolved) {
+  const std::string& optimizer = resolved.text("client.optimizer");
+  const auto is_taken = [&](const std::string& key) {
+    return std::ranges::any_of(given.guesses(), [&](const Guess& guess) {
+      return guess.key == key && guess.value == resolved.raw(key);
+    });
+  };
+  std::vector<std::string> changes;
+  for (const Guess& guess : given.guesses()) {
+    if ((!guess.condition.empty() && guess.condition != optimizer) || is_answered(given, guess.key)) continue;
+    if (!is_taken(guess.key))
+      changes.push_back(with_value(resolved, guess.key) + " in place of " + guess.value);
+    if (guess.key == "client.local_epochs" && resolved.integer("client.local_steps") > 0 &&
+        !is_taken("client.local_steps"))
+      log_warning(with_value(resolved, "algorithm.name") + ": a round is not the guessed epoch but " +
+                  with_value(resolved, "client.local_steps") + ", so " + with_value(resolved, "run.rounds") +
+                  " may be too few");
+  }
+  if (!changes.empty()) log_info("guesses yield to the other settings: " + joined(changes));
+}
+
+std::size_t mention_of(const std::string& key, std::string_view message) {
+  for (std::size_t at = message.find(key); at != std::string_view::npos; at = message.find(key, at + 1)) {
+    const std::size_t end = at + key.size();
+    if (end == message.size() ||
+        (message[end] != '_' && std::isalpha(static_cast<unsigned char>(message[end])) == 0))
+      return at;
+  }
+  return std::string_view::npos;
+}
+
+}  // namespace gossamer

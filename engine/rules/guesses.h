@@ -1,0 +1,24 @@
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <string>
+#include <string_view>
+
+#include "core/options.h"
+
+// Chooses among the guesses of a configuration (Options::Guess), which gossamer init writes.
+namespace gossamer {
+
+// Sets the guesses that apply, drops all guesses, and calls `check`. If its ConfigError names a guessed
+// setting, begins again without that guess.
+void resolve_with_guesses(Options& options, const std::function<void(Options&)>& check);
+
+// Logs the guesses of `given` that have yielded to something else than the user's own value.
+void announce_guesses(const Options& given, const Options& resolved);
+
+// Returns the position of the whole name of a setting in a message, or npos: client.lr is not in
+// client.lr_schedule.
+std::size_t mention_of(const std::string& key, std::string_view message);
+
+}  // namespace gossamer

@@ -31,15 +31,16 @@ std::string measure_text(const Metric& metric, double value) {
   return text;
 }
 
-// For numbers, test_accuracy is R^2, as in metrics.jsonl.
+// For numbers, R^2 takes the place of the accuracy.
 std::string lines_of_measures(const Evaluation& outcome) {
-  char first[512];
-  std::snprintf(first, sizeof first, "test_accuracy %.4f\ntest_loss %.6g\nexamples %lld\n",
-                outcome.accuracy(), outcome.loss(), static_cast<long long>(outcome.count));
-  std::string text = first;
   const Measures measures = measures_of(outcome);
+  const std::string main = measures.are_of_numbers() ? "r2" : "accuracy";
+  char first[512];
+  std::snprintf(first, sizeof first, "test_%s %.4f\ntest_loss %.6g\nexamples %lld\n", main.c_str(),
+                measures.r2.value_or(outcome.accuracy()), outcome.loss(), static_cast<long long>(outcome.count));
+  std::string text = first;
   for (const Metric& metric : all_metrics().subspan(2)) {
-    if (const std::optional<double>& value = measures.*metric.value)
+    if (const std::optional<double>& value = measures.*metric.value; value && metric.name != main)
       text.append("test_").append(metric.name).append(" ").append(measure_text(metric, *value)).append("\n");
   }
   return text;

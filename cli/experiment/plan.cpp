@@ -148,7 +148,10 @@ class SweepPlanner {
       for (const std::string& text : parts_of(scope.text("measures"), ","))
         sweep.measures.push_back(measure_in(*measures, text));
     }
-    if (sweep.measures.empty()) sweep.measures.push_back(parse_measure("final test_accuracy"));
+    const Setting* target = scope.find("data.target");
+    const bool has_numbers = target != nullptr && target->value == "number";
+    if (sweep.measures.empty())
+      sweep.measures.push_back(parse_measure(has_numbers ? "final test_r2" : "final test_accuracy"));
     sweep.cells.emplace_back();
     std::vector<std::string> axes;
     for (const Setting& axis : fixed_) {

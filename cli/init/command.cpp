@@ -1,6 +1,7 @@
 // gossamer init: from a data file or folder to a configuration that trains on it.
 #include <algorithm>
 #include <cctype>
+#include <exception>
 #include <filesystem>
 #include <iostream>
 #include <memory>
@@ -97,6 +98,28 @@ Options from_data(Draft& draft, const std::string& place) {
   return options;
 }
 
+// Whole numbers may be classes or quantities. If they do not fit the module as classes, they are quantities.
+Options with_fitting_target(Draft& draft, const std::string& place) {
+  try {
+    return from_data(draft, place);
+  } catch (const Error&) {
+    const Options tried = draft.options();
+    if (draft.given().given("data.target") || tried.text("data.target") != "classes" ||
+        chosen_classes(tried).count <= 2)
+      throw;
+    const std::exception_ptr as_classes = std::current_exception();
+    Options given = draft.given();
+    given.set("data.target", "number");
+    draft = Draft(std::move(given));
+    try {
+      choose_kind(draft, place);
+      return from_data(draft, place);
+    } catch (const Error&) {
+      std::rethrow_exception(as_classes);
+    }
+  }
+}
+
 Options from_public_facts(Draft& draft, const CommandLine& line) {
   const double epsilon =
       number_of_flag(line, "private", 0.01, 1000.0, "an epsilon from 0.01 to 1000, such as 4");
@@ -132,6 +155,11 @@ void print_commands(const Options& options, const std::string& file) {
   std::cout << "\nWrote " << config << ". To train on this machine:\n\n    gossamer simulate " << config
             << '\n';
   const bool is_private = options.text("privacy.mechanism") != "none";
+#ifdef GOSSAMER_HAVE_MPI
+  if (!is_private && !options.changed("topology.name") && !options.changed("algorithm.name"))
+    std::cout << "\nOn a cluster:\n\n    mpirun -n " << options.raw("data.clients") << " gossamer train "
+              << config << " --topology.name ring --algorithm.name sync_sgd\n";
+#endif
   if (is_private && options.text("server.evaluate") == "never")
     std::cout
         << "\nWith --server.evaluate server it tests on held-out rows, which epsilon then does not cover.\n";
@@ -175,8 +203,8 @@ int init_command(const CommandLine& line) {
 
   init::Draft draft(line.options);
   init::choose_kind(draft, place);
-  const Options options =
-      line.extra.contains("private") ? init::from_public_facts(draft, line) : init::from_data(draft, place);
+  const Options options = line.extra.contains("private") ? init::from_public_facts(draft, line)
+                                                         : init::with_fitting_target(draft, place);
   init::note_training(draft, options);
 
   const std::string text =

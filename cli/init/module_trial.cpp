@@ -2,6 +2,7 @@
 
 #include <torch/torch.h>
 
+#include <algorithm>
 #include <vector>
 
 #include "cli/run/initial_model.h"
@@ -69,7 +70,7 @@ ModuleTraits traits_of_module(Options options, const ExampleShape& shape) {
   options.set("model.fast_layers", "false");
   const auto model = make_model(options, shape);
   if (!options.text("model.initial").empty()) load_initial_model(options, *model);
-  std::int64_t all = 0, heavy = 0, kernels = 0, matrices = 0;
+  std::int64_t all = 0, heavy = 0;
   ModuleTraits traits;
   const auto& tensors = model->layout()->tensors();
   for (std::size_t i = 0; i < model->parameters().size(); ++i) {
@@ -77,12 +78,15 @@ ModuleTraits traits_of_module(Options options, const ExampleShape& shape) {
     traits.is_trained = traits.is_trained || is_trained_norm(tensors[i], values);
     all += values.numel();
     heavy += has_heavy_tails(values) ? values.numel() : 0;
-    kernels += values.dim() > 3 ? 1 : 0;
-    matrices += values.dim() == 2 ? 1 : 0;
   }
   traits.is_trained = traits.is_trained || 2 * heavy > all;
   constexpr std::int64_t kLayersOfHead = 3;
-  traits.is_convolutional = matrices <= kernels + kLayersOfHead;
+  const auto with_axes = [&](std::size_t axes) {
+    return std::ranges::count_if(tensors,
+                                 [&](const TensorSpec& tensor) { return tensor.shape.size() == axes; });
+  };
+  const auto kernels = with_axes(4) + with_axes(5);
+  traits.is_convolutional = kernels > 0 && with_axes(2) <= kernels + kLayersOfHead;
   return traits;
 }
 

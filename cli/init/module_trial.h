@@ -7,10 +7,10 @@
 // as a run would.
 namespace gossamer::init {
 
-// What the trainable weights of a user's module tell about its recipe.
+// What the weights of a user's module tell about its recipe.
 struct ModuleTraits {
-  bool is_trained = false;
-  bool is_convolutional = true;  // or without a deep part that trains
+  bool is_trained = false;        // frozen weights do not count
+  bool is_convolutional = false;  // mostly, with kernels of two or three axes
 };
 ModuleTraits traits_of_module(Options options, const ExampleShape& shape);
 

@@ -53,9 +53,9 @@ void describe_shape(Draft& draft, const Options& loaded, const FederatedData& da
       sites.push_back(std::to_string(client) + " = " + name);
   }
   // The split that the configuration gets holds out about that many.
-  draft.note("examples", std::to_string(sizes.examples + data.test()->size()) + ", about " +
-                             std::to_string(tests) + " of them to test on, each of " +
-                             joined(extents, " x ") + " values");
+  draft.note("examples", std::to_string(sizes.examples + data.test()->size()) +
+                             (data.source().held_out ? ", about " : ", ") + std::to_string(tests) +
+                             " of them to test on, each of " + joined(extents, " x ") + " values");
   const bool natural = loaded.text("data.partition") == "natural";
   draft.note("clients", !sites.empty() ? first_few(sites)
                         : natural
@@ -196,8 +196,8 @@ Recipe train_on_pictures(Draft& draft, const ExampleShape& shape, const Sizes& s
     draft.note("advice",
                "so few photos learn far better from a pretrained network; docs/images.md has a recipe");
   draft.prefer("run.rounds", rounds_for(sizes, 600'000, module.is_trained ? 20 : 50));
-  return {batch_for(sizes, 20, is_built_in ? 4 : kBatchOfNorms, 32), module.is_convolutional ? "" : "adamw",
-          "0.02", "0.9", module.is_convolutional ? "0.003" : "0.001"};
+  return {batch_for(sizes, 20, is_built_in ? 4 : kBatchOfNorms, 32), is_built_in ? "" : "adamw", "0.02",
+          "0.9", is_built_in || module.is_convolutional ? "0.003" : "0.001"};
 }
 
 // A fifth of a corpus is far more than a test needs. Returns the number of test examples.
@@ -270,7 +270,7 @@ void choose_training(Draft& draft, const Options& loaded, const FederatedData& d
   } else if (has_users_module(draft.given()) &&
              std::ranges::count(shape.arrays, "input_ids", &InputArray::name) > 0) {
     recipe = train_on_token_arrays(draft, sizes);
-  } else if (are_pictures && (extents.size() > 2 || !has_users_module(draft.given()))) {
+  } else if (are_pictures) {
     recipe = train_on_pictures(draft, shape, sizes, module);
   } else {
     recipe = train_on_vectors(draft, shape, sizes);

@@ -35,7 +35,7 @@ class Pictures(Init):
 
     def assert_tests_on_the_23(self):
         self.init("set", "--run.rounds", "10", "--data.clients", "1")
-        self.assertIn("about 23 of them to test on", self.said)
+        self.assertIn(", 23 of them to test on", self.said)
         self.assertNotIn("taken for one class", self.said)
         self.assertEqual(self.trained()["final_test_accuracy"], 1)
 
@@ -139,6 +139,12 @@ class Arrays(Init):
             self.assert_has(self.init("masks.npz", "--run.rounds", "20", *save(torch.nn.Conv2d(3, 2, 1))), wanted)
             self.assertGreater(self.trained()["final_test_iou"], .95)
 
+    def test_whole_numbers_are_quantities_if_the_module_has_no_classes(self):
+        x = numpy.random.default_rng(1).normal(size=(200, 3))
+        numpy.savez("counts.npz", x_train=x, y_train=(x * 90 + 2000).astype("int32"))
+        self.assert_has(self.init("counts.npz", *save(torch.nn.Linear(3, 3))),
+                        {"data.target": "number", "data.standardize_target": "true", "data.classes": None})
+
     def test_several_large_numbers_share_one_scale(self):
         x = numpy.random.default_rng(1).normal(size=(400, 3))
         y = x * 900 + [20000, 21000, 23000]
@@ -146,6 +152,8 @@ class Arrays(Init):
         self.init("load.npz", "--run.rounds", "20")
         self.assertGreater(self.trained()["final_test_r2"], .9)
         self.assertNotIn("accuracy", self.said)
+        self.assertRegex(self.gossamer("evaluate", "out/config.ini", "--model", "out/model.safetensors"),
+                         r"^test_r2 0.9\d+\ntest_loss .*\nexamples .*\ntest_rmse .*\ntest_mae .*\n$")
         scale = pathlib.Path("out/config.ini").read_text().split("shared_scale = ")[1].split()[0].split(",")[-1]
         numpy.testing.assert_allclose([float(part) for part in scale.split("/")], [y[:300].mean(), y[:300].std()], 1e-5)
 

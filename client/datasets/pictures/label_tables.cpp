@@ -70,7 +70,6 @@ std::optional<PictureRows> rows_of_pictures(const LabelTable& table, const fs::p
   const std::vector<std::uint8_t> bytes = read_data_file(table.file, kMostBytes);
   const std::string text = plain_text({bytes.begin(), bytes.end()});
   PictureRows found{{}, std::vector<Fields>(pictures.size())};
-  std::map<std::size_t, PictureRows> by_column;
   TableText rows(text);
   for (TableText::Row row; rows.next(row);) {
     if (found.header.empty()) found.header.assign(row.fields.begin(), row.fields.end());
@@ -78,22 +77,22 @@ std::optional<PictureRows> rows_of_pictures(const LabelTable& table, const fs::p
       std::string name(row.fields[column]);
       std::ranges::replace(name, '\\', '/');
       const fs::path path = name;
+      // Other numbers may match numbered images by chance.
+      if (rows.number(name) && !has_word(found.header[column], "id")) continue;
       auto place = places.find(path.filename().string());
-      if (place == places.end() && !rows.number(name)) place = places.find(path.stem().string());
+      if (place == places.end()) place = places.find(path.stem().string());
       if (place == places.end()) continue;
       const bool is_here = std::ranges::count(path, folder.filename()) > 0;
       if (!is_here && (has_word(path.parent_path().string(), "train") ||
                        (!table.is_of_folder && trained.contains(place->first))))
-        continue;
-      Fields& own = by_column.try_emplace(column, found).first->second.rows[place->second];
-      own = own.empty() ? Fields(row.fields.begin(), row.fields.end()) : Fields{""};  // twice: no class
+        break;
+      if (!found.rows[place->second].empty()) return std::nullopt;
+      found.rows[place->second].assign(row.fields.begin(), row.fields.end());
+      break;
     }
   }
-  // Numbered rows may match numbered images by chance, so a later column counts first.
-  for (auto column = by_column.rbegin(); column != by_column.rend(); ++column) {
-    if (std::ranges::none_of(column->second.rows, &Fields::empty)) return std::move(column->second);
-  }
-  return std::nullopt;
+  if (std::ranges::any_of(found.rows, &Fields::empty)) return std::nullopt;
+  return found;
 }
 
 // The class of each picture; empty unless the column has nothing but classes, and several of them. Boxes may

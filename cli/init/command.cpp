@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "cli/commands.h"
 #include "cli/flags.h"
@@ -88,7 +89,6 @@ void name_run(Draft& draft, const std::string& place) {
 Options from_data(Draft& draft, const std::string& place) {
   choose_data(draft);
   Options loaded = draft.options();
-  take_keys_of_initial_model(loaded, DataUser::all_clients);
   name_run(draft, place);
   // The data is read as a run reads it, so a file that a run would refuse is refused now.
   const std::unique_ptr<FederatedData> data = make_dataset(loaded);
@@ -201,7 +201,9 @@ int init_command(const CommandLine& line) {
   // The findings replace the readers' lines of information.
   if (line.verbosity == 0) set_up_logging(-1, line.options.flag("run.timestamps"));
 
-  init::Draft draft(line.options);
+  Options given = line.options;
+  take_keys_of_initial_model(given, DataUser::all_clients);
+  init::Draft draft(std::move(given));
   init::choose_kind(draft, place);
   const Options options = line.extra.contains("private") ? init::from_public_facts(draft, line)
                                                          : init::with_fitting_target(draft, place);

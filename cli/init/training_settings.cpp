@@ -195,7 +195,11 @@ Recipe train_on_pictures(Draft& draft, const ExampleShape& shape, const Sizes& s
   if (sizes.examples < kFewPictures && draft.options().text("data.dataset") == "pictures" && is_built_in)
     draft.note("advice",
                "so few photos learn far better from a pretrained network; docs/images.md has a recipe");
-  draft.prefer("run.rounds", rounds_for(sizes, 600'000, module.is_trained ? 20 : 50));
+  // A few images give a deep network few steps per epoch.
+  constexpr std::int64_t kFewestSteps = 500;
+  const std::int64_t for_steps = is_built_in ? 0 : kFewestSteps / (1 + sizes.per_client() / kBatchOfNorms);
+  draft.prefer("run.rounds",
+               rounds_for(sizes, 600'000, module.is_trained ? 20 : std::max<std::int64_t>(50, for_steps)));
   return {batch_for(sizes, 20, is_built_in ? 4 : kBatchOfNorms, 32), is_built_in ? "" : "adamw", "0.02",
           "0.9", is_built_in || module.is_convolutional ? "0.003" : "0.001"};
 }
@@ -232,7 +236,7 @@ Recipe train_on_text(Draft& draft) {
 // The usual rates for new weights destroy trained ones.
 void fit_to_trained_weights(Draft& draft, Recipe& recipe, bool has_convolutions) {
   draft.note("module", "its weights look trained, so the learning rates are those of fine-tuning");
-  recipe.sgd_rate = has_convolutions ? "0.005" : "0.001";
+  recipe.sgd_rate = has_convolutions ? "0.01" : "0.001";
   recipe.momentum = "0.9";
   recipe.adam_rate = has_convolutions ? "0.0003" : "0.00005";
 }

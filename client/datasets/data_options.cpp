@@ -164,7 +164,7 @@ std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user) {
     data = with_shared_examples(options, std::move(data));
     options.set_default("data.clients", std::to_string(data->clients()));
     if (own && !splits_by_site(options))
-      log_info("data.own = true: in one process the clients share the data; data.partition divides it");
+      log_info("data.own = true: this process has the data of all clients; data.partition divides it");
   }
   list_data_limits(options, data->shape(), held_out, user);
   if (own || have_categories(data->shape().names)) name_columns(options, data->shape());

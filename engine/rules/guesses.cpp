@@ -61,7 +61,8 @@ std::string rate_for_momentum(const Options& options, const std::vector<Guess>& 
   if (momentum == planned) return options.raw("client.lr");
   std::ostringstream rate;
   rate.precision(3);
-  rate << options.real("client.lr") * (1 - momentum) / (1 - planned);
+  constexpr double kMostFactor = 5;  // momentum also smooths the steps
+  rate << options.real("client.lr") * std::min(kMostFactor, (1 - momentum) / (1 - planned));
   return rate.str();
 }
 
@@ -102,7 +103,7 @@ void resolve_with_guesses(Options& options, const std::function<void(Options&)>&
     try {
       take_guesses(trial, options.guesses(), withdrawn, taken);
       check(trial);
-      options = std::move(trial);
+      options = trial;  // in place, since callers hold references to values
       return;
     } catch (const ConfigError& error) {
       const auto mention = [&](const std::string& key) { return mention_of(key, error.what()); };

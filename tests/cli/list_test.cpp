@@ -44,7 +44,15 @@ TEST(List, ShowsEveryKindOnceAndAligned) {
             "\n"
             "compressors (compression.up, compression.down)\n"
             "  none   floats as they are\n"
-            "  top_k  the largest entries  Aji, Heafield: Sparse communication, 2017\n");
+            "  top_k  the largest entries\n"
+            "         (Aji, Heafield: Sparse communication, 2017)\n");
+}
+
+TEST(List, FitsEightyColumns) {
+  std::vector<MethodGroup> groups = make_groups();
+  const std::string first(71, 'a');
+  groups[0].methods[0].help = first + " and more";
+  EXPECT_EQ(list_methods(groups, "models"), "models (model.name)\n  mlp    " + first + "\n         and more\n");
 }
 
 TEST(List, ShowsOneKind) {

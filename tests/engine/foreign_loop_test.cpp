@@ -40,7 +40,7 @@ std::vector<std::string> other_values(const OptionSpec& spec) {
       const bool fits = spec.kind == OptionKind::real || number > 1;
       if (fits && number > spec.minimum && number <= spec.maximum) values.push_back(shortest(number));
     }
-    if (spec.kind == OptionKind::integer && spec.maximum == 1) values.emplace_back("1");
+    if (spec.kind == OptionKind::integer && spec.maximum <= 2) values.emplace_back("1");
     if (spec.minimum > 1) values.push_back(shortest(spec.minimum + 2));
   }
   std::erase(values, spec.default_value);

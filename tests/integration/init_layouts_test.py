@@ -84,10 +84,10 @@ class Tokens(Init):
         pathlib.Path("text").mkdir()
         pathlib.Path("text/input.txt").write_text("A:\nthe text that the tokens were made from\n")
         self.tokens = numpy.random.default_rng(2).integers(0, 300, 9 * 400)
+        self.module = save(torch.nn.Embedding(300, 300))
 
     def model_of(self, folder):
-        module = save(torch.nn.Embedding(300, 300)) if not pathlib.Path("net.pt").exists() else ("--model.file", "net.pt")
-        self.keys = self.init(folder, "--data.tokens.window", "8", "--run.rounds", "1", *module)
+        self.keys = self.init(folder, "--data.tokens.window", "8", "--run.rounds", "1", *self.module)
         return self.trained()["model_sha256"]
 
     def test_bare_and_sharded_files_train_like_arrays(self):
@@ -95,7 +95,7 @@ class Tokens(Init):
         numpy.save("text/train.npy", train)
         numpy.save("text/val.npy", test)
         wanted = self.model_of("text")
-        for kind, mark in ("uint16", None), ("uint32", None), ("int64", None), ("uint16", 20240520), ("uint32", 20240801):
+        for kind, mark in ("uint16", 0), ("uint32", 0), ("int64", 0), ("uint16", 20240520), ("uint32", 20240801):
             for file in pathlib.Path("text").glob("*.[nb]*"):
                 file.unlink()
             files = {"web_train_000002": train[900:], "web_train_000001": train[:900], "web_val_000000": test}
@@ -136,7 +136,7 @@ class Arrays(Init):
         for y, wanted in ((bordered, {"data.ignore_index": "255", "data.classes": "2"}),
                           (x[..., 0], {"data.ignore_index": None, "data.classes": "0,255"})):
             numpy.savez("masks.npz", x_train=x, y_train=y)
-            self.assert_has(self.init("masks.npz", "--run.rounds", "20", *save(torch.nn.Conv2d(3, 2, 1))), wanted)
+            self.assert_has(self.init("masks.npz", *save(torch.nn.Conv2d(3, 2, 1))), wanted)
             self.assertGreater(self.trained()["final_test_iou"], .95)
 
     def test_whole_numbers_are_quantities_if_the_module_has_no_classes(self):

@@ -1,14 +1,16 @@
 #!/usr/bin/python3
 """The guesses of gossamer init under other optimizers and algorithms, and with a user's module."""
 
+import json
 import pathlib
 import re
+import subprocess
 import unittest
 
 import numpy
 import torch
 
-from fleets import address_of, lacks
+from fleets import LIMIT_S, PROGRAM, address_of, lacks
 from init_test import Init, keys_in
 
 RING = "--topology.name ring --algorithm.name sync_sgd".split()
@@ -41,8 +43,8 @@ class Guesses(WithRows):
             "--client.optimizer adam": {"client.lr": "0.003", "client.momentum": None},
             "--client.optimizer adamw": {"client.lr": "0.003", "client.weight_decay": "0.01"},
             "--client.optimizer adagrad": {"client.lr": "0.01", "client.lr_schedule": "cosine"},
-            "--client.momentum 0.5": {"client.lr": "0.1"},
-            "--algorithm.name scaffold": {"client.lr": "0.2", "client.momentum": "0"},
+            "--client.momentum 0.8": {"client.lr": "0.04"},
+            "--algorithm.name scaffold": {"client.lr": "0.1", "client.momentum": "0"},
             "--algorithm.name fedsgd": {"client.lr": "0.3", "client.batch_size": "0", "client.momentum": "0"},
             "--algorithm.name easgd": {"client.local_steps": "20", "client.momentum": "0"},
             "--client.local_steps 7": {"client.local_steps": "7"},
@@ -58,6 +60,24 @@ class Guesses(WithRows):
                 self.assertNotIn("warning", self.said)
                 self.assert_has(of_init, {key: value for key, value in of_run[choice].items()
                                           if key.startswith(("client.", "cohort.", "run."))})
+
+    def test_no_method_is_refused_for_a_guess(self):
+        self.init("images.npz", "--model.name", "logistic", "--data.clients", "24")
+        text = pathlib.Path("it.ini").read_text()
+        pathlib.Path("plain.ini").write_text(text[:text.index("[guess.")])
+        choices = [(f"--{kind['chooser']}", method["name"])
+                   for kind in json.loads(self.gossamer("list", "--json"))["registries"] for method in kind["methods"]
+                   if kind["chooser"] in ("algorithm.name", "client.optimizer", "sync.mode", "topology.name")]
+        self.assertGreater(len(choices), 30)
+        for choice in choices:
+            plain, guessed = (subprocess.run([PROGRAM, "simulate", file, "--dry-run", *choice], capture_output=True,
+                                             text=True, timeout=LIMIT_S) for file in ("plain.ini", "it.ini"))
+            self.assertLessEqual(guessed.returncode, plain.returncode, f"{choice}: {guessed.stderr}")
+
+    def test_the_model_of_an_earlier_run_is_kept(self):
+        self.init("rows.npz", "--run.rounds", "2", "--model.mlp.hidden", "7")
+        self.trained()
+        self.assert_has(self.init("rows.npz", "--model.initial", "out/model.safetensors"), {"model.mlp.hidden": "7"})
 
     def test_flags_and_edited_values_win(self):
         self.init("rows.npz")
@@ -146,7 +166,8 @@ class TrainedStart(WithRows):
 
     def setUp(self):
         super().setUp()
-        net = torch.nn.Sequential(torch.nn.Linear(8, 32), torch.nn.LayerNorm(32), torch.nn.ReLU(), torch.nn.Linear(32, 3))
+        net = torch.nn.Sequential(torch.nn.Linear(8, 32), torch.nn.LayerNorm(32), torch.nn.ReLU(),
+                                  torch.nn.Linear(32, 3))
         optimizer = torch.optim.Adam(net.parameters(), .02)
         for _ in range(100):
             optimizer.zero_grad()
@@ -165,7 +186,8 @@ class TrainedStart(WithRows):
     @unittest.skipIf(lacks("ZeroMQ"), "built without ZeroMQ")
     def test_sites_take_the_servers_recipe_and_compare_for_themselves(self):
         address = address_of(self.free_port())
-        server = self.launch(f"server it.ini --data.clients 1 --client.optimizer adam --client.lr 3 --server.listen {address}")
+        server = self.launch("server it.ini --data.clients 1 --client.optimizer adam --client.lr 3 "
+                             f"--server.listen {address}")
         site = self.launch(f"client it.ini --data.clients 1 --client.id 0 --server.connect {address}")
         self.finish(server, site)
         self.assertRegex(site.said(), self.LOST)

@@ -62,13 +62,17 @@ TEST_F(TokenFile, NoTokenIsInTwoExamples) {
 
 TEST_F(TokenFile, ItsEndIsHeldOut) { EXPECT_EQ(*positions_in(*load()->test()).begin(), 800); }
 
-TEST_F(TokenFile, BareValuesNeedTheirType) {
+TEST_F(TokenFile, BareValuesNeedTheirTypeUnlessTheirBytesShowIt) {
   const auto expected = positions_in(*load()->client(0));
   file_ = folder_.write("train.bin", text_.substr(text_.size() - 1003 * sizeof(std::int32_t)));
   EXPECT_EQ(positions_in(*load("data.tokens.type", "int32")->client(0)), expected);
-  EXPECT_THAT([&] { load(); }, ThrowsMessage<ConfigError>(HasSubstr("data.tokens.type")));
+  EXPECT_EQ(positions_in(*load()->client(0)), expected);
   EXPECT_THAT([&] { load("data.tokens.type", "int64"); },
               ThrowsMessage<FileError>(HasSubstr("ends within a value")));
+  std::string letters;
+  for (int i = 0; i < 300; ++i) letters += "one byte per letter";
+  file_ = folder_.write("train.bin", letters);
+  EXPECT_THAT([&] { load(); }, ThrowsMessage<ConfigError>(HasSubstr("data.tokens.type")));
 }
 
 TEST_F(TokenFile, ATypeThatIsTooNarrowIsRefused) {

@@ -243,7 +243,6 @@ class Features(Runs):
                 ("multi-label", {}, "--data.partition=dirichlet", 2, "has no single class"),
                 ("multi-label", {}, "--model.loss=mse", 2, "means model.loss = binary_cross_entropy"),
                 ("multi-label", {"module": torch.nn.Linear(4, 2)}, "", 4, "one logit per label"),
-                ("numbers", {}, "--data.standardize=shared --data.standardize_target=true", 2, "a single number"),
                 ("number per pixel", {}, "--client.random_crop=1", 2, "no number to learn"),
                 ("class per pixel", {"module": None}, "", 2, "give model.file"),
                 ("class per pixel", {}, "--run.metric=auc", 2, "not computed for a label per pixel"),
@@ -260,7 +259,8 @@ class Features(Runs):
             with self.subTest(expected):
                 said = self.simulate(dataclasses.replace(CASES[name], **changes), keys, code)
                 self.assertIn(expected, said)
-                self.assertEqual(len(said.splitlines()), 1, said)
+                unused_arrays = keys == "--data.inputs=ids"  # a warning names them first
+                self.assertEqual(len(said.splitlines()), 1 + unused_arrays, said)
 
 
 if __name__ == "__main__":

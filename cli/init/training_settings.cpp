@@ -131,7 +131,7 @@ struct Recipe {
   std::string sgd_rate{}, momentum{}, adam_rate{};
   std::string penalty{};  // L2, for sgd and adam
   std::string schedule = "cosine", clip = "5";
-  std::int64_t most_steps = 0;  // of a round; 0: an epoch
+  std::int64_t most_steps = 0;  // per round; 0: an epoch
 };
 
 void write_recipe(Draft& draft, const Recipe& recipe, const Sizes& sizes) {

@@ -33,6 +33,7 @@ Measures measure_sample(Model& model, const Options& options,
   constexpr std::int64_t kMostExamples = 1000;
   const std::int64_t count = std::min(tests->size(), kMostExamples);
   std::vector<std::uint32_t> indices;
+  indices.reserve(static_cast<std::size_t>(count));
   for (std::int64_t i = 0; i < count; ++i)
     indices.push_back(static_cast<std::uint32_t>(i * tests->size() / count));
   return measures_of(

@@ -64,11 +64,15 @@ void check_optimizers(const Options& options) {
   // It refuses its own keys: here also in a server, which would wait for clients that have given up.
   static_cast<void>(client_optimizers().make(options, 1));
   const std::string prefix = "server." + options.text("server.optimizer");
-  const std::string correction = prefix + ".bias_correction";
-  if (options.schema().find(correction) == nullptr || !options.flag(correction)) return;
-  const std::string beta = prefix + (options.real(prefix + ".beta1") == 1 ? ".beta1" : ".beta2");
-  if (options.real(beta) == 1)
-    refuse(beta + " = 1: " + correction + " = true divides by 1 - beta^round; expected less than 1");
+  const std::string beta1 = prefix + ".beta1", correction = prefix + ".bias_correction";
+  if (options.schema().find(beta1) == nullptr) return;
+  if (options.schema().find(correction) != nullptr && options.flag(correction)) {
+    const std::string beta = options.real(beta1) == 1 ? beta1 : prefix + ".beta2";
+    if (options.real(beta) == 1)
+      refuse(beta + " = 1: " + correction + " = true divides by 1 - beta^round; expected less than 1");
+  }
+  refuse_if(static_cast<float>(options.real(beta1)) == 1, options, beta1,
+            "no update would move the model; expected less than 1");
 }
 
 // Steps of adaptive optimizers are as long as their rate, however small gradients are: SGD's rate ruins a

@@ -80,6 +80,8 @@ ModuleTraits traits_of_module(Options options, const ExampleShape& shape) {
     heavy += has_heavy_tails(values) ? values.numel() : 0;
   }
   traits.is_trained = traits.is_trained || 2 * heavy > all;
+  constexpr std::size_t kTiny = 10'000;
+  traits.is_tiny = model->layout()->size() < kTiny;
   constexpr std::int64_t kLayersOfHead = 3;
   const auto with_axes = [&](std::size_t axes) {
     return std::ranges::count_if(tensors,

@@ -200,8 +200,12 @@ Recipe train_on_pictures(Draft& draft, const ExampleShape& shape, const Sizes& s
   const std::int64_t for_steps = is_built_in ? 0 : kFewestSteps / (1 + sizes.per_client() / kBatchOfNorms);
   draft.prefer("run.rounds",
                rounds_for(sizes, 600'000, module.is_trained ? 20 : std::max<std::int64_t>(50, for_steps)));
+  // Narrow layers have large weights, and Adam's steps do not grow with them.
+  const char* const adam_rate = module.is_tiny                           ? "0.01"
+                                : is_built_in || module.is_convolutional ? "0.003"
+                                                                         : "0.001";
   return {batch_for(sizes, 20, is_built_in ? 4 : kBatchOfNorms, 32), is_built_in ? "" : "adamw", "0.02",
-          "0.9", is_built_in || module.is_convolutional ? "0.003" : "0.001"};
+          "0.9", adam_rate};
 }
 
 // A fifth of a corpus is far more than a test needs. Returns the number of test examples.

@@ -148,6 +148,13 @@ class Modules(WithRows):
         self.assertGreater(self.trained()["final_test_accuracy"], .8)
         self.assertNotIn("warning", self.said)
 
+    def test_a_tiny_module_for_images_takes_longer_steps(self):
+        for width, trains_body, rate in (8, True, "0.01"), (64, True, "0.001"), (64, False, "0.001"):
+            body = torch.nn.Linear(256, width).requires_grad_(trains_body)
+            layers = torch.nn.Flatten(), body, torch.nn.ReLU(), torch.nn.Linear(width, 3)
+            self.init("images.npz", *save(torch.nn.Sequential(*layers)))
+            self.assert_has(self.resolved(), {"client.optimizer": "adamw", "client.lr": rate})
+
     def test_no_file_is_written_for_a_module_that_does_not_fit(self):
         self.assertIn("net.pt", self.gossamer("init", "rows.npz", *save(torch.nn.Linear(9, 3)), code=4))
         # Only the real values are beyond the table.

@@ -152,7 +152,7 @@ script() {
 
 # The slow tests of each part. The part `slow` has all others.
 declare -A slow_tests=(
-  [current]='current|^oracles\.pretrained'
+  [current]='current|^oracles\.(pretrained|families)'
   [cuda]='_on_fibres_tests$|^integration\.gpu_stand_in_slow$|^oracles\.gpu_stand_in$'
   [wheel]='^python\.installed_from'
   [oracles]='^oracles\.(.*_long|pipelines|peers|on-demand)$'

@@ -11,7 +11,7 @@ namespace gossamer::init {
 struct ModuleTraits {
   bool is_trained = false;        // frozen weights do not count
   bool is_convolutional = false;  // mostly, with kernels of two or three axes
-  bool is_tiny = false;  // frozen weights count
+  bool is_tiny = false;           // frozen weights count
 };
 ModuleTraits traits_of_module(Options options, const ExampleShape& shape);
 

@@ -6,6 +6,7 @@
 #include <stdexcept>
 #include <utility>
 
+#include "client/models/kernels/channels_last.h"
 #include "client/models/layers.h"
 
 namespace gossamer {
@@ -286,6 +287,8 @@ at::Tensor NetworkModel::run_convolution(const Step& step, const at::Tensor& x) 
   at::Tensor y;
   if (step.tensors.size() == 2) {
     y = apply_convolution(x, layer_of(step), operation.padding, operation.stride);
+  } else if (x.is_cpu() && is_narrow_shortcut(weight(step, 0), operation.stride)) {
+    y = at::conv2d(channels_first(x), weight(step, 0), /*bias=*/{}, operation.stride, operation.padding);
   } else {
     // A batch norm follows, which works with the channels last.
     const at::Tensor image = x.is_cpu() ? x.contiguous(at::MemoryFormat::ChannelsLast) : x;

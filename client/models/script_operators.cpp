@@ -83,18 +83,12 @@ at::Tensor fast_convolution(const at::Tensor& x, const at::Tensor& weight, const
   return taps ? tap_convolution(x, weight, bias, *taps) : at::Tensor();
 }
 
-// If the channels are last and fill no vector register, oneDNN's backward pass writes beyond its buffer.
-bool is_narrow_shortcut(const at::Tensor& weight, at::IntArrayRef stride) {
-  return weight.dim() == 4 && weight.size(1) < 16 && weight.size(2) * weight.size(3) == 1 &&
-         of_both_axes(stride) != 1;
-}
-
 at::Tensor script_convolution(const at::Tensor& x, const at::Tensor& weight, const OptionalTensor& bias,
                               at::IntArrayRef stride, at::IntArrayRef padding, at::IntArrayRef dilation,
                               std::int64_t groups) {
   at::Tensor y = fast_convolution(x, weight, bias, stride, padding, dilation, groups);
   if (y.defined()) return y;
-  const bool takes_any_layout = groups == 1 && !is_narrow_shortcut(weight, stride);
+  const bool takes_any_layout = groups == 1 && !is_narrow_shortcut(weight, of_both_axes(stride));
   // A stem's result is many times its input, and the next layers want the channels last.
   if (takes_any_layout && is_host_convolution(x, weight, bias) && x.size(1) == 3 &&
       is_multiple(weight.size(0), kPanelColumns))

@@ -49,6 +49,10 @@ at::Tensor channels_first(const at::Tensor& x) {
   return has_floats_in_order(x, true) ? LayoutNode::apply(x) : x.contiguous();
 }
 
+bool is_narrow_shortcut(const at::Tensor& weight, std::int64_t stride) {
+  return weight.dim() == 4 && weight.size(1) < 16 && weight.size(2) * weight.size(3) == 1 && stride != 1;
+}
+
 at::Tensor empty_channels_last(at::IntArrayRef sizes) {
   return at::empty(sizes, at::kFloat, at::MemoryFormat::ChannelsLast);
 }

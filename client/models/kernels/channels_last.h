@@ -2,6 +2,8 @@
 
 #include <ATen/core/Tensor.h>
 
+#include <cstdint>
+
 // Images [examples, channels, height, width] and sequences [examples, channels, steps] whose channels are
 // last in memory.
 namespace gossamer {
@@ -10,6 +12,10 @@ namespace gossamer {
 // take less time than ATen.
 at::Tensor channels_last(const at::Tensor& x);
 at::Tensor channels_first(const at::Tensor& x);
+
+// Returns whether a convolution needs its input's channels first. If they are last and fill no vector
+// register, oneDNN's backward pass of a 1 x 1 kernel with a stride writes beyond its buffer.
+bool is_narrow_shortcut(const at::Tensor& weight, std::int64_t stride);
 
 // An image of floats.
 at::Tensor empty_channels_last(at::IntArrayRef sizes);

@@ -39,6 +39,17 @@ TEST(Models, SayHowManyExamplesTheyNeed) {
   }
 }
 
+TEST(Models, AResNetOfFewChannelsDescends) {
+  const auto batch = batch_of(images(3, 16), 8);
+  for (const char* channels : {"1", "2", "7", "12"}) {
+    const auto model = make_model(model_options({{"model.name", "resnet18"}, {"model.resnet18.channels", channels}}), images(3, 16));
+    const float first = step(*model, batch, 0.05F);
+    float last = first;
+    for (int i = 0; i < 20; ++i) last = step(*model, batch, 0.05F);
+    EXPECT_LT(last, first) << channels;
+  }
+}
+
 class EveryModel : public ::testing::TestWithParam<std::string> {};
 INSTANTIATE_TEST_SUITE_P(Models, EveryModel, ::testing::ValuesIn(models().names()),
                          [](const auto& test) { return test.param; });

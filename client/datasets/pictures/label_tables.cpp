@@ -52,11 +52,11 @@ std::string without_zeros(std::string_view name) {
   return plain_text(std::string(name));
 }
 
-using Fields = std::vector<std::string>;
+using LabelRow = std::vector<std::string>;
 
 struct PictureRows {
-  Fields header;
-  std::vector<Fields> rows;  // one per picture
+  LabelRow header;
+  std::vector<LabelRow> rows;  // one per picture
 };
 
 // Not set unless each picture has exactly one row.
@@ -69,7 +69,7 @@ std::optional<PictureRows> rows_of_pictures(const LabelTable& table, const fs::p
   for (std::size_t i = 0; i < pictures.size(); ++i) places[fs::path(pictures[i]).stem().string()] = i;
   const std::vector<std::uint8_t> bytes = read_data_file(table.file, kMostBytes);
   const std::string text = plain_text({bytes.begin(), bytes.end()});
-  PictureRows found{{}, std::vector<Fields>(pictures.size())};
+  PictureRows found{{}, std::vector<LabelRow>(pictures.size())};
   TableText rows(text);
   for (TableText::Row row; rows.next(row);) {
     if (found.header.empty()) found.header.assign(row.fields.begin(), row.fields.end());
@@ -91,7 +91,7 @@ std::optional<PictureRows> rows_of_pictures(const LabelTable& table, const fs::p
       break;
     }
   }
-  if (std::ranges::any_of(found.rows, &Fields::empty)) return std::nullopt;
+  if (std::ranges::any_of(found.rows, &LabelRow::empty)) return std::nullopt;
   return found;
 }
 
@@ -100,7 +100,7 @@ std::optional<PictureRows> rows_of_pictures(const LabelTable& table, const fs::p
 std::vector<std::size_t> classes_in_column(const PictureRows& table, std::size_t column,
                                            const std::map<std::string, std::size_t>& classes) {
   std::vector<std::size_t> found;
-  for (const Fields& row : table.rows) {
+  for (const LabelRow& row : table.rows) {
     if (column >= row.size()) return {};
     auto known = classes.find(without_zeros(row[column]));
     if (known == classes.end())

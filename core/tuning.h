@@ -9,8 +9,8 @@ namespace gossamer {
 // mapped, faulted in page by page and unmapped again. Costs memory that is freed but not given back. Does
 // nothing where the C library has no such setting.
 void tune_allocator();
-// After that, for a process that does not train: blocks of this size and more go back to the system when they
-// are freed. Otherwise the gaps between copies of a large model take as much as two more copies.
+// After that, for a server or a pipeline's stage: blocks of this size and more go back to the system when
+// they are freed. Otherwise the gaps between copies of a large model take as much as two more copies.
 void release_large_blocks(int mebibytes);
 
 // The value of OPENBLAS_CORETYPE that fits this processor, or null where OpenBLAS's own choice is right: it

@@ -7,6 +7,7 @@
 #include "client/models/losses.h"
 #include "client/models/stages/stage_models.h"
 #include "client/trainers/federated_model.h"
+#include "core/tuning.h"
 #include "engine/emulated_network.h"
 #ifdef GOSSAMER_HAVE_MPI
 #include "comms/mpi_transport.h"
@@ -14,6 +15,8 @@
 
 namespace gossamer {
 namespace {
+
+[[maybe_unused]] constexpr int kLargeBlockMebibytes = 32;
 
 // A parameter server has the whole model, and evaluates it itself.
 template <class Run>
@@ -71,6 +74,7 @@ void simulate_stages(Federation& federation) {
 
 #ifdef GOSSAMER_HAVE_MPI
 void train_stages(Federation& federation, MpiSession& session) {
+  release_large_blocks(kLargeBlockMebibytes);
   const Options& options = federation.options;
   check_pipeline_ranks(options, session.world_size());
   const std::uint64_t most = most_pipeline_bytes(options, outline_model(options, federation.data->shape()));
@@ -91,6 +95,7 @@ void serve_stages(Federation& federation) {
 }
 
 void run_stage(Federation& federation) {
+  release_large_blocks(kLargeBlockMebibytes);
   if (!join_pipelines(federation, *make_program_stages(federation))) note_stop();
 }
 #endif

@@ -9,7 +9,6 @@ import collections
 import ctypes
 import json
 import math
-import multiprocessing
 import os
 import re
 import shutil
@@ -20,7 +19,7 @@ from pathlib import Path
 
 from drawing import SMALL, Added, Draw, Mended, OnDemand, Pipelined, Schema, Straggling, as_words, mended_cases
 from inputs import scratch_with_inputs, write_large_inputs
-from processes import LIMIT_S, Finding, Process, load, settle_environment
+from processes import LIMIT_S, Finding, Process, load, settle_environment, worker_pool
 from ways import REFUSALS, Cluster, Fleet, Plan, Simulation, error_of
 
 MOST_FLOATS = 200_000  # larger models are only planned
@@ -456,7 +455,7 @@ def main():
         if arguments.on_demand:
             write_large_inputs(folder / "inputs")
         CONTEXT = arguments, load(arguments.program, arguments.added), schema, folder
-        with multiprocessing.get_context("fork").Pool(arguments.jobs) as pool:
+        with worker_pool(arguments.jobs) as pool:
             for verdict in pool.imap_unordered(try_seed, arguments.seeds):
                 report(verdict, arguments)
                 counts.update(verdict.counts + ["with findings"] * bool(verdict.findings))

@@ -7,7 +7,6 @@ one's own run through the Python package.
 import argparse
 import collections
 import json
-import multiprocessing
 import os
 import re
 import subprocess
@@ -16,7 +15,7 @@ from pathlib import Path
 
 from drawing import as_words
 from inputs import scratch_with_inputs
-from processes import LIMIT_S, Finding, Process, load, settle_environment
+from processes import LIMIT_S, Finding, Process, load, settle_environment, worker_pool
 from remedies import followed, remedies_in
 from ways import Fleet, Plan, Simulation, error_of
 
@@ -119,7 +118,7 @@ def main():
     counts = collections.Counter()
     with scratch_with_inputs(arguments.keep) as folder:
         CONTEXT = load(arguments.program), folder
-        with multiprocessing.get_context("fork").Pool(arguments.jobs) as pool:
+        with worker_pool(arguments.jobs) as pool:
             for pair, finding in pool.imap_unordered(try_pair, pairs[::arguments.every]):
                 outcome = "ran" if pair["allowed"] else "refused"
                 counts["with findings" if finding else f"{pair['runs_in']} {outcome}"] += 1

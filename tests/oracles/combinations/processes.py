@@ -1,6 +1,7 @@
 """Processes of the program, forked from one that has loaded it: loading libtorch takes longer than a small run."""
 import ctypes
 import fcntl
+import multiprocessing
 import os
 import select
 import signal
@@ -42,6 +43,18 @@ def load(program, has_own_methods=False):
         os._exit(code)
 
     return become
+
+
+def worker_pool(jobs):
+    """Forked workers without this process's handler of SIGTERM, the signal with which a pool ends them.
+
+    A handler in Python never runs if its signal comes just before a wait for a lock, and the pool would wait forever.
+    """
+    handler = signal.signal(signal.SIGTERM, signal.SIG_DFL)
+    try:
+        return multiprocessing.get_context("fork").Pool(jobs)
+    finally:
+        signal.signal(signal.SIGTERM, handler)
 
 
 def execute(words):

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <csignal>
 #include <cstdlib>
 #include <span>
@@ -46,12 +47,19 @@ int main(int argc, char** argv) {
   using namespace gossamer::testing;
   const char* const path = std::getenv(kRankSocket);
   if (path == nullptr || needs_real_start({argv, argv + argc})) return execv(GOSSAMER_PROGRAM, argv);
+  // The fork may be at work, and a test may signal it, before its id has arrived here.
+  constexpr std::array kPassedOn{SIGINT, SIGTERM, SIGUSR1, SIGUSR2};
+  sigset_t waiting, before;
+  sigemptyset(&waiting);
+  for (const int signal : kPassedOn) sigaddset(&waiting, signal);
+  sigprocmask(SIG_BLOCK, &waiting, &before);
+  for (const int signal : kPassedOn) std::signal(signal, pass_on);
   const int connection = connect_to(path);
   int id = 0, status = 0;
   if (connection < 0 || !send_outputs(connection) || !receive_number(connection, id)) return 3;
   rank = id;
   pass_on_sigkill();
-  for (const int signal : {SIGINT, SIGTERM, SIGUSR1, SIGUSR2}) std::signal(signal, pass_on);
+  sigprocmask(SIG_SETMASK, &before, nullptr);
   if (!receive_number(connection, status)) return 3;
   if (WIFEXITED(status)) return WEXITSTATUS(status);
   std::signal(WTERMSIG(status), SIG_DFL);

@@ -11,9 +11,11 @@ from unittest import mock
 import torch
 from torch import nn
 from torch.nn.functional import cross_entropy
+from torch.nn.utils import parameters_to_vector
+from torch.utils.checkpoint import checkpoint
 
 import gossamer.torch
-from federations import Federations
+from federations import LIMIT_S, Federations
 from gossamer.torch import clipping
 from simulations import simulate
 
@@ -95,7 +97,8 @@ class PyTorch(Steps):
 
     def test_a_long_gradient_is_clipped_to_the_norm(self):
         net = nn.Linear(10 ** 6, 1, bias=False)
-        sums = clipping.Clipping(net, lambda batch: net(batch[0]), 1).of_example({0: torch.full((1, 10 ** 6), 0.1)})
+        example = {0: torch.full((1, 10 ** 6), 0.1)}
+        sums = clipping.Clipping(net, [net.weight], lambda batch: net(batch[0]), 1).of_example(example)
         self.assertAlmostEqual(sums[net.weight].double().norm().item(), 1 - 1e-5, delta=1e-5)
 
     def test_a_shifted_loss_does_not_count_ignored_targets(self):
@@ -115,6 +118,144 @@ class Around(nn.Module):
 
     def forward(self, x):
         return self.call(self.layer, x).flatten(1)
+
+
+def reentrant(layer, x):
+    return checkpoint(layer, x if x.requires_grad else x.detach().requires_grad_(), use_reentrant=True)
+
+
+def layers(count):
+    return nn.ModuleList(nn.Linear(4, 4) for _ in range(count))
+
+
+class Parameters(Federations):
+    CLIP = 0.5
+    PRIVACY = {"mechanism": "gaussian", "placement": "example", "clip_norm": CLIP, "noise_multiplier": 0,
+               "sampling_rate": 1, "lot_size": 12}
+
+    def private(self, net, optimizer, data, noise=0, rounds=1, mode=contextlib.nullcontext):
+        def train(work):
+            work.load(net)
+            with mode():
+                gossamer.torch.dp_sgd(work, net, optimizer, data)
+            work.submit(net)
+
+        privacy = self.PRIVACY | {"noise_multiplier": noise, "insecure_seed": 1}
+        return simulate(self.folder, train, {"run.overwrite": True, "run.rounds": rounds, "client.local_steps": 2,
+                                             "privacy": privacy}, 1, net).model
+
+    def assert_plain(self, net, optimizer_of, data, bad=(), mode=contextlib.nullcontext):
+        """Compares two steps with those of backward() and clip_grad_norm_(). All parameters have an old .grad."""
+        plain = copy.deepcopy(net)
+        optimizer = optimizer_of(plain)
+        stepped = optimizer.param_groups[0]["params"]
+        for _ in range(2):
+            sums = {}
+            for x, y in data:
+                plain.zero_grad(set_to_none=True)
+                with mode():
+                    loss = of_classes(plain, (x.detach(), y))
+                loss.backward()
+                reached = {one: one.grad for one in stepped if one.grad is not None}
+                norm = torch.cat([part.to_dense().flatten() for part in reached.values()]).norm().item()
+                for one, part in reached.items():
+                    part = part * (min(1, self.CLIP / norm) / 12)
+                    sums[one] = sums[one] + part if one in sums else part
+            for one in stepped:
+                one.grad = sums.get(one)
+            optimizer.step()
+        for one in net.parameters():
+            one.grad = torch.ones_like(one)
+        before = copy.deepcopy(net)
+        after = self.private(net, optimizer_of(net), [*bad, *data], mode=mode)
+        self.assertEqual({one.grad for one in net.parameters()}, {None})
+        for first, found, right in zip(before.parameters(), after.parameters(), plain.parameters()):
+            torch.testing.assert_close(found, right, rtol=0, atol=1e-5 if right in sums else 0)
+            self.assertEqual(torch.equal(found, first), right not in sums)
+        self.assertNotIn("no gradient", self.logged())
+
+    @staticmethod
+    def sgd(net):
+        return torch.optim.SGD(net.parameters(), 0.5, momentum=0.9, weight_decay=0.1)
+
+    def test_layers_in_reentrant_checkpoints_train(self):
+        for call in (lambda f, x: f[1](reentrant(f[0], x)), lambda f, x: reentrant(f[1], f[0](x)),
+                     lambda f, x: reentrant(f[1], reentrant(f[0], x))):
+            self.assert_plain(Around(layers(2), call), self.sgd, rows(4))
+        self.assertNotIn("splits batches", self.logged())
+
+    def test_a_checkpoint_trains_under_autocast_and_on_data_with_a_graph(self):
+        source = torch.randn(12, 4, requires_grad=True)
+        self.assert_plain(Around(nn.Linear(4, 4), reentrant), self.sgd, list(zip(source.tanh(), torch.arange(12) % 2)),
+                          mode=lambda: torch.autocast("cpu", torch.bfloat16))
+        self.assertIsNone(source.grad)
+
+    def test_a_failure_in_the_backward_pass_leaves_no_gradient(self):
+        def call(f, x):
+            def fail(_):
+                if x.max() > 100:
+                    raise ValueError(text)
+
+            hidden = f[0](x)
+            if hidden.requires_grad:
+                hidden.register_hook(fail)
+            return scale * reentrant(f[1], hidden)
+
+        text, scale, bad = "odd", torch.ones(1, requires_grad=True), [(torch.full((4,), 200.0), torch.tensor(0))]
+        self.assert_plain(net := Around(layers(2), call), self.sgd, rows(4), bad)
+        self.assertIn("left out (1), such as example 0: ValueError", self.logged())
+        text = "out of memory"
+        self.refused(gossamer.ClientError, text, self.private, net, self.sgd(net.layer[0]), bad)
+        self.assertEqual([one.grad for one in (scale, *net.parameters())], [None] * 5)
+
+    def test_parameters_that_are_frozen_or_not_the_optimizers_stay_and_take_none_of_the_clip_norm(self):
+        for last in (lambda layer, x: layer(x), reentrant):
+            net = Around(layers(3).extend([nn.Dropout().eval(), nn.BatchNorm1d(4).eval().requires_grad_(False)]),
+                         lambda f, x: last(f[2], f[4](f[3](f[1](f[0](x))))))
+            self.assert_plain(net, lambda net: self.sgd(nn.ParameterList([net.layer[1].bias,
+                                                                          *net.layer[2:].parameters()])), rows(4))
+            self.assertEqual([layer.training for layer in net.layer], [True] * 3 + [False] * 2)
+
+    def test_a_parameter_outside_the_model_stays_and_is_named(self):
+        scale = nn.Parameter(torch.ones(1, 1))
+        net, scale.grad = Around(nn.Linear(4, 4), lambda f, x: reentrant(lambda x: scale * f(x), x)), torch.ones(1, 1)
+        self.private(net, self.sgd(nn.ParameterList([scale, *net.parameters()])), rows(4), noise=1)
+        self.assertEqual((scale.item(), scale.grad), (1, None))
+        self.assertIn("outside the model, of shapes [[1, 1]]", self.logged())
+
+    def test_sparse_gradients_train_and_noise_reaches_each_row(self):
+        data = [(x, x[0] % 2) for x in torch.randint(5, (12, 3))]
+        for table in (nn.Embedding, nn.EmbeddingBag):
+            for kind in (torch.optim.SGD, torch.optim.Adagrad, torch.optim.SparseAdam):
+                net = Around(table(8, 2, sparse=True), lambda f, x: f(x))
+                self.assert_plain(net, lambda net: kind(list(net.parameters()), 0.1), data)
+                before = net.layer.weight.clone()
+                after = self.private(net, kind(list(net.parameters()), 0.1), data, noise=1)
+                self.assertTrue((after.layer.weight != before).all())
+
+    def test_parameters_without_a_gradient_get_the_same_step_whatever_the_data_and_are_named_once(self):
+        first, steps = Around(layers(3), lambda f, x: f[0](x) + f[1](x).detach()), []
+        for data in ([], rows(4)):
+            self.assertNotIn("no gradient", self.logged())
+            net = copy.deepcopy(first)
+            after = self.private(net, self.sgd(net), data, noise=1, rounds=3)
+            steps.append(parameters_to_vector(after.layer[1:].parameters()))
+        self.assertTrue(torch.equal(*steps))
+        self.assertTrue((steps[0] != parameters_to_vector(first.layer[1:].parameters())).all())
+        self.assertEqual(re.findall("no gradient for (.*) in the whole round.*freeze", self.logged()),
+                         ["layer.1.weight, layer.1.bias, layer.2.weight, layer.2.bias"])
+
+    def test_the_server_does_not_get_the_names_of_parameters_without_a_gradient(self):
+        def train(work):
+            gossamer.torch.dp_sgd(work, work.load(net), self.sgd(net), rows(4))
+            work.submit(net)
+
+        net = Around(layers(2), lambda f, x: f[0](x))
+        server = self.serve(copy.deepcopy(net), {"privacy": self.PRIVACY})
+        self.site(train, net, examples=12).result(LIMIT_S)
+        server.result(LIMIT_S)
+        self.assertEqual(self.logged().count("no gradient"), 1)  # the server logs here too
+        self.assertFalse([file for file in self.folder.rglob("*.*") if b"no gradient" in file.read_bytes()])
 
 
 @unittest.skipUnless(HAS_FRAMEWORKS, "opacus, peft or transformers is not installed")

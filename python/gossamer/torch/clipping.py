@@ -2,7 +2,7 @@
 
 import collections
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 import torch
@@ -40,7 +40,8 @@ def _opacus_rules() -> Any:
 
 
 def rows_of(batch: Batch, rows: Any = ...) -> Batch:
-    return {name: part[rows].clone() for name, part in batch.items()}
+    """Returns copies with graphs of their own, since backward() frees a graph."""
+    return {name: part[rows].detach().requires_grad_(part.requires_grad).clone() for name, part in batch.items()}
 
 
 def _size_of_example(batch: Batch) -> int:
@@ -51,10 +52,10 @@ def _norms(rows: Tensor) -> Tensor:
     return rows.reshape(len(rows), -1).square().sum(1).sqrt()  # PyTorch 1's norm() is 1% off for 10^7 values
 
 
-def _has_own_weights(layer: nn.Module) -> bool:
+def _has_own_weights(layer: nn.Module, trained: set[Tensor]) -> bool:
     """Opacus's recurrent layers also list their children's parameters."""
     below = {parameter for child in layer.children() for parameter in child.parameters()}
-    return any(parameter.requires_grad and parameter not in below for parameter in layer.parameters(False))
+    return any(parameter in trained and parameter not in below for parameter in layer.parameters(False))
 
 
 def _time_first_layers(model: nn.Module) -> set[nn.Module]:
@@ -65,6 +66,21 @@ def _time_first_layers(model: nn.Module) -> set[nn.Module]:
 def _is_beyond_its_rule(layer: nn.Module) -> bool:
     return (getattr(layer, "padding_mode", "zeros") != "zeros" or isinstance(layer, nn.EmbeddingBag)
             or (isinstance(layer, nn.LayerNorm) and layer.bias is None))
+
+
+def _nodes_of(loss: Tensor) -> set[Any]:
+    nodes: set[Any] = set()
+    waiting: list[Any] = [loss.grad_fn]
+    while waiting:
+        if (node := waiting.pop()) is not None and node not in nodes:
+            nodes.add(node)
+            waiting += [following for following, _ in node.next_functions]
+    return nodes
+
+
+def drop_gradients(tensors: Iterable[Tensor]) -> None:
+    for tensor in tensors:
+        tensor.grad = None
 
 
 class _Gradients:
@@ -94,10 +110,12 @@ class Clipping:
     Raises FloatingPointError for a gradient that is not finite.
     """
 
-    def __init__(self, model: nn.Module, losses_of: Callable[[Batch], Tensor], clip_norm: float) -> None:
-        self.parameters = [parameter for parameter in model.parameters() if parameter.requires_grad]
+    def __init__(self, model: nn.Module, trained: Iterable[Tensor], losses_of: Callable[[Batch], Tensor],
+                 clip_norm: float) -> None:
+        self.parameters = list(trained)
+        self._trained = set(self.parameters)
         self.device = self.parameters[0].device
-        self._layers = {layer: name for name, layer in model.named_modules() if _has_own_weights(layer)}
+        self._layers = {layer: name for name, layer in model.named_modules() if _has_own_weights(layer, self._trained)}
         self._time_first = _time_first_layers(model)
         self._model, self._forward, self._clip_norm = model, losses_of, clip_norm
         self._autocast = autocast_type(self.device)
@@ -111,10 +129,10 @@ class Clipping:
         return max(1, min(_MOST_EXAMPLES, int(_MOST_FLOATS / floats)))
 
     def of_example(self, example: Batch) -> Sums:
-        gradients = _Gradients(self._losses_of(example))
+        gradients = _Gradients(self._losses_of(rows_of(example)))
         for parameter, gradient in self._autograd(gradients.losses.mean()).items():
             gradients.add(parameter, gradient[None])
-        return self._clipped(gradients)
+        return self._clipped(gradients) if gradients.rows else {}
 
     def of_batch(self, batch: Batch) -> Sums:
         if not self._probed_size:
@@ -140,7 +158,19 @@ class Clipping:
         return gradients.sums((self._clip_norm / (norms * (1 + 1e-5))).clamp(max=1))  # with a margin for rounding
 
     def _autograd(self, loss: Tensor) -> Sums:
-        gradients = torch.autograd.grad(loss, self.parameters, allow_unused=True)
+        nodes = _nodes_of(loss)
+        # Only backward() enters a reentrant checkpoint. But it writes to each leaf's .grad, and runs the hooks there.
+        if any(isinstance(node, torch.autograd.function.BackwardCFunction) for node in nodes):
+            leaves = [*self._model.parameters(), *(node.variable for node in nodes if hasattr(node, "variable"))]
+            drop_gradients(leaves)
+            torch.clear_autocast_cache()  # a checkpoint's first pass has left copies of weights without a graph
+            try:
+                loss.backward()
+                gradients = tuple(parameter.grad for parameter in self.parameters)
+            finally:
+                drop_gradients(leaves)
+        else:
+            gradients = torch.autograd.grad(loss, self.parameters, allow_unused=True)
         return {parameter: gradient.to_dense().float() for parameter, gradient in zip(self.parameters, gradients)
                 if gradient is not None}
 
@@ -172,6 +202,8 @@ class Clipping:
                 hook.remove()
         if losses.shape[:1] != (examples,):
             raise NoBatchesError("the loss has not one value per example; use reduction='none'")
+        if any("Checkpoint" in type(node).__name__ for node in _nodes_of(losses)):
+            raise NoBatchesError("a reentrant checkpoint hides its layers; give it use_reentrant=False")
         loss = reduce(losses.reshape(examples, -1).mean(1))
         outputs = [output for _, _, output in calls]
         uses = collections.Counter(parameter for layer, _, _ in calls for parameter in layer.parameters(False))
@@ -183,7 +215,8 @@ class Clipping:
             if layer in self._time_first:
                 given, back = given.transpose(0, 1), back.transpose(0, 1)
             gradients.floats += given.numel() + 3 * back.numel()
-            if type(layer) is nn.Linear and given.dim() == 2 and uses[layer.weight] == 1 and layer.weight.requires_grad:
+            if (type(layer) is nn.Linear and given.dim() == 2 and uses[layer.weight] == 1
+                    and layer.weight in self._trained):
                 gradients.products[layer.weight] = back, given
                 found = {} if layer.bias is None else {layer.bias: back}
             else:
@@ -191,7 +224,7 @@ class Clipping:
             if getattr(layer, "padding_idx", None) is not None:  # Opacus would train this row
                 found[layer.weight][:, layer.padding_idx] = 0
             for parameter, rows in found.items():
-                if parameter.requires_grad:
+                if parameter in self._trained:
                     gradients.add(parameter, rows.detach())
         return gradients
 

@@ -1,5 +1,6 @@
 """One round of DP-SGD for a PyTorch module."""
 
+import weakref
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Literal
 
@@ -9,13 +10,16 @@ from torch.utils.data import IterableDataset, TensorDataset
 
 from .. import adapters, log
 from ..errors import UsageError
+from ..layout import Layout
 from ..work import Work
-from .clipping import Batch, Clipping, NoBatchesError, Sums, forked_generators, rows_of
+from .clipping import Batch, Clipping, NoBatchesError, Sums, drop_gradients, forked_generators, rows_of
 from .example_losses import TARGET, ExampleLosses
 from .precision import full_precision
 
 _FIRST_FAILURES = 20  # so many examples without a success are a fault of the loop
 _FATAL = ("out of memory", "can't allocate memory", "CUDA error")
+
+_unreached: weakref.WeakKeyDictionary[Layout, set[str]] = weakref.WeakKeyDictionary()  # names in the log, by run
 
 
 def _dataset_of(data: Any, is_collated: bool) -> Any:
@@ -45,22 +49,39 @@ def _check_model(model: nn.Module, optimizer: torch.optim.Optimizer) -> None:
     for name, layer in model.named_modules():
         if hasattr(layer, "running_mean") and "BatchNorm" in type(layer).__name__ and layer.training:
             raise UsageError(f"layer {name}: batch norm mixes examples; use group norm, or call its eval()")
-    trained = {parameter for parameter in model.parameters() if parameter.requires_grad}
-    if trained.isdisjoint(parameter for group in optimizer.param_groups for parameter in group["params"]):
-        raise UsageError("the optimizer has none of the model's trained parameters")
     if any(type(one).__module__.startswith("opacus.") for one in (model, optimizer)):
         raise UsageError("give the plain model and optimizer, without make_private()")
+
+
+def _trained(model: nn.Module, stepped: set[Tensor]) -> dict[str, Tensor]:
+    trained: dict[str, Tensor] = {name: one for name, one in model.named_parameters()
+                                  if one.requires_grad and one in stepped}
+    if not trained:
+        raise UsageError("the optimizer has none of the model's trained parameters")
+    if shapes := sorted(list(one.shape) for one in stepped.difference(model.parameters()) if one.requires_grad):
+        log.warn_once(f"DP-SGD does not train the optimizer's parameters outside the model, of shapes {shapes}; make "
+                      "them part of the model")
+    return trained
+
+
+def _name_unreached(work: Work, names: list[str]) -> None:
+    """The names depend on the data, so they are only for this site's log."""
+    known = _unreached.setdefault(work.layout, set())
+    if names := [name for name in names if name not in known]:
+        known.update(names)
+        log.logger.warning("%s: no gradient for %s in the whole round, but a private step adds noise and weight decay "
+                           "to all parameters; freeze those that no example reaches", work, ", ".join(names))
 
 
 class _LotSums:
     """Leaves out examples that fail, since an error would reveal them."""
 
-    def __init__(self, model: nn.Module, data: Any, loss: Any, collate_fn: Any, clip_norm: float) -> None:
-        self._model, self._data, self._collate_fn = model, data, collate_fn
-        self._clipping = Clipping(model, ExampleLosses(model, loss), clip_norm)
+    def __init__(self, model: nn.Module, clipping: Clipping, data: Any, collate_fn: Any) -> None:
+        self._model, self._clipping, self._data, self._collate_fn = model, clipping, data, collate_fn
         self.parameters, self.device = self._clipping.parameters, self._clipping.device
         self.failures: dict[int, str] = {}
-        self._has_batches, self._has_success = True, False
+        self.reached: set[Tensor] = set()
+        self._has_batches, self.has_success = True, False
         self._buffers = {name: buffer.clone() for name, buffer in model.named_buffers()}
 
     def of(self, lot: list[int]) -> list[Tensor]:
@@ -89,7 +110,7 @@ class _LotSums:
             if example := self._unless_it_fails(row, lambda: self._example(row)):
                 kind = tuple((name, part.shape, part.dtype) for name, part in example.items())
                 groups.setdefault(kind, {})[row] = example
-                is_urgent = self.failures and not self._has_success  # or the failures would seem to be the first
+                is_urgent = self.failures and not self.has_success  # or the failures would seem to be the first
                 if is_urgent or len(groups[kind]) >= self._clipping.most_examples(example):
                     yield _joined(groups.pop(kind))
         yield from map(_joined, sorted(groups.values(), key=len, reverse=True))  # a probe needs several examples
@@ -112,7 +133,8 @@ class _LotSums:
         wide = torch.float32 if self.device.type == "mps" else torch.float64  # similar examples round alike
         for parameter, part in sums.items():
             total[parameter] = total[parameter].to(wide).add_(part) if parameter in total else part
-            self._has_success = True
+        self.reached.update(sums)
+        self.has_success |= bool(sums) or rows[0] not in self.failures
 
     def _of_batch(self, batch: Batch) -> Sums | None:
         try:
@@ -134,7 +156,7 @@ class _LotSums:
         except Exception as error:
             self.failures[row] = f"{type(error).__name__}: {error}"
             is_fatal = isinstance(error, (MemoryError, UsageError)) or any(text in str(error) for text in _FATAL)
-            if is_fatal or (len(self.failures) >= _FIRST_FAILURES and not self._has_success):
+            if is_fatal or (len(self.failures) >= _FIRST_FAILURES and not self.has_success):
                 raise
             return {}
 
@@ -146,7 +168,9 @@ def dp_sgd(work: Work, model: nn.Module, optimizer: torch.optim.Optimizer, data:
 
     Call it between `work.load()` and `work.submit()`. An example that fails, or whose gradient is not finite, is left
     out with a warning. The error is raised if the first 20 all fail, or if memory or the GPU does. Autocast applies
-    to the forward pass only, and TF32 is off during the call.
+    to the forward pass only, and TF32 is off during the call. All of the model's parameters that the optimizer has and
+    that are not frozen get noise and its step, even without a gradient. The others stay unchanged. Each `.grad` is
+    cleared.
 
     Args:
         work: The round's work, which draws the lots and the noise.
@@ -166,20 +190,30 @@ def dp_sgd(work: Work, model: nn.Module, optimizer: torch.optim.Optimizer, data:
     data = _dataset_of(data, collate_fn is not None)
     lots = work.lots(len(data))
     _check_model(model, optimizer)
-    sums = _LotSums(model, data, loss, collate_fn, work.config["privacy.clip_norm"])
+    stepped = {parameter for group in optimizer.param_groups for parameter in group["params"]}
+    trained = _trained(model, stepped)
+    clipping = Clipping(model, trained.values(), ExampleLosses(model, loss), work.config["privacy.clip_norm"])
+    sums = _LotSums(model, clipping, data, collate_fn)
     tensors = adapters.named(model) if work.mask else {}
     masks = {tensors[name]: kept for name, kept in work.mask.items()}
     with forked_generators(sums.device), torch.inference_mode(False), torch.enable_grad(), full_precision(sums.device):
         torch.manual_seed(work.seed)  # secret, since dropout goes by an example's place in its lot
-        for lot in lots:
-            for parameter, noisy in zip(sums.parameters, work.add_noise(sums.of(lot.tolist()))):
-                if parameter in masks:
-                    noisy *= masks[parameter]
-                parameter.grad = torch.empty_like(parameter).copy_(torch.from_numpy(noisy))
-            optimizer.step()
-            if work.called_off:
-                break
-    model.zero_grad(set_to_none=True)
+        try:
+            for lot in lots:
+                gradients = work.add_noise(sums.of(lot.tolist()))
+                drop_gradients(stepped)  # the optimizer would apply any other, also to a frozen parameter
+                for parameter, noisy in zip(sums.parameters, gradients):
+                    if parameter in masks:
+                        noisy *= masks[parameter]
+                    dense = torch.empty_like(parameter).copy_(torch.from_numpy(noisy))
+                    parameter.grad = dense.to_sparse(1) if isinstance(optimizer, torch.optim.SparseAdam) else dense
+                optimizer.step()
+                if work.called_off:
+                    break
+        finally:
+            drop_gradients([*stepped, *model.parameters()])
+    if sums.has_success and not work.called_off:
+        _name_unreached(work, [name for name, parameter in trained.items() if parameter not in sums.reached])
     if sums.failures:
         log.logger.warning("%s: examples that have failed are left out (%d), such as example %d: %s", work,
                            len(sums.failures), *min(sums.failures.items()))

@@ -3,7 +3,8 @@
 
 Without noise a step equals plain autograd, clipped example by example. One more example, however odd, moves the sum by
 at most the clip norm, and changes nothing else that the server records. With Opacus, lots go through one pass.
-It also draws the caller's modes, large lots of similar examples, and texts of unequal length.
+It also draws the caller's modes, large lots of similar examples, texts of unequal length, and kinds of parameter.
+With weight decay the step is a plain loop's, except that a parameter without a gradient gets one of zeros, and noise.
 
 Usage: loops.py FIRST_SEED [LAST_SEED]
 """
@@ -22,6 +23,7 @@ import torch
 from torch import nn
 from torch.nn.functional import cross_entropy, linear
 from torch.nn.utils import parameters_to_vector
+from torch.utils.checkpoint import checkpoint
 
 import gossamer
 import gossamer.torch
@@ -69,6 +71,34 @@ BLOCKS = ONE_PASS | {
     "rare mixing": lambda: Wired(lambda x, f: f(x / 255 if x.abs().max() > 100 else x), dense()),
     "time first": lambda: Wired(lambda x, f: f(spread(x).transpose(0, 1)).mean(0), dense()),
     "recurrent": lambda: Wired(lambda x, f: f(spread(x))[0][:, -1], nn.LSTM(WIDTH, WIDTH, batch_first=True)),
+}
+
+
+def by_rows(x, f):
+    return f(x.flatten(0, -2)).view_as(x)
+
+
+def if_large(x, f):
+    large = x.abs().amax(-1, keepdim=True) > 100
+    return x + large * f(x / 1e4) if large.any() else x
+
+
+def reentrant(x, f):
+    return checkpoint(f, x if x.requires_grad else x.detach().requires_grad_(), use_reentrant=True)
+
+
+ONE_PASS_KINDS = {
+    "dropout in eval()": lambda: nn.Sequential(dense(), nn.Dropout().eval()),
+    "frozen": lambda: dense().requires_grad_(False),
+    "detached": lambda: Wired(lambda x, f: x + f(x).detach(), dense()),
+    "sparse": lambda: Wired(lambda x, f: x + f((x > 0).long()).mean(-2), nn.Embedding(3, WIDTH, sparse=True)),
+}
+KINDS = ONE_PASS_KINDS | {
+    "norm in eval()": lambda: Wired(lambda x, f: by_rows(fitted(x, f), f), nn.BatchNorm1d(WIDTH).eval()),
+    "sparse bag": lambda: Wired(lambda x, f: x + by_rows((x > 0).long(), f), nn.EmbeddingBag(3, WIDTH, sparse=True)),
+    "rare": lambda: Wired(if_large, dense()),
+    "checkpoint": lambda: Wired(reentrant, dense()),
+    "rare checkpoint": lambda: Wired(lambda x, f: if_large(x, lambda x: reentrant(x, f)), dense()),
 }
 PLAIN_LOSSES = {"function": cross_entropy, "module": nn.CrossEntropyLoss(label_smoothing=0.1),
                 "squares": lambda out, y: (out - y[:, None]) ** 2}
@@ -121,29 +151,43 @@ MODES = {
 HALVES = ["autocast", "16-bit weights"]
 
 
-def trained(net):
-    return [parameter for parameter in net.parameters() if parameter.requires_grad]
+def stepped(case, net):
+    return [parameter for name, parameter in net.named_parameters() if name not in case.lacking]
+
+
+def trained(case, net):
+    return [parameter for parameter in stepped(case, net) if parameter.requires_grad]
+
+
+def fixed_parts(case, net):
+    moving = set(trained(case, net))
+    return [one.tolist() for one in net.parameters() if one not in moving], [one.training for one in net.modules()]
 
 
 def by_autograd(case, mode, clip):
-    parameters = trained(case.net)
+    parameters = trained(case, case.net)
     total = torch.zeros_like(parameters_to_vector(parameters), dtype=torch.float64)
     for row in case.rows:
         with torch.autocast("cpu", torch.bfloat16, enabled=mode == "autocast"):
             loss = case.loss_of(row)
-        parts = torch.autograd.grad(loss.mean(), parameters, allow_unused=True)
-        gradient = torch.cat([(0 * one if part is None else part).flatten() for one, part in zip(parameters, parts)])
+        case.net.zero_grad(set_to_none=True)
+        loss.mean().backward()
+        gradient = torch.cat([(0 * one if one.grad is None else one.grad.to_dense()).flatten() for one in parameters])
         total += gradient.double() * (clip / gradient.double().norm()).clamp(max=1)
     return total
 
 
-def released(case, mode, rows, clip):
-    """Returns the lot's sum as the server gets it, and all else that it gets."""
+def released(case, mode, rows, clip, noise=0):
+    """Returns the lot's sum as the server gets it, less the weight decay, and all else that it gets."""
     def train(work):
         work.load(net)
-        optimizer = torch.optim.SGD(trained(net), 1)
+        optimizer = torch.optim.SGD(stepped(case, net), 1, weight_decay=case.decay)
+        for parameter in net.parameters() if case.has_old_gradients else ():
+            parameter.grad = torch.ones_like(parameter)
         with mock.patch.object(work, "add_noise", wraps=work.add_noise) as add_noise, MODES[mode]():
             gossamer.torch.dp_sgd(work, net, optimizer, rows, **case.arguments)
+        assert fixed_parts(case, net) == fixed_parts(case, case.net), f"{case.name}: a fixed part or a mode has changed"
+        assert all(one.grad is None for one in net.parameters()), f"{case.name}: a gradient is left"
         sums.extend(part.double().flatten() for part in add_noise.call_args.args[0])
         net.count += len(rows)
         work.submit(net, len(rows), {"loss": sum(row[0].sum().item() for row in rows), "rows": len(rows)})
@@ -152,10 +196,11 @@ def released(case, mode, rows, clip):
     with tempfile.TemporaryDirectory() as folder:
         run = gossamer.simulate(train, net, examples=[1], workers=0, progress=False, config={
             "run": {"out": f"{folder}/run", "rounds": 1},
-            "privacy": {"mechanism": "gaussian", "placement": "example", "clip_norm": clip, "noise_multiplier": 0,
-                        "sampling_rate": 1, "lot_size": 4}})
+            "privacy": {"mechanism": "gaussian", "placement": "example", "clip_norm": clip, "noise_multiplier": noise,
+                        "sampling_rate": 1, "lot_size": 4, "insecure_seed": 1}})
         rest = [run.records[0].get(field) for field in ("train_loss", "samples", "metrics", "bytes_up")]
-    step = parameters_to_vector(trained(case.net)).double() - parameters_to_vector(trained(run.model))
+    first, last = (parameters_to_vector(trained(case, one)).double() for one in (case.net, run.model))
+    step = (1 - case.decay) * first - last
     # Weights of 16 bits round the step, but after the noise.
     return torch.cat(sums) if mode == "16-bit weights" else 4 * step, [*rest, run.model.count.item(), run.failures]
 
@@ -185,6 +230,25 @@ def texts(rng, size, dtype):
         loss_of=lambda row: net(**padded([row])).loss, is_fast=block != "mixing" and not smoothing)
 
 
+def draw_parameters(case, seed, dtype):
+    """Puts a block of some kind first, where the odd example is still large, and draws the optimizer."""
+    rng, layers = random.Random(f"{seed} parameters"), getattr(case.net, "body", case.net)
+    kind, is_whole = rng.choice([*KINDS, None, None]), rng.random() < 0.1
+    if kind:
+        layers[0] = nn.Sequential(KINDS[kind]().to(dtype), layers[0])
+    if is_whole:
+        for place, layer in enumerate(layers):
+            layers[place] = Wired(reentrant, layer)
+    share, names = rng.choice([0, 0, 0.4]), [name for name, _ in case.net.named_parameters()]
+    case.lacking = [name for name in names[:-1] if rng.random() < share]
+    case.decay, case.has_old_gradients = rng.choice([0, 0.1, 0.5]), rng.random() < 0.3
+    case.has_rare_part = "rare" in str(kind) and layers is case.net
+    if case.has_rare_part:
+        case.odd[-1] = (1e4 * torch.randn(WIDTH)).to(dtype), torch.tensor(1)
+    case.is_fast &= kind in (*ONE_PASS_KINDS, None) and not is_whole
+    case.name += f", first {kind}{', all in checkpoints' * is_whole}, decay {case.decay}, without {case.lacking}"
+
+
 def check(seed):
     rng = random.Random(seed)
     torch.manual_seed(seed)
@@ -193,17 +257,24 @@ def check(seed):
     dtype = torch.bfloat16 if mode == "16-bit weights" else torch.float32
     case = table(rng, block, size, dtype) if block else texts(rng, size, dtype)
     case.net.register_buffer("count", torch.zeros(1))
-    name = f"seed {seed}: {case.name}, {mode}, {size} examples"
+    draw_parameters(case, seed, dtype)
+    name = case.name = f"seed {seed}: {case.name}, {mode}, {size} examples"
     with mock.patch.object(gossamer.log, "warn_once") as slowed:
         base, rest = released(case, mode, case.rows, clip)
     if importlib.util.find_spec("opacus") and case.is_fast and mode not in HALVES:
         assert not slowed.called, f"{name}: {slowed.call_args}"
     for odd, place in zip(case.odd, [0, rng.randint(0, size)]):
-        other, other_rest = released(case, mode, [*case.rows[:place], odd, *case.rows[place:]], clip)
+        rows = [*case.rows[:place], odd, *case.rows[place:]]
+        other, other_rest = released(case, mode, rows, clip)
         moved = torch.dist(base, other) / clip
         assert moved < 1 + 1e-4, f"{name}: the sum moves by {moved} clip norms with the example {odd}"
         assert rest == other_rest, f"{name}: the server gets {other_rest} in place of {rest}"
-    error = torch.dist(base, by_autograd(case, mode, clip / MARGIN)) / clip
+    if case.has_rare_part and mode != "16-bit weights":
+        noises = released(case, mode, case.rows, clip, 1)[0] - base, released(case, mode, rows, clip, 1)[0] - other
+        assert torch.dist(*noises) < 1e-3 * clip, f"{name}: the noise shows which parameters the last example reaches"
+    expected = by_autograd(case, mode, clip / MARGIN)
+    assert len(base) == len(expected), f"{name}: the sum has {len(base)} values in place of {len(expected)}"
+    error = torch.dist(base, expected) / clip
     assert error < 1e-3, f"{name}: the sum differs from autograd's by {error} clip norms"
 
 

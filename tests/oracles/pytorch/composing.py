@@ -25,6 +25,7 @@ OTHER_ACTIVATIONS = ["GELU()", "GELU()", "GELU()", "GELU('tanh')", "Tanh()", "Si
 
 class Composer:
     """Tries each step on a probe, which tells the next step its shape. A step that does not fit is left out."""
+    MODAL = "nn.BatchNorm1d(4), nn.Dropout()"  # layers whose results show their mode
 
     def __init__(self, rng, form, shape):
         self.rng, self.scripted, self.traced = rng, form.startswith("scripted"), form.startswith("traced")
@@ -260,6 +261,20 @@ class Composer:
         for hook in "pre_hook(doubled)", "hook(softened)":
             if self.rng.random() < 0.08:
                 self.made.append(f"self.register_forward_{hook}")
+
+    def parts_of_kinds(self, rng):
+        """Adds gates whose parameters a plain loop treats specially. `rng` leaves the rest of the module as it was."""
+        dense = f"nn.Linear({self.shape[0]}, 4)"
+        kinds = [(f"nn.Sequential({dense}, {self.MODAL}).eval()", "{}(x)"),
+                 (f"{dense}.requires_grad_(False)", "{}(x)"),
+                 (dense, None),
+                 (dense, "{}(x).detach()"),
+                 (f"nn.{rng.choice(['Embedding', 'EmbeddingBag'])}(8, 4, sparse=True)",
+                  "{}((5 * x.narrow(1, 0, 2).sigmoid()).long()).flatten(1)")]
+        for text, call in rng.sample(kinds, rng.choice([0, 1, 1, 2])):
+            name = self.name("self.part")
+            self.add([f"x = x * (1 + {call.format(name)}.tanh().mean(1, keepdim=True))"] if call else [],
+                     [f"{name} = {text}"])
 
     def finish(self, outputs=CLASSES):
         """Adds the last layer and returns the source."""

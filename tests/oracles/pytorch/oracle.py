@@ -7,12 +7,15 @@
 Compared are weights and buffers, the test loss, and the loss of the saved module. A module with dropout cannot equal
 PyTorch's step; it has to give one model twice. A warning about the module is a finding, since a fall-back to libtorch's
 layers would hide a wrong fast layer. Some modules train with class weights, some with one logit for two classes.
+Some have parts that are in eval(), frozen, sparse or without a gradient, and some train with weight decay, with
+momentum, or by sync_sgd in a ring.
 """
 import argparse
 import collections
 import importlib
 import json
 import multiprocessing
+import re
 import shutil
 import sys
 import tempfile
@@ -22,15 +25,20 @@ sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parent.parent / "combinations"))
 processes = importlib.import_module("processes")
 
+NO_GRADIENT = re.compile(r"gives no gradient to .+ in a trial, but a private step adds noise and weight decay to all "
+                         r"parameters \(freeze those that no example reaches\)")
+
 
 def is_expected(case, line):
     """Whether each clause of a warning is true of the module."""
     source = (case.folder / "net.py").read_text()
     true = {"was traced in evaluation mode": case.form == "traced in evaluation",
             "was exported in evaluation mode": case.form == "exported in evaluation" or ".eval()" in source,
+            "trains its part 'part": case.form in ("scripted", "traced") and "nn.Dropout()).eval()" in source,
             "is an unchecked export": case.exported,
             "updates its buffer": case.form == "exported" and "if self.training" in source}
     return all(any(holds and clause.startswith(text) for text, holds in true.items())
+               or (case.noises_without_gradient and NO_GRADIENT.fullmatch(clause))
                for clause in line.partition(f"{case.file.name}: ")[2].split("; "))
 
 
@@ -110,7 +118,8 @@ def main():
             case = reference.Case(name, Path(folder), arguments.exported)
             findings, was_fast = check(connection, case, reference.RATE)
             counts.update(wrong=bool(findings), fast=was_fast, traced=case.form.startswith("traced"),
-                          draws=case.draws, redrawn=case.redrawn, binary=case.binary, weighted=bool(case.weights))
+                          draws=case.draws, redrawn=case.redrawn, binary=case.binary, weighted=bool(case.weights),
+                          decayed=bool(case.decay), ring=case.in_ring)
             if findings:
                 print(f"module {name}, {case.form}:", *case.keys(), *findings,
                       f"repeat: {sys.executable} {sys.argv[0]} {arguments.program} --only {name} --keep kept"
@@ -121,7 +130,8 @@ def main():
     connection.send(None)
     print(f"{len(names)} modules, {counts['wrong']} with findings; {counts['traced']} traced, {counts['fast']} "
           f"on fast layers, {counts['draws']} with dropout, {counts['binary']} with one logit, {counts['weighted']} "
-          f"with class weights; {counts['redrawn']} others were unstable or untrainable")
+          f"with class weights, {counts['decayed']} with weight decay, {counts['ring']} in a ring; "
+          f"{counts['redrawn']} others were unstable or untrainable")
     if not arguments.only and counts["fast"] < len(names) / 5:
         sys.exit("the fast layers have hardly been used")
     sys.exit(1 if counts["wrong"] else 0)

@@ -18,6 +18,7 @@ def norm_of(gradients):
 
 class PrivateComposer(Composer):
     """DP-SGD refuses statistics of the examples. Those of a frozen norm in an export are constants."""
+    MODAL = "nn.Dropout()"
 
     def layer(self, text, call="x = {}(x)"):
         return "BatchNorm" not in text and "track_running_stats=True" not in text and super().layer(text, call)
@@ -36,6 +37,7 @@ class PrivateComposer(Composer):
 
 class PrivateCase(Case):
     composer = PrivateComposer
+    SHARE_OF_RINGS = 0
 
     def draw(self, name, attempt):
         if self.weights == "balanced":  # a count of the examples
@@ -64,6 +66,7 @@ class PrivateCase(Case):
                 loss = self.loss(module(example.clone()), self.weights) / largest
                 found = torch.autograd.grad(loss, trained, allow_unused=True)
                 gradients = [(p, g.to_dense()) for p, g in zip(trained, found) if g is not None]
+                self.noises_without_gradient = len(gradients) < len(trained)
                 norm = norm_of(gradients)
                 for parameter, gradient in gradients:
                     sums[parameter] += gradient * (CLIP_NORM / norm).clamp(max=1) / len(x)

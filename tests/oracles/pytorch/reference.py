@@ -49,6 +49,8 @@ def largest_gap(found, expected):
 class Case:
     """Writes net.py, `file` and data.npz into a folder. `redrawn` counts the modules that were of no use before."""
     composer = Composer
+    SHARE_OF_RINGS = 0.3
+    noises_without_gradient = False
 
     def __init__(self, name, folder, exported=False):
         """`name` is a seed, a key of KNOWN, or a name of layers.py."""
@@ -59,6 +61,9 @@ class Case:
         self.classes = 2 if self.binary else CLASSES
         listed = ",".join(f"{rng.uniform(0.2, 2):.2f}" for _ in range(self.classes))
         self.weights = "" if not name.isdigit() else rng.choice(["", "", "", "balanced", listed])
+        rng = random.Random(f"optimizer of {name}")
+        self.decay, self.momentum = (rng.choice([0, 0.2, 0.2]), rng.choice([0, 0, 0.5])) if name.isdigit() else (0, 0)
+        self.in_ring = name.isdigit() and rng.random() < self.SHARE_OF_RINGS
         for self.redrawn in range(100):
             if self.draw(name, f"{name}_{self.redrawn}") and self.save(may_fail=name.isdigit()):
                 return
@@ -66,7 +71,11 @@ class Case:
 
     def keys(self):
         return (["--model.loss=binary_cross_entropy"] * self.binary
-                + [f"--client.class_weights={self.weights}"] * bool(self.weights))
+                + [f"--client.class_weights={self.weights}"] * bool(self.weights)
+                + [f"--client.weight_decay={self.decay}"] * bool(self.decay)
+                # Only Nesterov's momentum shows in a first step.
+                + [f"--client.momentum={self.momentum}", "--client.nesterov=true"] * bool(self.momentum)
+                + ["--algorithm.name=sync_sgd", "--topology.name=ring", "--client.local_steps=1"] * self.in_ring)
 
     def loss(self, outputs, weights=""):
         """The mean over the examples of their losses, each times the weight of its class."""
@@ -94,6 +103,7 @@ class Case:
         shape = (rng.choice([1, 3, 3]), rng.randint(4, 8), rng.randint(4, 8)) if rng.random() < 0.85 else (20,)
         composer = self.composer(rng, self.form, shape)
         composer.compose()
+        composer.parts_of_kinds(random.Random(f"parts of {name}"))
         return composer.finish(1 if self.binary else CLASSES), shape
 
     def draw(self, name, attempt):
@@ -142,7 +152,12 @@ class Case:
         before, given = floats_of(module.state_dict()), floats_of(self.given)
         torch.manual_seed(1)
         self.differentiate(module, x)
-        torch.optim.SGD([p for p in module.parameters() if p.requires_grad], lr=RATE).step()
+        decayed = set()  # parameters that share their memory are one to the program; PyTorch would decay it twice
+        for parameter in (one for one in module.parameters() if one.grad is not None):
+            parameter.grad = parameter.grad.to_dense()  # PyTorch has no weight decay for sparse gradients
+            torch.optim.SGD([parameter], RATE, self.momentum, nesterov=bool(self.momentum),
+                            weight_decay=0 if parameter.data_ptr() in decayed else self.decay).step()
+            decayed.add(parameter.data_ptr())
         return {name: value - before[name] + given[name] for name, value in floats_of(module.state_dict()).items()}
 
     def differentiate(self, module, x):

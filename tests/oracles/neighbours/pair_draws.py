@@ -96,7 +96,9 @@ class PairDraw:
     def add_stragglers_among_peers(self, rng):
         """Absent peers are late whatever their data."""
         topology = rng.choice(["ring", "gossip"])
-        paces = [("sync.mode", "ssp"), ("sync.backup_workers", 1)] + [("sync.mode", "async")] * (topology == "gossip")
+        paces = [("sync.mode", "ssp"), ("sync.backup_workers", 1)]
+        if topology == "gossip":  # in lockstep it names no limit, so its times must not matter
+            paces += [("sync.mode", "async"), ("sync.mode", "bsp")]
         self.keys.update([rng.choice(paces)])
         self.keys.update({"topology.name": topology, "cohort.fraction": 1, "devices.availability": 0.7,
                           "compression.up": rng.choice(["none", "one_bit", "terngrad", "dgc"])})

@@ -192,14 +192,16 @@ class Drowned(Probe):
             draw.add_features(r"client\.|privacy\.|sync\.staleness$", fixed)
         else:
             draw.add_features("", fixed)
-        # Gossiping peers begin at time 0, where even 1e-198 s decide who is first. This jitter rounds times to 0.
-        if "devices.speed" in fixed and draw.keys.get("topology.name") == "gossip":
-            draw.keys["devices.jitter"] = 100
         draw.draw_rows(may_add_client=False, rare=True)
         return draw
 
     def run_pair(self, noise):
-        return [self.simulate(side, f"{side}-{noise}", {"privacy.insecure_seed": noise}) for side in SIDES]
+        more = {"privacy.insecure_seed": noise}
+        # Gossiping peers begin at time 0, where even 1e-198 s decide who is first. This jitter rounds times to 0.
+        if (self.keys.get("topology.name") == "gossip" and self.keys.get("devices.speed") == 1e200
+                and "timing" in self.named(self.simulate("first", f"limits-{noise}", more))):
+            self.keys["devices.jitter"] = 100
+        return [self.simulate(side, f"{side}-{noise}", more) for side in SIDES]
 
     def is_named_whole(self, named):
         """Returns whether a named limit lets everything differ for this pair."""

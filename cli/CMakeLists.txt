@@ -92,8 +92,9 @@ endif()
 if(GOSSAMER_HAVE_ZMQ)
   list(APPEND sources stages/edge.cpp)
 endif()
-list(APPEND sources added/dataset_examples.cpp added/exchange_methods.cpp added/loop_trainer.cpp added/module_model.cpp
-                    added/module_tensors.cpp added/thread_generator.cpp)
+list(APPEND sources added/app_settings.cpp added/dataset_examples.cpp added/exchange_methods.cpp
+                    added/loop_trainer.cpp added/module_model.cpp added/module_tensors.cpp
+                    added/test_overlap.cpp added/thread_generator.cpp)
 
 # The program is a library that the executable opens once it has settled the environment (load.cpp).
 gossamer_library(gossamer_cli SHARED SETUP

@@ -31,14 +31,18 @@ std::string measure_text(const Metric& metric, double value) {
   return text;
 }
 
+std::string own_text(const MetricSum& metric) { return measure_text(*find_metric("loss"), metric.mean()); }
+
 // For numbers, R^2 takes the place of the accuracy.
 std::string lines_of_measures(const Evaluation& outcome) {
   const Measures measures = measures_of(outcome);
   const std::string main = measures.are_of_numbers() ? "r2" : "accuracy";
-  char first[512];
-  std::snprintf(first, sizeof first, "test_%s %.4f\ntest_loss %.6g\nexamples %lld\n", main.c_str(),
-                measures.r2.value_or(outcome.accuracy()), outcome.loss(), static_cast<long long>(outcome.count));
-  std::string text = first;
+  char line[512];
+  std::snprintf(line, sizeof line, "test_%s %.4f\n", main.c_str(), measures.r2.value_or(outcome.accuracy()));
+  std::string text = outcome.has_accuracy ? line : "";
+  if (outcome.has_loss) text += "test_loss " + measure_text(*find_metric("loss"), outcome.loss()) + '\n';
+  text += "examples " + std::to_string(outcome.count) + '\n';
+  for (const auto& [name, metric] : outcome.metrics) text += "test_" + name + ' ' + own_text(metric) + '\n';
   for (const Metric& metric : all_metrics().subspan(2)) {
     if (const std::optional<double>& value = measures.*metric.value; value && metric.name != main)
       text.append("test_").append(metric.name).append(" ").append(measure_text(metric, *value)).append("\n");
@@ -64,6 +68,15 @@ std::string table_of_measures(const std::vector<EvaluatedPair>& pairs) {
       column.push_back(value ? measure_text(metric, *value) : "-");
     }
   }
+  NamedMetrics own;
+  for (const EvaluatedPair& pair : pairs) add_named_metrics(own, pair.evaluation.metrics);
+  for (const auto& metric : own) {
+    std::vector<std::string>& column = columns.emplace_back(1, metric.first);
+    for (const EvaluatedPair& pair : pairs) {
+      const auto found = pair.evaluation.metrics.find(metric.first);
+      column.push_back(found != pair.evaluation.metrics.end() ? own_text(found->second) : "-");
+    }
+  }
   std::vector<std::string> rows(pairs.size() + 1);
   for (const std::vector<std::string>& column : columns) {
     std::size_t width = 0;
@@ -79,6 +92,8 @@ std::string evaluate_model(const CommandLine& line, const std::string& file,
                            std::vector<EvaluatedPair>& pairs) {
   const SavedModel saved = open_model_or_device(line, file);
   if (saved.lacks_personal_layers()) log_warning(lack_of_personal_layers(saved));
+  if (const ModelTraits& traits = saved.model->traits(); !traits.has_loss && !traits.has_metrics)
+    throw ConfigError(file + ": has neither a loss nor metrics; give them to add_model()");
   const ExampleShape& shape = saved.description.data.shape;
   std::optional<ConfusionMatrix> matrix;
   if (line.extra.contains("by_class")) {

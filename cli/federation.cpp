@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "cli/added/app_settings.h"
 #include "cli/run/initial_model.h"
 #include "cli/run/initial_scale.h"
 #include "cli/run/model_files.h"
@@ -23,6 +24,7 @@
 #include "core/cohort_size.h"
 #include "core/logging.h"
 #include "core/resumed_folder.h"
+#include "core/settings/added_methods.h"
 #include "core/settings/config_file.h"
 #include "core/settings/sync_kind.h"
 #include "core/system/launcher.h"
@@ -116,7 +118,6 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
   if ((place == RunsIn::mpi || place == RunsIn::zmq) && !options.text("model.file").empty())
     options.set("model.file_checksum", module_checksum(options.text("model.file"), has_own_loss(options)));
   if (place != RunsIn::anywhere) inherited = set_up_teacher(options, *data, line.command == "client");
-  if (place != RunsIn::anywhere) check_metric(options, data->shape());
   keep_measured(options, data->shape());
   options.set("data.measured_fill", has_public_fill(line.options, options) ? "" : options.text("data.fill"));
   const bool is_first = place != RunsIn::mpi || find_launch().value_or(Launch{}).rank == 0;
@@ -126,9 +127,14 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
     set_up_split(*this);
   } else {
     make_whole_model();
+    if (begins_run && is_first && !model->traits().predicts())
+      log_info("the output is not taken for a prediction, since " + model->traits().misfit.substr(0, model->traits().misfit.find(';')));
+    if (place != RunsIn::anywhere && is_first && has_data && !is_added(options, "algorithm.name"))
+      warn_of_unread_settings(options);
     if (begins_run && is_first) announce_forecast({given, options, *model->layout(), settle});
     if (begins_run && is_first && has_data) announce_single_batches(options, examples_a_client(options, *data));
   }
+  if (place != RunsIn::anywhere) settle_metric(options, data->shape(), model ? model->traits() : ModelTraits());
   initial_scale.take_as_shared(options, *data);
   initial_scale.warn_of_differences(options, *data, has_data);
   if (place != RunsIn::anywhere && !can_ask_clients(options))
@@ -179,7 +185,7 @@ void Federation::evaluate_by(std::function<Evaluation(const Parameters&)> evalua
 void Federation::report(const RunResult& result) const {
   announce_lacks(for_release(*this, describe_model(*this), {}),
                  RunFolder::described(RunFolder(result.folder).model()));
-  announce_outcome(options, result.summary, examples.classes);
+  announce_outcome(options, result.summary, !model || model->traits().is_scored() ? examples.classes : 0);
   if (model && has_data && result.summary.final_test_accuracy && may_compare_with_start(options) &&
       result.summary.stopped_by != "signal")
     warn_of_lost_start(options, data->test(), measures_of(result.summary));

@@ -77,6 +77,7 @@ if(GOSSAMER_WITH_TORCH)
       models/torchscript/script_inputs.cpp
       models/torchscript/script_loss.cpp
       models/script_model.cpp
+      models/trial/users_module.cpp
       models/torchscript/script_outputs.cpp
       models/torchscript/script_modes.cpp
       models/script_operators.cpp

@@ -8,12 +8,15 @@
 #include <stdexcept>
 
 #include "client/datasets/preparation/preparation.h"
+#include "client/datasets/splits/content_split.h"
 #include "client/models/losses.h"
 #include "client/models/on_device.h"
 #include "core/error.h"
 #include "core/metrics/class_scores.h"
 #include "core/metrics/followed_metric.h"
 #include "core/metrics/measures.h"
+#include "core/settings/added_methods.h"
+#include "core/text.h"
 
 namespace gossamer {
 namespace {
@@ -159,24 +162,57 @@ Evaluation Evaluator::evaluate_batch(std::int64_t batch) {
 }
 
 Evaluation Evaluator::measure_batch(std::int64_t batch) {
-  const c10::InferenceMode inference;
+  const ModelTraits& traits = model_.traits();
+  if (!traits.has_loss && !traits.has_metrics) return {.has_loss = false, .has_accuracy = false};
+  const c10::InferenceMode inference(!traits.evaluates_with_gradients);
   const ExampleShape& shape = examples_->shape();
-  if (shape.has_numbers() && !variance_) measure_variance();
+  const bool is_scored = traits.is_scored() || watcher_;
+  if (is_scored && shape.has_numbers() && !variance_) measure_variance();
   const EvaluationMode evaluation_mode(model_);
   const std::int64_t end = std::min((batch + 1) * kBatch, examples_->size());
   Evaluation sum;
   for (std::int64_t first = batch * kBatch; first < end; first += features_.size(0)) {
     const at::Tensor labels = gather(first, end);
-    sum += evaluate_part(features_.narrow(0, 0, labels.numel() / shape.labels), labels);
+    const at::Tensor features = features_.narrow(0, 0, labels.numel() / shape.labels);
+    sum += is_scored ? evaluate_part(features, labels) : take_own_measures(features, labels);
   }
   return sum;
+}
+
+Evaluation Evaluator::take_own_measures(const at::Tensor& features, const at::Tensor& labels) {
+  const ModelTraits& traits = model_.traits();
+  Evaluation evaluation;
+  evaluation.count = examples_->shape().may_ignore_labels() ? labels.ne(kIgnoredLabel).sum().item<std::int64_t>()
+                                                            : features.size(0);
+  if (evaluation.count == 0) return evaluation;
+  const auto weight = static_cast<double>(evaluation.count);
+  const at::Tensor computed = model_.forward(features.to(device_)), there = labels.to(device_);
+  evaluation.has_accuracy = false;
+  for (const auto& [name, value] : model_.metrics(there)) {
+    if (name == "accuracy") {
+      if (value < 0 || value > 1) throw ConfigError("the model's metric accuracy = " + shortest(value) + "; expected 0 to 1");
+      evaluation.has_accuracy = true;
+      evaluation.correct = std::isnan(value) ? 0 : value * weight;
+    } else if (std::isfinite(value)) {
+      evaluation.metrics[name] = {value * weight, weight};
+    }
+  }
+  evaluation.has_loss = traits.has_loss;
+  if (traits.has_loss) evaluation.loss_sum = model_.loss(computed, there).item<double>() * weight;
+  return evaluation;
+}
+
+void Evaluator::watch(Watcher watcher) {
+  if (!model_.traits().predicts())
+    throw ConfigError("the model gives no predictions: " + model_.traits().misfit + "; load its weights into your module");
+  watcher_ = std::move(watcher);
 }
 
 Evaluation Evaluator::evaluate_part(const at::Tensor& features, const at::Tensor& all_labels) {
   const ExampleShape& shape = examples_->shape();
   const at::Tensor computed = model_.forward(features.to(device_));
   const double loss = model_.loss(computed, all_labels.to(device_)).item<double>();
-  const at::Tensor outputs = computed.cpu();
+  const at::Tensor outputs = computed.detach().cpu();
   at::Tensor logits = class_logits(outputs.reshape({all_labels.numel(), -1}), shape.classes).contiguous();
   at::Tensor labels = all_labels;
   if (shape.may_ignore_labels() && labels.eq(kIgnoredLabel).any().item<bool>()) {
@@ -248,10 +284,11 @@ Evaluation in_units(Evaluation evaluation, const TargetScale& scale) {
 
 void check_metric(const Options& options, const ExampleShape& shape) {
   check_metric_settings(options, /*is_of_loop=*/false);
-  const Metric& metric = *find_metric(options.text("run.metric"));
   const auto refuse = [&](const std::string& reason) {
     throw ConfigError("run.metric = " + options.text("run.metric") + ": " + reason);
   };
+  if (find_metric(options.text("run.metric")) == nullptr) refuse("expected one of " + joined(metric_names()));
+  const Metric& metric = *find_metric(options.text("run.metric"));
   if (metric.target == Metric::Target::numbers && !shape.has_numbers())
     refuse(
         "is for data.target = number; use accuracy, loss, auc, average_precision, balanced_accuracy or f1");
@@ -271,6 +308,22 @@ void check_metric(const Options& options, const ExampleShape& shape) {
   if (shape.classes > most)
     refuse("is computed for up to " + std::to_string(most) + " classes, and the data has " +
            std::to_string(shape.classes) + "; use accuracy or loss");
+}
+
+void settle_metric(Options& options, const ExampleShape& shape, const ModelTraits& traits) {
+  const bool has_loop = is_added(options, "algorithm.name");
+  if (!traits.is_scored() && (traits.has_loss || !is_private_run(options)))
+    options.set_default("run.metric", traits.has_loss ? "loss" : "train_loss");
+  if (followed_metric(options, has_loop).is_of_training) return;
+  if (traits.is_scored()) return check_metric(options, shape);
+  std::vector<std::string> names = traits.metrics;
+  if (traits.has_loss) names.emplace_back("loss");
+  const std::string& name = options.text("run.metric");
+  const bool is_unknown_here = traits.has_metrics && traits.metrics.empty();
+  if (is_unknown_here || !options.chosen("run.metric") || std::ranges::count(names, name) > 0) return;
+  if (has_loop) names.emplace_back("train_NAME for one of the loop");
+  throw ConfigError("run.metric = " + name + ": " + (traits.has_metrics ? "the model has metrics of its own" : traits.misfit) +
+                    "; expected " + joined(names));
 }
 
 }  // namespace gossamer

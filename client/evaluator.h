@@ -32,7 +32,7 @@ class Evaluator {
   void load(std::span<const float> values);
   // Called with every batch from here on: [n, classes] floats and [n] class indices, without ignored ones.
   using Watcher = std::function<void(const at::Tensor& logits, const at::Tensor& labels)>;
-  void watch(Watcher watcher) { watcher_ = std::move(watcher); }
+  void watch(Watcher watcher);  // throws ConfigError if the model gives no predictions
   Evaluation evaluate_batch(std::int64_t batch);
 
   // All batches, with these values, which are not copied, or with those that the replica has.
@@ -46,6 +46,7 @@ class Evaluator {
   at::Tensor gather(std::int64_t first, std::int64_t end);
   void measure_variance();
   Evaluation measure_batch(std::int64_t batch);
+  Evaluation take_own_measures(const at::Tensor& features, const at::Tensor& labels);
   Evaluation evaluate_part(const at::Tensor& features, const at::Tensor& all_labels);
 
   Model& model_;
@@ -64,5 +65,7 @@ Evaluation in_units(Evaluation evaluation, const TargetScale& scale);
 
 // Throws ConfigError if run.metric does not apply to such examples.
 void check_metric(const Options& options, const ExampleShape& shape);
+// The same for any model. If it has no accuracy, the default becomes its loss.
+void settle_metric(Options& options, const ExampleShape& shape, const ModelTraits& traits);
 
 }  // namespace gossamer

@@ -15,6 +15,7 @@ CompressedUpdate report_evaluation(Replica& replica, const Assignment& work) {
   const SiteReport report = replica.evaluate(work);
   CompressedUpdate answer;
   answer.info.notes.set(AccuracyReport::of(report.evaluation));
+  set_named_metrics(answer.info.notes, report.evaluation.metrics);
   answer.content.payload = SharedBytes::of(report.encode());
   return answer;
 }

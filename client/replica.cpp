@@ -78,6 +78,7 @@ std::vector<ValueRange> Replica::calibrate(const Assignment& work, std::int64_t 
 void Replica::load_examples(TrainTask& task) {
   if (Objective* const objective = model_.objective()) objective->begin(data_, task.client);
   task.examples = data_.client(task.client);
+  task.ignores_labels = model_.traits().ignores_labels;
   model_.set_class_weights(class_weights_.of(task.client, *task.examples));
 }
 

@@ -2,6 +2,7 @@
 
 #include <ATen/core/Tensor.h>
 
+#include <map>
 #include <memory>
 #include <span>
 #include <stdexcept>
@@ -41,6 +42,21 @@ struct LayerTrace {
   // What the layer computed, before any activation, and the gradient of the examples' summed losses with
   // respect to it: [rows, out], [examples, out, height, width] or [examples, tokens, width].
   at::Tensor output{}, delta{};
+};
+
+// What the trial of a user's module has found. Built-in models have the defaults.
+struct ModelTraits {
+  std::string misfit{};  // why forward() gives no prediction of the labels; its result is then only for loss()
+  bool has_loss = true;
+  bool has_metrics = false;            // of its own, in place of accuracy and the like
+  std::vector<std::string> metrics{};  // their names; unknown to a process without data
+  bool evaluates_with_gradients = false;
+  bool keeps_buffers = false;  // training does not change them, as if its batch norms are in eval()
+  bool ignores_labels = true;  // its loss leaves out the labels that stand for data.ignore_index
+
+  bool predicts() const noexcept { return misfit.empty(); }
+  // Whether an evaluation computes accuracy and the like from its prediction.
+  bool is_scored() const noexcept { return predicts() && !has_metrics; }
 };
 
 // A torch module whose parameters and float buffers are views into one flat vector (values()), in the order
@@ -87,6 +103,9 @@ class Model {
   virtual at::Tensor summed_loss(const at::Tensor& logits, const at::Tensor& labels, std::int64_t examples) {
     return loss(logits, labels).mul(examples);
   }
+  // The model's own metrics of the latest forward(), as means over its batch. Call it before loss().
+  virtual std::map<std::string, double> metrics(const at::Tensor& /*labels*/) { return {}; }
+  const ModelTraits& traits() const noexcept { return traits_; }
   // Features that forward() accepts, the same with each call. Undefined if it accepts any.
   virtual at::Tensor trial_features(std::int64_t) const { return {}; }
   // The layers of a model that is a plain stack under mean softmax cross-entropy, which a trainer can
@@ -149,6 +168,8 @@ class Model {
   // constructor of the concrete model, outside of InferenceMode.
   void adopt(const NamedTensors& parameters, const NamedTensors& buffers, const NamedTensors& frozen = {});
   Rng& randomness() noexcept { return randomness_; }
+
+  ModelTraits traits_;
 
  private:
   std::shared_ptr<const ParameterLayout> layout_;

@@ -110,6 +110,9 @@ std::string ProgressPrinter::details_of(const RoundMetrics& m) const {
   // Clients of a private run say nothing of their losses and samples.
   const bool concealed = m.epsilon && std::isnan(m.train_loss);
   if (!std::isnan(m.train_loss)) line += format("  train loss %.4f", m.train_loss);
+  for (const auto& [name, metric] : m.named) {
+    if (evaluation_.empty()) line += "  " + name + format(" %.4g", metric.mean());
+  }
   line += format("  %lld client%s", static_cast<long long>(m.clients), m.clients == 1 ? "" : "s");
   if (m.dropped > 0) line += format(" (%lld dropped)", static_cast<long long>(m.dropped));
   if (m.rejected > 0) line += format(" (%lld rejected)", static_cast<long long>(m.rejected));

@@ -198,8 +198,7 @@ void check_all(Options& options, const AlgorithmTraits& traits, RunsIn place, do
   check_compression(options, *topology, /*has_known_length=*/true, examples_a_client);
   check_shards(options);
   // A site does not know yet which loop it has; the program checks again with its data.
-  check_metric_settings(
-      options, options.flag("server.tensors_only") || (place == RunsIn::zmq && !is_pipelined(options)));
+  check_metric_settings(options, has_own_loop(options) || (place == RunsIn::zmq && !is_pipelined(options)));
   check_evaluation(options);
   if (!has_scale) check_scaling(options);
   check_privacy(options, tree.get(), examples_a_client);

@@ -20,6 +20,7 @@ std::string model_differs(bool same_configuration, bool own_data) {
   if (!same_configuration && !own_data)
     return "its model differs from the server's; start both with the same configuration";
   return std::string("its data has another number of classes or features than the server's") +
+         ", or its module other frozen weights" +
          (same_configuration ? "" : ", or its configuration another model") +
          "; give all the same data.classes, and for tables data.columns, with the categories of all sites";
 }

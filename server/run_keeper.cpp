@@ -11,6 +11,7 @@
 #include "core/not_covered.h"
 #include "core/pruning_plan.h"
 #include "core/recorder_state.h"
+#include "core/settings/added_methods.h"
 #include "core/settings/emulated_devices.h"
 #include "privacy/secure_sum/settings.h"
 #include "server/keeper/changed_keys.h"
@@ -212,6 +213,7 @@ void RunKeeper::evaluate(RoundMetrics& metrics, const VersionedModel& subject, b
   if (tests_on_protected_rows()) {
     // Further measures would tell more about these rows; r2 is test_accuracy under its own name.
     metrics.measures = Measures{.r2 = metrics.measures.r2};
+    if (is_added(options_, "model.name")) metrics.test_named.clear();
   } else if (!wants_scores) {
     evaluation.unscored = std::move(outputs);
     unscored_ = std::move(evaluation);

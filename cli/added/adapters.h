@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 
+#include "cli/added/module_calls.h"
 #include "client/datasets/dataset.h"
 #include "comms/topologies/topology.h"
 #include "server/sync/sync_policy.h"
@@ -18,74 +19,78 @@ class Work;
 // Erases the user's types, so that all other code is compiled into the library.
 namespace gossamer::detail {
 
-struct ForwardPass {
-  at::Tensor prediction;
-  std::function<at::Tensor(const at::Tensor& target)> loss{};  // empty without a loss of its own
-};
-
-struct AnyNet {
-  std::shared_ptr<torch::nn::Module> module;
-  std::function<ForwardPass(at::Tensor&&)> forward;
-};
-
 struct AnyDataset {
   std::size_t size;
   bool is_stacked;  // an example has a first axis of length 1
-  std::function<torch::data::Example<>(std::size_t)> get;
+  std::function<ExampleBatch(std::size_t)> get;
+};
+
+// What add_dataset() knows before it makes the set.
+struct DatasetForm {
+  std::int64_t classes;
+  bool has_test;
+  std::size_t inputs, targets;
 };
 
 using MakeNet = std::function<AnyNet(const ExampleShape&, const Options&)>;
 using MakeDataset = std::function<AnyDataset(const Options&, bool test)>;
 using AnyLoop = std::function<double(torch::nn::Module&, Work&)>;
 
+// Null if it is not given.
+const std::string* find_app_setting(const Options& options, const std::string& key);
 void add_module(const std::string& name, bool has_loss, const MakeNet& make);
-void add_examples(const std::string& name, std::int64_t classes, bool has_test, const MakeDataset& make);
+void add_examples(const std::string& name, const DatasetForm& form, const MakeDataset& make);
 void add_steps(const std::string& name, const AnyLoop& loop);
 void add_all_reduce(const std::string& name, const Registry<Topology>::Factory& make);
 void add_policy(const std::string& name, const Registry<SyncPolicy>::Factory& make);
 
-template <class Net>
-std::shared_ptr<Net> pointer_to(std::shared_ptr<Net> net) {
-  return net;
-}
-template <class Net>
-std::shared_ptr<Net> pointer_to(const torch::nn::ModuleHolder<Net>& net) {
-  return net.ptr();
+// Of a tensor, or of a tuple, pair or array of them. An undefined one does not count.
+template <class Tensors>
+std::vector<at::Tensor> listed_tensors(const Tensors& tensors) {
+  if constexpr (std::is_same_v<Tensors, at::Tensor>) {
+    return std::vector(tensors.defined() ? 1 : 0, tensors);
+  } else {
+    return std::apply([](const auto&... each) { return std::vector<at::Tensor>{each...}; }, tensors);
+  }
 }
 
-template <class Net, class Loss>
-AnyNet adapt_module(const std::shared_ptr<Net>& net, const Loss& loss) {
-  const auto forward = [=](at::Tensor&& input) {
-    const auto output = net->forward(input);
-    ForwardPass pass;
-    if constexpr (std::is_convertible_v<decltype(output), at::Tensor>) {
-      pass.prediction = output;
-    } else {
-      pass.prediction = std::get<0>(output);
-    }
-    if constexpr (std::is_invocable_v<Loss, Net&, decltype(output), at::Tensor>) {
-      pass.loss = [=](const at::Tensor& target) { return loss(*net, output, target); };
-    } else if constexpr (!std::is_null_pointer_v<Loss>) {
-      pass.loss = [=](const at::Tensor& target) { return loss(output, target); };
-    }
-    return pass;
-  };
-  return {net, forward};
-}
+template <class Tensors>
+inline constexpr std::size_t kTensorsIn = std::tuple_size_v<Tensors>;
+template <>
+inline constexpr std::size_t kTensorsIn<at::Tensor> = 1;
+template <>
+inline constexpr std::size_t kTensorsIn<torch::data::example::NoTarget> = 0;
+
+// The form of a data set's batches.
+template <class Batch>
+struct BatchForm;
+template <class Inputs, class Targets>
+struct BatchForm<torch::data::Example<Inputs, Targets>> {
+  static constexpr bool kIsStacked = true;
+  static constexpr std::size_t kInputs = kTensorsIn<Inputs>, kTargets = kTensorsIn<Targets>;
+  static ExampleBatch tensors_of(const torch::data::Example<Inputs, Targets>& example) {
+    ExampleBatch tensors{listed_tensors(example.data), {}};
+    if constexpr (kTargets > 0) tensors.targets = listed_tensors(example.target);
+    return tensors;
+  }
+};
+template <>
+struct BatchForm<at::Tensor> : BatchForm<torch::data::TensorExample> {};
+template <class Example>
+struct BatchForm<std::vector<Example>> : BatchForm<Example> {
+  static constexpr bool kIsStacked = false;
+  static ExampleBatch tensors_of(const std::vector<Example>& batch) {
+    return BatchForm<Example>::tensors_of(batch.at(0));
+  }
+};
 
 // One example at a time, so that no transform can make it depend on the others of a batch.
 template <class Data>
 AnyDataset adapt_dataset(Data dataset) {
-  constexpr bool kIsStacked = std::is_same_v<typename Data::BatchType, torch::data::Example<>>;
+  using Form = BatchForm<typename Data::BatchType>;
   const auto data = std::make_shared<Data>(std::move(dataset));
-  const auto get = [data](std::size_t index) -> torch::data::Example<> {
-    if constexpr (kIsStacked) {
-      return data->get_batch({index});
-    } else {
-      return std::move(data->get_batch({index}).at(0));
-    }
-  };
-  return {data->size().value_or(0), kIsStacked, get};
+  return {data->size().value_or(0), Form::kIsStacked,
+          [data](std::size_t index) { return Form::tensors_of(data->get_batch({index})); }};
 }
 
 template <class Result, class Net>

@@ -8,6 +8,7 @@
 #include <mutex>
 
 #include "cli/added/adapters.h"
+#include "cli/added/test_overlap.h"
 #include "cli/added/thread_generator.h"
 #include "cli/added/users_code.h"
 #include "client/datasets/arrays/array_inputs.h"
@@ -15,16 +16,19 @@
 #include "client/datasets/data_options.h"
 #include "client/datasets/labelled_data.h"
 #include "client/datasets/splits/content_split.h"
+#include "client/models/losses.h"
 #include "client/models/torchscript/script_dropout.h"
 #include "core/checksum.h"
+#include "core/logging.h"
 #include "core/settings/added_methods.h"
+#include "core/text.h"
 
 namespace gossamer {
 namespace {
 
 struct AddedData {
   std::mutex turns;  // get() is not const, and two sets may share a file
-  std::map<std::string, at::Tensor> first_targets;
+  std::map<std::string, DataSample> samples;
 };
 
 AddedData& added_data() {
@@ -39,14 +43,15 @@ class DatasetExamples final : public ExampleSet {
       : place_("data.dataset = " + options.text("data.dataset") +
                (training == nullptr ? ": example " : ": test example ")),
         data_(std::move(data)),
-        ignored_(options.integer("data.ignore_index")) {
+        ignored_(options.integer("data.ignore_index")),
+        gives_targets_back_(has_own_loss(options) || has_own_loop(options)) {
     if (data_.size == 0 || data_.size > INT32_MAX)
       throw std::runtime_error("size() is " + std::to_string(data_.size) +
                                "; expected 1 to 2^31 - 1 examples");
     if (training == nullptr) {
       learn_shape(options);
     } else {
-      std::tie(shape_, extents_) = std::tie(training->shape_, training->extents_);
+      std::tie(shape_, first_) = std::tie(training->shape_, training->first_);
     }
     check_repeatable();
   }
@@ -59,13 +64,21 @@ class DatasetExamples final : public ExampleSet {
     const ThreadGenerator as_at_the_start(std::nullopt);
     for (const std::int64_t index : indices) {
       run_users_code<FileError>(place_ + std::to_string(index), [&] {
-        const torch::data::Example<> example = data_.get(index);
-        write_features(example.data, features);
-        write_labels(example.target, labels);
+        const ExampleBatch example = get(index);
+        write_features(example.inputs, features);
+        write_labels(example.targets, labels);
       });
       features += shape_.feature_count();
       labels += shape_.labels;
     }
+  }
+
+  DataSample sample() const {
+    const std::vector<std::int64_t> indices{0, size() / 3, 2 * size() / 3};
+    DataSample sample{at::empty({3, shape_.feature_count()}), at::empty({3, shape_.labels}, at::kLong),
+                      first_.targets};
+    gather(indices, sample.features.data_ptr<float>(), sample.labels.data_ptr<std::int64_t>());
+    return sample;
   }
 
   // Reads every example.
@@ -79,50 +92,98 @@ class DatasetExamples final : public ExampleSet {
  private:
   using Values = std::pair<std::vector<float>, std::vector<std::int64_t>>;
 
-  at::IntArrayRef extents_of(const at::Tensor& tensor) const {
-    return tensor.sizes().slice(data_.is_stacked ? 1 : 0);
+  ExampleBatch get(std::int64_t index) const {
+    ExampleBatch example = data_.get(index);
+    for (auto* tensors : {&example.inputs, &example.targets}) {
+      for (at::Tensor& tensor : *tensors) tensor = data_.is_stacked ? tensor.squeeze(0) : tensor;
+    }
+    return example;
   }
 
   void learn_shape(const Options& options) {
     const std::scoped_lock turn(added_data().turns);
-    const auto [input, target] = data_.get(0);
+    first_ = get(0);
     shape_.kind = FeatureKind::reals;
-    shape_.features = extents_ = extents_of(input).vec();
-    const bool has_tokens = input.scalar_type() == at::kLong || input.scalar_type() == at::kInt;
-    TORCH_CHECK(!extents_.empty() && input.numel() > 0 &&
-                    (has_tokens ? extents_.size() <= 2 : input.is_floating_point()),
-                "an example is ", input.scalar_type(), " ", shown_extents(extents_),
-                "; expected floats with at least one axis, or Long tokens with one or two");
-    if (has_tokens) set_arrays({{"x", extents_, InputArray::Type::integers}}, shape_);
+    learn_inputs(input_names(options));
     shape_.classes = has_numbers(options) ? 1 : chosen_classes(options).count;
     shape_.class_names = chosen_classes(options).names;
     TORCH_CHECK(shape_.classes > 0, "was added without classes; give data.classes, or data.target = number");
-    TORCH_CHECK(target.numel() == 1 || (target.numel() > 1 && options.text("data.target") != "class"),
-                "a target has ", target.numel(), " values; give data.target = classes or multi_label");
-    set_target_extents(options, extents_of(target).vec(), shape_);
-    added_data().first_targets[options.text("data.dataset")] =
-        at::zeros(extents_of(target), target.scalar_type());
-  }
-
-  void write_features(const at::Tensor& input, float* features) const {
+    if (first_.targets.size() == 1) {
+      const at::Tensor& target = first_.targets.front();
+      TORCH_CHECK(target.numel() == 1 || (target.numel() > 1 && options.text("data.target") != "class"),
+                  "a target has ", target.numel(), " values; give data.target = classes or multi_label");
+      return set_target_extents(options, target.sizes().vec(), shape_);
+    }
+    // The targets lie one after another, as numbers.
     TORCH_CHECK(
-        extents_of(input) == at::IntArrayRef(extents_) && input.is_floating_point() == shape_.arrays.empty(),
-        "is ", input.scalar_type(), " ", extents_of(input), ", and the first ", shown_extents(extents_),
-        "; give all one type and shape, as by padding");
-    const at::Tensor floats = input.to(at::kCPU, at::kFloat).contiguous();
-    const std::span<const float> values(floats.data_ptr<float>(), floats.numel());
-    TORCH_CHECK(all_finite(std::as_bytes(values)), "has a value that is not finite");
-    std::ranges::copy(values, features);
+        shape_.has_numbers() && is_added(options, "model.name"), "an example has ", first_.targets.size(),
+        " targets; give add_dataset() 0 classes, and use a module of add_model() with its own loss or loop");
+    std::int64_t values = 0;
+    for (const at::Tensor& target : first_.targets) values += target.numel();
+    set_target_extents(options, {std::max<std::int64_t>(values, 1)}, shape_);
   }
 
-  void write_labels(const at::Tensor& target, std::int64_t* labels) const {
-    TORCH_CHECK(target.numel() == shape_.labels, "has ", target.numel(), " targets; expected ",
-                shape_.labels);
-    const bool is_whole = !target.is_floating_point();
-    const at::Tensor values = target.to(at::kCPU, is_whole ? at::kLong : at::kFloat).contiguous();
-    for (std::int64_t i = 0; i < shape_.labels; ++i)
-      labels[i] = label_of(is_whole ? static_cast<float>(values.data_ptr<std::int64_t>()[i])
-                                    : values.data_ptr<float>()[i]);
+  void learn_inputs(const std::vector<std::string>& names) {
+    using Type = InputArray::Type;
+    TORCH_CHECK(names.size() == first_.inputs.size(), "an example has ", first_.inputs.size(),
+                " inputs, and data.inputs names ", names.size());
+    std::vector<InputArray> arrays;
+    for (const at::Tensor& input : first_.inputs) {
+      arrays.push_back({names[arrays.size()], input.sizes().vec(),
+                        input.is_floating_point()          ? Type::reals
+                        : input.scalar_type() == at::kBool ? Type::flags
+                                                           : Type::integers});
+    }
+    if (arrays.size() > 1) return set_arrays(std::move(arrays), shape_);
+    const at::Tensor& input = first_.inputs.front();
+    shape_.features = input.sizes().vec();
+    const bool has_tokens = input.scalar_type() == at::kLong || input.scalar_type() == at::kInt;
+    TORCH_CHECK(
+        input.dim() > 0 && input.numel() > 0 && (has_tokens ? input.dim() <= 2 : input.is_floating_point()),
+        "an example is ", input.scalar_type(), " ", input.sizes(),
+        "; expected floats with at least one axis, or Long tokens with one or two");
+    if (has_tokens) set_arrays(std::move(arrays), shape_);
+  }
+
+  static at::Tensor floats_of(const at::Tensor& tensor, bool must_be_exact) {
+    at::Tensor floats = tensor.to(at::kCPU, at::kFloat).contiguous();
+    const auto is_exact = [](float value) { return std::abs(value) < kLargestExactInteger; };
+    TORCH_CHECK(
+        !must_be_exact || tensor.is_floating_point() ||
+            std::all_of(floats.data_ptr<float>(), floats.data_ptr<float>() + floats.numel(), is_exact),
+        "has an integer of 2^24 or more; number the ids from 0, or split one into two columns");
+    return floats;
+  }
+
+  static void check_like(const at::Tensor& tensor, const at::Tensor& first) {
+    TORCH_CHECK(tensor.sizes() == first.sizes() && tensor.is_floating_point() == first.is_floating_point(),
+                "is ", tensor.scalar_type(), " ", tensor.sizes(), ", and the first ", first.sizes(),
+                "; give all one type and shape, as by padding");
+  }
+
+  void write_features(const std::vector<at::Tensor>& inputs, float* features) const {
+    for (std::size_t i = 0; i < first_.inputs.size(); ++i) {
+      check_like(inputs.at(i), first_.inputs[i]);
+      const bool moves_channels = inputs.size() > 1 && has_channels_last(shape_.arrays[i]);
+      const at::Tensor floats = floats_of(moves_channels ? inputs[i].permute({2, 0, 1}) : inputs[i], true);
+      const std::span<const float> values(floats.data_ptr<float>(), floats.numel());
+      TORCH_CHECK(all_finite(std::as_bytes(values)), "has a value that is not finite");
+      features = std::ranges::copy(values, features).out;
+    }
+  }
+
+  void write_labels(const std::vector<at::Tensor>& targets, std::int64_t* labels) const {
+    TORCH_CHECK(targets.size() == first_.targets.size(), "has ", targets.size(),
+                " targets, unlike the first");
+    *labels = 0;
+    for (std::size_t i = 0; i < targets.size(); ++i) {
+      if (targets.size() > 1) check_like(targets[i], first_.targets[i]);
+      TORCH_CHECK(targets[i].numel() == first_.targets[i].numel(), "has ", targets[i].numel(),
+                  " targets; expected ", first_.targets[i].numel(), ", as by padding");
+      const at::Tensor floats = floats_of(targets[i], gives_targets_back_ && shape_.has_numbers());
+      for (const float value : std::span(floats.data_ptr<float>(), floats.numel()))
+        *labels++ = label_of(value);
+    }
   }
 
   std::int64_t label_of(float value) const {
@@ -155,35 +216,58 @@ class DatasetExamples final : public ExampleSet {
   std::string place_;
   detail::AnyDataset data_;
   std::int64_t ignored_;
+  bool gives_targets_back_;  // to the user's code, in their own type
   ExampleShape shape_;
-  std::vector<std::int64_t> extents_;  // as get() has them
+  ExampleBatch first_;  // all examples have its shapes
 };
 
 std::unique_ptr<FederatedData> divide_added(const Options& options, bool has_test,
                                             const detail::MakeDataset& make) {
-  const auto open = [&](const DatasetExamples* training) {
-    // Data that a constructor draws is the same in all processes and runs.
-    const ScriptDraws draws(training == nullptr ? 1 : 2, true);
-    return std::make_shared<const DatasetExamples>(options, make(options, training != nullptr), training);
+  const std::string& name = options.text("data.dataset");
+  bool has_drawn = false;
+  // Data that a constructor draws is the same in all processes and runs.
+  const auto open = [&](const DatasetExamples* training, std::uint64_t seed) {
+    const ScriptDraws draws(seed, true);
+    auto examples =
+        std::make_shared<const DatasetExamples>(options, make(options, training != nullptr), training);
+    has_drawn = draws.were_used();
+    return examples;
   };
-  const auto training = open(nullptr);
+  const auto training = open(nullptr, 1);
+  auto test = has_test ? open(training.get(), 2) : nullptr;
+  if (test && repeats_training(*test, *training, /*is_thorough=*/has_drawn)) {
+    // A random split needs the same numbers in both calls, and generated examples other ones.
+    const auto alike = has_drawn ? open(training.get(), 1) : nullptr;
+    if (alike && !repeats_training(*alike, *training, /*is_thorough=*/true)) {
+      test = alike;
+    } else {
+      log_warning(
+          "data.dataset = " + name +
+          ": test examples are also training examples, so the metrics are too good; split with one fixed "
+          "seed in both calls, or leave the argument `test` out");
+    }
+  }
+  const DataSample sample = training->sample();
+  {
+    const std::scoped_lock turn(added_data().turns);
+    added_data().samples[name] = sample;
+  }
   LabelledExamples labelled{training, {}};
   // No later failure of a private run may depend on an example.
   if (options.text("data.partition") != "iid" || is_private_run(options))
     labelled.labels = training->single_labels();
-  return divide_labelled(options, options.text("data.dataset"), std::move(labelled),
-                         has_test ? open(training.get()) : nullptr);
+  return divide_labelled(options, name, std::move(labelled), test);
 }
 
 }  // namespace
 
-at::Tensor first_target_of(const std::string& dataset) {
+DataSample sample_of(const std::string& dataset) {
   const std::scoped_lock turn(added_data().turns);
-  return added_data().first_targets[dataset];
+  return dataset.empty() ? DataSample{{}, {}, {at::Tensor()}} : added_data().samples[dataset];
 }
 
-void detail::add_examples(const std::string& name, std::int64_t classes, bool has_test,
-                          const MakeDataset& make) {
+void detail::add_examples(const std::string& name, const DatasetForm& form, const MakeDataset& make) {
+  const bool has_test = form.has_test;
   const auto factory = [=](const Options& options) {
     if (!has_test && options.changed("data.test_path"))
       throw ConfigError("data.test_path: data.dataset = " + name +
@@ -193,9 +277,12 @@ void detail::add_examples(const std::string& name, std::int64_t classes, bool ha
   };
   AddedMethod method{{name, "a data set of this executable", "", {}},
                      Registry<FederatedData>::Factory(factory)};
-  method.implied = {{"data.classes", std::to_string(classes)}};
-  if (classes == 0) method.implied = {{"data.target", "number"}};
+  method.implied = {{"data.classes", std::to_string(form.classes)}};
+  if (form.classes == 0) method.implied = {{"data.target", "number"}};
+  for (std::size_t i = 1; form.inputs > 1 && i <= form.inputs; ++i)
+    method.implied["data.inputs"] += (i > 1 ? ",x" : "x") + std::to_string(i);
   add_method("data.dataset", std::move(method));
+  added_data().samples[name].targets.resize(form.targets);
 }
 
 }  // namespace gossamer

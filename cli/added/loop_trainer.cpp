@@ -1,16 +1,21 @@
 // A loop of add_loop() as the trainer of an algorithm.
+#include <c10/util/ScopeExit.h>
 #include <torch/torch.h>
 
+#include <atomic>
 #include <mutex>
 #include <thread>
 
+#include "cli/added/app_settings.h"
 #include "cli/added/module_model.h"
 #include "cli/added/thread_generator.h"
 #include "cli/added/torch.h"
 #include "client/trainers/batch_room.h"
 #include "client/trainers/learning_rate.h"
 #include "client/trainers/trainer.h"
+#include "core/metrics/metric_reductions.h"
 #include "core/settings/added_methods.h"
+#include "core/system/launcher.h"
 #include "privacy/privacy_plan.h"
 
 namespace gossamer {
@@ -26,6 +31,12 @@ class LoopTrainer final : public LocalTrainer {
         loop_(std::move(loop)) {
     if (privacy_plan(options).placement == Placement::example)
       throw std::logic_error("an added loop adds no noise to its steps");
+    // Only the trainer's thread may ask for a cancellation. With a loader's workers, it comes by only here.
+    for (const at::Tensor& parameter : model_.parameters()) {
+      parameter.register_hook([this](const at::Tensor&) {
+        if (worker_has_read_.exchange(false)) stop_if_called_off();
+      });
+    }
   }
 
   Update train(std::span<const float> global, const TrainTask& task) override {
@@ -38,7 +49,11 @@ class LoopTrainer final : public LocalTrainer {
     if (task.examples->size() == 0) return update;
 
     // Also after a failure: the loop may have left gradients, or moved the module.
-    const std::shared_ptr<void> restore(nullptr, [this](void*) { model_.return_to_values(); });
+    const auto restore = c10::make_scope_exit([this] {
+      model_.return_to_values();
+      called_off_ = {};
+    });
+    called_off_ = task.called_off;
     std::ranges::copy(global, model_.values().begin());
     for (std::size_t i = 0; i < model_.tensors().size(); ++i)
       model_.tensors()[i].requires_grad_(i < model_.parameters().size());
@@ -53,25 +68,50 @@ class LoopTrainer final : public LocalTrainer {
       std::rethrow_exception(error.original_exception);
     }
     write_change(global, update.values);
+    set_named_metrics(update.info.notes, named(work.metrics, update.info.weight));
+    if (task.client == 0 || !find_launch()) warn_of_unread_settings(options_);
     return update;
   }
 
  private:
+  void stop_if_called_off() const {
+    if (called_off_ && called_off_()) throw WorkCalledOff();
+  }
+
+  NamedMetrics named(const MetricValues& metrics, double examples) const {
+    const MetricReductions reductions(options_);
+    NamedMetrics all;
+    for (const auto& [name, value] : metrics) {
+      const double weight = reductions.of(name) == Reduction::mean ? examples : 1;
+      all[name] = {value * weight, weight};
+    }
+    return all;
+  }
+
   Work work_for(const TrainTask& task, std::int64_t& samples) {
     const auto examples = static_cast<std::size_t>(task.examples->size());
     // A loader's workers call it from their threads.
     const auto read = [&, examples, trainer = std::this_thread::get_id()](at::ArrayRef<std::size_t> rows) {
-      if (trainer == std::this_thread::get_id() && task.called_off && task.called_off())
-        throw WorkCalledOff();
+      if (trainer == std::this_thread::get_id()) {
+        stop_if_called_off();
+      } else {
+        worker_has_read_ = true;
+      }
       TORCH_CHECK(!rows.empty() && std::ranges::max(rows) < examples, "get_batch() expects indices below ",
                   examples);
       const std::scoped_lock lock(reading_);
       samples += std::ssize(rows);
       room_.allocate(task.examples->shape(), std::ssize(rows));
       room_.gather(*task.examples, std::vector<std::int64_t>(rows.begin(), rows.end()));
-      return torch::data::Example<>(model_.input_of(room_.features()), model_.target_of(room_.labels()));
+      return model_.batch_of(room_.features(), room_.labels());
     };
-    Work work(options_, examples, read);
+    const auto read_pair = [read](at::ArrayRef<std::size_t> rows) {
+      const ExampleBatch batch = read(rows);
+      TORCH_CHECK(batch.inputs.size() == 1 && batch.targets.size() <= 1,
+                  "an example has several inputs or targets; make the loader from work.batches()");
+      return torch::data::Example<>(batch.inputs[0], batch.targets.empty() ? at::Tensor() : batch.targets[0]);
+    };
+    Work work(options_, examples, read_pair, read);
     work.client = task.client;
     work.round = task.round;
     work.lr = rates_.at(task.round_of_schedules());
@@ -102,6 +142,8 @@ class LoopTrainer final : public LocalTrainer {
   std::unique_ptr<Model> owned_;
   ModuleModel& model_;
   detail::AnyLoop loop_;
+  std::function<bool()> called_off_;  // of the task at work
+  std::atomic<bool> worker_has_read_ = false;
   std::mutex reading_;
   BatchRoom room_;
 };

@@ -1,28 +1,22 @@
 #include "cli/added/module_model.h"
 
-#include <ATen/CPUGeneratorImpl.h>
 #include <torch/csrc/autograd/functions/accumulate_grad.h>
 
 #include <set>
 #include <utility>
 
-#include "cli/added/dataset_examples.h"
 #include "cli/added/thread_generator.h"
 #include "cli/added/users_code.h"
 #include "client/datasets/arrays/array_options.h"
 #include "client/models/files/weight_files.h"
 #include "client/models/on_device.h"
 #include "client/models/torchscript/script_dropout.h"
-#include "client/models/torchscript/script_input_choice.h"
 #include "client/models/torchscript/script_state.h"
-#include "core/checksum.h"
 #include "core/settings/added_methods.h"
 
 namespace gossamer {
 namespace {
 
-constexpr std::uint64_t kFixedSeed = 1;  // for evaluations and trials
-constexpr std::int64_t kTrialBatch = 3;
 constexpr const char* kClaimed = "gossamer";  // autograd's name for the tensors of a replica
 
 // The tensors that get a gradient from `output`, and that no replica has claimed.
@@ -40,25 +34,36 @@ std::vector<at::Tensor> unclaimed_leaves(const at::Tensor& output) {
   return leaves;
 }
 
+// So many rows, which repeat if there are fewer.
+at::Tensor first_rows(const at::Tensor& rows, std::int64_t count) {
+  return rows.index_select(0, at::arange(count).remainder(rows.size(0)));
+}
+
 }  // namespace
 
+const at::Tensor& detail::only_target(const ExampleBatch& batch) {
+  TORCH_CHECK(batch.targets.size() == 1, "an example has ", batch.targets.size(),
+              " targets; take a const gossamer::ExampleBatch& in place of the target");
+  return batch.targets.front();
+}
+
 ModuleModel::ModuleModel(const Options& options, const ExampleShape& shape, detail::AnyNet net)
-    : name_("model.name = " + options.text("model.name")),
+    : UsersModule("model.name = " + options.text("model.name"), options, shape),
       dataset_(is_added(options, "data.dataset") ? options.text("data.dataset") : ""),
-      shape_(shape),
+      sample_(sample_of(dataset_)),
       net_(std::move(net)),
-      state_(*net_.module),
-      outputs_(options, shape) {
+      state_(*net_.module) {
   claim_tensors();
   adopt(state_.parameters, state_.buffers, state_.frozen);
   for (const auto& entry : state_.local) first_local_.push_back(entry.second.clone());
-  choose_inputs(options);
-  check_training(options);
-  check_changes();
+  if (net_.module->is_training()) note_modes(*net_.module, "", true);
   choose_loss(options);
+  learn_inputs(options);
+  try_passes(options);
+  check_training(options);
+  check_crops(options);
   latest_ = {};
   return_to_values();
-  reset_local_state();
   set_training(true);
 }
 
@@ -80,32 +85,70 @@ void ModuleModel::claim_tensors() const {
   for (const auto& entry : state_.all) torch::autograd::impl::set_name(entry.second, kClaimed);
 }
 
-void ModuleModel::choose_inputs(Options options) {
-  if (shape_.arrays.size() > 1) refuse("takes one tensor, and data.inputs names several");
+// As in a saved module, a part in eval() inside a module that trains stays so, as a frozen batch norm has to.
+void ModuleModel::note_modes(torch::nn::Module& part, const std::string& name, bool parent_trains) {
+  if (part.is_training() != parent_trains) {
+    own_modes_.emplace_back(&part, part.is_training());
+    if (parent_trains && std::ranges::any_of(part.parameters(), &at::Tensor::requires_grad))
+      warn("trains its part '" + name + "' in evaluation mode, as it was made (train() changes this)");
+  }
+  for (const auto& child : part.named_children())
+    note_modes(*child.value(), name.empty() ? child.key() : name + '.' + child.key(), part.is_training());
+}
+
+void ModuleModel::choose_loss(const Options& options) {
+  traits_.has_metrics = net_.has_metrics;
+  if (!has_own_loss(options)) {
+    loss_.emplace(options);
+  } else if (!net_.has_loss) {
+    refuse("was added without the loss that model.loss = module asks for");
+  } else if (options.real("model.label_smoothing") > 0) {
+    refuse("has its own loss; leave model.label_smoothing out");
+  }
+  const auto is_whole = [](const at::Tensor& target) {
+    return target.defined() && !target.is_floating_point();
+  };
+  if (!dataset_.empty() && options.flag("data.standardize_target") &&
+      std::ranges::any_of(sample_.targets, is_whole) && (!loss_ || has_own_loop(options)))
+    refuse("gets integers as targets, which data.standardize_target would change; leave it out");
+}
+
+void ModuleModel::learn_inputs(Options options) {
   if (!dataset_.empty() && !shape_.arrays.empty()) options.set("model.arrays", "unchanged");
-  options.set("model.file", name_);  // for the messages
-  const at::NoGradGuard no_grad;
-  const c10::FunctionSchema one_input("forward", "", {c10::Argument("self"), c10::Argument("x")}, {});
-  const std::vector<ScriptInputs> candidates = ScriptInputs::candidates(options, shape_, one_input);
-  FloatBuffer copy;
-  const InputChoice choice =
-      choose_input_form(candidates, outputs_, [&](const ScriptInputs& inputs, const at::Tensor& features) {
-        inputs_ = inputs;
-        return try_on(copy, false, features);
-      });
-  if (choice.chosen == nullptr) refuse(choice.objection);
-  inputs_ = *choice.chosen;
-  inputs_->check_unscaled(options);
-  if (!choice.objection.empty()) warn(choice.objection);
+  const std::vector<ScriptInputs> candidates = ScriptInputs::candidates(options, shape_);
+  const bool may_misfit = !loss_ || has_own_loop(options) || net_.has_metrics;
+  const bool needs_output = !may_misfit || (!loss_ && !net_.without_forward.loss) ||
+                            (net_.has_metrics && !net_.without_forward.metrics);
+  std::optional<std::string> objection = "its loss calls the module itself";
+  if (loss_ || needs_output) {
+    objection = choose_inputs(candidates, may_misfit, [&](const at::Tensor& features) {
+      const at::AutoGradMode with_gradients(true);  // forward() may differentiate
+      at::Tensor prediction = predict(shape_.arrays.size() > 1 ? trial_features(features.size(0)) : features);
+      if (prediction.defined() && features.size(0) == kTrialBatch) predicted_ = prediction.sizes().vec();
+      return prediction;
+    });
+  }
+  if (objection && needs_output) refuse(*objection);
+  if (objection) {
+    const auto unchanged = std::ranges::find_if(candidates, &ScriptInputs::is_unchanged);
+    inputs_ = unchanged != candidates.end() ? *unchanged : candidates.front();
+    calls_forward_ = false;
+    give_up_prediction(*objection);
+  } else if (const std::size_t targets = sample_.targets.size(); targets != 1) {
+    const std::string reason = targets == 0 ? "the data has no target" : "the data has several targets";
+    if (!may_misfit) refuse(reason + "; give add_model() a loss");
+    give_up_prediction(reason);
+  }
+  inputs_->check_unscaled(options, name_);
 }
 
 // One replica trains many clients, so whatever it keeps in plain members would pass from one to the next.
 void ModuleModel::check_training(const Options& options) {
-  FloatBuffer copy;
-  const at::AutoGradMode with_gradients(true);
-  const auto pass = [&](bool training) { return try_on(copy, training, trial_features(kTrialBatch)); };
+  const auto pass = [&](bool training) {
+    const Trial trial(*this, training, /*with_gradients=*/true);
+    return try_output(kTrialBatch).clone();
+  };
   const at::Tensor untrained = pass(false).detach(), first = pass(true), second = pass(true);
-  predicted_ = first.sizes().vec();
   // A leaf of only one pass is a temporary, such as an input by which forward() differentiates.
   for (const at::Tensor& leaf : unclaimed_leaves(first)) {
     if (std::ranges::any_of(unclaimed_leaves(second), [&](const auto& other) { return other.is_same(leaf); }))
@@ -116,62 +159,32 @@ void ModuleModel::check_training(const Options& options) {
   if (has_stored_values(first, second) && has_stored_values(untrained, pass(false))) return;
   const std::string unknown =
       "forward() depends on earlier calls, or on random numbers that are not libtorch's";
-  const std::string remedy = "; keep state in a registered buffer, and change it in place";
+  const std::string remedy = "keep state in a registered buffer, and change it in place";
   if (options.text("privacy.mechanism") != "none")
-    refuse(unknown + ", which could carry data past the clipping" + remedy);
-  warn(unknown + ", so runs do not repeat, and the model file may be incomplete" + remedy);
+    refuse(unknown + ", which could carry data past the clipping; " + remedy);
+  warn(unknown + ", so runs do not repeat, and the model file may be incomplete (" + remedy + ")");
 }
 
-// Only float buffers carry a change to the server.
-void ModuleModel::check_changes() {
-  FloatBuffer copy;
-  try_on(copy, true, trial_features(kTrialBatch));
-  const auto warn_of = [&](const std::string& name) {
-    warn("changes " + name + " in forward(), but each round begins with its first value; use a float buffer");
-  };
-  for (std::size_t i = 0; i < tensors().size(); ++i) {
-    const TensorSpec& spec = layout()->tensors()[i];
-    const std::span<const float> now(copy.data() + spec.offset, spec.size);
-    if (!now.empty() && tensors()[i].data_ptr() != now.data())
-      refuse("forward() gives " + spec.name + " new memory; change it in place, as by copy_()");
-    if (spec.role == TensorRole::frozen && !std::ranges::equal(now, values().subspan(spec.offset, spec.size)))
-      warn_of(spec.name);
-  }
-  for (std::size_t i = 0; i < first_local_.size(); ++i) {
-    const auto& [name, tensor] = state_.local[i];
-    if (!counts_batches(name) && !at::equal(tensor, first_local_[i])) warn_of(name);
-  }
-  try {
-    try_on(copy, true, trial_features(1));
-    if (!all_finite(std::as_bytes(std::span(copy)))) smallest_batch_ = 2;
-  } catch (const std::exception&) {
-    smallest_batch_ = 2;
-  }
-}
-
-void ModuleModel::choose_loss(const Options& options) {
-  if (!has_own_loss(options)) {
-    loss_.emplace(options);
+// A loop cannot be tried. One logit, or a target of floats, is not for a loss that ignores labels.
+void ModuleModel::check_crops(const Options& options) {
+  if (!loss_ || !has_own_loop(options) || !shape_.may_ignore_labels() ||
+      options.integer("client.random_crop") == 0 || options.chosen("data.ignore_index"))
     return;
-  }
-  if (!latest_.loss) refuse("was added without the loss that model.loss = module asks for");
-  if (options.real("model.label_smoothing") > 0) refuse("has its own loss; leave model.label_smoothing out");
-  if (!dataset_.empty() && !first_target_of(dataset_).defined()) return;  // this process has no data
-  FloatBuffer copy;
-  const at::Tensor prediction = try_on(copy, true, trial_features(kTrialBatch));
-  const at::Tensor mean = run_users_code<ConfigError>(name_ + ": its loss fails", [&] {
-    return loss(prediction, at::zeros({kTrialBatch * shape_.labels}, at::kLong));
-  });
-  if (mean.numel() != 1)
-    refuse("its loss gives " + shown_extents(mean.sizes().vec()) + "; expected their mean");
+  const at::Tensor labels = trial_labels(kTrialBatch);
+  traits_.ignores_labels = traits_.predicts() && !has_one_logit(options) &&
+                           !(labels.defined() && targets_of(labels).at(0).is_floating_point());
+  if (traits_.ignores_labels)
+    warn(
+        "its loop gets the label -100 in the border of client.random_crop (give data.ignore_index = -100 if "
+        "the loop ignores it, and otherwise the loop's loss to add_model())");
 }
 
-at::Tensor ModuleModel::try_on(FloatBuffer& copy, bool training, const at::Tensor& features) {
-  copy.assign(values().begin(), values().end());
-  view_into(copy);
-  set_training(training);
-  set_randomness(Rng(kFixedSeed, Purpose::dropout));
-  return predict(features).clone();
+std::vector<std::string> ModuleModel::changed_local() const {
+  std::vector<std::string> names;
+  for (std::size_t i = 0; i < first_local_.size(); ++i) {
+    if (!at::equal(state_.local[i].second, first_local_[i])) names.push_back(state_.local[i].first);
+  }
+  return names;
 }
 
 at::Tensor ModuleModel::predict(const at::Tensor& features) {
@@ -184,38 +197,74 @@ at::Tensor ModuleModel::predict(const at::Tensor& features) {
   seed_ = is_training_ ? randomness().bits64() : kFixedSeed;
   if (!features.is_cpu()) seed_gpu(features.device(), seed_);
   const ThreadGenerator generator(seed_);
-  latest_ = net_.forward(input_of(features));
+  latest_inputs_ = inputs_of(features);
+  latest_ = calls_forward_ ? net_.forward(latest_inputs_) : net_.without_forward;
   return std::exchange(latest_.prediction, {});
 }
 
 at::Tensor ModuleModel::forward(const at::Tensor& features) { return outputs_.rows(predict(features)); }
 
 at::Tensor ModuleModel::loss(const at::Tensor& logits, const at::Tensor& labels) {
-  const auto own = std::exchange(latest_.loss, {});
+  const auto own = std::exchange(latest_, {}).loss;
   if (loss_) return (*loss_)(logits, labels, is_training_, class_weights());
   if (!own) throw std::logic_error("a module's own loss is that of its latest forward pass");
   const ThreadGenerator generator(seed_ + 1);
-  return own(target_of(labels)).squeeze();
+  return own({std::move(latest_inputs_), targets_of(labels)}).squeeze();
 }
 
-at::Tensor ModuleModel::target_of(const at::Tensor& labels) const {
+MetricValues ModuleModel::metrics(const at::Tensor& labels) {
+  if (!latest_.metrics) return {};
+  ExampleBatch batch{latest_inputs_, targets_of(labels)};
+  for (at::Tensor& input : batch.inputs) {
+    if (!calls_forward_) input = input.clone();  // the module may write to it, and the loss comes next
+  }
+  const ThreadGenerator generator(seed_ + 1);
+  return latest_.metrics(batch);
+}
+
+std::vector<at::Tensor> ModuleModel::inputs_of(const at::Tensor& features) const {
+  std::vector<at::Tensor> inputs;
+  for (const c10::IValue& input : inputs_->arguments(features)) inputs.push_back(input.toTensor());
+  return inputs;
+}
+
+std::vector<at::Tensor> ModuleModel::targets_of(const at::Tensor& labels) const {
   const std::int64_t examples = labels.numel() / shape_.labels;
   std::vector<std::int64_t> extents = predicted_;
   extents[0] = extents[0] * examples / kTrialBatch;
-  at::Tensor target = outputs_.target(at::empty({}).expand(extents), labels);
-  const at::Tensor first = first_target_of(dataset_);
-  if (!first.defined()) return target;
-  extents = first.sizes().vec();
-  extents.insert(extents.begin(), examples);
-  return target.to(first.scalar_type()).reshape(extents);
+  const at::Tensor whole = outputs_.target(at::empty({}).expand(extents), labels);
+  // The commands that open a model file read their data later.
+  std::vector<at::Tensor> targets = sample_.labels.defined() ? sample_.targets : sample_of(dataset_).targets;
+  std::int64_t offset = 0;
+  for (at::Tensor& target : targets) {
+    if (!target.defined()) return {whole};
+    extents = target.sizes().vec();
+    extents.insert(extents.begin(), examples);
+    const at::Tensor part = whole.reshape({examples, -1}).narrow(1, offset, target.numel());
+    offset += target.numel();
+    target = part.to(target.scalar_type()).reshape(extents).contiguous();
+  }
+  return targets;
 }
 
+// One of several inputs may be a length, which cannot be made up, and must not be 0.
 at::Tensor ModuleModel::trial_features(std::int64_t examples) const {
-  return inputs_->random(examples, at::detail::createCPUGenerator(kFixedSeed));
+  if (dataset_.empty() || shape_.arrays.size() < 2) return UsersModule::trial_features(examples);
+  return sample_.features.defined() ? first_rows(sample_.features, examples) : inputs_->zeros(examples) + 1;
+}
+
+at::Tensor ModuleModel::blank_features(std::int64_t examples) const {
+  return shape_.arrays.size() > 1 ? trial_features(examples) : inputs_->zeros(examples);
+}
+
+at::Tensor ModuleModel::trial_labels(std::int64_t examples) const {
+  if (dataset_.empty()) return UsersModule::trial_labels(examples);
+  return sample_.labels.defined() ? first_rows(sample_.labels, examples).flatten() : at::Tensor();
 }
 
 void ModuleModel::set_training(bool training) {
   net_.module->train(training);
+  for (const auto& [part, trains] : own_modes_) part->train(training && trains);
   is_training_ = training;
 }
 

@@ -15,31 +15,37 @@ namespace gossamer {
 // Returns the setting app.NAME, or `otherwise` if it is not given. Throws ConfigError if it is no T.
 template <class T>
 T app_setting(const Options& options, const std::string& name, T otherwise) {
-  const auto given = options.app().find("app." + name);
-  if (given == options.app().end()) return otherwise;
+  const std::string* const given = detail::find_app_setting(options, "app." + name);
+  if (given == nullptr) return otherwise;
   if constexpr (std::is_arithmetic_v<T>) {
-    std::istringstream text(given->second);
+    std::istringstream text(*given);
     if (text >> std::boolalpha >> otherwise && text.peek() == EOF &&
-        (std::is_signed_v<T> || !given->second.starts_with('-')))
+        (std::is_signed_v<T> || !given->starts_with('-')))
       return otherwise;
     const char* const number = std::is_integral_v<T> ? "a whole number" : "a number";
-    throw ConfigError(given->first + " = " + given->second + ": expected " +
+    throw ConfigError("app." + name + " = " + *given + ": expected " +
                       (std::is_same_v<T, bool> ? "true or false" : number));
   } else {
-    return given->second.c_str();
+    return given->c_str();
   }
 }
 
 // Adds a choice of model.name; the first becomes the default.
 //
 // make(const ExampleShape&, const Options&) returns a new module in a shared_ptr or a holder such as
-// Sequential. Its forward() takes one tensor, and returns the prediction, or a tuple that begins with it.
-// loss(output, target) or loss(net, output, target) returns the mean over a batch, in place of model.loss.
-template <class Make, class Loss = std::nullptr_t>
-void add_model(const std::string& name, Make make, Loss loss = nullptr) {
+// Sequential. Its forward() takes a tensor per input of the data. For a built-in loss it returns the
+// prediction, or a tuple that begins with it.
+//
+// `loss` returns the mean over a batch, in place of model.loss. `metrics` returns MetricValues, in place of
+// accuracy and the like. Each is nullptr, or takes
+// - (output, target) or (net, output, target), with any result of forward(); `target` is a tensor, or a
+//   const ExampleBatch& with all inputs and targets;
+// - (Net&, const ExampleBatch&), and calls the module itself, which then needs no forward().
+template <class Make, class Loss = std::nullptr_t, class Metrics = std::nullptr_t>
+void add_model(const std::string& name, Make make, Loss loss = nullptr, Metrics metrics = nullptr) {
   detail::add_module(name, !std::is_null_pointer_v<Loss>,
                      [=](const ExampleShape& shape, const Options& options) {
-                       return detail::adapt_module(detail::pointer_to(make(shape, options)), loss);
+                       return detail::adapt_module(detail::pointer_to(make(shape, options)), loss, metrics);
                      });
 }
 
@@ -55,44 +61,69 @@ void add_model(const std::string& name) {
   });
 }
 
-// Adds a choice of data.dataset; the first becomes the default. `classes` is 0 if the targets are numbers.
+// Adds a choice of data.dataset; the first becomes the default. `classes` is 0 if the target is numbers,
+// several tensors, or absent.
 //
-// make(const Options&, bool test) returns a torch::data::Dataset of Example<>, with any transforms. With
+// make(const Options&, bool test) returns a torch::data::Dataset, with any transforms. Its examples are
+// Example<Inputs, Targets>, each a tensor or a tuple of tensors, or TensorExample without a target. With
 // make(const Options&), data.test_fraction is held out. Examples are read on demand, by one thread at a time;
 // they must have one shape, and be the same each time.
 template <class Make>
 void add_dataset(const std::string& name, std::int64_t classes, Make make) {
   constexpr bool kHasTest = std::is_invocable_v<Make, const Options&, bool>;
-  detail::add_examples(name, classes, kHasTest, [=](const Options& options, [[maybe_unused]] bool test) {
+  const auto open = [=](const Options& options, [[maybe_unused]] bool test) {
     if constexpr (kHasTest) {
-      return detail::adapt_dataset(make(options, test));
+      return make(options, test);
     } else {
-      return detail::adapt_dataset(make(options));
+      return make(options);
     }
-  });
+  };
+  using Form =
+      detail::BatchForm<typename std::invoke_result_t<decltype(open), const Options&, bool>::BatchType>;
+  detail::add_examples(
+      name, {classes, kHasTest, Form::kInputs, Form::kTargets},
+      [=](const Options& options, bool test) { return detail::adapt_dataset(open(options, test)); });
 }
+
+// A client's data with any number of inputs and targets, for torch::data::make_data_loader().
+class WorkBatches : public torch::data::datasets::BatchDataset<WorkBatches, ExampleBatch> {
+ public:
+  using Reader = std::function<ExampleBatch(at::ArrayRef<std::size_t>)>;
+  WorkBatches(std::size_t examples, Reader read) : examples_(examples), read_(std::move(read)) {}
+
+  torch::optional<std::size_t> size() const override { return examples_; }
+  ExampleBatch get_batch(at::ArrayRef<std::size_t> indices) override { return read_(indices); }
+
+ private:
+  std::size_t examples_;
+  Reader read_;
+};
 
 // One client's round. It is also that client's data, in stacked batches, for torch::data::make_data_loader().
 // Neither it nor a copy may outlive the call of the loop.
 class Work : public torch::data::datasets::BatchDataset<Work, torch::data::Example<>> {
  public:
   using Reader = std::function<torch::data::Example<>(at::ArrayRef<std::size_t>)>;
-  Work(const Options& settings, std::size_t examples, Reader read)
-      : options(settings), examples_(examples), read_(std::move(read)) {}
+  Work(const Options& settings, std::size_t examples, Reader read, WorkBatches::Reader read_all = {})
+      : options(settings), examples_(examples), read_(std::move(read)), read_all_(std::move(read_all)) {}
 
   torch::optional<std::size_t> size() const override { return examples_; }
-  // Throws if the server has cancelled the round, unless a loader's worker calls it. Let that pass.
+  // Throws if the server has cancelled the round; with a loader's workers, backward() does. Let that pass.
   torch::data::Example<> get_batch(at::ArrayRef<std::size_t> indices) override { return read_(indices); }
+  // In place of this object, if an example has several inputs or targets.
+  WorkBatches batches() const { return {examples_, read_all_}; }
 
   const Options& options;
   std::int64_t client = 0, round = 0;  // from 0, and from 1
   double lr = 0;                       // client.lr, after its schedule
   std::size_t batch_size = 0;          // client.batch_size; all examples if that is 0
   std::int64_t epochs = 0;             // client.local_epochs
+  MetricValues metrics{};              // the loop may report these; run.metric has them as train_NAME
 
  private:
   std::size_t examples_;
   Reader read_;
+  WorkBatches::Reader read_all_;
 };
 
 // Adds a choice of algorithm.name: FedAvg with your own local steps. loop(Net&, Work&) trains the module of

@@ -43,8 +43,9 @@ void add_measures(Model& model, const TestSets& tests, ExportFigures& figures) {
     figures.emplace_back(name, text);
   };
   const Measures measures = measures_of(together);
-  add(together.numbers.count > 0 ? "test_r2" : "test_accuracy", measures.r2.value_or(together.accuracy()),
-      false);
+  if (together.has_accuracy)
+    add(together.numbers.count > 0 ? "test_r2" : "test_accuracy", measures.r2.value_or(together.accuracy()),
+        false);
   if (together.numbers.count > 0) add("test_rmse", measures.rmse.value_or(NAN), true);
   add("test_loss", together.loss(), true);
 }

@@ -60,7 +60,7 @@ void take_gradient(Model& model, const FederatedData& data, bool has_examples) {
       examples->gather(indices, features.data_ptr<float>(), labels.data_ptr<std::int64_t>());
     }
   }
-  if (features.defined()) model.loss(model.forward(features), labels).backward();
+  if (features.defined() && model.traits().has_loss) model.loss(model.forward(features), labels).backward();
 }
 
 }  // namespace
@@ -72,6 +72,7 @@ ModuleTraits traits_of_module(Options options, const ExampleShape& shape) {
   if (!options.text("model.initial").empty()) load_initial_model(options, *model);
   std::int64_t all = 0, heavy = 0;
   ModuleTraits traits;
+  traits.is_scored = model->traits().is_scored();
   const auto& tensors = model->layout()->tensors();
   for (std::size_t i = 0; i < model->parameters().size(); ++i) {
     const at::Tensor values = model->parameters()[i].detach();
@@ -93,10 +94,10 @@ ModuleTraits traits_of_module(Options options, const ExampleShape& shape) {
 }
 
 void try_model(Options options, const FederatedData& data, bool has_examples) {
-  check_metric(options, data.shape());
-  if (is_cut(options)) return;
+  if (is_cut(options)) return check_metric(options, data.shape());
   set_up_teacher(options, data, false);
   const auto model = make_federated_model(options, data.shape());
+  settle_metric(options, data.shape(), model->traits());
   check_prunable(options, *model->layout());
   if (!options.text("model.initial").empty()) load_initial_model(options, *model);
   check_example_gradients(options, *model);

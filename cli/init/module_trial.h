@@ -12,6 +12,7 @@ struct ModuleTraits {
   bool is_trained = false;        // frozen weights do not count
   bool is_convolutional = false;  // mostly, with kernels of two or three axes
   bool is_tiny = false;           // frozen weights count
+  bool is_scored = true;          // as in ModelTraits
 };
 ModuleTraits traits_of_module(Options options, const ExampleShape& shape);
 

@@ -257,7 +257,8 @@ void choose_training(Draft& draft, const Options& loaded, const FederatedData& d
   if (data.test()->size() < kFewTests)
     log_warning("only " + counted(data.test()->size(), "example") +
                 " to test on, so the metrics depend on chance; run.seeds = 5 shows how much");
-  choose_metric(draft, loaded, data);
+  const ModuleTraits module = traits_of_module(loaded, data.shape());
+  if (module.is_scored) choose_metric(draft, loaded, data);
 
   if (!draft.given().given("cohort.size") && !draft.given().given("cohort.fraction")) {
     if (sizes.cohort == sizes.clients) {
@@ -271,7 +272,6 @@ void choose_training(Draft& draft, const Options& loaded, const FederatedData& d
   constexpr std::int64_t kSmallestPicture = 16;  // lenet's
   const bool are_pictures =
       extents.size() > 1 && std::min(extents.back(), extents[extents.size() - 2]) >= kSmallestPicture;
-  const ModuleTraits module = traits_of_module(loaded, shape);
   Recipe recipe;
   if (shape.kind == FeatureKind::tokens) {
     recipe = train_on_text(draft);

@@ -193,10 +193,11 @@ Options options_of_saved_model(const Options& given, const SavedModel& saved) {
 void check_form_of_input(const SavedModel& saved, const std::string& input) {
   const auto dataset = saved.description.keys.find("data.dataset");
   if (dataset != saved.description.keys.end() && find_added(dataset->first, dataset->second) != nullptr &&
-      !input.ends_with(".npy"))
+      !input.ends_with(saved.description.data.shape.arrays.size() > 1 ? ".npz" : ".npy"))
     throw ConfigError("--input = " + input +
                       ": would miss the transforms of data.dataset = " + dataset->second +
-                      "; evaluate takes it as data.path, and predict a .npy file of what get() returns");
+                      "; evaluate takes it as data.path, and predict a .npy file of what get() returns, or a "
+                      ".npz file with x1, x2, ...");
 }
 
 std::string lack_of_personal_layers(const SavedModel& saved) {

@@ -10,7 +10,9 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/pooled_data.h"
+#include "core/settings/added_methods.h"
 #include "core/system/launcher.h"
+#include "core/text.h"
 #include "engine/configuration.h"
 #include "engine/coordinators.h"
 #include "engine/emulated_network.h"
@@ -90,7 +92,7 @@ ProgramRun::ProgramRun(const CommandLine& line)
 
 void ProgramRun::open_page(const RunFolder& folder) {
   if (!board_) return;
-  board_->follow(followed_metric(options, options.flag("server.tensors_only")));
+  board_->follow(followed_metric(options, has_own_loop(options)));
   board_->expect_absence(absence_of_devices(options));
   for (const RoundMetrics& round : read_metrics(folder.metrics())) board_->recorded(round);
   try {
@@ -128,9 +130,11 @@ void ProgramRun::print_outcome(const RunResult& result, std::string_view models)
   std::cout << (is_stopped ? "stopped: " : "done: ") << summary.rounds
             << (is_stopped ? " of " + options.raw("run.rounds") : "") << " rounds in "
             << readable_seconds(summary.wall_s);
-  if (const std::string measures = headline(measures_of(summary), find_metric(summary.metric));
-      !measures.empty())
-    std::cout << ", test " << measures;
+  std::vector<std::string> measures{headline(measures_of(summary), find_metric(summary.metric))};
+  std::erase(measures, "");
+  if (const auto own = summary.final_named.find(summary.metric); own != summary.final_named.end())
+    measures.push_back(own->first + ' ' + shortest(std::round(own->second.mean() * 1e4) / 1e4));
+  if (!measures.empty()) std::cout << ", test " << joined(measures);
   if (summary.epsilon) std::cout << ", epsilon " << in_hundredths(*summary.epsilon);
   std::cout << ", " << readable_bytes(static_cast<double>(summary.bytes_up)) << " up, "
             << readable_bytes(static_cast<double>(summary.bytes_down))

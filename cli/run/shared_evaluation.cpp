@@ -3,6 +3,7 @@
 #include "cli/run/shared_evaluation.h"
 
 #include <algorithm>
+#include <cereal/types/map.hpp>
 #include <utility>
 
 #include "client/models/torch_reason.h"
@@ -10,6 +11,12 @@
 #include "core/logging.h"
 
 namespace gossamer {
+
+template <class Archive>
+void serialize(Archive& archive, MetricSum& metric) {
+  archive(metric.sum, metric.weight);
+}
+
 namespace {
 
 struct BatchAnswer {
@@ -21,7 +28,8 @@ struct BatchAnswer {
   void serialize(Archive& archive) {
     archive(number, batch, sums.loss_sum, sums.correct, sums.count, sums.ranked, sums.in_top,
             sums.unscored.logits, sums.unscored.labels,
-            cereal::binary_data(&sums.numbers, sizeof sums.numbers));
+            cereal::binary_data(&sums.numbers, sizeof sums.numbers), sums.has_loss, sums.has_accuracy,
+            sums.metrics);
     auto classes = static_cast<std::uint16_t>(sums.classes.size());
     archive(classes);
     sums.classes.resize(classes);

@@ -73,7 +73,8 @@ std::unique_ptr<FederatedData> make_absent_data(const Options& options) {
     shape.features = {std::ssize(feature_names(shape.names))};
   } else if (const std::string& features = options.text("data.features"); !features.empty()) {
     if (options.text("data.dataset") == "npy" ||
-        (is_added(options, "data.dataset") && features.ends_with(":integers"))) {
+        (is_added(options, "data.dataset") &&
+         (features.ends_with(":integers") || options.changed("data.inputs")))) {
       set_arrays(described_arrays(options), shape);
       if (shape.arrays.size() == 1 && shape.arrays[0].type == InputArray::Type::bytes)
         shape.kind = FeatureKind::pixels;

@@ -4,51 +4,45 @@
 #include <torch/script.h>
 #include <torch/torch.h>
 
-#include <cstring>
 #include <optional>
 #include <sstream>
 #include <utility>
 
 #include "client/models/batching/batched_pass.h"
-#include "client/models/losses.h"
 #include "client/models/methods.h"
 #include "client/models/model_file.h"
 #include "client/models/on_device.h"
 #include "client/models/script_rewrite.h"
 #include "client/models/stages/script_part.h"
 #include "client/models/torch_reason.h"
-#include "client/models/torchscript/newer_operators.h"
 #include "client/models/torchscript/script_comparison.h"
 #include "client/models/torchscript/script_dropout.h"
 #include "client/models/torchscript/script_file.h"
 #include "client/models/torchscript/script_graph.h"
 #include "client/models/torchscript/script_guards.h"
-#include "client/models/torchscript/script_input_choice.h"
 #include "client/models/torchscript/script_loss.h"
 #include "client/models/torchscript/script_modes.h"
-#include "client/models/torchscript/script_outputs.h"
 #include "client/models/torchscript/script_state.h"
 #include "client/models/torchscript/script_weights.h"
+#include "client/models/trial/users_module.h"
 #include "core/error.h"
 
 namespace gossamer {
 namespace {
 
-class ScriptModel final : public Model {
+class ScriptModel final : public UsersModule {
  public:
   // `part` is null for a whole module.
   ScriptModel(const Options& options, const ExampleShape& shape, const ScriptPart* part)
-      : path_(options.text("model.file")),
-        module_(part != nullptr ? part->module : load_module(path_)),
+      : UsersModule(options.text("model.file"), options, shape),
+        module_(part != nullptr ? part->module : load_module(name_)),
         modes_(module_),
         effects_(effects_of(module_)),
-        state_(module_, effects_, path_),
-        shape_(shape),
-        outputs_(options, shape),
-        warnings_(modes_.warnings()) {
+        state_(module_, effects_, name_) {
+    for (const std::string& clause : modes_.warnings()) warn(clause);
     const ScriptState::Tensors& tensors = state_.tensors();
     if (tensors.parameters.empty() && part == nullptr)
-      throw FileError(path_ + ": has no parameters to train");
+      throw FileError(name_ + ": has no parameters to train");
     adopt(tensors.parameters, tensors.buffers, tensors.frozen);
     safe_ = rewritten(with_safe_gradients);
     plain_ = safe_ ? safe_.get() : &module_.get_method("forward").function();
@@ -56,14 +50,16 @@ class ScriptModel final : public Model {
     if (part != nullptr) {
       take_place_of(*part);
     } else {
-      choose_inputs(options);
+      learn_inputs(options);
     }
-    try_evaluation();
-    check_changes();
+    try_passes(options);
+    if (draws_in_evaluation_)
+      warn(std::string("draws random numbers in evaluation too, so its tests and predictions have noise") +
+           (was_exported(module_) ? "" : " (a trace keeps the branch of one mode; a scripted module keeps both)"));
     wants_fast_layers_ = options.flag("model.fast_layers");
     // Their trial takes twice the memory of training, which the stage of a large model may not have.
     const bool is_large_part = part != nullptr && layout()->size() > kLargestTriedPart;
-    if (wants_fast_layers_ && !tensors.parameters.empty() && !is_large_part) use_fast_layers();
+    if (wants_fast_layers_ && !tensors.parameters.empty() && !is_large_part && has_tensor_) use_fast_layers();
     set_training(true);
   }
 
@@ -85,32 +81,18 @@ class ScriptModel final : public Model {
     if (!logits.is_same(std::exchange(latest_rows_, {})))
       throw std::logic_error("a module's own loss is that of its latest forward pass");
     const c10::IValue result = std::exchange(latest_result_, {});
-    const at::Tensor target = outputs_.target(prediction_in(result), labels);
+    const at::Tensor target = outputs_.target(find_prediction(result), labels);
     return state_.run(is_training_, [&] { return c10::IValue((*own_loss_)(result, target)); }).toTensor();
   }
   at::Tensor summed_loss(const at::Tensor& logits, const at::Tensor& labels, std::int64_t examples) override {
     if (!loss_) throw std::logic_error("a module's own loss may mix the examples");
     return loss_->summed(logits, labels, examples, is_training_, class_weights());
   }
-  at::Tensor trial_features(std::int64_t examples) const override {
-    return inputs_->random(examples, at::detail::createCPUGenerator(kFixedSeed));
-  }
   void set_training(bool training) override {
     modes_.set(training);
     is_training_ = training;
   }
   void reset_local_state() noexcept override { state_.reset_local(); }
-
-  std::string warning() const override {
-    std::string line;
-    for (const std::string& clause : warnings_) line += (line.empty() ? path_ + ": " : "; ") + clause;
-    return line;
-  }
-
-  std::int64_t smallest_batch() override {
-    if (smallest_batch_ == 0) smallest_batch_ = !trains_on(1) && trains_on(2) ? 2 : 1;
-    return smallest_batch_;
-  }
 
   void save(const std::string& path) const override {
     std::ostringstream bytes;
@@ -127,44 +109,18 @@ class ScriptModel final : public Model {
   }
 
  private:
-  static constexpr std::uint64_t kFixedSeed = 1;  // for evaluations and trials
-  static constexpr std::int64_t kTrialBatch = 3;
   static constexpr std::size_t kLargestTriedPart = 25'000'000;  // floats
 
-  // While it lasts, the module runs on a copy of the model's values, and draws the same numbers as in any
-  // other trial.
-  class Trial {
-   public:
-    Trial(ScriptModel& model, bool training)
-        : model_(model),
-          copy_(model.values().begin(), model.values().end()),
-          was_training_(model.is_training_) {
-      if (model_.effects_.may_draw) draws_.emplace(kFixedSeed, model_.effects_.needs_generator);
-      model_.view_into(copy_);
-      model_.set_training(training);
-      model_.reset_local_state();
-    }
-    ~Trial() {
-      model_.reset_local_state();
-      model_.set_training(was_training_);
-      model_.view_into(model_.values());
-    }
-    Trial(const Trial&) = delete;
-    Trial& operator=(const Trial&) = delete;
+  at::Tensor try_forward(const at::Tensor& features) override { return try_with(*plain_, features); }
+  std::vector<std::string> changed_local() const override { return state_.changed_local(); }
+  void refuse(const std::string& reason) const override { throw FileError(name_ + ": " + reason); }
 
-    bool has_drawn() const { return draws_ && draws_->were_used(); }
-    bool has_changed(const TensorSpec& tensor) const {
-      return tensor.size > 0 &&
-             std::memcmp(copy_.data() + tensor.offset, model_.values().data() + tensor.offset,
-                         tensor.size * sizeof(float)) != 0;
-    }
-
-   private:
-    ScriptModel& model_;
-    FloatBuffer copy_;
-    bool was_training_;
-    std::optional<ScriptDraws> draws_;
-  };
+  at::Tensor try_with(torch::jit::Function& function, const at::Tensor& features) {
+    const ScriptDraws draws(kFixedSeed, effects_.needs_generator);
+    at::Tensor rows = run(function, features);
+    if (!is_training_ && effects_.may_draw && draws.were_used()) draws_in_evaluation_ = true;
+    return rows;
+  }
 
   c10::IValue call(torch::jit::Function& function, const at::Tensor& features) {
     return state_.run(is_training_,
@@ -173,7 +129,7 @@ class ScriptModel final : public Model {
 
   at::Tensor run(torch::jit::Function& function, const at::Tensor& features) {
     c10::IValue result = call(function, features);
-    at::Tensor rows = hands_on_ ? result.toTensor() : outputs_.rows(prediction_in(result));
+    at::Tensor rows = hands_on_ ? result.toTensor() : outputs_.rows(find_prediction(result));
     rows = rows.to(features.device());  // the loss reads them beside the labels
     if (own_loss_) {
       latest_result_ = std::move(result);
@@ -206,7 +162,6 @@ class ScriptModel final : public Model {
     return graph ? with_graph(method, std::move(graph)) : nullptr;
   }
 
-  at::Tensor zeros(std::int64_t examples) const { return inputs_->zeros(examples); }
   at::Tensor random_batch(const at::Generator& generator) const {
     return inputs_->random(kTrialBatch, generator);
   }
@@ -219,28 +174,24 @@ class ScriptModel final : public Model {
     if (options.real("model.label_smoothing") > 0)
       throw ConfigError("model.label_smoothing = " + options.raw("model.label_smoothing") +
                         ": with model.loss = module only the module can smooth labels; leave it out");
-    own_loss_.emplace(module_, effects_, path_);
+    own_loss_.emplace(module_, effects_, name_);
   }
 
-  // A module that does not fit the data is refused here, in one line, not in the middle of a run.
-  void choose_inputs(const Options& options) {
-    const at::NoGradGuard no_grad;
+  void learn_inputs(const Options& options) {
     const std::vector<ScriptInputs> candidates =
         ScriptInputs::candidates(options, shape_, module_.get_method("forward").function().getSchema());
-    const InputChoice choice =
-        choose_input_form(candidates, outputs_, [&](const ScriptInputs& inputs, const at::Tensor& features) {
-          const Trial trial(*this, false);
-          inputs_ = inputs;
-          return prediction_in(call(*plain_, features)).clone();
-        });
-    if (choice.chosen == nullptr) throw FileError(path_ + ": " + choice.objection);
-    inputs_ = *choice.chosen;
-    inputs_->check_unscaled(options);
-    if (was_exported(module_)) guards_ = {module_, inputs_->arguments(zeros(2)), path_};
-    if (!guards_.warning().empty()) warnings_.push_back(guards_.warning());
-    if (!choice.objection.empty()) warnings_.push_back(choice.objection);
+    const auto objection = choose_inputs(candidates, own_loss_.has_value(), [&](const at::Tensor& features) {
+      const ScriptDraws draws(kFixedSeed, effects_.needs_generator);
+      const c10::IValue result = call(*plain_, features);
+      has_tensor_ = find_prediction(result).defined();
+      return own_loss_ ? find_prediction(result) : prediction_in(result);
+    });
+    if (objection) refuse(*objection);
+    inputs_->check_unscaled(options, name_);
+    if (was_exported(module_)) guards_ = {module_, inputs_->arguments(blank_features(2)), name_};
+    if (!guards_.warning().empty()) warn(guards_.warning());
     if (loss_ && !options.given("model.loss") && module_.find_method("loss"))
-      warnings_.emplace_back("has a method loss(), which only model.loss = module uses");
+      warn("has a method loss(), which only model.loss = module uses");
   }
 
   void take_place_of(const ScriptPart& part) {
@@ -248,50 +199,12 @@ class ScriptModel final : public Model {
     hands_on_ = !part.outputs;
     if (part.outputs) outputs_ = *part.outputs;
     earlier_ = part.earlier;
-    if (!part.warning.empty()) warnings_.push_back(part.warning);
-  }
-
-  void try_evaluation() {
-    const at::NoGradGuard no_grad;
-    const Trial trial(*this, false);
-    const at::Tensor rows = run(*plain_, zeros(2));
-    try {
-      if (own_loss_) loss(rows, at::zeros({2 * shape_.labels}, at::kLong));
-    } catch (const std::exception& error) {
-      throw FileError(path_ + ": loss() fails on a batch of 2 examples: " + torch_reason(error));
-    }
-    draws_in_evaluation_ = trial.has_drawn();
-    if (draws_in_evaluation_)
-      warnings_.push_back(
-          std::string("draws random numbers in evaluation too, so its tests and predictions have noise") +
-          (was_exported(module_) ? "" : " (a trace keeps the branch of one mode; a scripted module keeps both)"));
-  }
-
-  // Only float buffers carry a change that forward() makes to the server and into the saved module.
-  void check_changes() {
-    const at::NoGradGuard no_grad;
-    const Trial trial(*this, true);
-    try {
-      run(*plain_, random_batch(at::detail::createCPUGenerator(kFixedSeed)));
-    } catch (const std::exception& error) {
-      if (const auto clause = lacking_operator_in(error)) throw FileError(path_ + ": " + *clause);
-      return;  // it may need real examples
-    }
-    std::vector<std::string> lost = state_.changed_local();
-    std::erase_if(lost, [](const std::string& name) { return name.ends_with("num_batches_tracked"); });
-    for (const TensorSpec& tensor : layout()->tensors()) {
-      if (tensor.role == TensorRole::frozen && trial.has_changed(tensor)) lost.push_back(tensor.name);
-    }
-    if (!lost.empty())
-      warnings_.push_back(
-          "changes " + lost.front() +
-          " in forward(), but each round begins with the file's value, and that value is saved "
-          "(changes of a finite 32-bit float buffer are kept)");
+    if (!part.warning.empty()) warn(part.warning);
   }
 
   // A pass in evaluation, and one forward and backward in training.
   TrialResults results_of(torch::jit::Function& function, const at::Tensor& features) {
-    const Trial trial(*this, false);
+    const Trial trial(*this, /*training=*/false, /*with_gradients=*/true);
     const at::Generator generator = at::detail::createCPUGenerator(kFixedSeed);
     TrialResults results;
     {
@@ -300,11 +213,10 @@ class ScriptModel final : public Model {
       for (const at::Tensor& parameter : parameters()) {
         if (!parameter.any().item<bool>()) parameter.uniform_(-0.1, 0.1, generator);
       }
-      results.others.emplace_back("the output in evaluation", run(function, features).clone());
+      results.others.emplace_back("the output in evaluation", try_with(function, features).clone());
     }
     set_training(true);
-    const at::AutoGradMode with_gradients(true);
-    const at::Tensor output = run(function, features);
+    const at::Tensor output = try_with(function, features);
     results.others.emplace_back("the output in training", output.detach().clone());
     const auto gradients =
         torch::autograd::grad({output}, parameters(), {at::randn(output.sizes(), generator)},
@@ -335,27 +247,12 @@ class ScriptModel final : public Model {
     }
     if (!objection) return;
     fast_.reset();
-    warnings_.push_back(
+    warn(
         "runs on libtorch's layers, as with model.fast_layers = false, since the fast layers "
         "failed their trial: " +
         *objection);
   }
 
-  bool trains_on(std::int64_t examples) {
-    const at::NoGradGuard no_grad;
-    const Trial trial(*this, true);
-    try {
-      run(*plain_, zeros(examples));
-    } catch (const std::exception&) {
-      return false;
-    }
-    for (const auto& buffer : state_.tensors().buffers) {
-      if (!at::isfinite(buffer.second).all().item<bool>()) return false;
-    }
-    return true;
-  }
-
-  std::string path_;
   torch::jit::Module module_;
   ScriptModes modes_;
   ScriptEffects effects_;
@@ -363,21 +260,15 @@ class ScriptModel final : public Model {
   std::unique_ptr<torch::jit::Function> safe_, fast_, on_gpu_;  // in place of the module's forward()
   torch::jit::Function* plain_ = nullptr;              // safe_, or else the module's
   std::optional<BatchedPass> batched_;
-  ExampleShape shape_;
-  ScriptOutputs outputs_;
-  std::optional<ScriptInputs> inputs_;
   ScriptGuards guards_;
-  std::optional<ModelLoss> loss_;  // either this, or the module's own
   std::optional<ScriptLoss> own_loss_;
   c10::IValue latest_result_;  // of forward(), for own_loss_
   at::Tensor latest_rows_;
-  std::vector<std::string> warnings_;
   ScriptPart::EarlierDraws earlier_;
   bool hands_on_ = false;  // its output is the input of another part
-  bool is_training_ = true;
+  bool has_tensor_ = true;  // in its result, by which the fast layers can be tried
   bool wants_fast_layers_ = false;
   bool draws_in_evaluation_ = false;
-  std::int64_t smallest_batch_ = 0;  // 0: not known yet
 };
 
 }  // namespace

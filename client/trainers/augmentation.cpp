@@ -60,6 +60,7 @@ class AugmentedExamples final : public ExampleSet {
     std::vector<float> fill;  // of each channel
     bool by_content;
     double least_area;  // 0: no resized crops
+    std::int64_t border_label;
   };
   AugmentedExamples(std::shared_ptr<const ExampleSet> examples, Settings settings)
       : examples_(std::move(examples)),
@@ -106,7 +107,7 @@ class AugmentedExamples final : public ExampleSet {
     if (!has_label_per_pixel(shape())) return;
     for (; !labels.empty(); labels = labels.subspan(plane)) {
       if (down != 0 || right != 0)
-        shift(labels.first(plane), labels_before_, extents, down, right, std::int64_t{kIgnoredLabel});
+        shift(labels.first(plane), labels_before_, extents, down, right, settings_.border_label);
       if (flipped) mirror(labels.first(plane), extents);
     }
   }
@@ -153,9 +154,10 @@ std::shared_ptr<const ExampleSet> Augmentation::of(const TrainTask& task) const 
   for (std::size_t channel = 0; channel < channels_of(task.examples->shape()); ++channel)
     fill.push_back(normalisation_.zero(channel));
   return std::make_shared<AugmentedExamples>(
-      task.examples, AugmentedExamples::Settings{seed_, static_cast<std::uint64_t>(task.client),
-                                                 static_cast<std::uint64_t>(task.round), padding_, flips_,
-                                                 std::move(fill), by_content_, least_area_});
+      task.examples,
+      AugmentedExamples::Settings{seed_, static_cast<std::uint64_t>(task.client),
+                                  static_cast<std::uint64_t>(task.round), padding_, flips_, std::move(fill),
+                                  by_content_, least_area_, task.ignores_labels ? kIgnoredLabel : 0});
 }
 
 }  // namespace gossamer

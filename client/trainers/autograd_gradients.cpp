@@ -44,7 +44,7 @@ class AutogradGradients final : public Gradients {
   }
 
   std::span<float> of(std::size_t i) override {
-    at::Tensor& gradient = model_.parameters()[i].mutable_grad();
+    at::Tensor& gradient = dense_gradient(model_.parameters()[i]);
     if (!gradient.defined()) return {};
     if (!gradient.is_contiguous()) gradient = gradient.contiguous();
     return {gradient.data_ptr<float>(), static_cast<std::size_t>(gradient.numel())};
@@ -79,6 +79,12 @@ class AutogradGradients final : public Gradients {
 };
 
 }  // namespace
+
+at::Tensor& dense_gradient(const at::Tensor& parameter) {
+  at::Tensor& gradient = parameter.mutable_grad();
+  if (gradient.defined() && gradient.is_sparse()) gradient = gradient.to_dense();
+  return gradient;
+}
 
 void give_whole(Gradients& gradients, Model& model, GradientFlow& flow) {
   for (std::size_t i = model.parameters().size(); i-- > 0;) {

@@ -20,11 +20,12 @@ namespace gossamer {
 namespace {
 
 void refuse_batch_norm(const Model& model) {
+  if (model.traits().keeps_buffers) return;
   for (const TensorSpec& tensor : model.layout()->tensors()) {
     if (tensor.role == TensorRole::buffer && tensor.name.ends_with("running_mean")) {
       throw ConfigError("gradients of single examples: the model has batch norm (" + tensor.name +
                         "), which mixes the examples of a batch; take a model without, such as lenet or cnn, "
-                        "or export the module with frozen norms");
+                        "or leave the module's norms in eval()");
     }
   }
 }

@@ -28,7 +28,7 @@ class DeviceGradients final : public Gradients {
     const float loss = autograd_->compute(features.to(device_), labels.to(device_), share, false);
     if (!add) std::ranges::fill(gradients_, at::Tensor());
     std::vector<at::Tensor> fresh;
-    for (const at::Tensor& parameter : model_.parameters()) fresh.push_back(parameter.grad());
+    for (const at::Tensor& parameter : model_.parameters()) fresh.push_back(dense_gradient(parameter));
     fresh = there.fetch(std::move(fresh), before);
     for (std::size_t i = 0; i < gradients_.size(); ++i) {
       if (fresh[i].defined())

@@ -9,6 +9,7 @@
 #include "client/optimizers/selective_decay.h"
 #include "client/trainers/client_batches.h"
 #include "client/trainers/foreign_state.h"
+#include "client/trainers/gradients.h"
 #include "client/trainers/learning_rate.h"
 #include "core/error.h"
 #include "core/kept_momentum.h"
@@ -152,7 +153,8 @@ void DeviceTrainer::compute_gradient(const at::Tensor& loss_sum) {
     last = part.last;
   }
   for (const at::Tensor& parameter : model_->parameters()) {
-    if (has_ignored && counted > 0 && parameter.grad().defined()) parameter.grad().div_(counted);
+    const at::Tensor& gradient = dense_gradient(parameter);
+    if (has_ignored && counted > 0 && gradient.defined()) gradient.div_(counted);
   }
 }
 

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/trainers/gradients.h"
 #include "core/error.h"
 
 namespace gossamer {
@@ -82,7 +83,7 @@ void EarlyGradients::backward(const at::Tensor& loss, GradientFlow& flow) {
 
 void EarlyGradients::give(std::size_t parameter, GradientFlow& flow) {
   const TensorSpec& spec = model_.layout()->tensors()[parameter];
-  const at::Tensor gradient = std::exchange(model_.parameters()[parameter].mutable_grad(), {});
+  const at::Tensor gradient = std::exchange(dense_gradient(model_.parameters()[parameter]), {});
   if (gradient.defined()) {
     flow.copy_in(spec, {gradient.contiguous().data_ptr<float>(), spec.size});
   } else {

@@ -11,6 +11,7 @@
 #include "client/trainers/trainer.h"
 #include "core/error.h"
 #include "core/line_search.h"
+#include "core/settings/added_methods.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -58,6 +59,11 @@ void check_training_data(const Options& options, const ExampleShape& shape) {
 std::unique_ptr<Model> make_federated_model(const Options& options, const ExampleShape& shape) {
   check_training_data(options, shape);
   auto model = make_model(options, shape);
+  const ModelTraits& traits = model->traits();
+  if ((!traits.has_loss && !is_added(options, "algorithm.name")) ||
+      (!traits.predicts() && has_line_search(options)))
+    throw ConfigError("algorithm.name = " + options.text("algorithm.name") + ": needs a prediction, but " +
+                      traits.misfit);
   if (has_line_search(options)) require_fixed_loss(options, *model, shape);
   set_up_objective(options, shape, *model);  // an algorithm finds its companion at the end
   if (auto companions = algorithms().make(options)->companions(*model->layout()); !companions.empty())

@@ -39,6 +39,9 @@ class Gradients {
   }
 };
 
+// The parameter's gradient, which is made dense if it is sparse. It may be undefined.
+at::Tensor& dense_gradient(const at::Tensor& parameter);
+
 // Lets the gradient that is held leave through `flow`, all at once.
 void give_whole(Gradients& gradients, Model& model, GradientFlow& flow);
 

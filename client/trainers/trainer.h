@@ -38,6 +38,7 @@ struct TrainTask {
   // A peer among backup workers asks before each step, with the share of its steps that are done. If it is
   // late, the update is that of the steps so far. Empty: never.
   std::function<bool(double)> is_late{};
+  bool ignores_labels = true;  // ModelTraits::ignores_labels; if not, a crop's border has the class 0
 
   // Whether another of the planned steps is to be made.
   bool goes_on(std::int64_t done, std::int64_t planned) const {

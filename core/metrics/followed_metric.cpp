@@ -5,6 +5,7 @@
 
 #include "core/error.h"
 #include "core/metrics/metric_reductions.h"
+#include "core/settings/added_methods.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -98,7 +99,7 @@ FollowedMetric followed_metric(const Options& options, bool is_of_loop) {
 
 void check_metric_settings(const Options& options, bool is_of_loop) {
   const std::string& name = options.text("run.metric");
-  if (!is_of_loop && find_metric(name) == nullptr)
+  if (!is_of_loop && !is_added(options, "model.name") && find_metric(name) == nullptr)
     refuse_setting(options, "run.metric", "expected one of " + joined(metric_names()));
   check_summed_metrics(options, is_of_loop);
   const FollowedMetric metric = followed_metric(options, is_of_loop);

@@ -10,6 +10,7 @@
 #include "core/metrics/reported_loss.h"
 #include "core/metrics/site_value.h"
 #include "core/notes.h"
+#include "core/settings/added_methods.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -50,7 +51,7 @@ bool has_word_of(std::string_view name, std::string_view list) {
 }
 
 MetricReductions::MetricReductions(const Options& options) {
-  if (options.schema().find("server.tensors_only")) is_of_loop_ = options.flag("server.tensors_only");
+  is_of_loop_ = has_own_loop(options);
   keeps_losses_ = is_of_loop_ && options.integer("data.clients") <= 100;
   if (options.schema().find("run.reduce") == nullptr || options.text("run.reduce").empty()) return;
   const std::string setting = "run.reduce = " + options.text("run.reduce") + ": ";

@@ -47,6 +47,11 @@ bool has_users_module(const Options& options) {
          (!options.text("model.file").empty() || is_added(options, "model.name"));
 }
 
+bool has_own_loop(const Options& options) {
+  return (options.schema().find("server.tensors_only") != nullptr && options.flag("server.tensors_only")) ||
+         is_added(options, "algorithm.name");
+}
+
 void set_implied_settings(Options& options) {
   for (const char* chooser : {"model.name", "data.dataset"}) {
     if (!is_added(options, chooser)) continue;

@@ -31,6 +31,8 @@ const AddedMethod* find_added(const std::string& chooser, const std::string& nam
 bool is_added(const Options& options, const std::string& chooser);
 // Whether the model is model.file or an added one, and so no built-in network.
 bool has_users_module(const Options& options);
+// Whether a loop of the user's trains, in any language, and so may report metrics.
+bool has_own_loop(const Options& options);
 // Sets what the added model and data set imply.
 void set_implied_settings(Options& options);
 

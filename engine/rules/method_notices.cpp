@@ -256,6 +256,11 @@ void announce_outcome(const Options& options, const RunSummary& summary, std::in
   const Measures measures = measures_of(summary);
   std::vector<std::string> keys = suspects(options, summary.rounds);
   std::string finding;
+  if (options.text("model.loss") == "module" &&
+      is_at_chance(measures.balanced_accuracy.value_or(1), classes)) {
+    if (options.text("run.metric") == "loss") return;
+    log_info("the metrics take the module's output for logits; if it has none, give run.metric = loss");
+  }
   if (is_at_chance(*summary.final_test_accuracy, classes)) {
     finding = "a test accuracy of " + percent_text(*summary.final_test_accuracy) + " is at chance for " +
               std::to_string(classes) + " classes";

@@ -8,13 +8,13 @@
 
 #include "core/logging.h"
 #include "core/pruning_plan.h"
+#include "core/settings/added_methods.h"
 #include "core/text.h"
 
 namespace gossamer {
 
 BestRound::BestRound(const Options& options)
-    : metric_(followed_metric(options, options.schema().find("server.tensors_only") != nullptr &&
-                                           options.flag("server.tensors_only"))),
+    : metric_(followed_metric(options, has_own_loop(options))),
       eval_every_(options.integer("run.eval_every")),
       rounds_(options.integer("run.rounds")),
       first_result_(pruning_plan(options).end_round) {

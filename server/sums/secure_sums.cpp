@@ -8,6 +8,7 @@
 #include "core/cohort_size.h"
 #include "core/error.h"
 #include "core/line_search.h"
+#include "core/settings/added_methods.h"
 #include "core/text.h"
 #include "privacy/privacy_plan.h"
 #include "privacy/secure_sum/messages.h"
@@ -20,10 +21,6 @@ namespace {
 
 // A checkpoint of commit 1b86fe9 has "sum bounds", one for all parameters. Its next sum measures anew.
 constexpr const char* kBoundsSection = "tensor bounds";
-
-bool serves_foreign_loops(const Options& options) {
-  return options.schema().find("server.tensors_only") != nullptr && options.flag("server.tensors_only");
-}
 
 std::string note_of_miss(const MeanUpdate::Miss& miss, std::uint32_t bits) {
   if (miss.is_left_out)
@@ -68,7 +65,7 @@ SecureSums::SecureSums(const Options& options, const ParameterLayout& layout)
       form_(make_summed_form(options, layout)),
       encoding_(make_round_encoding(options, form_->layout())),
       notes_(options),
-      with_names_(serves_foreign_loops(options)),
+      with_names_(has_own_loop(options)),
       has_noise_(privacy_plan(options).placement == Placement::distributed &&
                  privacy_plan(options).noise_multiplier > 0),
       gradient_(has_line_search(options) ? layout.size() : 0),

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """An executable with <gossamer/torch.h>: own_module/main.cpp, which OWN_MODULE names."""
 
+import json
 import os
 import shutil
 import subprocess
@@ -32,7 +33,7 @@ class OwnRuns(Runs):
     program = os.environ["OWN_MODULE"]
 
     def own(self, words, launcher=()):
-        may_fork = "env" not in launcher and words.split()[0] not in ("by-hand", "save", "experiment")
+        may_fork = "env" not in launcher and words.split()[0] not in ("by-hand", "tuned", "save", "experiment")
         started = Started([*launcher, *(self.fork if may_fork else [self.program]), *words.split()], self.new_path())
         self.addCleanup(started.kill)
         return started
@@ -219,6 +220,143 @@ class Loops(OwnRuns):
             "--sync.mode async --sync.correction delay_compensation": "one plain gradient step",
             "--client.optimizer_state keep": "makes its own optimizer"})
         self.expect_refusals("--algorithm.name steps", {"--app.flaw thaws": "has changed frozen.weight"}, code=3)
+
+
+class Parameters(OwnRuns):
+    TUNED = "--model.name tuned --data.dataset visits --client.batch_size 0 --client.weight_decay 0.1 --run.rounds 2"
+
+    def test_frozen_sparse_and_unused_parts_equal_a_plain_loop(self):
+        alone = "--data.clients 1 --client.local_steps 2"
+        peers = "--algorithm.name sync_sgd --topology.name ring --client.local_steps 2"
+        gpu = "--run.device cuda --app.sparse false"  # the stand-in has no sparse tensors
+        for keys, command, launcher in ((alone, "simulate", ()),
+                                        (f"{alone} --client.micro_batch_size 7", "simulate", ()),
+                                        (peers, "train", MPIRUN), (f"{peers} {gpu}", "simulate", ON_GPU)):
+            with self.subTest(keys):
+                folder = self.trained(f"{self.TUNED} {keys}", command, launcher)
+                self.assertLess(float(self.finish(self.own(f"tuned {folder}/model.pt"))), 1e-5)
+        folder = self.trained(f"{self.TUNED} {alone} --client.weight_decay 0")
+        self.assertGreater(float(self.finish(self.own(f"tuned {folder}/model.pt"))), 1e-3)
+
+    def test_dp_sgd_takes_the_frozen_norm_and_names_the_unused_layer(self):
+        self.trained(f"--model.name tuned --data.dataset visits {DP_SGD}")
+        self.assertIn("gives no gradient to unused.weight, unused.bias in a trial", self.said)
+
+    def test_several_inputs_reach_predict_and_a_server_without_data(self):
+        keys = "--model.name tuned --data.dataset visits --client.lr 1 --client.local_epochs 9"
+        folder = self.in_fleet(f"{keys} --data.own --server.evaluate clients --data.features scalar:integers+2,2,3")
+        np.savez(self.top / "x.npz", x1=np.arange(5), x2=np.full((5, 2, 2, 3), 2, np.float32))
+        rows = self.finish(self.own(f"predict --model {folder}/model.safetensors --input {self.top}/x.npz -q")).split()
+        self.assertEqual([int(row.split(",")[0]) for row in rows[1:]], [0, 1, 0, 1, 0], rows)
+
+
+class Shapes(OwnRuns):
+    VAE = "--model.name vae --data.dataset points --client.lr 0.02"
+    GAN = "--model.name gan --data.dataset points --algorithm.name duel --client.lr 0.02"
+    CTC = "--model.name listener --data.dataset utterances"
+
+    def own_column(self, folder, field, name):
+        return [json.loads(line)[field][name] for line in (folder / "metrics.jsonl").read_text().splitlines()]
+
+    def expect_best(self, folder, metric, values):
+        summary = summary_in(folder)
+        self.assertEqual((summary["metric"], summary["best_round"]), (metric, 1 + values.index(min(values))))
+        self.assertTrue((folder / "best_model.safetensors").exists())
+
+    def test_each_gives_one_model(self):
+        for keys in (self.VAE, self.GAN, self.CTC):
+            with self.subTest(keys):
+                self.expect_one_model(keys)
+
+    def test_without_a_prediction_the_loss_falls_and_chooses_the_best_model(self):
+        for keys in (self.CTC, f"{self.CTC} --algorithm.name listen", "--model.name slopes --data.dataset points"):
+            with self.subTest(keys):
+                folder = self.trained(f"{keys} --client.local_epochs 3 --client.lr 0.3")
+                losses = column_in(folder, "test_loss")
+                self.assertLess(losses[-1], 0.95 * losses[0])
+                self.assertEqual(column_in(folder, "test_accuracy"), [None] * 3)
+                self.assertNotIn("warning", self.said)
+                self.expect_best(folder, "loss", losses)
+                measured = self.finish(self.own(f"evaluate {folder}/config.ini --model {folder}/model.pt -q")).split()
+                self.assertEqual(measured[0], "test_loss")
+                self.assertAlmostEqual(float(measured[1]), losses[-1], 4)
+
+    def test_own_metrics_come_from_the_server_and_from_sites(self):
+        keys = f"{self.VAE} --run.metric copy_error"
+        for more in ("", "--server.evaluate clients", "--server.evaluate clients --privacy.secure_aggregation bonawitz",
+                     "--topology.name ring"):
+            with self.subTest(more):
+                folder = self.trained(f"{keys} {more}")
+                errors = self.own_column(folder, "test_metrics", "copy_error")
+                np.testing.assert_array_less(errors, column_in(folder, "test_loss"))
+                np.testing.assert_allclose(column_in(folder, "test_accuracy"), 0.25, 1e-6)
+                self.expect_best(folder, "copy_error", errors)
+        self.assertRegex(self.said, r"done: .* copy_error \d")
+        self.assertIn("test_copy_error", self.finish(self.own(f"evaluate --model {folder}/model.pt --data.clients 3")))
+        np.save(self.top / "x.npy", np.zeros((2, 4), np.float32))
+        refused = self.own(f"predict --model {folder}/model.safetensors --input {self.top}/x.npy")
+        self.assertIn("gives no predictions", self.finish(refused, code=2))
+
+    def test_a_loop_reports_metrics(self):
+        for more in ("", "--privacy.secure_aggregation bonawitz"):
+            folder = self.trained(f"{self.GAN} --run.metric train_maker_loss --run.reduce client:sum {more}")
+            np.testing.assert_allclose(self.own_column(folder, "metrics", "client"), 3)
+            self.expect_best(folder, "train_maker_loss", self.own_column(folder, "metrics", "maker_loss"))
+        folder = self.trained(self.GAN)
+        self.expect_best(folder, "train_loss", column_in(folder, "train_loss"))
+
+    def test_a_private_run_has_no_own_metrics_of_protected_rows(self):
+        for keys, name in ((f"{self.GAN} {NOISE} client", "maker_loss"), (f"{self.VAE} {DP_SGD}", "copy_error")):
+            folder = self.trained(keys)
+            self.assertNotIn(name, (folder / "metrics.jsonl").read_text() + (folder / "summary.json").read_text())
+
+    def test_refusals(self):
+        self.expect_refusals("", {
+            f"{self.VAE} --run.metric auc": "expected accuracy, copy_error, loss",
+            f"{self.CTC} --run.metric accuracy": "several targets; expected loss",
+            "--run.metric copy_error": "expected one of accuracy",
+            "--model.name gan --data.dataset points": "it does not take one tensor",
+            "--model.name dense --data.dataset points": "the data has no target; give add_model() a loss",
+            "--model.name doubled --data.dataset points": "take a const gossamer::ExampleBatch&",
+            f"{self.CTC} --data.standardize_target": "gets integers as targets",
+            f"{self.CTC} --algorithm.name lbfgs": "needs a prediction"})
+        self.expect_refusals("", {"--model.name mlp --data.dataset points": "an example has 0 targets"}, code=4)
+
+
+class Traps(OwnRuns):
+    def test_a_random_split_keeps_its_test_rows_apart(self):
+        keys = "--model.name dense --app.width 64 --data.dataset split --client.local_epochs 30 --data.clients 1"
+        folder = self.trained(keys)
+        self.assertLess(column_in(folder, "train_loss")[-1], 0.1)
+        self.assertLess(column_in(folder, "test_accuracy")[-1], 0.62)
+        self.assertNotIn("also training examples", self.said)
+        self.assertGreater(column_in(self.trained(f"{keys} --app.flaw whole"), "test_accuracy")[-1], 0.95)
+        self.assertIn("test examples are also training examples", self.said)
+
+    def test_the_border_of_a_crop_is_ignored_only_by_a_loss_that_can(self):
+        keys = "--data.dataset masks --data.target classes --client.random_crop 2 --client.lr 1 --model.name"
+        np.testing.assert_allclose(*(column_in(self.trained(f"{keys} pixels {loss}"), "train_loss")
+                                     for loss in ("", "--model.loss cross_entropy")), 1e-5)
+        folder = self.trained(f"{keys} valued_pixels --client.local_epochs 10")
+        self.assertGreater(min(column_in(folder, "train_loss")), 0)
+        self.assertEqual(column_in(folder, "test_accuracy")[-1], 1)
+        self.trained(f"{keys} pixels --model.loss cross_entropy --algorithm.name rests")
+        self.assertIn("its loop gets the label -100", self.said)
+
+    def test_an_id_that_floats_would_round_is_refused(self):
+        self.expect_refusals("--model.name tuned --data.dataset visits",
+                             {"--app.flaw id": "example 0: has an integer of 2^24 or more"}, code=4)
+
+    def test_a_setting_that_nothing_reads_is_named(self):
+        for keys, wrong, meant in (("--model.name dense --app.width 4", "widht", "width"),
+                                   ("--algorithm.name steps --app.workers 1", "worker", "workers")):
+            self.trained(f"{keys} --app.{wrong} 2")
+            self.assertEqual(self.said.count("has not read it"), 1, self.said)
+            self.assertRegex(self.said, f"app.{wrong} = 2: .* nearest that it reads is app.{meant}\n")
+
+    def test_a_loop_with_workers_ends_at_a_cancellation(self):
+        folder = self.in_fleet("--algorithm.name steps --app.workers 2 --app.flaw endless --sync.backup_workers 1")
+        self.assertEqual(column_in(folder, "clients"), [2] * 3)
 
 
 class Exchanges(OwnRuns):

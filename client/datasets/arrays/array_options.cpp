@@ -34,7 +34,7 @@ std::vector<std::string> input_names(const Options& options) {
 void check_array_options(Options& options) {
   const std::string& dataset = options.text("data.dataset");
   const std::string target = "data.target = " + options.text("data.target");
-  if (options.changed("data.inputs") && dataset != "npy")
+  if (options.changed("data.inputs") && dataset != "npy" && !is_added(options, "data.dataset"))
     throw ConfigError("data.inputs = " + options.text("data.inputs") +
                       ": only used with data.dataset = npy, but data.dataset = " + dataset);
   if (!has_class_arrays(options)) {

@@ -270,7 +270,7 @@ class ScriptSource final : public BlockSource {
         });
     if (choice.chosen == nullptr) throw FileError(path_ + ": " + choice.objection);
     inputs_ = *choice.chosen;
-    inputs_->check_unscaled(options_);
+    inputs_->check_unscaled(options_, options_.text("model.file"));
     warning_ = choice.objection;
   }
 

@@ -18,6 +18,7 @@ namespace {
 struct Misfit {
   std::string reason;
   bool has_run = false;  // on some batch
+  bool is_of_output = false;
 };
 
 // From libtorch 2 on, an LSTM runs in oneDNN, which takes an input of any shape and reads a part of it. The
@@ -58,7 +59,7 @@ std::optional<Misfit> misfit_of(const ScriptInputs& inputs, ScriptOutputs& outpu
               "unlike a trace",
           true};
     }
-    if (const auto objection = outputs.learn(prediction, examples)) return Misfit{*objection, true};
+    if (const auto objection = outputs.learn(prediction, examples)) return Misfit{*objection, true, true};
   }
   return std::nullopt;
 }
@@ -93,6 +94,8 @@ InputChoice choose_input_form(std::span<const ScriptInputs> candidates, ScriptOu
             "gets batches of " + inputs.text(2) + " floats, but also takes " + candidates[1].text(2) +
                 " and then predicts otherwise; say which with model.arrays = converted or unchanged"};
   }
+  if (const auto ran = std::ranges::find_if(misfits, &Misfit::is_of_output); ran != misfits.end())
+    return {nullptr, ran->reason, &candidates[ran - misfits.begin()]};
   if (const auto ran = std::ranges::find_if(misfits, &Misfit::has_run); ran != misfits.end())
     return {nullptr, ran->reason};
   const bool has_second = misfits.size() > 1 && !candidates.front().is_unchanged();

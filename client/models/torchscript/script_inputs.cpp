@@ -90,8 +90,12 @@ std::vector<ScriptInputs::Form> ScriptInputs::forms_of(const InputArray& array, 
 
 std::vector<ScriptInputs> ScriptInputs::candidates(const Options& options, const ExampleShape& shape,
                                                    const c10::FunctionSchema& forward) {
-  constexpr std::size_t kMostCandidates = 256;
   check_arguments(options, shape, forward);
+  return candidates(options, shape);
+}
+
+std::vector<ScriptInputs> ScriptInputs::candidates(const Options& options, const ExampleShape& shape) {
+  constexpr std::size_t kMostCandidates = 256;
   const std::string& rule = options.text("model.arrays");
   if (shape.arrays.empty()) {
     if (rule == "unchanged")
@@ -183,11 +187,11 @@ bool ScriptInputs::has_integers() const {
   return std::ranges::any_of(forms_, [](const Form& form) { return form.type != at::kFloat; });
 }
 
-void ScriptInputs::check_unscaled(const Options& options) const {
+void ScriptInputs::check_unscaled(const Options& options, const std::string& module) const {
   if (!has_integers() || options.schema().find("data.standardize") == nullptr) return;
   const auto refuse = [&](const char* key) {
     throw ConfigError(std::string(key) + " = " + options.raw(key) + ": would change the integers that " +
-                      options.text("model.file") + " gets; leave it out");
+                      module + " gets; leave it out");
   };
   if (options.raw("data.standardize") != "false") refuse("data.standardize");
   if (!Normalisation(options).is_identity())

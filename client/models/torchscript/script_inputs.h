@@ -20,6 +20,8 @@ class ScriptInputs {
   // examples have other inputs than forward().
   static std::vector<ScriptInputs> candidates(const Options& options, const ExampleShape& shape,
                                               const c10::FunctionSchema& forward);
+  // The same for a module whose arguments are not known.
+  static std::vector<ScriptInputs> candidates(const Options& options, const ExampleShape& shape);
 
   // New tensors, to which the module may write. Throws std::runtime_error if tokens are no whole numbers.
   std::vector<c10::IValue> arguments(const at::Tensor& features) const;
@@ -33,7 +35,7 @@ class ScriptInputs {
   // Whether the arrays have the shapes and types of their files, as far as these are known.
   bool is_unchanged() const noexcept { return is_unchanged_; }
   // Throws ConfigError for keys that change the values which the module gets as integers.
-  void check_unscaled(const Options& options) const;
+  void check_unscaled(const Options& options, const std::string& module) const;
 
  private:
   struct Form {

@@ -27,18 +27,23 @@ std::string gives(const at::Tensor& output) {
 
 }  // namespace
 
-at::Tensor prediction_in(const c10::IValue& result) {
+at::Tensor find_prediction(const c10::IValue& result) {
   if (result.isTensor()) return result.toTensor();
   if (result.isTuple() && !result.toTupleRef().elements().empty())
-    return prediction_in(result.toTupleRef().elements()[0]);
-  if (result.isList() && !result.toListRef().empty()) return prediction_in(result.toListRef()[0]);
+    return find_prediction(result.toTupleRef().elements()[0]);
+  if (result.isList() && !result.toListRef().empty()) return find_prediction(result.toListRef()[0]);
   if (result.isGenericDict()) {
     for (const char* key : {"logits", "out"}) {
       for (const auto& entry : result.toGenericDict()) {
-        if (entry.key().isString() && entry.key().toStringRef() == key) return prediction_in(entry.value());
+        if (entry.key().isString() && entry.key().toStringRef() == key) return find_prediction(entry.value());
       }
     }
   }
+  return {};
+}
+
+at::Tensor prediction_in(const c10::IValue& result) {
+  if (at::Tensor prediction = find_prediction(result); prediction.defined()) return prediction;
   throw std::runtime_error(
       "it returns no tensor, no tuple that begins with one, and no dictionary with the key logits or out");
 }
@@ -51,6 +56,7 @@ ScriptOutputs::ScriptOutputs(const Options& options, ExampleShape shape)
 }
 
 std::optional<std::string> ScriptOutputs::learn(const at::Tensor& prediction, std::int64_t examples) {
+  if (!prediction.defined()) return "forward() gives no tensor, and no tuple that begins with one";
   if (prediction.scalar_type() != at::kFloat)
     return std::string("forward() gives values of the type ") + c10::toString(prediction.scalar_type()) +
            "; expected 32-bit floats, as from output.float()";
@@ -108,6 +114,7 @@ std::optional<std::string> ScriptOutputs::learn_axes(const at::Tensor& predictio
 }
 
 at::Tensor ScriptOutputs::rows(const at::Tensor& prediction) const {
+  if (!has_prediction_) return prediction.defined() ? prediction : at::empty({0});
   if (has_classes_first_)
     return prediction.reshape({-1, width_, shape_.labels}).transpose(1, 2).reshape({-1, width_});
   if (shape_.has_label_array()) return prediction.reshape({-1, width_});
@@ -116,13 +123,13 @@ at::Tensor ScriptOutputs::rows(const at::Tensor& prediction) const {
 }
 
 at::Tensor ScriptOutputs::target(const at::Tensor& prediction, const at::Tensor& labels) const {
-  if (shape_.has_numbers()) return numbers_in(labels).reshape(prediction.sizes());
-  const at::Tensor given = labels.masked_fill(labels.eq(kIgnoredLabel), ignore_index_);
-  if (shape_.is_multi_label) return given.to(at::kFloat).reshape(prediction.sizes());
   std::vector<std::int64_t> extents = shape_.label_extents;
   if (shape_.kind == FeatureKind::tokens) extents = {shape_.labels};
   extents.insert(extents.begin(), -1);
-  return given.reshape(extents);
+  if (has_prediction_ && (shape_.has_numbers() || shape_.is_multi_label)) extents = prediction.sizes().vec();
+  if (shape_.has_numbers()) return numbers_in(labels).reshape(extents);
+  const at::Tensor given = labels.masked_fill(labels.eq(kIgnoredLabel), ignore_index_).reshape(extents);
+  return shape_.is_multi_label ? given.to(at::kFloat) : given;
 }
 
 }  // namespace gossamer

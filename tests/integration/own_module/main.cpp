@@ -1,7 +1,8 @@
 // A user's executable, for own_module_test.py. Beside the program's commands it has
 //
 //   by-hand FILE    prints how far the file's weights are from FedAvg in plain libtorch
-//   save FILE       writes that result by torch::save()
+//   tuned FILE      the same for the module Tuned and a plain loop
+//   save FILE       writes the result of FedAvg by torch::save()
 //   forks SOCKET    starts quick runs for tests/support/rank.cpp
 #include <torch/torch.h>
 
@@ -12,6 +13,7 @@
 #include "support/ranks.h"
 #include "tests/integration/own_module/exchanges.h"
 #include "tests/integration/own_module/modules.h"
+#include "tests/integration/own_module/shapes.h"
 
 namespace own {
 namespace {
@@ -82,7 +84,7 @@ double momentum_steps(Mixed& net, gossamer::Work& work) {
       torch::data::make_data_loader(work, torch::data::DataLoaderOptions(work.batch_size)
                                               .workers(gossamer::app_setting(work.options, "workers", 0)));
   torch::Tensor loss;
-  for (std::int64_t epoch = 0; epoch < work.epochs; ++epoch) {
+  for (std::int64_t epoch = 0; epoch < work.epochs || (flaw == "endless" && work.client == 0); ++epoch) {
     for (const auto& batch : *loader) {
       sgd.zero_grad();
       loss = torch::cross_entropy_loss(net.forward(batch.data.to(device)), batch.target.to(device));
@@ -155,6 +157,7 @@ int compare_with_hand(const std::string& file) try {
 extern "C" void add_own_methods() {
   own::add_modules();
   own::add_data();
+  own::add_shapes();
   gossamer::add_topology<own::Circle>("circle");
   gossamer::add_topology<own::Butterfly>("butterfly");
   gossamer::add_sync_mode<own::Barrier>("barrier");
@@ -167,6 +170,10 @@ extern "C" void add_own_methods() {
 int main(int argc, char** argv) {
   const std::string command = argc == 3 ? argv[1] : "";
   if (command == "by-hand") return own::compare_with_hand(argv[2]);
+  if (command == "tuned") {
+    std::cout << own::distance_from_tuning(argv[2]) << '\n';
+    return 0;
+  }
   if (command == "save") {
     torch::save(own::fedavg_by_hand(), argv[2]);
     return 0;

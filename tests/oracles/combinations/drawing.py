@@ -392,6 +392,9 @@ class Added(Draw):
         jobs = [{"model.name": "dense"}, {"model.name": "doubled"}, {"model.name": "doubled", "data.dataset": "sums"}]
         if "data.dataset" not in self.keys:
             jobs += [{"model.name": "mixed"}, {"model.name": "mixed", "algorithm.name": "steps"}]
+            jobs += [{"model.name": "tuned", "data.dataset": "visits"}, {"model.name": "vae", "data.dataset": "points"},
+                     {"model.name": "gan", "data.dataset": "points", "algorithm.name": "duel"},
+                     {"model.name": "listener", "data.dataset": "utterances"}]
         exchanges = [{}, *({"topology.name": name} for name in ("circle", "butterfly")),
                      *({"sync.mode": name} for name in ("barrier", "quorum", "at_once", "leash", "pairs"))]
         self.small.update({**self.pick("added job", jobs), **self.pick("added exchange", exchanges)})

@@ -128,7 +128,8 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
   } else {
     make_whole_model();
     if (begins_run && is_first && !model->traits().predicts())
-      log_info("the output is not taken for a prediction, since " + model->traits().misfit.substr(0, model->traits().misfit.find(';')));
+      log_info("the run has no built-in metrics, since " +
+               model->traits().misfit.substr(0, model->traits().misfit.find(';')));
     if (place != RunsIn::anywhere && is_first && has_data && !is_added(options, "algorithm.name"))
       warn_of_unread_settings(options);
     if (begins_run && is_first) announce_forecast({given, options, *model->layout(), settle});

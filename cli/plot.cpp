@@ -179,7 +179,7 @@ void draw_curve(const RunFolder& folder) {
     const std::vector<Repeats> runs{Repeats{read_plotted_run(folder.path())}};
     const PlottedRun& run = runs.front().front();
     std::string name = run.metric_field();
-    if (name == "test_loss")
+    if (name == "test_loss" || name == "train_loss")
       name = run.is_regression() ? "test_r2" : "test_accuracy";  // it has the second row
     Picture picture;
     // A private run without a test set records neither metrics nor losses.
@@ -189,8 +189,9 @@ void draw_curve(const RunFolder& folder) {
     }
     const PlotField metric = y_field(name);
     picture.columns = 3;
-    for (const char* x : {"round", "bytes", "time"})
-      picture.panels.push_back(panel_of_runs(runs, x_field(x), {metric}, metric.label));
+    for (const char* x : {"round", "bytes", "time"}) {
+      if (metric.has_values(run)) picture.panels.push_back(panel_of_runs(runs, x_field(x), {metric}, metric.label));
+    }
     for (const char* x : {"round", "bytes", "time"})
       picture.panels.push_back(
           panel_of_runs(runs, x_field(x), {y_field("test_loss"), y_field("train_loss")}, "loss"));

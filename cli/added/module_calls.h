@@ -146,7 +146,7 @@ ForwardPass call_forward(const std::shared_ptr<Net>& net, const Loss& loss, cons
       throw std::invalid_argument("the loss or the metrics do not take its result and a target");
     }
   } else {
-    throw std::invalid_argument("it does not take " +
+    throw std::invalid_argument("the module has no forward() for " +
                                 (kTaken == 1 ? "one tensor" : std::to_string(kTaken) + " tensors"));
   }
 }

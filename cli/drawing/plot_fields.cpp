@@ -9,12 +9,16 @@
 #include "core/error.h"
 #include "core/ini.h"
 #include "core/key_hint.h"
+#include "core/metrics/followed_metric.h"
 #include "core/metrics/measures.h"
 #include "core/run_folder.h"
 #include "core/text.h"
 
 namespace gossamer {
 namespace {
+
+// As in metrics.jsonl.
+constexpr const char *kOwnOfTest = "test_metrics.", *kOwnOfTraining = "metrics.";
 
 using RoundValue = std::function<std::optional<double>(const RoundMetrics&)>;
 
@@ -162,6 +166,13 @@ bool PlottedRun::is_regression() const {
 
 std::string PlottedRun::metric_field() const {
   const std::string name = setting("run.metric");
+  const FollowedMetric of_test{name}, of_training{name, true};
+  for (const RoundMetrics& round : rounds) {
+    if (const auto* const own = of_test.named_in(round)) return kOwnOfTest + own->first;
+    if (const auto* const own = of_training.named_in(round); own != nullptr && name.starts_with("train_"))
+      return kOwnOfTraining + own->first;
+  }
+  if (name == "train_loss") return name;
   if (name != "accuracy" && find_metric(name) != nullptr) return "test_" + name;
   return is_regression() ? "test_r2" : "test_accuracy";
 }
@@ -186,6 +197,13 @@ PlotField x_field(const std::string& name, const std::string& key) {
 
 PlotField y_field(const std::string& name, const std::string& key) {
   static const std::vector<PlotField> fields = all_y_fields();
+  if (const bool is_of_test = name.starts_with(kOwnOfTest); is_of_test || name.starts_with(kOwnOfTraining)) {
+    const std::string own = name.substr(name.find('.') + 1);
+    return round_field(name, (is_of_test ? "test " : "training ") + own, PlotUnit::none, [=](const RoundMetrics& round) {
+      const NamedMetrics& named = is_of_test ? round.test_named : round.named;
+      return named.contains(own) ? std::optional(named.at(own).mean()) : std::nullopt;
+    });
+  }
   return field_among(fields, name, key);
 }
 

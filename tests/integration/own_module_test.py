@@ -315,7 +315,7 @@ class Shapes(OwnRuns):
             f"{self.VAE} --run.metric auc": "expected accuracy, copy_error, loss",
             f"{self.CTC} --run.metric accuracy": "several targets; expected loss",
             "--run.metric copy_error": "expected one of accuracy",
-            "--model.name gan --data.dataset points": "it does not take one tensor",
+            "--model.name gan --data.dataset points": "has no forward() for one tensor",
             "--model.name dense --data.dataset points": "the data has no target; give add_model() a loss",
             "--model.name doubled --data.dataset points": "take a const gossamer::ExampleBatch&",
             f"{self.CTC} --data.standardize_target": "gets integers as targets",

@@ -12,9 +12,11 @@
 #include "client/models/losses.h"
 #include "client/models/on_device.h"
 #include "core/error.h"
+#include "core/logging.h"
 #include "core/metrics/class_scores.h"
 #include "core/metrics/followed_metric.h"
 #include "core/metrics/measures.h"
+#include "core/metrics/metric_reductions.h"
 #include "core/settings/added_methods.h"
 #include "core/text.h"
 
@@ -195,6 +197,8 @@ Evaluation Evaluator::take_own_measures(const at::Tensor& features, const at::Te
       evaluation.correct = std::isnan(value) ? 0 : value * weight;
     } else if (std::isfinite(value)) {
       evaluation.metrics[name] = {value * weight, weight};
+    } else if (not_finite_.insert(name).second) {
+      log_warning("the model's metric " + name + " is not finite for a batch; such batches are left out of its mean");
     }
   }
   evaluation.has_loss = traits.has_loss;
@@ -314,6 +318,11 @@ void settle_metric(Options& options, const ExampleShape& shape, const ModelTrait
   const bool has_loop = is_added(options, "algorithm.name");
   if (!traits.is_scored() && (traits.has_loss || !is_private_run(options)))
     options.set_default("run.metric", traits.has_loss ? "loss" : "train_loss");
+  const MetricReductions reductions(options);
+  for (const std::string& own : traits.metrics) {
+    if (reductions.given().contains(own) && reductions.of(own) != Reduction::mean)
+      throw ConfigError("run.reduce = " + options.text("run.reduce") + ": the model's metric " + own + " is a mean over examples; leave it out");
+  }
   if (followed_metric(options, has_loop).is_of_training) return;
   if (traits.is_scored()) return check_metric(options, shape);
   std::vector<std::string> names = traits.metrics;

@@ -3,7 +3,9 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -54,6 +56,7 @@ class Evaluator {
   at::Device device_;
   at::Tensor features_, labels_;
   Watcher watcher_;
+  std::set<std::string> not_finite_;  // own metrics that a warning has named
   std::optional<double> variance_;  // for numbers, whose scale may be settled late
   std::vector<double> offsets_;     // per number of an example: its mean less that of all
 };

@@ -6,6 +6,8 @@
 #include <stdexcept>
 #include <utility>
 
+#include "core/metrics/named_metrics.h"
+
 namespace gossamer {
 namespace {
 
@@ -38,6 +40,7 @@ Frame encode_report(std::uint64_t run_id, const PeerReport& report) {
   header.samples = report.info.samples;
   header.elements = report.bytes_received;
   if (report.training.staleness > 0 || report.training.stopped_early > 0) header.notes.set(report.training);
+  set_named_metrics(header.notes, named_metrics_of(report.info.notes));
   if (!report.search) return make_frame(header, {});
   const auto bytes = std::as_bytes(std::span(&*report.search, 1));
   return make_frame(header, SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end())));
@@ -56,6 +59,7 @@ Result<PeerReport> decode_report(const Frame& frame) {
   report.info.weight = header.weight;
   report.info.train_loss = header.train_loss;
   report.info.samples = header.samples;
+  set_named_metrics(report.info.notes, named_metrics_of(header.notes));
   report.bytes_sent = header.sequence;
   report.bytes_received = header.elements;
   report.training = header.notes.get_or_default<PeerNote>();

@@ -48,10 +48,10 @@ struct LayerTrace {
 struct ModelTraits {
   std::string misfit{};  // why forward() gives no prediction of the labels; its result is then only for loss()
   bool has_loss = true;
-  bool has_metrics = false;            // of its own, in place of accuracy and the like
+  bool has_metrics = false;            // its own metrics replace accuracy and the like
   std::vector<std::string> metrics{};  // their names; unknown to a process without data
   bool evaluates_with_gradients = false;
-  bool keeps_buffers = false;  // training does not change them, as if its batch norms are in eval()
+  std::vector<std::string> fixed_buffers{};  // that training does not change, such as a frozen batch norm's
   bool ignores_labels = true;  // its loss leaves out the labels that stand for data.ignore_index
 
   bool predicts() const noexcept { return misfit.empty(); }

@@ -74,7 +74,7 @@ void PeerRecorder::cancel_late() {
     tell(client, encode_signal(FrameType::cancel, run_id_, client, coordinator_.version() + 1));
 }
 
-void PeerRecorder::take(const Frame& frame, const Notes& notes) {
+void PeerRecorder::take(const Frame& frame) {
   const ClientId client = frame.header.client;
   keeper_.count_control(frame.wire_bytes());
   if (client >= coordinator_.population() || !coordinator_.is_present(client)) return;
@@ -85,7 +85,6 @@ void PeerRecorder::take(const Frame& frame, const Notes& notes) {
       break;
     case FrameType::report:
       if (auto report = decode_report(frame)) {
-        report.value().info.notes = notes;
         keeper_.times()->take_notes(client, frame.header.notes, frame.header.samples);
         if (report.value().training.stopped_early > 0) keeper_.times()->note_late(client);
         perform(coordinator_.reported(report.value(), now_()));

@@ -27,9 +27,7 @@ class PeerRecorder {
   void expel(ClientId client, const std::string& reason) { perform(Expel{client, reason}); }
   void fail(const std::string& reason) { perform(coordinator_.fail(reason)); }
   // A ready, a report, a state or a leave. What it is not is dropped.
-  void take(const Frame& frame) { take(frame, {}); }
-  // From a peer in this process. `notes`: of the update behind a report, whose frame lacks them.
-  void take(const Frame& frame, const Notes& notes);
+  void take(const Frame& frame);
   void stop();
 
   // Set once the run is over; the peers have been told.

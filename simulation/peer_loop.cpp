@@ -146,7 +146,6 @@ void PeerLoop::end_training(ClientId client) {
   }
   summing_[i] = std::max(summing_[i], ready_[i]);
   if (!update) return take(protocol_.failed(client, update.fault()));
-  notes_[client] = update.value().info.notes;
   take(protocol_.trained(client, std::move(update).value(), peers_.take_bytes(client),
                          lockstep_ || wires_.is_free(client, now_)));
 }

@@ -38,9 +38,7 @@ class PeerLoop {
   void perform(const PeerProtocol::Train& work);
   void perform(PeerProtocol::Send& message);
   void perform(const PeerProtocol::Sum& sum) { sums_.push_back(sum); }
-  void perform(const PeerProtocol::Tell& told) {
-    recorder_->take(told.frame, notes_[told.frame.header.client]);
-  }
+  void perform(const PeerProtocol::Tell& told) { recorder_->take(told.frame); }
   void perform(const PeerProtocol::Leave& farewell) { recorder_->leave(farewell.client, farewell.reason); }
   static void perform(const PeerProtocol::Warn& warning);
 
@@ -74,7 +72,6 @@ class PeerLoop {
   // Sums have clocks of their own, since training may be ahead of them: by client, and after each round.
   std::vector<Seconds> summing_;
   std::map<Round, std::vector<Seconds>> summed_;
-  std::map<ClientId, Notes> notes_;  // from each client's last update
   std::map<Round, Seconds> granted_;
   std::deque<PeerProtocol::Action> actions_;
 

@@ -44,7 +44,7 @@ void add_steps(const std::string& name, const AnyLoop& loop);
 void add_all_reduce(const std::string& name, const Registry<Topology>::Factory& make);
 void add_policy(const std::string& name, const Registry<SyncPolicy>::Factory& make);
 
-// Of a tensor, or of a tuple, pair or array of them. An undefined one does not count.
+// Lists a tensor, or a tuple, pair or array of them. An undefined tensor gives an empty list.
 template <class Tensors>
 std::vector<at::Tensor> listed_tensors(const Tensors& tensors) {
   if constexpr (std::is_same_v<Tensors, at::Tensor>) {

@@ -11,7 +11,7 @@ namespace gossamer {
 // set.
 struct DataSample {
   at::Tensor features, labels;      // as a model gets them, with a row per example
-  std::vector<at::Tensor> targets;  // of one example, for their shapes and types
+  std::vector<at::Tensor> targets;  // one example's, for their shapes and types
 };
 
 // A built-in set has one target, and no sample.

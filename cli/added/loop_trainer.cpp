@@ -10,6 +10,7 @@
 #include "cli/added/module_model.h"
 #include "cli/added/thread_generator.h"
 #include "cli/added/torch.h"
+#include "client/datasets/splits/content_split.h"
 #include "client/trainers/batch_room.h"
 #include "client/trainers/learning_rate.h"
 #include "client/trainers/trainer.h"
@@ -68,7 +69,8 @@ class LoopTrainer final : public LocalTrainer {
       std::rethrow_exception(error.original_exception);
     }
     write_change(global, update.values);
-    set_named_metrics(update.info.notes, named(work.metrics, update.info.weight));
+    if (!is_private_run(options_))
+      set_named_metrics(update.info.notes, named(work.metrics, update.info.weight));
     if (task.client == 0 || !find_launch()) warn_of_unread_settings(options_);
     return update;
   }
@@ -142,7 +144,7 @@ class LoopTrainer final : public LocalTrainer {
   std::unique_ptr<Model> owned_;
   ModuleModel& model_;
   detail::AnyLoop loop_;
-  std::function<bool()> called_off_;  // of the task at work
+  std::function<bool()> called_off_;  // the current task's
   std::atomic<bool> worker_has_read_ = false;
   std::mutex reading_;
   BatchRoom room_;

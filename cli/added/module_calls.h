@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
@@ -36,10 +37,14 @@ struct ForwardPass {
 
 struct AnyNet {
   std::shared_ptr<torch::nn::Module> module;
-  // Throws if forward() does not take so many tensors.
+  // Throws WrongSignature if forward() does not take so many tensors, or the loss not its result.
   std::function<ForwardPass(std::vector<at::Tensor>)> forward;
   ForwardPass without_forward;  // the functions that take no output
   bool has_loss, has_metrics;
+};
+
+struct WrongSignature : std::invalid_argument {
+  using invalid_argument::invalid_argument;
 };
 
 // Throws unless the batch has exactly one.
@@ -143,11 +148,13 @@ ForwardPass call_forward(const std::shared_ptr<Net>& net, const Loss& loss, cons
       return {first_tensor_of(output), with_output<at::Tensor>(net, output, loss),
               with_output<MetricValues>(net, output, metrics)};
     } else {
-      throw std::invalid_argument("the loss or the metrics do not take its result and a target");
+      throw WrongSignature(
+          std::string(FitsOutput<Loss, Net, Output> ? "the metrics" : "the loss") +
+          " must take the result of forward(), and a tensor or a const gossamer::ExampleBatch&");
     }
   } else {
-    throw std::invalid_argument("the module has no forward() for " +
-                                (kTaken == 1 ? "one tensor" : std::to_string(kTaken) + " tensors"));
+    throw WrongSignature("the module has no forward() for " +
+                         (kTaken == 1 ? "one tensor" : std::to_string(kTaken) + " tensors"));
   }
 }
 

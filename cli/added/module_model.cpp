@@ -61,7 +61,7 @@ ModuleModel::ModuleModel(const Options& options, const ExampleShape& shape, deta
   learn_inputs(options);
   try_passes(options);
   check_training(options);
-  check_crops(options);
+  check_augmentation(options);
   latest_ = {};
   return_to_values();
   set_training(true);
@@ -121,12 +121,20 @@ void ModuleModel::learn_inputs(Options options) {
                             (net_.has_metrics && !net_.without_forward.metrics);
   std::optional<std::string> objection = "its loss calls the module itself";
   if (loss_ || needs_output) {
+    std::optional<std::string> wrong_signature;
     objection = choose_inputs(candidates, may_misfit, [&](const at::Tensor& features) {
       const at::AutoGradMode with_gradients(true);  // forward() may differentiate
-      at::Tensor prediction = predict(shape_.arrays.size() > 1 ? trial_features(features.size(0)) : features);
-      if (prediction.defined() && features.size(0) == kTrialBatch) predicted_ = prediction.sizes().vec();
-      return prediction;
+      try {
+        at::Tensor prediction =
+            predict(shape_.arrays.size() > 1 ? trial_features(features.size(0)) : features);
+        if (prediction.defined() && features.size(0) == kTrialBatch) predicted_ = prediction.sizes().vec();
+        return prediction;
+      } catch (const detail::WrongSignature& error) {
+        wrong_signature = error.what();
+        throw;
+      }
     });
+    if (wrong_signature) objection = wrong_signature;
   }
   if (objection && needs_output) refuse(*objection);
   if (objection) {
@@ -165,8 +173,15 @@ void ModuleModel::check_training(const Options& options) {
   warn(unknown + ", so runs do not repeat, and the model file may be incomplete (" + remedy + ")");
 }
 
-// A loop cannot be tried. One logit, or a target of floats, is not for a loss that ignores labels.
-void ModuleModel::check_crops(const Options& options) {
+void ModuleModel::check_augmentation(const Options& options) {
+  const auto is_image = [](const at::Tensor& target) { return target.defined() && target.dim() > 1; };
+  for (const std::string key : {"client.random_crop", "client.random_flip"}) {
+    if (options.changed(key) && sample_.targets.size() > 1 && std::ranges::any_of(sample_.targets, is_image))
+      refuse(key +
+             " would not move a mask that is one of several targets; leave it out, and augment in your loss "
+             "or loop");
+  }
+  // A loop cannot be tried. One logit, or a target of floats, is not for a loss that ignores labels.
   if (!loss_ || !has_own_loop(options) || !shape_.may_ignore_labels() ||
       options.integer("client.random_crop") == 0 || options.chosen("data.ignore_index"))
     return;

@@ -42,7 +42,7 @@ class ModuleModel final : public UsersModule {
   void choose_loss(const Options& options);
   void learn_inputs(Options options);
   void check_training(const Options& options);
-  void check_crops(const Options& options);
+  void check_augmentation(const Options& options);
   std::vector<at::Tensor> inputs_of(const at::Tensor& features) const;
   std::vector<at::Tensor> targets_of(const at::Tensor& labels) const;
   at::Tensor predict(const at::Tensor& features);

@@ -199,10 +199,11 @@ PlotField y_field(const std::string& name, const std::string& key) {
   static const std::vector<PlotField> fields = all_y_fields();
   if (const bool is_of_test = name.starts_with(kOwnOfTest); is_of_test || name.starts_with(kOwnOfTraining)) {
     const std::string own = name.substr(name.find('.') + 1);
-    return round_field(name, (is_of_test ? "test " : "training ") + own, PlotUnit::none, [=](const RoundMetrics& round) {
-      const NamedMetrics& named = is_of_test ? round.test_named : round.named;
-      return named.contains(own) ? std::optional(named.at(own).mean()) : std::nullopt;
-    });
+    return round_field(name, (is_of_test ? "test " : "training ") + own, PlotUnit::none,
+                       [=](const RoundMetrics& round) {
+                         const NamedMetrics& named = is_of_test ? round.test_named : round.named;
+                         return named.contains(own) ? std::optional(named.at(own).mean()) : std::nullopt;
+                       });
   }
   return field_among(fields, name, key);
 }

@@ -72,6 +72,7 @@ ModuleTraits traits_of_module(Options options, const ExampleShape& shape) {
   if (!options.text("model.initial").empty()) load_initial_model(options, *model);
   std::int64_t all = 0, heavy = 0;
   ModuleTraits traits;
+  traits.predicts = model->traits().predicts();
   traits.is_scored = model->traits().is_scored();
   const auto& tensors = model->layout()->tensors();
   for (std::size_t i = 0; i < model->parameters().size(); ++i) {
@@ -93,7 +94,7 @@ ModuleTraits traits_of_module(Options options, const ExampleShape& shape) {
   return traits;
 }
 
-void try_model(Options options, const FederatedData& data, bool has_examples) {
+void try_model(Options& options, const FederatedData& data, bool has_examples) {
   if (is_cut(options)) return check_metric(options, data.shape());
   set_up_teacher(options, data, false);
   const auto model = make_federated_model(options, data.shape());

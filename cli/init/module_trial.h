@@ -9,15 +9,15 @@ namespace gossamer::init {
 
 // What the weights of a user's module tell about its recipe.
 struct ModuleTraits {
-  bool is_trained = false;        // frozen weights do not count
-  bool is_convolutional = false;  // mostly, with kernels of two or three axes
-  bool is_tiny = false;           // frozen weights count
-  bool is_scored = true;          // as in ModelTraits
+  bool is_trained = false;                 // frozen weights do not count
+  bool is_convolutional = false;           // mostly, with kernels of two or three axes
+  bool is_tiny = false;                    // frozen weights count
+  bool predicts = true, is_scored = true;  // as in ModelTraits
 };
 ModuleTraits traits_of_module(Options options, const ExampleShape& shape);
 
 // Makes the model as a run with these resolved options does, and takes the gradient of a few examples. These
-// are made up if `data` has none.
-void try_model(Options options, const FederatedData& data, bool has_examples);
+// are made up if `data` has none. Sets the default of run.metric.
+void try_model(Options& options, const FederatedData& data, bool has_examples);
 
 }  // namespace gossamer::init

@@ -259,6 +259,8 @@ void choose_training(Draft& draft, const Options& loaded, const FederatedData& d
                 " to test on, so the metrics depend on chance; run.seeds = 5 shows how much");
   const ModuleTraits module = traits_of_module(loaded, data.shape());
   if (module.is_scored) choose_metric(draft, loaded, data);
+  if (!module.predicts)
+    draft.guess("data.standardize", "false", "The module's loss may compare with its inputs.");
 
   if (!draft.given().given("cohort.size") && !draft.given().given("cohort.fraction")) {
     if (sizes.cohort == sizes.clients) {

@@ -20,12 +20,12 @@ namespace gossamer {
 namespace {
 
 void refuse_batch_norm(const Model& model) {
-  if (model.traits().keeps_buffers) return;
   for (const TensorSpec& tensor : model.layout()->tensors()) {
-    if (tensor.role == TensorRole::buffer && tensor.name.ends_with("running_mean")) {
+    if (tensor.role == TensorRole::buffer && tensor.name.ends_with("running_mean") &&
+        std::ranges::count(model.traits().fixed_buffers, tensor.name) == 0) {
       throw ConfigError("gradients of single examples: the model has batch norm (" + tensor.name +
                         "), which mixes the examples of a batch; take a model without, such as lenet or cnn, "
-                        "or leave the module's norms in eval()");
+                        "or freeze that norm by eval()");
     }
   }
 }

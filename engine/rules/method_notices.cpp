@@ -272,7 +272,7 @@ void announce_outcome(const Options& options, const RunSummary& summary, std::in
     if (measures.auc.value_or(0) >= kUsefulAuc)
       return log_warning(finding + "; its AUC is " + shortest(std::round(*measures.auc * 100) / 100) +
                          ", so apply a lower threshold to the probability of a rare class");
-    if (!options.changed("client.class_weights"))
+    if (!options.changed("client.class_weights") && options.text("model.loss") != "module")
       finding += ", against which client.class_weights = balanced helps";
   } else if (measures.r2 && *measures.r2 <= 0) {
     finding = "an R^2 of 0 or less is no better than predicting the mean";

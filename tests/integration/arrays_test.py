@@ -34,6 +34,17 @@ class AbsoluteError(torch.nn.Linear):
         return (output - target).abs().mean()
 
 
+class Embedder(torch.nn.Linear):
+    """Its output is narrower than the classes, and its loss differentiates."""
+
+    @torch.jit.export
+    def loss(self, output, target):
+        distances = (output[:, None] - output[None]).square().sum(2)
+        slope = torch.autograd.grad([distances.mean()], [output], create_graph=True)[0]
+        assert slope is not None
+        return torch.where(target[:, None] == target[None], distances, (1 - distances).relu()).mean() + slope.norm()
+
+
 class Arrays(fleets.Runs):
     def write_site(self, name, ids):
         padding = ids > 15
@@ -68,6 +79,19 @@ class Arrays(fleets.Runs):
         numpy.testing.assert_array_equal(served, numpy.load(self.top / "simulated.npy"))
         said = self.finish(self.launch(f"evaluate --model {self.top}/served/model.pt --data.path {self.top}/all.npz"))
         self.assertIn("test_iou", said)
+
+    def test_a_module_without_a_prediction_trains_and_tests_as_in_pytorch(self):
+        net, x, y = Embedder(3, 2), torch.randn(20, 3), torch.arange(20) % 5
+        script(net).save(str(self.top / "net.pt"))
+        numpy.savez(self.top / "all.npz", x_train=x, y_train=y, x_test=x, y_test=y)
+        self.finish(self.launch(f"simulate --data.dataset npy --data.path {self.top}/all.npz --data.clients 1 "
+                                f"--run.rounds 1 --model.file {self.top}/net.pt --model.loss module "
+                                f"--client.batch_size 0 --run.out {self.top}/run"))
+        net.loss(net(x), y).backward()
+        torch.optim.SGD(net.parameters(), 0.1).step()
+        summary = fleets.summary_in(self.top / "run")
+        self.assertEqual((summary["metric"], summary["final_test_accuracy"]), ("loss", None))
+        self.assertAlmostEqual(summary["best_metric"], net.loss(net(x), y).item(), 5)
 
     def test_a_site_with_another_loss_is_refused(self):
         for name, kind in (("squared", SquaredError), ("absolute", AbsoluteError)):

@@ -297,9 +297,23 @@ class Shapes(OwnRuns):
         refused = self.own(f"predict --model {folder}/model.safetensors --input {self.top}/x.npy")
         self.assertIn("gives no predictions", self.finish(refused, code=2))
 
+    def test_the_curve_has_the_followed_metric_and_no_empty_panel(self):
+        for keys, label in ((f"{self.VAE} --run.metric copy_error", "test copy_error"), (self.CTC, "loss"),
+                            (f"{self.GAN} --run.metric train_maker_loss", "training maker_loss")):
+            curve = (self.trained(keys, launcher=("env",)) / "curve.svg").read_text()
+            self.assertIn(label, curve)
+            self.assertNotIn("no data", curve)
+
+    def test_init_leaves_the_inputs_of_an_autoencoder_unscaled(self):
+        np.savez(self.top / "x.npz", x_train=np.random.rand(200, 4).astype(np.float32), y_train=np.arange(200) % 2)
+        said = self.finish(self.own(f"init {self.top}/x.npz --out {self.top}/x.ini --model.name vae"))
+        self.assertIn("judged by loss", said)
+        self.assertEqual(setting_in(self.trained(f"{self.top}/x.ini"), "data.standardize"), "false")
+
     def test_a_loop_reports_metrics(self):
-        for more in ("", "--privacy.secure_aggregation bonawitz"):
-            folder = self.trained(f"{self.GAN} --run.metric train_maker_loss --run.reduce client:sum {more}")
+        for more, *how in (("",), ("--privacy.secure_aggregation bonawitz",),
+                           ("--topology.name ring", "train", MPIRUN)):
+            folder = self.trained(f"{self.GAN} --run.metric train_maker_loss --run.reduce client:sum {more}", *how)
             np.testing.assert_allclose(self.own_column(folder, "metrics", "client"), 3)
             self.expect_best(folder, "train_maker_loss", self.own_column(folder, "metrics", "maker_loss"))
         folder = self.trained(self.GAN)
@@ -318,6 +332,8 @@ class Shapes(OwnRuns):
             "--model.name gan --data.dataset points": "has no forward() for one tensor",
             "--model.name dense --data.dataset points": "the data has no target; give add_model() a loss",
             "--model.name doubled --data.dataset points": "take a const gossamer::ExampleBatch&",
+            f"{self.VAE} --run.reduce copy_error:sum": "is a mean over examples",
+            "--model.name first_of_targets --data.dataset masks_and_classes --client.random_flip": "would not move",
             f"{self.CTC} --data.standardize_target": "gets integers as targets",
             f"{self.CTC} --algorithm.name lbfgs": "needs a prediction"})
         self.expect_refusals("", {"--model.name mlp --data.dataset points": "an example has 0 targets"}, code=4)

@@ -141,16 +141,15 @@ void UsersModule::check_changes() {
   }
   std::vector<std::string> lost = changed_local();
   std::erase_if(lost, [](const std::string& name) { return name.ends_with("num_batches_tracked"); });
-  traits_.keeps_buffers = true;
   for (std::size_t i = 0; i < tensors().size(); ++i) {
     const TensorSpec& spec = layout()->tensors()[i];
     const float* const now = trial.values().data() + spec.offset;
     if (spec.size == 0) continue;
     if (tensors()[i].data_ptr() != now)
       refuse("forward() gives " + spec.name + " new memory; change it in place, as by copy_()");
-    if (std::memcmp(now, values().data() + spec.offset, spec.size * sizeof(float)) == 0) continue;
-    if (spec.role == TensorRole::frozen) lost.push_back(spec.name);
-    if (spec.role == TensorRole::buffer) traits_.keeps_buffers = false;
+    const bool is_kept = std::memcmp(now, values().data() + spec.offset, spec.size * sizeof(float)) == 0;
+    if (spec.role == TensorRole::frozen && !is_kept) lost.push_back(spec.name);
+    if (spec.role == TensorRole::buffer && is_kept) traits_.fixed_buffers.push_back(spec.name);
   }
   if (!lost.empty())
     warn("changes " + lost.front() +

@@ -82,7 +82,7 @@ class UsersModule : public Model {
   void check_reach();
   bool ignores_labels();
   bool trains_on(std::int64_t examples);
-  // Of `output`, by each parameter. Undefined for one that it does not depend on.
+  // Returns a gradient per parameter, which is undefined if `output` does not depend on it.
   std::vector<at::Tensor> gradients_of(const at::Tensor& output);
 
   std::vector<std::string> warnings_;  // clauses with the module as their subject

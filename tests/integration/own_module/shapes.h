@@ -147,7 +147,16 @@ inline void add_masks() {
     const Tensor mask = torch::randint(2, {40, 4, 4}, torch::kLong);
     return Rows(mask.unsqueeze(1).to(torch::kFloat), mask);
   });
+  gossamer::add_dataset("masks_and_classes", 0, [](const gossamer::Options&) {
+    using Example = torch::data::Example<Tensor, TwoTensors>;
+    return Listed<Example>(9, [](auto i) {
+      return Example(torch::rand({1, 4, 4}), {torch::eye(4), torch::tensor(i)});
+    });
+  });
   const auto make = [](auto&, auto&) { return torch::nn::Sequential(torch::nn::Conv2d(1, 2, 1)); };
+  gossamer::add_model("first_of_targets", make, [](const Tensor& logits, const ExampleBatch& batch) {
+    return torch::mse_loss(logits.select(1, 0), batch.targets.at(0));
+  });
   gossamer::add_model("pixels", make, [](const Tensor& logits, const Tensor& mask) {
     return torch::cross_entropy_loss(logits, mask);
   });

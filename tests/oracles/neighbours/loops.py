@@ -50,6 +50,11 @@ def spread(x):
     return x[:, :, None] * torch.linspace(-1, 2, WIDTH, dtype=torch.float32, device=x.device).to(x.dtype)
 
 
+def last_state(x, lstm):
+    with torch.backends.mkldnn.flags(enabled=False):  # on some processors its LSTM lacks bfloat16
+        return lstm(spread(x))[0][:, -1]
+
+
 def fitted(x, norm):
     return x.to(norm.weight.dtype)  # PyTorch 1's autocast does not
 
@@ -70,7 +75,7 @@ BLOCKS = ONE_PASS | {
     "mixing": lambda: Wired(lambda x, f: f(x + x.mean(0).detach()), dense()),
     "rare mixing": lambda: Wired(lambda x, f: f(x / 255 if x.abs().max() > 100 else x), dense()),
     "time first": lambda: Wired(lambda x, f: f(spread(x).transpose(0, 1)).mean(0), dense()),
-    "recurrent": lambda: Wired(lambda x, f: f(spread(x))[0][:, -1], nn.LSTM(WIDTH, WIDTH, batch_first=True)),
+    "recurrent": lambda: Wired(last_state, nn.LSTM(WIDTH, WIDTH, batch_first=True)),
 }
 
 

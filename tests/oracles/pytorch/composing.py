@@ -29,7 +29,7 @@ class Composer:
 
     def __init__(self, rng, form, shape):
         self.rng, self.scripted, self.traced = rng, form.startswith("scripted"), form.startswith("traced")
-        self.made, self.called = [], []
+        self.form, self.made, self.called = form, [], []
         self.may_draw = rng.random() < 0.12
         self.names = 0
         self.scope = {"self": torch.nn.Module(), "x": torch.rand(2, *shape)}

@@ -17,14 +17,14 @@ def norm_of(gradients):
 
 
 class PrivateComposer(Composer):
-    """DP-SGD refuses statistics of the examples. Those of a frozen norm in an export are constants."""
+    """DP-SGD refuses statistics of the examples. Those of a norm in eval() are constants."""
     MODAL = "nn.Dropout()"
 
     def layer(self, text, call="x = {}(x)"):
         return "BatchNorm" not in text and "track_running_stats=True" not in text and super().layer(text, call)
 
     def batch_norm(self):
-        if self.scripted or self.traced:
+        if self.traced or self.form == "scripted in evaluation":  # which trains all its parts
             return super().batch_norm()
         name = self.name("self.layer")
         self.add([f"x = {name}(x)"],

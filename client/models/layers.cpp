@@ -10,6 +10,7 @@
 #include <stdexcept>
 
 #include "client/models/convolution_kernels.h"
+#include "client/models/kernels/channels_last.h"
 #include "client/models/narrow_kernels.h"
 #include "client/models/norm_kernels.h"
 #include "client/models/pooled_kernels.h"
@@ -362,8 +363,9 @@ Tensor same_convolution(const Tensor& x, const Tensor& weight) {
 Tensor normalise(const Tensor& x, const BatchNorm& norm, bool training, const NormTail& tail) {
   const bool differentiated = at::GradMode::is_enabled();
   if (!x.is_cpu() || !fits_panels(x.size(1)) || (differentiated && !training)) {
-    Tensor y = at::batch_norm(x, norm.scale, norm.shift, norm.mean, norm.variance, training, norm.momentum,
-                              norm.epsilon, /*cudnn_enabled=*/false);
+    Tensor y = with_safe_norm_gradient(at::batch_norm(x, norm.scale, norm.shift, norm.mean, norm.variance,
+                                                      training, norm.momentum, norm.epsilon,
+                                                      /*cudnn_enabled=*/false));
     if (tail.addend.defined()) y.add_(tail.addend);
     return tail.relu ? y.relu_() : y;
   }

@@ -139,7 +139,8 @@ at::Tensor script_norm(const at::Tensor& x, const OptionalTensor& scale, const O
   const auto fits = [&](const OptionalTensor& tensor) { return is_per_channel(tensor, x.size(1)); };
   if (is_host_floats(x, 4) && fits(scale) && fits(shift) && fits(mean) && fits(variance))
     return normalise(x, {*scale, *shift, *mean, *variance, momentum, epsilon}, training, {{}, kRelu});
-  const at::Tensor y = at::batch_norm(x, scale, shift, mean, variance, training, momentum, epsilon, cudnn);
+  const at::Tensor y = with_safe_norm_gradient(
+      at::batch_norm(x, scale, shift, mean, variance, training, momentum, epsilon, cudnn));
   return kRelu ? y.relu_() : y;
 }
 
@@ -237,6 +238,7 @@ void register_script_operators() {
     library.def(kScriptAttention, plain_attention);
     library.def(kScriptContiguous, channels_first);
     library.def(kScriptContiguousGradient, script_contiguous_gradient);
+    library.def(kScriptSafeNormGradient, with_safe_norm_gradient);
     return library;
   }();
 }

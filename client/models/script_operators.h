@@ -27,6 +27,8 @@ inline constexpr const char* kScriptContiguous = "gossamer::contiguous";
 // Returns its argument, whose gradient will be contiguous when it reaches the operator that made the
 // argument.
 inline constexpr const char* kScriptContiguousGradient = "gossamer::contiguous_gradient";
+// with_safe_norm_gradient()
+inline constexpr const char* kScriptSafeNormGradient = "gossamer::safe_norm_gradient";
 
 // Any thread, any number of times.
 void register_script_operators();

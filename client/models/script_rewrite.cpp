@@ -193,14 +193,15 @@ void guard_gradient(jit::Node* node, std::size_t input) {
 }
 
 // libtorch's GELU leaves its result unwritten if the input is contiguous and the gradient is not, as behind
-// permute(). Returns whether the graph has one.
+// permute(). Its batch norm misreads some such gradients. Returns whether the graph has either.
 bool guard_fragile_gradients(jit::Graph& graph) {
   bool found = false;
   for (jit::Node* node : nodes_in(graph.block())) {
-    if (!is_any(node, {"aten::gelu", "aten::gelu_"})) continue;
+    const bool is_norm = is_any(node, {"aten::batch_norm", "aten::instance_norm"});
+    if (!is_norm && !is_any(node, {"aten::gelu", "aten::gelu_"})) continue;
     register_script_operators();
     // The hook stays with the node of autograd, whoever uses the result.
-    pass_result_through(node, kScriptContiguousGradient);
+    pass_result_through(node, is_norm ? kScriptSafeNormGradient : kScriptContiguousGradient);
     found = true;
   }
   return found;

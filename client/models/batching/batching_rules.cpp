@@ -206,7 +206,7 @@ constexpr RuleOfNames kBatchingRules[] = {
      "rand_like"
      " randn_like reciprocal relu relu6 round rsqrt rsub selu sigmoid sign silu sin softplus softshrink sqrt"
      " square sub tanh threshold true_divide where zeros_like __and__ __or__ gossamer::contiguous_gradient"
-     " gossamer::dropout "},
+     " gossamer::safe_norm_gradient gossamer::dropout "},
     {product_rule, " matmul mm bmm "},
     {added_product_rule, " addmm baddbmm "},
     {attention_rule, " scaled_dot_product_attention gossamer::attention "},

@@ -49,6 +49,16 @@ at::Tensor channels_first(const at::Tensor& x) {
   return has_floats_in_order(x, true) ? LayoutNode::apply(x) : x.contiguous();
 }
 
+at::Tensor with_safe_norm_gradient(const at::Tensor& y) {
+  if (!y.requires_grad() || y.dim() < 4 || y.size(0) != 1) return y;
+  y.register_hook([](const at::Tensor& gradient) {
+    const bool seems_in_order =
+        gradient.defined() && gradient.suggest_memory_format() == at::MemoryFormat::Contiguous;
+    return seems_in_order ? gradient.contiguous() : gradient;
+  });
+  return y;
+}
+
 bool is_narrow_shortcut(const at::Tensor& weight, std::int64_t stride) {
   return weight.dim() == 4 && weight.size(1) < 16 && weight.size(2) * weight.size(3) == 1 && stride != 1;
 }

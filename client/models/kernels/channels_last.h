@@ -13,6 +13,10 @@ namespace gossamer {
 at::Tensor channels_last(const at::Tensor& x);
 at::Tensor channels_first(const at::Tensor& x);
 
+// Returns the result of libtorch's batch norm, with a hook on its gradient. For a single image, libtorch 1.13
+// misreads a gradient that has its channels last but another stride in the first axis, as behind a transpose.
+at::Tensor with_safe_norm_gradient(const at::Tensor& y);
+
 // Returns whether a convolution needs its input's channels first. If they are last and fill no vector
 // register, oneDNN's backward pass of a 1 x 1 kernel with a stride writes beyond its buffer.
 bool is_narrow_shortcut(const at::Tensor& weight, std::int64_t stride);

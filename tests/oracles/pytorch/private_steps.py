@@ -19,7 +19,7 @@ oracle = importlib.import_module("oracle")
 SINGLE_PASSES = re.compile(r"than a plain step: (?:.*(is used outside of its layer)|.*(is tied to a view)|"
                            r"(?:this use of )?(\S+) is not known to keep|(the module has a hook)|"
                            r"(the input of a layer is overwritten))")
-NAMED = ["attention", "sparse_embedding", "traced_dropout"]  # of known.py
+NAMED = ["attention", "sparse_embedding", "traced_dropout", "frozen_norm_before_lstm"]  # of known.py
 
 
 def check(connection, case, rate):

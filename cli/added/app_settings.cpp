@@ -1,5 +1,7 @@
 #include "cli/added/app_settings.h"
 
+#include <torch/torch.h>
+
 #include <mutex>
 #include <set>
 

@@ -128,6 +128,7 @@ class DatasetExamples final : public ExampleSet {
     TORCH_CHECK(names.size() == first_.inputs.size(), "an example has ", first_.inputs.size(),
                 " inputs, and data.inputs names ", names.size());
     std::vector<InputArray> arrays;
+    arrays.reserve(names.size());
     for (const at::Tensor& input : first_.inputs) {
       arrays.push_back({names[arrays.size()], input.sizes().vec(),
                         input.is_floating_point()          ? Type::reals

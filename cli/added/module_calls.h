@@ -60,13 +60,13 @@ std::shared_ptr<Net> pointer_to(const torch::nn::ModuleHolder<Net>& net) {
 }
 
 template <class Result, class Net, std::derived_from<torch::nn::Module> Base>
-OfBatch<Result> with_module(std::shared_ptr<Net> net,
-                            std::function<Result(Base&, const ExampleBatch&)> call) {
+OfBatch<Result> with_module(const std::shared_ptr<Net>& net,
+                            const std::function<Result(Base&, const ExampleBatch&)>& call) {
   return [=](const ExampleBatch& batch) { return call(*net, batch); };
 }
 template <class Result, class Net, std::derived_from<torch::nn::ModuleHolder<Net>> Holder>
-OfBatch<Result> with_module(std::shared_ptr<Net> net,
-                            std::function<Result(Holder&, const ExampleBatch&)> call) {
+OfBatch<Result> with_module(const std::shared_ptr<Net>& net,
+                            const std::function<Result(Holder&, const ExampleBatch&)>& call) {
   return [=](const ExampleBatch& batch) {
     Holder holder(net);
     return call(holder, batch);
@@ -104,7 +104,7 @@ OfBatch<Result> with_output(const std::shared_ptr<Net>& net, const Output& outpu
   if constexpr (NeedsNoOutput<Call, Net>) {
     return without_output<Result>(net, call);
   } else {
-    const auto call_with = [=]<class Target>(const Target& target) -> Result {
+    auto call_with = [=]<class Target>(const Target& target) -> Result {
       if constexpr (std::invocable<const Call&, Net&, const Output&, const Target&>) {
         return call(*net, output, target);
       } else {

@@ -172,7 +172,7 @@ std::string PlottedRun::metric_field() const {
     if (const auto* const own = of_training.named_in(round); own != nullptr && name.starts_with("train_"))
       return kOwnOfTraining + own->first;
   }
-  if (name == "train_loss") return name;
+  if (name == "train_loss") return "train_loss";
   if (name != "accuracy" && find_metric(name) != nullptr) return "test_" + name;
   return is_regression() ? "test_r2" : "test_accuracy";
 }

@@ -45,6 +45,7 @@ if(GOSSAMER_WITH_TORCH)
       confusion_matrix.cpp
       device.cpp
       evaluator.cpp
+      gathering.cpp
       models/convolution_kernels.cpp
       models/depthwise_kernels.cpp
       models/files/described_model.cpp

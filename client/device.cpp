@@ -91,7 +91,18 @@ std::unique_ptr<DeviceEncoder> make_device_encoder(const Options& options, std::
   const at::Device device = device_of(options);
   if (device.is_cpu()) return nullptr;
 #ifdef GOSSAMER_HAVE_CUDA
-  cuda::use_device(device.index());
+  if (!cuda::has_kernels(options)) return nullptr;
+  try {
+    cuda::use_device(device.index());
+    cuda::try_kernels();
+  } catch (const RunError& error) {
+    static std::once_flag once;
+    std::call_once(once, log_warning,
+                   "the compression kernels cannot run on " + device.str() + " (" + error.what() +
+                       "), so the CPU compresses, to the same bits; build them with an nvcc and "
+                       "CMAKE_CUDA_ARCHITECTURES that fit this GPU and its driver");
+    return nullptr;
+  }
   return cuda::make_encoder(options, floats);
 #else
   static_cast<void>(floats);

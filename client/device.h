@@ -20,8 +20,8 @@ at::Device evaluation_device(const Options& options);
 // Throws libtorch's error if the process has used a GPU that no longer works.
 void check_used_gpu();
 
-// What compresses updates of so many floats there; null where that is done here: on the processor, and for
-// methods without kernels. Throws as device_of().
+// What compresses updates of so many floats there; null where that is done here: on the processor, for
+// methods without kernels, and with a warning if this GPU cannot run them. Throws as device_of().
 std::unique_ptr<DeviceEncoder> make_device_encoder(const Options& options, std::size_t floats);
 
 // A 1-D tensor as the vector of an update. What was begun on its device is waited for.

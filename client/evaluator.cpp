@@ -9,6 +9,7 @@
 
 #include "client/datasets/preparation/preparation.h"
 #include "client/datasets/splits/content_split.h"
+#include "client/gathering.h"
 #include "client/models/losses.h"
 #include "client/models/on_device.h"
 #include "core/error.h"
@@ -151,9 +152,9 @@ at::Tensor Evaluator::gather(std::int64_t first, std::int64_t end) {
   std::vector<std::int64_t> indices(static_cast<std::size_t>(count));
   std::iota(indices.begin(), indices.end(), first);
   if (examples_->shape().kind == FeatureKind::tokens) {
-    examples_->gather(indices, features_.data_ptr<std::int64_t>(), labels_.data_ptr<std::int64_t>());
+    gather_on_cores(*examples_, indices, features_.data_ptr<std::int64_t>(), labels_.data_ptr<std::int64_t>());
   } else {
-    examples_->gather(indices, features_.data_ptr<float>(), labels_.data_ptr<std::int64_t>());
+    gather_on_cores(*examples_, indices, features_.data_ptr<float>(), labels_.data_ptr<std::int64_t>());
   }
   return labels_.narrow(0, 0, count * examples_->shape().labels);
 }

@@ -1,4 +1,4 @@
-# libtorch: the distribution's (1.13 on Debian 12), what scripts/install_deps.sh unpacked where the distribution
+# libtorch: the distribution's (1.13 on Debian 12), what scripts/install_deps.sh installed where the distribution
 # has none, any newer one that Torch_DIR or CMAKE_PREFIX_PATH names, or the one in a Python package.
 # Imported as gossamer_torch with system headers, so that warnings as errors stop at our own code.
 if(NOT GOSSAMER_TORCH_PACKAGE)
@@ -18,6 +18,8 @@ if(NOT GOSSAMER_TORCH_PACKAGE)
     set(Torch_DIR ${GOSSAMER_TORCH_PACKAGE}/share/cmake/Torch CACHE PATH "libtorch's CMake files" FORCE)
   elseif(EXISTS ${named_torch}/share/cmake/Caffe2)  # or it would take the distribution's libraries
     set(Caffe2_DIR ${named_torch}/share/cmake/Caffe2)
+  elseif(NOT named_torch AND EXISTS ${PROJECT_SOURCE_DIR}/.pytorch/torch)
+    file(REAL_PATH ${PROJECT_SOURCE_DIR}/.pytorch/torch GOSSAMER_TORCH_PACKAGE)
   endif()
 endif()
 if(GOSSAMER_TORCH_PACKAGE)

@@ -11,6 +11,14 @@ if(NOT GOSSAMER_COMPILER)
   message(FATAL_ERROR " A C++ compiler was not found. Install it with: apt-get install ${GOSSAMER_WHEEL_PACKAGES}")
 endif()
 
+# pip starts Ninja, which counts only the cores.
+execute_process(COMMAND bash ${CMAKE_CURRENT_LIST_DIR}/../scripts/jobs.sh OUTPUT_VARIABLE GOSSAMER_JOBS
+                OUTPUT_STRIP_TRAILING_WHITESPACE)
+if(GOSSAMER_JOBS)
+  set_property(GLOBAL APPEND PROPERTY JOB_POOLS compilers=${GOSSAMER_JOBS})
+  set(CMAKE_JOB_POOL_COMPILE compilers)
+endif()
+
 function(gossamer_install_in_wheel)
   # A wheel cannot hold symbolic links: one file, without a version in its name.
   set_property(TARGET gossamer_c PROPERTY VERSION)

@@ -10,7 +10,7 @@ RUN scripts/install_deps.sh \
  && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends patchelf
 COPY . .
 RUN cmake --preset release -DGOSSAMER_BUILD_TESTS=OFF -DGOSSAMER_WARNINGS=OFF \
- && cmake --build --preset release \
+ && cmake --build --preset release -j "$(scripts/jobs.sh)" \
  && cmake --install build/release --prefix /opt/gossamer --strip \
  && docker/collect_libraries.sh /opt/gossamer
 

@@ -17,6 +17,7 @@ services:
     image: ${GOSSAMER_IMAGE:-gossamer}
     pull_policy: never
     restart: on-failure:3
+    security_opt: [label=disable]
     depends_on:
       - client
     environment:

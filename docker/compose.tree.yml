@@ -15,6 +15,7 @@ services:
     scale: ${AGGREGATORS:-2}
     restart: on-failure:3
     stop_grace_period: 1m
+    security_opt: [label=disable]
     depends_on:
       - client
     environment:

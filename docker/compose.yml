@@ -10,6 +10,8 @@ x-common: &common
   image: ${GOSSAMER_IMAGE:-gossamer}
   restart: on-failure:3
   stop_grace_period: 1m
+  # SELinux would deny the host's files, and relabelling would change them.
+  security_opt: [label=disable]
 
 services:
   server:

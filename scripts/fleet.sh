@@ -175,8 +175,8 @@ mounts() {
     echo ']'
   done
 }
-inputs=$(docker run --rm --network=none --entrypoint=gossamer --volume "$CONFIG:/host$CONFIG:ro" \
-  "${GOSSAMER_IMAGE:-gossamer}" list --inputs "/host$CONFIG")
+inputs=$(docker run --rm --network=none --entrypoint=gossamer --security-opt=label=disable \
+  --volume "$CONFIG:/host$CONFIG:ro" "${GOSSAMER_IMAGE:-gossamer}" list --inputs "/host$CONFIG")
 # Of two lines for one setting, the containers take the first.
 ((${#flags[@]} == 0)) || inputs=$(printf '%s\n' "${flags[@]#--}" | docker run --rm --interactive --network=none \
   --entrypoint=gossamer "${GOSSAMER_IMAGE:-gossamer}" list --inputs /dev/stdin)$'\n'$inputs

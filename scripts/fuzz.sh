@@ -31,7 +31,7 @@ for tool in clang clang++; do
 done
 
 mkdir -p build/logs build/fuzz/failures
-if ! { cmake --preset asan && cmake --build --preset asan --target fuzzers; } >build/logs/fuzz_build.log 2>&1; then
+if ! { cmake --preset asan && cmake --build --preset asan -j "$(scripts/jobs.sh)" --target fuzzers; } >build/logs/fuzz_build.log 2>&1; then
   tail -n 40 build/logs/fuzz_build.log >&2
   echo "fuzz.sh: the targets did not build; see build/logs/fuzz_build.log" >&2
   exit 1

@@ -30,7 +30,8 @@ rm -f "$folder"/*.log "$report"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-export CMAKE_PREFIX_PATH PKG_CONFIG_PATH
+CMAKE_BUILD_PARALLEL_LEVEL=$(scripts/jobs.sh)
+export CMAKE_BUILD_PARALLEL_LEVEL CMAKE_PREFIX_PATH PKG_CONFIG_PATH
 libraries=${LD_LIBRARY_PATH:-}
 options=(-DGOSSAMER_CUDA=ON "-DCMAKE_CUDA_ARCHITECTURES=$architecture" -DGOSSAMER_WITH_MPI=OFF -DGOSSAMER_WITH_ZMQ=OFF)
 

@@ -3,8 +3,8 @@
 # Touches nothing, and needs neither root nor a network, when everything is there.
 # Where they cannot be installed, conda-forge's packages of environment.yml go into build/conda (scripts/conda.sh).
 #
-# Ubuntu 24.04 has no package of libtorch: there PyTorch's own build is unpacked into .libtorch/, where the
-# configuration finds it. Where Torch_DIR or CMAKE_PREFIX_PATH is set, that libtorch is used and none installed.
+# Ubuntu 24.04 has no package of libtorch: there pip puts the PyTorch of tests/python/pinned.txt into .pytorch/, where the
+# configuration finds it. If Torch_DIR or CMAKE_PREFIX_PATH is set, or .libtorch/ exists, that libtorch is used instead.
 #
 #   scripts/install_deps.sh            what the build and the program need
 #   scripts/install_deps.sh --python   only what `pip install .` needs
@@ -35,9 +35,6 @@ ci_packages=(clang libclang-rt-dev libgloo-dev clang-format clang-tidy shellchec
 slow_packages=(debootstrap slurm-wlm munge g++-aarch64-linux-gnu qemu-user-static chromium nginx-light tinyproxy-bin)
 # One line, which cmake/GossamerWheel.cmake reads. pip brings CMake and Ninja.
 wheel_packages=(g++ pkg-config libzmq3-dev cppzmq-dev libsodium-dev libssl-dev libboost-dev libxxhash-dev libhwy-dev libspdlog-dev nlohmann-json3-dev libcereal-dev)
-
-libtorch_url=https://download.pytorch.org/libtorch/cpu/libtorch-cxx11-abi-shared-with-deps-2.1.2%2Bcpu.zip
-libtorch_sha256=904b764df6106a8a35bef64c4b55b8c1590ad9d071eb276e680cf42abafe79e9
 
 fail() {
   echo "install_deps.sh: $*" >&2
@@ -84,14 +81,16 @@ command -v dpkg-query >/dev/null ||
 # An installed package counts under its own name and under every name that it provides.
 installed=$(dpkg-query -W -f='${db:Status-Status} ${Package}, ${Provides}\n' |
   sed -n 's/^installed //p' | tr ',' '\n' | sed 's/^ *//; s/ .*//' | sort -u)
-unpacked=$(cd "$(dirname "$0")/.." && pwd)/.libtorch
+root=$(cd "$(dirname "$0")/.." && pwd)
+pytorch=$root/.pytorch
+has_own_libtorch() { [[ -d $pytorch/torch || -d $root/.libtorch ]]; }
 missing=()
 for package in "${packages[@]}"; do
   grep -qxF -- "$package" <<<"$installed" && continue
   case $package in
-    libtorch-dev) [[ -n ${Torch_DIR:-}${CMAKE_PREFIX_PATH:-} || -d $unpacked ]] && continue ;;
+    libtorch-dev) { [[ -n ${Torch_DIR:-}${CMAKE_PREFIX_PATH:-} ]] || has_own_libtorch; } && continue ;;
     clang-tidy) grep -qxF clang-tidy-22 <<<"$installed" && continue ;;
-    python3-torch) [[ -d $unpacked ]] && continue ;;
+    python3-torch) has_own_libtorch && continue ;;
   esac
   missing+=("$package")
 done
@@ -117,10 +116,12 @@ trap 'rm -rf "$work"' EXIT
 log=$work/log
 apt() {
   "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -q "$@" </dev/null >"$log" 2>&1 && return
+  # The first complaint of apt says what is wrong; the rest follows from it.
+  local reason
+  reason="apt-get $1 failed: $(grep -m1 -E '^(E|W|Err)' "$log" || tail -n 1 "$log")"
   if grep -qE '^E: (Unable to locate|.* has no installation candidate)' "$log" && can_use_conda; then turn_to_conda ""; fi
   tail -n 20 "$log" >&2
-  # The first complaint of apt says what is wrong; the rest follows from it.
-  fail "apt-get $1 failed: $(grep -m1 -E '^(E|W|Err)' "$log" || tail -n 1 "$log")"
+  fail "$reason; docs/without_root.md shows the way with conda-forge's packages"
 }
 apt update
 
@@ -131,15 +132,16 @@ if [[ " ${packages[*]} " == *" clang-tidy "* && -n $(apt-cache search --names-on
   [[ " ${missing[*]} " == *" clang-tidy-22 "* ]] || missing+=(clang-tidy-22)
 fi
 
-# Where apt has no libtorch there is none for Python either; the tests that need it are skipped.
-fetch_libtorch=false
-if [[ " ${missing[*]} " == *" libtorch-dev "* && -z $(apt-cache search --names-only '^libtorch-dev$') ]]; then
-  [[ $(uname -m) == x86_64 ]] ||
-    fail "there is no libtorch for $(uname -m) here; unpack or build one and set Torch_DIR to its share/cmake/Torch"
-  fetch_libtorch=true
+# Where apt has no libtorch it has no PyTorch for Python either.
+needs_pytorch=false
+if [[ " ${missing[*]} " =~ \ (libtorch-dev|python3-torch)\  && -z $(apt-cache search --names-only '^libtorch-dev$') ]]; then
   kept=()
   for package in "${missing[@]}"; do
-    [[ $package == libtorch-dev || $package == python3-torch ]] || kept+=("$package")
+    case $package in
+      libtorch-dev) needs_pytorch=true kept+=(python3-venv) ;;
+      python3-torch) ;;
+      *) kept+=("$package") ;;
+    esac
   done
   missing=("${kept[@]}")
 fi
@@ -147,12 +149,13 @@ fi
 # A machine that has just started often installs updates, and holds the lock meanwhile.
 apt install --yes --no-install-recommends "${missing[@]}" -o DPkg::Lock::Timeout=600
 
-if $fetch_libtorch; then
-  echo "Fetching: $libtorch_url"
-  curl --fail --silent --show-error --location --output "$work/libtorch.zip" "$libtorch_url" 2>"$log" ||
-    fail "$libtorch_url could not be fetched: $(tail -n 1 "$log")"
-  sha256sum --quiet --check - <<<"$libtorch_sha256  $work/libtorch.zip" >/dev/null 2>&1 ||
-    fail "$libtorch_url is not the file that was expected (SHA-256 $libtorch_sha256)"
-  (cd "$work" && cmake -E tar xf libtorch.zip) || fail "libtorch.zip could not be unpacked"
-  mv "$work/libtorch" "$unpacked"
-fi
+$needs_pytorch || exit 0
+requirement=$(grep -x 'torch==.*' "$root/tests/python/pinned.txt")
+echo "Installing: $requirement into $pytorch"
+install_pytorch() { "$pytorch/bin/python" -m pip install "$requirement" "$@" </dev/null >"$log" 2>&1; }
+# The tests run with this Python, and need the distribution's packages too.
+[[ -x $pytorch/bin/pip ]] || /usr/bin/python3 -m venv --system-site-packages "$pytorch"
+# PyPI's build comes with gigabytes of CUDA's libraries.
+{ [[ ! -e /dev/nvidia0 ]] && install_pytorch --retries 1 --index-url https://download.pytorch.org/whl/cpu; } || install_pytorch ||
+  fail "pip could not install $requirement: $(tail -n 1 "$log"); docs/without_root.md shows the way with conda-forge's packages"
+(cd "$pytorch" && ln -sfn lib/python*/site-packages/torch torch)

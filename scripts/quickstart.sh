@@ -32,6 +32,8 @@ while (($#)); do
     torch=$("$1" -c 'import importlib.util as u; print(u.find_spec("torch").submodule_search_locations[0])' 2>/dev/null) ||
       refuse "quickstart.sh: --torch $1: expected a Python that has PyTorch, as after: python3 -m pip install torch"
     options+=("-DGOSSAMER_TORCH_PACKAGE=$torch")
+    # A cluster's login node has no GPU.
+    [[ ! -e $torch/lib/libtorch_cuda.so ]] || options+=(-DGOSSAMER_CUDA=AUTO)
     export Torch_DIR=$torch/share/cmake/Torch  # so that no other libtorch is installed
     own+=(libtorch pytorch)
   else
@@ -58,7 +60,7 @@ scripts/configure.sh "${options[@]}" >"$log" 2>&1 || {
   exit 1
 }
 grep -A2 'reference BLAS' "$log" >&2 || true
-NINJA_STATUS='building the program: %p done after %es: ' cmake --build --preset release -j "$(nproc)" --target gossamer
+NINJA_STATUS='building the program: %p done after %es: ' cmake --build --preset release -j "$(scripts/jobs.sh)" --target gossamer
 
 # A run is stale if the program was built after it.
 if is_done "$run" && [[ ! $library -nt $run/summary.json ]]; then

@@ -19,7 +19,7 @@ source scripts/conda.sh
 # Each has a function part_NAME or an entry in slow_tests.
 all_parts=(quick lint site asan tsan fuzz cuda current current-libtorch wheel pythons slow oracles network chaos kills
   experiments-{fedavg,methods,privacy} asan-torch tsan-torch package package-debian-13 arm64 docker fresh-machine
-  without-root)
+  without-root ubuntu-versions)
 
 refuse() {
   echo "usage: scripts/test.sh [--conda | --ci | --only REGEX[:CASES] [--repeat N] | --all [PART...] | --chaos | --parts]   ($1)" >&2
@@ -55,7 +55,8 @@ fi
 scripts/install_deps.sh "$needs" || exit 1
 enter_environment "$conda_prefix"
 
-jobs=$(nproc)
+jobs=$(scripts/jobs.sh)
+export CMAKE_BUILD_PARALLEL_LEVEL=$jobs  # also for the builds that tests start
 reports=$PWD/build/reports
 rm -rf "$reports"
 mkdir -p "$reports"
@@ -119,7 +120,7 @@ configure() {
 }
 
 # compile PRESET TARGET...
-compile() { build_step cmake --build --preset "$1" -j "$jobs" --target "${@:2}"; }
+compile() { build_step cmake --build --preset "$1" --target "${@:2}"; }
 build() { configure "$1" && compile "$@"; }
 
 # run_tests PRESET [ctest options]: ends the suite.
@@ -228,6 +229,9 @@ part_fresh-machine() { script fresh-machine tests/scripts/fresh_machine_test.sh;
 part_without-root() {
   begin without-root
   build release gossamer && run_script tests/scripts/without_root_test.sh "${current_python%/*}/without_root"
+}
+part_ubuntu-versions() {
+  script ubuntu-versions tests/scripts/ubuntu_versions_test.sh "${current_python%/*}/ubuntu_versions"
 }
 
 # The cheapest steps come first. Tests with the label `pages` compare the manual with the program.

@@ -4,7 +4,9 @@ set(GOSSAMER_CURRENT_PYTHON ${PROJECT_BINARY_DIR}/current_python CACHE PATH
 set(GOSSAMER_PINNED_PYTHON ${PROJECT_BINARY_DIR}/pinned_python CACHE PATH
     "Folder for a Python environment with the versions of tests/python/pinned.txt, which the tests labelled `pinned` make")
 set(GOSSAMER_TEST_PYTHON /usr/bin/python3)
-if(GOSSAMER_CONDA)
+if(EXISTS ${PROJECT_SOURCE_DIR}/.pytorch/torch)
+  set(GOSSAMER_TEST_PYTHON ${PROJECT_SOURCE_DIR}/.pytorch/bin/python)
+elseif(GOSSAMER_CONDA)
   set(GOSSAMER_TEST_PYTHON ${GOSSAMER_CONDA}/bin/python3)
 endif()
 # What is preloaded for libtorch's device on a CPU (gpu/CMakeLists.txt).

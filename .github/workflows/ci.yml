@@ -39,17 +39,17 @@ jobs:
         run: |
           apt-get update && apt-get install --yes --no-install-recommends ca-certificates curl git zstd
           git config --system --add safe.directory '*'
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the linters compare with an earlier commit
           persist-credentials: false
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v6
         id: ccache
         with:
           path: ${{ env.CCACHE_DIR }}
           key: ccache-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: ccache-
-      - uses: actions/cache@v4
+      - uses: actions/cache@v6
         with:
           path: ${{ env.GOSSAMER_DATA }}
           key: data-${{ hashFiles('scripts/get_data.sh', 'scripts/cifar10_fifth.txt') }}
@@ -60,15 +60,35 @@ jobs:
           done
       - run: .ci/run
       # Also after a failed test, so that its fix need not compile everything again.
-      - uses: actions/cache/save@v4
+      - uses: actions/cache/save@v6
         if: ${{ !cancelled() }}
         with:
           path: ${{ env.CCACHE_DIR }}
           key: ${{ steps.ccache.outputs.cache-primary-key }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: reports
+          path: build/reports
+
+  # The README's commands, as a user with sudo.
+  ubuntu:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    env:
+      CCACHE_DISABLE: "1"
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - run: scripts/quickstart.sh
+      - run: scripts/test.sh
+      - name: Compile the mock GPU
+        run: cmake --build --preset release --target torch_stand_in
+      - uses: actions/upload-artifact@v7
+        if: failure()
+        with:
+          name: reports-ubuntu
           path: build/reports
 
   wheel:
@@ -76,15 +96,53 @@ jobs:
     timeout-minutes: 30
     container: debian:bookworm
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: scripts/build_wheel.sh dist
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: wheel
           path: dist/*.whl
           if-no-files-found: error
+
+  debian-package:
+    if: github.ref_type == 'tag'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container: debian:bookworm
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - run: scripts/quickstart.sh
+      - run: cpack --config build/release/CPackConfig.cmake -B dist
+      - uses: actions/upload-artifact@v7
+        with:
+          name: debian-package
+          path: dist/*.deb
+          if-no-files-found: error
+
+  draft-release:
+    needs: [tests, wheel, debian-package]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      contents: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      GH_REPO: ${{ github.repository }}
+    steps:
+      - uses: actions/download-artifact@v8
+        with:
+          pattern: "{wheel,debian-package}"
+          merge-multiple: true
+          path: dist
+      - name: Attach the packages
+        run: |
+          gh release view "$GITHUB_REF_NAME" >/dev/null 2>&1 ||
+            gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "$GITHUB_REF_NAME" --notes "See CHANGELOG.md."
+          gh release upload "$GITHUB_REF_NAME" dist/*.whl dist/*.deb --clobber
 
   publish-site:
     needs: tests
@@ -101,14 +159,14 @@ jobs:
       name: github-pages
       url: ${{ steps.deploy.outputs.page_url }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: scripts/build_docs.sh
-      - uses: actions/upload-pages-artifact@v3
+      - uses: actions/upload-pages-artifact@v5
         with:
           path: build/site
-      - uses: actions/deploy-pages@v4
+      - uses: actions/deploy-pages@v5
         id: deploy
 
   list-parts:
@@ -117,7 +175,7 @@ jobs:
     outputs:
       parts: ${{ steps.list.outputs.parts }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - id: list
@@ -146,12 +204,12 @@ jobs:
         run: |
           apt-get update && apt-get install --yes --no-install-recommends ca-certificates curl git zstd
           git config --system --add safe.directory '*'
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
       # The parts only read the cache: one entry per part would push out that of the job "tests".
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v6
         with:
           path: ${{ env.CCACHE_DIR }}
           key: ccache-${{ github.run_id }}-${{ github.run_attempt }}
@@ -165,8 +223,8 @@ jobs:
           echo "DOCKER_HOST=$DOCKER_HOST" >>"$GITHUB_ENV"
           setsid dockerd --host "$DOCKER_HOST" >/var/log/dockerd.log 2>&1 &
           timeout 60 sh -c 'until docker info >/dev/null 2>&1; do sleep 1; done' || { cat /var/log/dockerd.log; exit 1; }
-      - uses: mamba-org/setup-micromamba@v2
-        if: matrix.part == 'without-root'
+      - uses: mamba-org/setup-micromamba@v3
+        if: matrix.part == 'without-root' || matrix.part == 'ubuntu-versions'
       - name: Install nvcc
         if: matrix.part == 'cuda'
         run: |
@@ -175,7 +233,7 @@ jobs:
           ln -s /opt/cuda/nvidia/cu13 /usr/local/cuda
           ln -s lib /usr/local/cuda/lib64
           ln -s libcudart.so.13 /usr/local/cuda/lib/libcudart.so
-      - uses: actions/cache@v4
+      - uses: actions/cache@v6
         with:
           path: ${{ env.GOSSAMER_DATA }}
           key: data-${{ hashFiles('scripts/get_data.sh', 'scripts/cifar10_fifth.txt') }}
@@ -185,7 +243,7 @@ jobs:
             scripts/get_data.sh "$name" "$GOSSAMER_DATA/${name%_fifth}"
           done
       - run: scripts/test.sh --all "$PART"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: reports-${{ matrix.part }}

@@ -8,6 +8,7 @@
 #include <torch/version.h>
 
 #include <algorithm>
+#include <atomic>
 #include <mutex>
 #include <set>
 #include <string>
@@ -41,6 +42,7 @@ struct SharedGpu {
   std::recursive_mutex turns;  // a teacher predicts within its student's turn
   WarningsOnce warnings;
   bool allows_tf32 = false;
+  std::atomic<bool> trains_strictly = false;
 };
 
 SharedGpu& shared_gpu() {
@@ -61,6 +63,13 @@ bool allow_tf32(bool allows) {
   at::globalContext().setAllowTF32CuDNN(allows);
   at::globalContext().setAllowTF32CuBLAS(allows);
   return std::exchange(shared_gpu().allows_tf32, allows);
+}
+
+// Likewise.
+bool use_strict_mode(bool is_strict) {
+  const bool was_strict = !at::globalContext().deterministicAlgorithmsWarnOnly();
+  at::globalContext().setDeterministicAlgorithms(true, /*warn_only=*/!is_strict);
+  return was_strict;
 }
 
 void set_autocast(bool casts) {
@@ -107,19 +116,26 @@ bool is_buffer_of(const Model& model, std::size_t tensor) {
 
 class OnDevice::Turn {
  public:
-  Turn(at::Device device, Precision precision)
-      : device_(device), allowed_tf32_(allow_tf32(precision != Precision::float32)) {}
-  ~Turn() { allow_tf32(allowed_tf32_); }
+  Turn(at::Device device, std::optional<Precision> training)
+      : device_(device),
+        allowed_tf32_(allow_tf32(training.value_or(Precision::float32) != Precision::float32)),
+        was_strict_(use_strict_mode(training && shared_gpu().trains_strictly)) {}
+  ~Turn() {
+    allow_tf32(allowed_tf32_);
+    use_strict_mode(was_strict_);
+  }
 
  private:
   std::scoped_lock<std::recursive_mutex> lock_{shared_gpu().turns};
   WarningsOnce::Guard warnings_{&shared_gpu().warnings};
   c10::DeviceGuard device_;
-  bool allowed_tf32_;
+  bool allowed_tf32_, was_strict_;
 };
 
-OnDevice::OnDevice(Model& model, at::Device device, Precision precision)
-    : model_(model), turn_(device.is_cpu() ? nullptr : std::make_unique<Turn>(device, precision)) {
+void train_strictly(bool is_strict) { shared_gpu().trains_strictly = is_strict; }
+
+OnDevice::OnDevice(Model& model, at::Device device, std::optional<Precision> training)
+    : model_(model), turn_(device.is_cpu() ? nullptr : std::make_unique<Turn>(device, training)) {
   std::vector<std::int64_t> begins{0};
   std::int64_t weights = 0;
   for (std::size_t i = 0; i < model.tensors().size(); ++i) {

@@ -3,6 +3,7 @@
 #include <ATen/core/Tensor.h>
 
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "client/precision.h"
@@ -18,7 +19,8 @@ namespace gossamer {
 // may wait for another thread meanwhile.
 class OnDevice {
  public:
-  OnDevice(Model& model, at::Device device, Precision precision = Precision::float32);
+  // `training`: its precision; not set for evaluation.
+  OnDevice(Model& model, at::Device device, std::optional<Precision> training = std::nullopt);
   ~OnDevice();
   OnDevice(const OnDevice&) = delete;
   OnDevice& operator=(const OnDevice&) = delete;
@@ -37,6 +39,10 @@ class OnDevice {
   std::vector<at::Tensor> host_;
   at::Tensor weights_;
 };
+
+// From now on, training on a GPU uses libtorch's strict deterministic mode, or no longer. Only in that mode
+// is the gradient of attention repeatable, but operators without a repeatable form throw instead of warning.
+void train_strictly(bool is_strict);
 
 // While it lasts, this thread's forward passes on a GPU use bfloat16, if the precision asks for it.
 class Autocast {

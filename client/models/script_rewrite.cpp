@@ -267,6 +267,14 @@ bool avoid_fused_inference(jit::Node* node) {
   return true;
 }
 
+// In its arguments after the ninth, a trace keeps the choice of TF32 and of cuDNN's algorithms that its
+// process had.
+void drop_traced_settings(jit::Node* node) {
+  constexpr std::size_t kArguments = 9;
+  if (is_any(node, {"aten::_convolution"}))
+    replace_chain({node}, "aten::convolution", node->inputs().slice(0, kArguments).vec());
+}
+
 // Changes an inlined copy of forward() so that it can train here, with the same results: sparse gradients
 // become dense, and PyTorch's attention layers do without their fused operators for inference, whose masks
 // have another meaning in older versions of libtorch. Returns whether it has changed the graph.
@@ -318,6 +326,7 @@ std::shared_ptr<torch::jit::Graph> for_device(torch::jit::Graph& method, c10::De
   std::shared_ptr<jit::Graph> graph = method.copy();
   jit::Inline(*graph);
   mend_operators(*graph, device);
+  if (!device.is_cpu()) std::ranges::for_each(nodes_in(graph->block()), drop_traced_settings);
   guard_fragile_gradients(*graph);
   return graph;
 }

@@ -24,9 +24,8 @@ struct Extents {
 
 // Moves a plane by so many pixels; what comes in from outside is `fill`.
 template <class T>
-void shift(std::span<T> plane, std::vector<T>& before, Extents extents, std::int64_t down, std::int64_t right,
-           T fill) {
-  before.assign(plane.begin(), plane.end());
+void shift(std::span<T> plane, Extents extents, std::int64_t down, std::int64_t right, T fill) {
+  const std::vector<T> before(plane.begin(), plane.end());
   std::ranges::fill(plane, fill);
   const std::int64_t first = std::max<std::int64_t>(right, 0);
   const std::int64_t count = extents.width - std::abs(right);
@@ -101,13 +100,12 @@ class AugmentedExamples final : public ExampleSet {
     const std::size_t plane = image.size() / settings_.fill.size();
     for (std::size_t channel = 0; channel < settings_.fill.size(); ++channel) {
       const std::span<float> values = image.subspan(channel * plane, plane);
-      if (down != 0 || right != 0) shift(values, before_, extents, down, right, settings_.fill[channel]);
+      if (down != 0 || right != 0) shift(values, extents, down, right, settings_.fill[channel]);
       if (flipped) mirror(values, extents);
     }
     if (!has_label_per_pixel(shape())) return;
     for (; !labels.empty(); labels = labels.subspan(plane)) {
-      if (down != 0 || right != 0)
-        shift(labels.first(plane), labels_before_, extents, down, right, settings_.border_label);
+      if (down != 0 || right != 0) shift(labels.first(plane), extents, down, right, settings_.border_label);
       if (flipped) mirror(labels.first(plane), extents);
     }
   }
@@ -115,8 +113,6 @@ class AugmentedExamples final : public ExampleSet {
   std::shared_ptr<const ExampleSet> examples_;
   Settings settings_;
   mutable std::vector<std::uint32_t> seen_;  // how often each example came
-  mutable std::vector<float> before_;
-  mutable std::vector<std::int64_t> labels_before_;
 };
 
 }  // namespace

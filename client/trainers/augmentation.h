@@ -20,7 +20,7 @@ class Augmentation {
   bool is_none() const noexcept { return padding_ == 0 && !flips_ && least_area_ == 0; }
   // Throws ConfigError if the examples are no images.
   void check(const ExampleShape& shape) const;
-  // The task's examples as it is to see them, for one thread at a time.
+  // The task's examples as it is to see them. Threads may gather different examples at once.
   std::shared_ptr<const ExampleSet> of(const TrainTask& task) const;
 
  private:

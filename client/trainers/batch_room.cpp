@@ -4,6 +4,7 @@
 
 #include <vector>
 
+#include "client/gathering.h"
 #include "core/system/input_memory.h"
 
 namespace gossamer {
@@ -37,9 +38,9 @@ void BatchRoom::gather(const ExampleSet& examples, std::span<const std::int64_t>
   }
   auto* labels = label_room_.data_ptr<std::int64_t>();
   if (shape_.kind == FeatureKind::tokens) {
-    examples.gather(indices, feature_room_.data_ptr<std::int64_t>(), labels);
+    gather_on_cores(examples, indices, feature_room_.data_ptr<std::int64_t>(), labels);
   } else {
-    examples.gather(indices, feature_room_.data_ptr<float>(), labels);
+    gather_on_cores(examples, indices, feature_room_.data_ptr<float>(), labels);
   }
 }
 

@@ -33,12 +33,21 @@ TrialStep::TrialStep(const Options& options, Model& model, ExampleShape shape)
       batch_size_(largest_part_of(BatchSettings(options))) {}
 
 void TrialStep::try_gpu() const {
-  if (!device_.is_cpu()) try_with(kFewestTrialExamples);
+  if (device_.is_cpu() || !runs_on_cpu()) return;
+  train_strictly(true);
+  if (failure_on(device_, kFewestTrialExamples).empty()) return;
+  train_strictly(false);
+  try_with(kFewestTrialExamples);
 }
 
+void TrialStep::try_full_batch() const {
+  if (runs_on_cpu()) try_with(batch_size_);
+}
+
+// Examples that do not suit a module may break a GPU.
+bool TrialStep::runs_on_cpu() const { return failure_on(at::kCPU, kFewestTrialExamples).empty(); }
+
 void TrialStep::try_with(std::int64_t examples) const {
-  // First on the CPU, since examples that do not suit a module may break a GPU.
-  if (!failure_on(at::kCPU, kFewestTrialExamples).empty()) return;
   if (const std::string reason = failure_on(device_, examples); !reason.empty() && !device_.is_cpu())
     throw ConfigError("run.device = " + device_.str() + ": the model fails there, but not on the CPU: " +
                       reason + "; mend the module, or use " +

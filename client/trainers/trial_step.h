@@ -21,10 +21,11 @@ class TrialStep {
 
   // These throw a fault of the machine, and ConfigError for a module that runs on the CPU but not on the GPU.
   // Other failures pass, since a module may need real examples.
-  void try_gpu() const;  // with two examples; nothing on the CPU
-  void try_full_batch() const { try_with(batch_size_); }
+  void try_gpu() const;  // with two examples; decides on train_strictly(); nothing on the CPU
+  void try_full_batch() const;
 
  private:
+  bool runs_on_cpu() const;
   void try_with(std::int64_t examples) const;
   // The reason; empty if the pass succeeds.
   std::string failure_on(at::Device device, std::int64_t examples) const;

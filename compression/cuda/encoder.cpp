@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "compression/cuda/device_method.h"
+#include "compression/cuda/kernels.h"
 
 namespace gossamer::cuda {
 namespace {
@@ -89,6 +90,14 @@ class Encoder final : public DeviceEncoder {
 std::unique_ptr<DeviceEncoder> make_encoder(const Options& options, std::size_t most_floats) {
   const auto plan = plan_of(options.text("compression.up"), options);
   return plan ? std::make_unique<Encoder>(options, *plan, most_floats) : nullptr;
+}
+
+bool has_kernels(const Options& options) { return plan_of(options.text("compression.up"), options).has_value(); }
+
+void try_kernels() {
+  const Stream stream;
+  launch_empty_kernel(stream.get());
+  stream.wait();
 }
 
 void use_device(int index) { check(cudaSetDevice(index), "cudaSetDevice"); }

@@ -132,7 +132,14 @@ __global__ void __launch_bounds__(kWarp* kWarpsABlock) warp_kernel(const Job job
   job.run(team, number, shared[warp]);
 }
 
+__global__ void empty_kernel() {}
+
 }  // namespace
+
+void launch_empty_kernel(cudaStream_t stream) {
+  empty_kernel<<<1, kWarp, 0, stream>>>();
+  check(cudaGetLastError(), "cudaLaunchKernel");
+}
 
 template <class Job>
 void launch(const Job& job, cudaStream_t stream) {

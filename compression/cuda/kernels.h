@@ -11,4 +11,6 @@ namespace gossamer::cuda {
 template <class Job>
 void launch(const Job& job, cudaStream_t stream);
 
+void launch_empty_kernel(cudaStream_t stream);
+
 }  // namespace gossamer::cuda

@@ -2,11 +2,13 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <cstdlib>
 #include <cstring>
 #include <fstream>
+#include <sstream>
 
 namespace gossamer {
 namespace {
@@ -15,6 +17,23 @@ int number_from_environment(const char* name) {
   int number = 0;
   if (const char* text = std::getenv(name)) std::from_chars(text, text + std::strlen(text), number);
   return number;
+}
+
+// Slurm lists the tasks of all nodes: "4(x2),3" means 4, 4 and 3.
+int slurm_tasks_on_this_node() {
+  const char* const text = std::getenv("SLURM_STEP_TASKS_PER_NODE");
+  std::istringstream list(text == nullptr ? "" : text);
+  int nodes_before = number_from_environment("SLURM_NODEID");
+  for (std::string entry; std::getline(list, entry, ',');) {
+    const char* const end = entry.data() + entry.size();
+    int tasks = 0, nodes = 1;
+    std::from_chars(entry.data(), end, tasks);
+    if (const std::size_t x = entry.find('x'); x != std::string::npos)
+      std::from_chars(entry.data() + x + 1, end, nodes);
+    if (nodes_before < nodes) return tasks;
+    nodes_before -= std::max(nodes, 0);
+  }
+  return 0;
 }
 
 }  // namespace
@@ -37,6 +56,14 @@ std::optional<Launch> find_launch() {
       return Launch{number_from_environment(names.rank), copies, names.copies};
   }
   return std::nullopt;
+}
+
+int copies_on_this_host() {
+  // srun may start the others, so it comes last.
+  for (const char* name : {"OMPI_COMM_WORLD_LOCAL_SIZE", "LOCAL_WORLD_SIZE", "MPI_LOCALNRANKS"}) {
+    if (const int copies = number_from_environment(name); copies > 0) return copies;
+  }
+  return std::max(1, slurm_tasks_on_this_node());
 }
 
 bool Launch::is_indirect() const {

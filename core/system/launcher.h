@@ -20,4 +20,7 @@ struct Launch {
 // Not set without a launcher.
 std::optional<Launch> find_launch();
 
+// How many of the copies run on this host; 1 if no launcher tells.
+int copies_on_this_host();
+
 }  // namespace gossamer

@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """Data larger than memory, on generated files and with the configurations of gossamer init.
 
-    experiments/bench/large_data.py PROGRAM [growth] [full] [crops] [centre] [--photos FOLDER]
+    experiments/bench/large_data.py PROGRAM [growth] [full] [crops] [cores] [centre] [--photos FOLDER]
 
 growth: memory and start of two ranks, for a set and its tenfold. full: the same for 1.28 million pictures and an array
-of 40 GB. crops: random resized crops per CPU second, beside torchvision. centre: the classes of a pretrained ResNet-18,
-beside timm's transform. FOLDER has JPEGs in place of generated ones; centre needs it. Needs torchvision and timm.
+of 40 GB. crops: random resized crops per CPU second, beside torchvision. cores: such crops per second, on a rank with one
+core and with two. centre: the classes of a pretrained ResNet-18, beside timm's transform. FOLDER has JPEGs in place of
+generated ones; centre needs it. Needs torchvision and timm.
 """
 import argparse
 import contextlib
@@ -120,15 +121,23 @@ def rate_of_torchvision(files: list[Path], tuned: bool) -> float:
     return STEPS * BATCH / (time.process_time() - begin)
 
 
-def crops(photos: list[Path]) -> None:
-    """Gossamer also trains a model that reads one pixel. The time of a run of one step is subtracted."""
+def cropping_run(photos: list[Path]) -> str:
+    """Returns the configuration of a model that reads one pixel."""
+    if os.path.exists("2000_pictures.ini"):
+        return "2000_pictures.ini"
     data = pictures(photos, 2000, 10)
     module = torch.nn.Sequential(torch.nn.AvgPool2d(1, 224), torch.nn.Flatten(), torch.nn.Linear(3, 10))
     gossamer(f"init {data} --model.file {exported(module, 'pixel.pt2')} {NORMALISED} --data.clients 1 --run.rounds 1 "
              f"--client.batch_size {BATCH} --client.random_resized_crop 0.08 --client.random_flip true")
+    return f"{data}.ini"
+
+
+def crops(photos: list[Path]) -> None:
+    """The time of a run of one step is subtracted."""
+    config = cropping_run(photos)
     ratios: dict[str, list[float]] = {"usual": [], "tuned": []}
     for _ in range(TURNS):
-        long, short = (gossamer(f"simulate {data}.ini --client.local_steps {steps}") for steps in (STEPS + 1, 1))
+        long, short = (gossamer(f"simulate {config} --client.local_steps {steps}") for steps in (STEPS + 1, 1))
         ours = STEPS * BATCH / (long - short)
         for name, turns in ratios.items():
             theirs = rate_of_torchvision(photos, name == "tuned")
@@ -136,6 +145,24 @@ def crops(photos: list[Path]) -> None:
             print(f"pictures per CPU second: {ours:.0f}; {name} torchvision {theirs:.0f}", flush=True)
     for name, turns in ratios.items():
         print(f"ratio to {name} torchvision: {statistics.median(turns):.2f} ({min(turns):.2f} to {max(turns):.2f})")
+
+
+def seconds_on_cores(config: str, count: int, steps: int) -> float:
+    begin = time.monotonic()
+    subprocess.run(f"mpirun --allow-run-as-root --mca btl self -n 1 --bind-to core --map-by slot:PE={count} ./gossamer "
+                   f"train {config} --client.local_steps {steps} -qq".split(), check=True, stdout=subprocess.DEVNULL)
+    return time.monotonic() - begin
+
+
+def cores(photos: list[Path]) -> None:
+    """The time of a run of one step is subtracted."""
+    config, steps, ratios = cropping_run(photos), 3 * STEPS, []
+    for _ in range(TURNS):
+        one, two = (steps * BATCH / (seconds_on_cores(config, count, steps + 1) - seconds_on_cores(config, count, 1))
+                    for count in (1, 2))
+        ratios.append(two / one)
+        print(f"pictures per second: {one:.0f} on one core, {two:.0f} on two", flush=True)
+    print(f"ratio of two cores to one: {statistics.median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})")
 
 
 def centre(photos: list[Path]) -> None:
@@ -157,7 +184,7 @@ def centre(photos: list[Path]) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(usage=__doc__)
     parser.add_argument("program", type=lambda name: Path(name).absolute())
-    parser.add_argument("parts", nargs="+", choices=["growth", "full", "crops", "centre"])
+    parser.add_argument("parts", nargs="+", choices=["growth", "full", "crops", "cores", "centre"])
     parser.add_argument("--photos", type=lambda name: Path(name).absolute())
     given = parser.parse_args()
     if "centre" in given.parts and not given.photos:
@@ -176,7 +203,7 @@ def main() -> None:
         if "full" in given.parts:
             ten_steps(pictures(photos, 1_280_000))
             ten_steps(array(40))
-        for part in crops, centre:
+        for part in crops, cores, centre:
             if part.__name__ in given.parts:
                 part(photos)
 

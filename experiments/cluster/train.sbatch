@@ -5,8 +5,9 @@
 # that was ended (its time was up, a node failed) goes on from the newest checkpoint in DIR when it is submitted or
 # queued again. NETWORK=10.0.0.0/16 (or names of interfaces) in the environment chooses the network.
 # If a rank dies, the job resumes by itself, at most RESTARTS (10) times.
-# With a GPU for each rank:
-#   sbatch --ntasks-per-node 4 --gpus-per-node 4 experiments/cluster/train.sbatch CONFIG --run.out DIR --run.device cuda
+# With a GPU for each rank, and eight cores that decode its images:
+#   sbatch --ntasks-per-node 4 --gpus-per-node 4 --cpus-per-task 8 experiments/cluster/train.sbatch CONFIG \
+#     --run.out DIR --run.device cuda
 #SBATCH --job-name=gossamer
 #SBATCH --nodes=2
 #SBATCH --ntasks-per-node=2
@@ -22,6 +23,8 @@ set -euo pipefail
 
 # Ranks are bound to whole cores, so Slurm must not count the threads of a core as CPUs (--hint above).
 keys=(--bind-to core --map-by "slot:PE=${SLURM_CPUS_PER_TASK:-1}")
+# Without a number, Open MPI 5.0.0 to 5.0.6 would divide the tasks by PE.
+[[ -z ${SLURM_NTASKS:-} ]] || keys+=(-n "$SLURM_NTASKS")
 if [[ -n ${NETWORK:-} ]]; then
   keys+=(--mca btl_tcp_if_include "$NETWORK" --mca oob_tcp_if_include "$NETWORK")
 fi

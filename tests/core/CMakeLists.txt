@@ -13,6 +13,6 @@ gossamer_test(core_tests LABELS unit
           text_test.cpp
           tuning_test.cpp
           measures_test.cpp printable_test.cpp named_metrics_test.cpp tensor_type_test.cpp narrow_form_test.cpp value_range_test.cpp
-          metric_reductions_test.cpp
+          metric_reductions_test.cpp launcher_test.cpp
           ${PROJECT_SOURCE_DIR}/tests/support/synced_files.cpp
   LINKS gossamer_core)

@@ -8,6 +8,7 @@
 #include <fstream>
 
 #include "compression/cuda/device_method.h"
+#include "compression/cuda/encoder.h"
 #include "tests/compression/device_cases.h"
 #include "tests/support/folders.h"
 
@@ -50,6 +51,7 @@ bool all_have_bits_of_cpu() {
 
 TEST(Fibres, RunEveryKernelWithTheBitsOfTheCpu) {
   EXPECT_TRUE(all_have_bits_of_cpu());
+  try_kernels();
   EXPECT_GT(fibres::record().compiled.size(), 80U);
   EXPECT_THAT(fibres::record().launched, testing::ContainerEq(fibres::record().compiled));
 }

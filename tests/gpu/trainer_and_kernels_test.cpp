@@ -31,6 +31,19 @@ TEST_P(TrainerAndKernels, GiveTheModelOfTheCpu) {
   EXPECT_EQ(on_gpu.rounds.front().bytes_up, on_cpu.rounds.front().bytes_up);
 }
 
+TEST(UnfitKernels, LeaveTheCompressionToTheCpu) {
+  const std::map<std::string, std::string> keys{
+      {"compression.up", "top_k"}, {"run.rounds", "2"}, {"client.local_steps", "2"}, {"run.device", "cuda"}};
+  const Outcome by_kernels = simulate(keys, 2);
+  fibres::record().launched.clear();
+  fibres::refuse_kernels();
+  testing::internal::CaptureStderr();
+  const Outcome by_cpu = simulate(keys, 2);
+  EXPECT_THAT(testing::internal::GetCapturedStderr(), testing::HasSubstr("kernels cannot run on cuda:0"));
+  EXPECT_THAT(fibres::record().launched, testing::IsEmpty());
+  EXPECT_EQ(by_cpu.model, by_kernels.model);
+}
+
 INSTANTIATE_TEST_SUITE_P(Methods, TrainerAndKernels,
                          testing::Values("int8", "top_k", "dgc", "qsgd", "powersgd"),
                          [](const auto& test) { return test.param; });

@@ -15,6 +15,11 @@ def cnn():
                          nn.Linear(108, 10))
 
 
+def unrepeatable():
+    """A GPU adds the gradient of this pooling in any order."""
+    return nn.Sequential(nn.Conv2d(1, 2, 3), nn.AdaptiveAvgPool2d(3), nn.Flatten(), nn.Linear(18, 10))
+
+
 def with_dropout():
     return nn.Sequential(nn.Flatten(), nn.Dropout(0.5), nn.Linear(784, 10))
 

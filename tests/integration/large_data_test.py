@@ -5,6 +5,7 @@ import io
 import os
 import re
 import unittest
+from unittest import mock
 
 import numpy as np
 import torch
@@ -157,6 +158,14 @@ class Pictures(LargeRuns):
             expected = self.outcome(folder, f"{keys} --data.pictures.cache_mb 0 --client.prefetch false")
             resumed = self.outcome(folder, f"{keys} --run.out {run} --run.resume true --run.threads 2")
             self.assertEqual(resumed, expected)
+
+    def test_one_core_gives_the_model_of_all(self):
+        folder = self.photos()
+        keys = f"--data.pictures.size {SIDE} --client.batch_size 64 --client.random_crop 4 --client.random_flip true"
+        for more in "--data.pictures.cache_mb 0", "--client.random_resized_crop 0.08":
+            expected = self.outcome(folder, f"{keys} {more}")
+            with mock.patch.dict(os.environ, OMPI_COMM_WORLD_LOCAL_SIZE=str(os.cpu_count())):
+                self.assertEqual(self.outcome(folder, f"{keys} {more}"), expected)
 
     def test_a_bad_file_leaves_a_run_that_resumes(self):
         folder, keys = self.photos(), "--run.rounds 40 --run.eval_every 40"

@@ -17,7 +17,7 @@ ldd "$work/installed/lib/libgossamer_cli.so" | grep -F "$(realpath "$1")" | grep
 "$work/installed/bin/gossamer" simulate --run.rounds 1 --run.out "$work/run"
 
 binaries=(faults peers private_examples program shards three_ways tree)
-cmake --build --preset release -j "$(nproc)" --target test_programs "${binaries[@]/%/_tests}"
+cmake --build --preset release -j "$(scripts/jobs.sh)" --target test_programs "${binaries[@]/%/_tests}"
 run=(ctest --test-dir build/release --output-on-failure --no-tests=error -j "$(nproc)")
 status=0
 # CUDA's libraries do not even load within the limits on memory of integration.inputs.

@@ -7,7 +7,7 @@ set -euo pipefail
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir -p "$work/tree/scripts" "$work/bin"
-cp "$1/scripts/gpu_test.sh" "$work/tree/scripts/"
+cp "$1"/scripts/{gpu_test,jobs}.sh "$work/tree/scripts/"
 cd "$work/tree"
 
 fail() {

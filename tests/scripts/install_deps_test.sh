@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# scripts/install_deps.sh against a make-believe dpkg, apt and curl: nothing is run when nothing is missing, only
+# scripts/install_deps.sh against a make-believe dpkg, apt and pip: nothing is run when nothing is missing, only
 # what is missing is installed, a failure is one line with the reason, and a libtorch that apt does not have is
-# fetched once and only accepted with the right checksum.
+# installed once, in the version that the tests pin.
 #   install_deps_test.sh SOURCE_DIR
 set -euo pipefail
 unset Torch_DIR CMAKE_PREFIX_PATH
@@ -59,7 +59,7 @@ pretend apt-get 'echo "E: Failed to fetch libxxhash-dev" >&2; exit 100'
 if "$script" >"$work/out" 2>"$work/err"; then
   fail "a failing apt-get went unnoticed"
 fi
-[[ $(tail -n 1 "$work/err") == "install_deps.sh: apt-get update failed: E: Failed to fetch libxxhash-dev" ]] ||
+[[ $(tail -n 1 "$work/err") == "install_deps.sh: apt-get update failed: E: Failed to fetch libxxhash-dev; "*conda* ]] ||
   fail "the last line is: $(tail -n 1 "$work/err")"
 
 echo "installed libxxhash-dev, " >>"$work/packages"
@@ -74,28 +74,27 @@ status=0
 # A distribution without libtorch.
 sed -i '/libtorch-dev\|python3-torch/d' "$work/packages"
 pretend apt-cache ':'
-pretend apt-get ':'
-pretend uname 'echo x86_64'
-(cd "$work" && mkdir libtorch && echo 2.1.2 >libtorch/build-version && cmake -E tar cf libtorch.zip --format=zip libtorch)
-pretend curl "echo called >>$work/fetched; while [ \"\$1\" != --output ]; do shift; done; cp $work/libtorch.zip \"\$2\""
-if "$script" --tests >"$work/out" 2>"$work/err"; then
-  fail "a libtorch with the wrong checksum was accepted"
-fi
-grep -q '^install_deps.sh: https://.* is not the file that was expected' "$work/err" || fail "it says: $(cat "$work/err")"
-[[ ! -e $work/tree/.libtorch ]] || fail "a refused libtorch was unpacked"
-
-sed -i "s/^libtorch_sha256=.*/libtorch_sha256=$(sha256sum "$work/libtorch.zip" | cut -d ' ' -f 1)/" "$script"
-"$script" --tests >"$work/out"
-[[ $(cat "$work/tree/.libtorch/build-version") == 2.1.2 ]] || fail "libtorch was not unpacked"
-[[ -z $("$script" --tests --list) ]] || fail "still missing: $("$script" --tests --list)"
-rm "$work/fetched"
-"$script" --tests >"$work/out"
-[[ ! -e $work/fetched ]] || fail "libtorch was fetched twice"
-
-rm -r "$work/tree/.libtorch"
-pretend uname 'echo riscv64'
-if "$script" >"$work/out" 2>"$work/err"; then
-  fail "a machine for which there is no libtorch went unnoticed"
-fi
-grep -q '^install_deps.sh: there is no libtorch for riscv64 here' "$work/err" || fail "it says: $(cat "$work/err")"
+pretend apt-get "echo \"\$*\" >>$work/calls"
 [[ -z $(Torch_DIR=/opt/torch "$script" --list) ]] || fail "Torch_DIR is not heeded"
+Torch_DIR=/opt/torch "$script" --tests >"$work/out"
+! grep -q torch "$work/calls" || fail "apt is asked for PyTorch: $(cat "$work/calls")"
+
+pytorch=$work/tree/.pytorch
+mkdir -p "$pytorch/bin" "$work/tree/tests/python"
+printf 'torch==9.9.9\ntorchmetrics==1\n' >"$work/tree/tests/python/pinned.txt"
+pretend ../tree/.pytorch/bin/pip :
+pretend ../tree/.pytorch/bin/python 'echo "ERROR: No matching distribution"; exit 1'
+if "$script" >"$work/out" 2>"$work/err"; then
+  fail "a failing pip went unnoticed"
+fi
+grep -qx 'install_deps.sh: pip could not install torch==9.9.9: ERROR: No matching .*conda.*' "$work/err" ||
+  fail "it says: $(cat "$work/err")"
+[[ $("$script" --list) == libtorch-dev ]] || fail "an incomplete PyTorch counts as installed"
+
+# PyPI serves if PyTorch's own index does not.
+pretend ../tree/.pytorch/bin/python "echo \"\$*\" >>$work/pip
+  [ \$# = 4 ] && mkdir -p $pytorch/lib/python3.12/site-packages/torch/lib"
+"$script" --tests >"$work/out"
+[[ $(tail -n 1 "$work/pip") == "-m pip install torch==9.9.9" && -d $pytorch/torch/lib ]] || fail "pip got: $(cat "$work/pip")"
+grep -q ' python3-venv ' "$work/calls" || fail "apt was not asked for python3-venv"
+[[ -z $("$script" --tests --list) ]] || fail "still missing: $("$script" --tests --list)"

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <cstdlib>
 #include <iterator>
 #include <utility>
 
@@ -17,6 +16,7 @@
 #include "core/logging.h"
 #include "core/plain_text.h"
 #include "core/system/input_memory.h"
+#include "core/system/launcher.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -111,9 +111,7 @@ std::shared_ptr<const ExampleSet> read_test_pictures(PictureFolders& folders, co
 std::int64_t cache_bytes(const Options& options) {
   if (const double megabytes = options.real("data.pictures.cache_mb"); megabytes >= 0)
     return std::llround(megabytes * 1e6);
-  const char* const ranks = std::getenv("OMPI_COMM_WORLD_LOCAL_SIZE");
-  return static_cast<std::int64_t>(memory_room().free / 4) /
-         (ranks == nullptr ? 1 : std::max(1L, std::strtol(ranks, nullptr, 10)));
+  return static_cast<std::int64_t>(memory_room().free / 4) / copies_on_this_host();
 }
 
 PictureReading chosen_reading(const Options& options) {

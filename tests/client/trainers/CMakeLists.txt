@@ -5,7 +5,8 @@ gossamer_test(trainer_tests LABELS unit TORCH
 gossamer_test(step_audit_tests IN trainer_tests LABELS slow TORCH
   SOURCES step_audit_test.cpp ${PROJECT_SOURCE_DIR}/tests/privacy/audit.cpp)
 gossamer_test(client_tests IN trainer_tests TORCH LABELS unit
-  SOURCES ../attacks_test.cpp ../client_states_test.cpp ../principal_components_test.cpp ../state_folder_test.cpp)
+  SOURCES ../attacks_test.cpp ../client_states_test.cpp ../principal_components_test.cpp ../state_folder_test.cpp
+          ../gathering_test.cpp)
 if(GOSSAMER_HAVE_MPI)
   gossamer_mpi_test(sync_sgd_mpi_tests TORCH SOURCES sync_sgd_mpi_test.cpp support.cpp
     LINKS gossamer_client gossamer_datasets RANKS 2 3)

@@ -4,6 +4,7 @@
 #include <torch/torch.h>
 
 #include <algorithm>
+#include <atomic>
 #include <set>
 #include <thread>
 
@@ -78,8 +79,8 @@ class SlowFiles final : public FileExamples {
     indexed(23)->gather(indices, features, labels);
     reader = std::this_thread::get_id();
   }
-  mutable std::int64_t left;
-  mutable std::thread::id reader;
+  mutable std::atomic<std::int64_t> left;
+  mutable std::atomic<std::thread::id> reader;
 };
 
 TEST(Minibatches, AThreadReadsTheSamePartsAheadAndNoMore) {
@@ -91,7 +92,7 @@ TEST(Minibatches, AThreadReadsTheSamePartsAheadAndNoMore) {
   EXPECT_EQ(take(ahead, 10), take(plain, 10));
   ahead.end_prefetch();
   EXPECT_EQ(files->left, 0);
-  EXPECT_NE(files->reader, std::this_thread::get_id());
+  EXPECT_NE(files->reader.load(), std::this_thread::get_id());
 }
 
 TEST(Minibatches, TheThreadsFailureComesWithItsBatch) {

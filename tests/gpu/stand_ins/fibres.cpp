@@ -104,6 +104,7 @@ struct Gpu {
   std::map<void*, std::vector<std::byte>> pinned;
   std::map<cudaStream_t, std::unique_ptr<CUstream_st>> streams;
   int removed_barrier = 0;
+  bool refuses_kernels = false;
 
   void protect_all(int access) const {
     for (const auto& [begin, bytes] : mappings) mprotect(begin, bytes, access);
@@ -117,6 +118,7 @@ Gpu& gpu() {
 }
 
 thread_local int current_device = 0;
+thread_local cudaError_t last_error = cudaSuccess;
 
 [[gnu::constructor]] void announce() {
   std::fputs("The kernels run on a stand-in: fibres on the CPU.\n", stderr);
@@ -131,6 +133,8 @@ Record& record() {
   return all;
 }
 
+void refuse_kernels() { gpu().refuses_kernels = true; }
+
 void remove_barrier(int line) { gpu().removed_barrier = line; }
 
 void wait_for_warp() { gpu().block.pause(Block::State::at_warp_barrier); }
@@ -144,6 +148,10 @@ void enqueue(const char* kernel, unsigned blocks, unsigned threads, cudaStream_t
              std::function<void()> body) {
   require(threads <= kMostThreads && threads % kLanes == 0, "a block has an invalid number of threads");
   require(stream->device == current_device, "a launch into the stream of another device");
+  if (gpu().refuses_kernels) {
+    last_error = cudaErrorNoKernelImageForDevice;
+    return;
+  }
   stream->work.emplace_back([=, body = std::move(body)] {
     record().launched.insert(kernel);
     record().devices.insert(stream->device);
@@ -161,7 +169,7 @@ using gossamer::fibres::gpu;
 using gossamer::fibres::page_bytes;
 
 // NOLINTBEGIN(readability-identifier-naming): CUDA's names
-cudaError_t cudaGetLastError() { return cudaSuccess; }
+cudaError_t cudaGetLastError() { return std::exchange(gossamer::fibres::last_error, cudaSuccess); }
 const char* cudaGetErrorString(cudaError_t) { return "the stand-in refuses"; }
 
 cudaError_t cudaGetDeviceCount(int* count) {

@@ -41,7 +41,7 @@ std::uintptr_t far_offset() {
 
 struct Counts {
   std::atomic<std::int64_t> held_bytes, peak_bytes, operators, fetched_bytes, device_bits;
-  std::atomic<std::int64_t> blocking_copies, tf32_products, bfloat16_products;
+  std::atomic<std::int64_t> blocking_copies, tf32_products, bfloat16_products, strict_products;
 } counts;
 thread_local c10::DeviceIndex current_gpu = 0;
 
@@ -54,7 +54,8 @@ void report() {
                                      << " fetched=" << counts.fetched_bytes
                                      << " blocking=" << counts.blocking_copies
                                      << " tf32=" << counts.tf32_products
-                                     << " bfloat16=" << counts.bfloat16_products << '\n';
+                                     << " bfloat16=" << counts.bfloat16_products
+                                     << " strict=" << counts.strict_products << '\n';
 }
 
 class Memory final : public c10::Allocator {
@@ -193,7 +194,10 @@ class Call {
       if (to.is_cpu() != from.is_cpu() && !is_queued) ++counts.blocking_copies;
     } else if (name_ == "aten::_local_scalar_dense" || name_ == "aten::equal" || name_ == "aten::nonzero") {
       ++counts.blocking_copies;
+    } else if (name_ == "aten::_convolution") {
+      if (stack.back().toBool()) ++counts.tf32_products;  // its own argument, whatever the process allows
     } else if (name_ == "aten::mm" || name_ == "aten::addmm") {
+      if (!at::globalContext().deterministicAlgorithmsWarnOnly()) ++counts.strict_products;
       if (given_[0].first.scalar_type() == at::kBFloat16) {
         ++counts.bfloat16_products;
       } else if (at::globalContext().allowTF32CuBLAS() && at::globalContext().allowTF32CuDNN()) {
@@ -214,6 +218,8 @@ class Call {
       TORCH_CHECK(tensor.is_cpu() ? tensor.dim() == 0 || (indexes && i > 0) : tensor.device() == device_,
                   name_, ": Expected all tensors to be on the same device");
     }
+    if (name_ == "aten::_adaptive_avg_pool2d_backward")
+      at::globalContext().alertNotDeterministic("adaptive pooling");
     if (name_ == "aten::addmm" && given_[0].first.dim() == 1) {
       TORCH_CHECK(reinterpret_cast<std::uintptr_t>(given_[0].first.data_ptr()) % 16 == 0,
                   "CUDA error: CUBLAS_STATUS_NOT_SUPPORTED for a bias that is not aligned");

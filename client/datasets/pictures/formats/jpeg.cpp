@@ -56,7 +56,8 @@ class JpegDecoder {
     PixelBox box = file_.wanted != nullptr ? shrink_for_crop(orientation) : PixelBox{};
     call([&] { jpeg_start_decompress(&jpeg_); });
     const bool has_end = std::ranges::equal(file_.bytes.last(2), std::array{0xFF, JPEG_EOI});
-    const bool skips = file_.wanted != nullptr && file_.wanted->may_skip && orientation == 1 && has_end;
+    const bool skips =
+        file_.wanted != nullptr && file_.wanted->may_skip && orientation == 1 && has_end && can_skip();
     const JDIMENSION rows = skips ? skip_to(box) : jpeg_.output_height;
     Raster raster = blank_raster(static_cast<int>(jpeg_.output_width), static_cast<int>(rows),
                                  jpeg_.num_components, false);
@@ -85,6 +86,12 @@ class JpegDecoder {
       box = {box.left / 2, box.top / 2, box.width / 2, box.height / 2};
     }
     return box;
+  }
+
+  // libjpeg-turbo before 3.0 returns uninitialized pixels if it scales and skips with 4 x 2 or 2 x 4
+  // subsampling.
+  bool can_skip() const {
+    return jpeg_.scale_denom == jpeg_.scale_num || jpeg_.max_h_samp_factor * jpeg_.max_v_samp_factor < 8;
   }
 
   // Returns the number of rows to read, and moves the box into them. The margin is for a bilinear filter, and

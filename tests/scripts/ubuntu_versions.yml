@@ -1,0 +1,33 @@
+# The versions of Ubuntu 24.04's packages, or the nearest that conda-forge has.
+dependencies:
+  - gcc=13.3
+  - gxx=13.3
+  - binutils
+  - sysroot_linux-64=2.34
+  - cmake=3.28.3
+  - ninja=1.11.1
+  - ccache=4.9.1
+  - pkg-config
+  - make
+  - python=3.12
+  - numpy=1.26.4
+  - cloudpickle=3.0.0
+  - openmpi=4.1.6
+  - zeromq=4.3.5
+  - cppzmq=4.10.0
+  - cereal=1.3.2
+  - libboost-devel=1.83
+  - spdlog=1.12.0
+  - fmt=9.1.0
+  - nlohmann_json=3.11.3
+  - xxhash=0.8.2
+  - libhwy=1.1.0
+  - libsodium=1.0.18
+  - openssl=3
+  - zlib
+  - libpng=1.6.43
+  - libjpeg-turbo=2.1.5
+  - libtiff=4.5.1
+  - libwebp-base=1.3.2
+  - gtest=1.14.0
+  - gmock=1.14.0

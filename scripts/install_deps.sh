@@ -8,7 +8,9 @@
 #
 #   scripts/install_deps.sh            what the build and the program need
 #   scripts/install_deps.sh --python   only what `pip install .` needs
-#   scripts/install_deps.sh --tests    and what scripts/test.sh needs
+#   scripts/install_deps.sh --short-tests
+#                                      and what scripts/test.sh needs
+#   scripts/install_deps.sh --tests    and what scripts/test.sh --full needs
 #   scripts/install_deps.sh --ci       and what scripts/test.sh --ci needs: linters, clang, Dask and mpi4py
 #   scripts/install_deps.sh --slow     and what its slow tests need: a Slurm cluster on one machine, arm64
 #   scripts/install_deps.sh --conda    conda-forge's packages, even where the distribution's could be installed
@@ -24,11 +26,13 @@ packages=(
   libxxhash-dev libhwy-dev libsodium-dev libssl-dev libboost-dev zlib1g-dev gnuplot-nox libjs-chart.js
   libstb-dev libpng-dev libjpeg-dev libtiff-dev libwebp-dev libonnx-dev libprotobuf-dev
 )
-# Torch for Python loads the models that the program saves; scikit-learn is what first models are compared with.
+short_test_packages=(lld python3-torch python3-numpy python3-cloudpickle)
+# scikit-learn is what first models are compared with.
 test_packages=(
-  lld git openssl python3-torch python3-numpy python3-pil python3-sklearn python3-pandas python3-cloudpickle
-  python3-matplotlib python3-onnx python3-nbclient python3-ipykernel libboost-context-dev
+  git openssl python3-pil python3-sklearn python3-pandas python3-matplotlib python3-onnx python3-nbclient python3-ipykernel
+  libboost-context-dev
 )
+test_packages+=("${short_test_packages[@]}")
 # Clang brings libFuzzer; Gloo is what all-reduce is compared with.
 ci_packages=(clang libclang-rt-dev libgloo-dev clang-format clang-tidy shellcheck flake8 mypy python3-venv
   python3-distributed python3-mpi4py iproute2 hostname)
@@ -45,13 +49,14 @@ list_only=false wants_conda=false conda_serves=true
 for argument in "$@"; do
   case $argument in
     --python) packages=("${wheel_packages[@]}" python3-venv) conda_serves=false ;;
+    --short-tests) packages+=("${short_test_packages[@]}") ;;
     --tests) packages+=("${test_packages[@]}") ;;
     --ci) packages+=("${test_packages[@]}" "${ci_packages[@]}") conda_serves=false ;;
     --slow) packages+=("${test_packages[@]}" "${ci_packages[@]}" "${slow_packages[@]}") conda_serves=false ;;
     --conda) wants_conda=true ;;
     --list) list_only=true ;;
     *)
-      echo "usage: scripts/install_deps.sh [--python | --tests | --ci | --slow] [--conda | --list]   (unknown: $argument)" >&2
+      echo "usage: scripts/install_deps.sh [--python | --short-tests | --tests | --ci | --slow] [--conda | --list]   (unknown: $argument)" >&2
       exit 2
       ;;
   esac

@@ -2,8 +2,9 @@
 # Installs what is missing, builds, and runs the tests. It goes on from the objects of scripts/quickstart.sh.
 # The last line is "N passed, N failed, N skipped" over all suites; the exit code is 0 if nothing failed.
 #
-#   scripts/test.sh                  the tests of the program, the libraries and the Python package
-#   scripts/test.sh --conda          the same with conda-forge's packages, as for scripts/quickstart.sh
+#   scripts/test.sh                  the tests that show that this installation works
+#   scripts/test.sh --full           the tests of the program, the libraries and the Python package
+#   scripts/test.sh --conda [--full] the same with conda-forge's packages, as for scripts/quickstart.sh
 #   scripts/test.sh --ci             linters, the manual, a build without warnings, those tests and some with PyPI's
 #                                    frameworks, until a step fails
 #   scripts/test.sh --only REGEX[:CASES] [--repeat N]
@@ -22,14 +23,19 @@ all_parts=(quick lint site asan tsan fuzz cuda current current-libtorch wheel py
   without-root ubuntu-versions)
 
 refuse() {
-  echo "usage: scripts/test.sh [--conda | --ci | --only REGEX[:CASES] [--repeat N] | --all [PART...] | --chaos | --parts]   ($1)" >&2
+  echo "usage: scripts/test.sh [[--conda] [--full] | --ci | --only REGEX[:CASES] [--repeat N] | --all [PART...] | --chaos | --parts]   ($1)" >&2
   exit 2
 }
 
+wants_conda=false
+case "$*" in
+  --conda) wants_conda=true && set -- ;;
+  '--conda --full' | '--full --conda') wants_conda=true && set -- --full ;;
+esac
 tier=${1:-}
 parts=("${@:2}")
 case $tier in
-  '' | --conda | --ci | --chaos | --parts) (($# < 2)) || refuse "unknown: $2" ;;
+  '' | --full | --ci | --chaos | --parts) (($# < 2)) || refuse "unknown: $2" ;;
   --all) for part in "${parts[@]}"; do [[ " ${all_parts[*]} " == *" $part "* ]] || refuse "unknown: $part"; done ;;
   --only)
     [[ ${2:-} == [^:-]* ]] || refuse "REGEX is missing"
@@ -42,14 +48,15 @@ case $tier in
   --chaos) tier=--all parts=(chaos kills) ;;
   --all) ((${#parts[@]})) || parts=("${all_parts[@]}") ;;
 esac
-if [[ $tier == --conda ]] || has_conda_environment; then
+if $wants_conda || has_conda_environment; then
   [[ $tier != --ci && $tier != --all ]] || refuse "$1 needs Debian's packages, in a clone without build/conda"
-  needs=--conda tier=${tier#--conda}
+  needs=--conda
 else
   case $tier in
     --all) needs=--slow ;;
     --ci | --only) needs=--ci ;;
-    *) needs=--tests ;;
+    --full) needs=--tests ;;
+    *) needs=--short-tests ;;
   esac
 fi
 scripts/install_deps.sh "$needs" || exit 1
@@ -74,10 +81,10 @@ export UBSAN_OPTIONS=print_stacktrace=1 PYTHONHASHSEED=0
 current_python=${XDG_CACHE_HOME:-$HOME/.cache}/gossamer/current_python
 pinned_python=${current_python%/*}/pinned_python
 
-# One set of flags for all but the plain command, which keeps those that the build has.
+# One set of flags for all but the users' two commands, which keep those that the build has.
 release_options=(-DGOSSAMER_BUILD_TESTS=ON "-DGOSSAMER_CURRENT_PYTHON=$current_python" "-DGOSSAMER_PINNED_PYTHON=$pinned_python")
 strict=(-DGOSSAMER_WARNINGS=ON -DCMAKE_COMPILE_WARNING_AS_ERROR=ON)
-[[ -z $tier ]] || release_options+=("${strict[@]}" -DGOSSAMER_WITH_{BENCHMARKS,MPI,ZMQ}=ON -DGOSSAMER_CUDA=OFF)
+[[ -z $tier || $tier == --full ]] || release_options+=("${strict[@]}" -DGOSSAMER_WITH_{BENCHMARKS,MPI,ZMQ}=ON -DGOSSAMER_CUDA=OFF)
 
 # Runs sync their files in each round, so quick tests take far less time with their folders in memory.
 quick_folder=${TMPDIR:-/tmp}
@@ -247,6 +254,19 @@ ci() {
 # test_names [ctest options]
 test_names() { ctest --test-dir build/release --show-only "$@" 2>/dev/null | sed -n 's/^ *Test *#[0-9]*: //p'; }
 
+# binaries_of [ctest options]: a binary's tests are named after it.
+binaries_of() { test_names "$@" | grep -oE '^\w+_tests\b' | sort -u; }
+
+short() {
+  local targets
+  begin short
+  configure release || return
+  mapfile -t targets < <(binaries_of -L short)
+  compile release gossamer_c preloaded "${targets[@]}" && run_quick_tests -L short
+  left_out=(--note "Left out: readers of data, users' modules, sites, killed processes, pipelines, the mock GPU, most of the Python
+package, the manual and the oracles. scripts/test.sh --full runs them too, in about four times as long.")
+}
+
 # only REGEX[:CASES] RUNS
 only() {
   local chosen=(-R "${1%%:*}") run=(run_tests release) targets slow number
@@ -259,8 +279,8 @@ only() {
     [[ -z $slow ]] || echo "Slow tests run only if no other test matches. Left out: $slow"
     chosen+=(-LE slow) run=(run_quick_tests)
   fi
-  # A binary's tests are named after it. Scripts need the programs, unless they are unit tests.
-  mapfile -t targets < <(test_names "${chosen[@]}" | grep -oE '^\w+_tests\b' | sort -u)
+  mapfile -t targets < <(binaries_of "${chosen[@]}")
+  # Scripts need the programs, unless they are unit tests.
   [[ -z $(test_names "${chosen[@]}" -L integration) ]] || targets+=(test_programs)
   ((${#targets[@]} == 0)) || compile release "${targets[@]}" || return
   for ((number = 1; number <= $2; ++number)); do
@@ -271,6 +291,7 @@ only() {
 
 # The summary names it as the way to repeat a failed suite.
 command="scripts/test.sh $tier"
+left_out=()
 case $tier in
   --all)
     for part in "${parts[@]}"; do
@@ -284,6 +305,7 @@ case $tier in
     ;;
   --ci) ci ;;
   --only) command+=" ${2@Q}" && only "$2" "${4:-1}" ;;
-  *) part_quick 'slow|linters|pinned' ;;
+  --full) part_quick 'slow|linters|pinned' ;;
+  *) short ;;
 esac
-scripts/test_report.py summary && exit $status
+scripts/test_report.py summary "${left_out[@]}" && exit $status

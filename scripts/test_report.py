@@ -171,7 +171,7 @@ def add(arguments: argparse.Namespace) -> int:
     return 1 if suite.with_result("failed") else 0
 
 
-def summarise(_: argparse.Namespace) -> int:
+def summarise(arguments: argparse.Namespace) -> int:
     suites = list(saved_suites())
     tests = [(suite, test) for suite in suites for test in suite.tests]
     failed = [(suite, test) for suite, test in tests if test.result == "failed"]
@@ -204,6 +204,8 @@ def summarise(_: argparse.Namespace) -> int:
         if test.flaky or test.result == "failed":
             print(f"{'flaky' if test.flaky else 'failed'}: {suite.name}: {test.name}")
             print(f"  repeat: {test.command or suite.command}{' --repeat 20' if test.flaky else ''}")
+    if arguments.note:
+        print(arguments.note)
     total = Counter(test.result for _, test in tests)
     print(", ".join(f"{total[result]} {result}" for result in RESULTS))
     return 1 if failed or not suites else 0
@@ -222,7 +224,9 @@ def main() -> int:
     adding.add_argument("--test", help="the name of its only test")
     adding.add_argument("--command", required=True, help="the command that repeats it")
     adding.add_argument("--retry", action="store_true", help="run failed tests with processes or sockets again")
-    commands.add_parser("summary", help="print all suites; ends with 1 if a test failed").set_defaults(run=summarise)
+    summary = commands.add_parser("summary", help="print all suites; ends with 1 if a test failed")
+    summary.set_defaults(run=summarise)
+    summary.add_argument("--note", help="a text before the last line")
     arguments = parser.parse_args()
     return int(arguments.run(arguments))
 

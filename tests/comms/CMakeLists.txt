@@ -2,7 +2,7 @@
 add_library(rank_vectors STATIC rank_vectors.cpp)
 target_link_libraries(rank_vectors PRIVATE gossamer_flags)
 
-gossamer_test(comms_tests THREADS LABELS unit
+gossamer_test(comms_tests THREADS LABELS unit short
   SOURCES all_reduce_test.cpp codec_test.cpp frame_test.cpp gossip_test.cpp latency_transport_test.cpp long_payloads_test.cpp message_exchange_test.cpp peer_codec_test.cpp routes_test.cpp
           segment_header_test.cpp shard_codec_test.cpp shared_memory_test.cpp split_transport_test.cpp tree_test.cpp
           spare_buffer_test.cpp flood_guard_test.cpp

@@ -35,6 +35,7 @@ foreach(file IN LISTS files)
   gossamer_package_test(python.current.${name} slow 3600 ${current}/bin/python ${runner} ${here}/${file})
   set_tests_properties(python.current.${name} PROPERTIES FIXTURES_REQUIRED current_python)
 endforeach()
+set_property(TEST python.federation python.pytorch python.readme python.simulate APPEND PROPERTY LABELS short)
 
 # Short cases for the frameworks that Debian lacks, with the versions of pinned.txt. A skipped one counts as a failure.
 add_test(NAME python.pinned_packages COMMAND ${here}/pinned_packages.sh ${GOSSAMER_PINNED_PYTHON})

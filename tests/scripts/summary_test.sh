@@ -60,7 +60,7 @@ done
 cat >>build/release/CTestTestfile.cmake <<END
 add_test(link_tests $work/bin/cases --each_apart)
 add_test(python.file $work/bin/python3 $1/tests/support/runner.py $work/file_test.py)
-set_tests_properties(link_tests PROPERTIES LABELS zmq)
+set_tests_properties(link_tests PROPERTIES LABELS "zmq;short")
 set_tests_properties(python.file PROPERTIES LABELS integration ENVIRONMENT GOSSAMER_TEST_REPORT=results/python.file)
 declare(oracles.a integration)
 declare(ranks mpi)
@@ -94,10 +94,17 @@ expect() {
 }
 called() { has "$(cat "$CALLS")"$'\n' "$@"; }
 
-expect "" "" 0 "10 passed, 0 failed, 0 skipped" '!FLAKY' $'in all cases\n    7.0 s  quick: link_tests:A.d'
+expect "" --full 0 "10 passed, 0 failed, 0 skipped" '!FLAKY' $'in all cases\n    7.0 s  quick: link_tests:A.d'
 called '!WARNING_AS_ERROR' '!framework'
-expect SKIPPED=unit_release "" 0 "1 in unit_release" "9 passed, 0 failed, 1 skipped"
-expect FAILING=end "" 1 "failed: quick: link_tests" "10 passed, 1 failed"
+expect SKIPPED=unit_release --full 0 "1 in unit_release" "9 passed, 0 failed, 1 skipped"
+expect FAILING=end --full 1 "failed: quick: link_tests" "10 passed, 1 failed"
+
+expect "" "" 0 $'scripts/test.sh --full runs them too' "4 passed, 0 failed, 0 skipped"
+called '--short-tests' $'--target gossamer_c preloaded link_tests\n' '!WARNING_AS_ERROR'
+expect FAILING=A.c --conda 1 "failed: short: link_tests:A.c"
+called 'install_deps.sh --conda'
+expect "" "--conda --full" 0 "10 passed" '!Left out'
+called 'install_deps.sh --conda'
 
 # The gate ends with its first failed step.
 expect GOSSAMER_TEST_CASES=A.a --ci 0 "15 passed, 0 failed, 0 skipped"
@@ -113,15 +120,15 @@ expect FAILING=lint--tidy --ci 1 "4 passed, 1 failed"
 
 # Second tries.
 expect FAILING=A.c@1 --ci 0 $'\nFLAKY link_tests:A.c' "the last words of A.c in run 1" '!] A.d' "15 passed, 0 failed"
-expect FAILING=A.c "" 1 "repeat: scripts/test.sh --only '^link_tests\$:A.c'"$'\n'"9 passed, 1 failed" '!FLAKY'
-expect FAILING=A.c@1,A.c@3 "" 1 "9 passed, 1 failed" '!FLAKY'
-expect FAILING=A.a@1,A.b@1,ranks@1 "" 0 "FLAKY ranks" "10 passed, 0 failed"
-expect FAILING=A.a@1,A.b@1,A.c@1,ranks@1 "" 1 "more than 3 tests are flaky"
-expect "FAILING=ranks@1 SKIPPED=ranks@2" "" 1 '!FLAKY'
-expect FAILING=test_a@1,crash@1 "" 0 "FLAKY python.file:File.test_a" "10 passed, 0 failed"
-expect FAILING=test_a@1,crash "" 1 '!FLAKY'
-expect FAILING=unit_release@1 "" 1 "failed: quick: unit_release" "the last words of unit_release" "9 passed, 1 failed"
-expect FAILING=oracles.a@1 "" 1 '!FLAKY'
+expect FAILING=A.c --full 1 "repeat: scripts/test.sh --only '^link_tests\$:A.c'"$'\n'"9 passed, 1 failed" '!FLAKY'
+expect FAILING=A.c@1,A.c@3 --full 1 "9 passed, 1 failed" '!FLAKY'
+expect FAILING=A.a@1,A.b@1,ranks@1 --full 0 "FLAKY ranks" "10 passed, 0 failed"
+expect FAILING=A.a@1,A.b@1,A.c@1,ranks@1 --full 1 "more than 3 tests are flaky"
+expect "FAILING=ranks@1 SKIPPED=ranks@2" --full 1 '!FLAKY'
+expect FAILING=test_a@1,crash@1 --full 0 "FLAKY python.file:File.test_a" "10 passed, 0 failed"
+expect FAILING=test_a@1,crash --full 1 '!FLAKY'
+expect FAILING=unit_release@1 --full 1 "failed: quick: unit_release" "the last words of unit_release" "9 passed, 1 failed"
+expect FAILING=oracles.a@1 --full 1 '!FLAKY'
 expect FAILING=A.c@1 "--all quick" 1 '!FLAKY'
 
 expect "" "--only link --repeat 3" 0 "12 passed, 0 failed"
@@ -151,4 +158,4 @@ expect "SKIPPED=network.hosts LACKING=namespaces" "--all network" 0 "skipped: ne
 expect CUDACXX=absent "--all cuda" 0 "skipped: cuda: nvcc was not found" "1 passed, 0 failed, 1 skipped"
 
 rm bin/cases
-expect "" "" 1 "failed: quick: link_tests"
+expect "" --full 1 "failed: quick: link_tests"

@@ -61,7 +61,7 @@ as_user 'wheel=$(scripts/build_wheel.sh --conda)
   python tests/python/readme_test.py'
 
 status=0
-as_user 'scripts/test.sh --conda' || status=1
+as_user 'scripts/test.sh --conda --full' || status=1
 echo "-- the reasons of the skipped tests"
 as_user 'cat build/reports/quick.xml build/release/Testing/Temporary/LastTest.log' |
   sed -nE '/: Skipped$/{n;p}; s/.* is skipped \((.*)\)$/\1/p; s/.*skipped: //p' | sort -u

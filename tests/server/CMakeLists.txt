@@ -1,4 +1,4 @@
-gossamer_test(server_tests LABELS unit TIMEOUT 600
+gossamer_test(server_tests LABELS unit short TIMEOUT 600
   SOURCES adaptive_tau_test.cpp admission_test.cpp aggregator_test.cpp chaos_test.cpp claims_test.cpp cohort_test.cpp coordinator_test.cpp edge_aggregator_test.cpp evaluating_coordinator_test.cpp filter_test.cpp
           flow_coordinator_test.cpp journal_test.cpp killed_server_test.cpp lap_counts_test.cpp members_test.cpp method_choice_test.cpp model_stream_test.cpp optimizer_test.cpp outlier_guard_test.cpp parent_link_test.cpp phase_test.cpp private_compression_test.cpp run_keeper_test.cpp scaling_coordinator_test.cpp shard_process_test.cpp shard_test.cpp
           transport_driver_test.cpp tree_coordinator_test.cpp roll_call_test.cpp ${PROJECT_SOURCE_DIR}/tests/support/crashing_files.cpp

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "core/processors.h"
+#include "core/system/input_memory.h"
 #include "core/system/launcher.h"
 
 namespace gossamer {
@@ -19,6 +20,8 @@ namespace {
 
 // Clearly more than the start of a thread takes.
 constexpr std::chrono::microseconds kWorthAThread(250);
+// For its stack, its arena of the allocator and a large photo, with as much again for training.
+constexpr std::uint64_t kBytesPerReader = 500'000'000;
 
 // The trainers of a simulation would otherwise start a thread per core each.
 std::atomic<int>& running_readers() {
@@ -99,8 +102,11 @@ bool has_repetitions(std::span<const std::int64_t> indices) {
 }  // namespace
 
 int reading_cores() {
-  static const int cores = std::clamp(
-      static_cast<int>(std::thread::hardware_concurrency()) / copies_on_this_host(), 1, usable_threads());
+  static const int cores = [] {
+    const auto share = static_cast<int>(std::thread::hardware_concurrency()) / copies_on_this_host();
+    const auto room = static_cast<int>(1 + memory_room().free / kBytesPerReader);
+    return std::clamp(std::min(share, room), 1, usable_threads());
+  }();
   return cores;
 }
 

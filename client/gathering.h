@@ -8,7 +8,7 @@
 namespace gossamer {
 
 // The cores that this process has for reading examples: those that it may run on, and at most its share among
-// the ranks of its machine.
+// the ranks of its machine. Fewer if its memory is short.
 int reading_cores();
 
 // As ExampleSet::gather(), with the same values and the same first error. Examples that come from files, and

@@ -28,7 +28,9 @@ endif()
 if(nvcc_release GREATER_EQUAL 12)
   # Turing, Ampere and Hopper, each also as code that the driver compiles for what came after it.
   set(architectures 75 80 90)
-  if(nvcc_release EQUAL 12)  # the last with Volta
+  if(DEFINED ENV{CUDAARCHS})
+    set(architectures $ENV{CUDAARCHS})
+  elseif(nvcc_release EQUAL 12)  # the last with Volta
     list(PREPEND architectures 70)
   endif()
   set(CMAKE_CUDA_ARCHITECTURES ${architectures} CACHE STRING "Compute capabilities that the CUDA kernels are compiled for")

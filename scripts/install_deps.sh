@@ -4,7 +4,7 @@
 # Where they cannot be installed, conda-forge's packages of environment.yml go into build/conda (scripts/conda.sh).
 #
 # Ubuntu 24.04 has no package of libtorch: there pip puts the PyTorch of tests/python/pinned.txt into .pytorch/, where the
-# configuration finds it. If Torch_DIR or CMAKE_PREFIX_PATH is set, or .libtorch/ exists, that libtorch is used instead.
+# configuration finds it. A libtorch that Torch_DIR, CMAKE_PREFIX_PATH or the build names, or in .libtorch/, comes first.
 #
 #   scripts/install_deps.sh            what the build and the program need
 #   scripts/install_deps.sh --python   only what `pip install .` needs
@@ -88,14 +88,23 @@ installed=$(dpkg-query -W -f='${db:Status-Status} ${Package}, ${Provides}\n' |
   sed -n 's/^installed //p' | tr ',' '\n' | sed 's/^ *//; s/ .*//' | sort -u)
 root=$(cd "$(dirname "$0")/.." && pwd)
 pytorch=$root/.pytorch
-has_own_libtorch() { [[ -d $pytorch/torch || -d $root/.libtorch ]]; }
+has_own_libtorch() {
+  local prefix prefixes
+  IFS=: read -ra prefixes <<<"${CMAKE_PREFIX_PATH:-}"
+  for prefix in "${prefixes[@]}"; do
+    [[ ! -f $prefix/TorchConfig.cmake && ! -d $prefix/Torch && ! -d $prefix/share/cmake/Torch ]] || return 0
+  done
+  [[ -n ${Torch_DIR:-} || -d $pytorch/torch || -d $root/.libtorch ]] ||
+    grep -qsE '^GOSSAMER_TORCH_PACKAGE:\w+=/' "$root/build/release/CMakeCache.txt"
+}
+apt_has() { [[ -n $(apt-cache search --names-only "^$1\$") ]]; }
 missing=()
 for package in "${packages[@]}"; do
   grep -qxF -- "$package" <<<"$installed" && continue
   case $package in
-    libtorch-dev) { [[ -n ${Torch_DIR:-}${CMAKE_PREFIX_PATH:-} ]] || has_own_libtorch; } && continue ;;
+    libtorch-dev) has_own_libtorch && continue ;;
     clang-tidy) grep -qxF clang-tidy-22 <<<"$installed" && continue ;;
-    python3-torch) has_own_libtorch && continue ;;
+    python3-torch) has_own_libtorch && ! apt_has python3-torch && continue ;;
   esac
   missing+=("$package")
 done
@@ -131,15 +140,14 @@ apt() {
 apt update
 
 # The faster linter if the distribution has it, also beside an older one.
-if [[ " ${packages[*]} " == *" clang-tidy "* && -n $(apt-cache search --names-only '^clang-tidy-22$') ]] &&
-  ! grep -qxF clang-tidy-22 <<<"$installed"; then
+if [[ " ${packages[*]} " == *" clang-tidy "* ]] && apt_has clang-tidy-22 && ! grep -qxF clang-tidy-22 <<<"$installed"; then
   missing=("${missing[@]/%clang-tidy/clang-tidy-22}")
   [[ " ${missing[*]} " == *" clang-tidy-22 "* ]] || missing+=(clang-tidy-22)
 fi
 
 # Where apt has no libtorch it has no PyTorch for Python either.
 needs_pytorch=false
-if [[ " ${missing[*]} " =~ \ (libtorch-dev|python3-torch)\  && -z $(apt-cache search --names-only '^libtorch-dev$') ]]; then
+if [[ " ${missing[*]} " =~ \ (libtorch-dev|python3-torch)\  ]] && ! apt_has libtorch-dev; then
   kept=()
   for package in "${missing[@]}"; do
     case $package in

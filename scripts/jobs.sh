@@ -5,6 +5,7 @@
 #   scripts/jobs.sh [ROOT]     ROOT: a folder that stands for /
 set -euo pipefail
 root=${1:-}
+[[ -d $root/ ]] || { echo "usage: scripts/jobs.sh [ROOT]" >&2 && exit 2; }
 [[ ! ${CMAKE_BUILD_PARALLEL_LEVEL:-} =~ ^[1-9][0-9]*$ ]] || exec echo "$CMAKE_BUILD_PARALLEL_LEVEL"
 
 # Clusters set these for their jobs' threads, and nproc obeys them.

@@ -124,7 +124,7 @@ jobs:
           if-no-files-found: error
 
   draft-release:
-    needs: [tests, wheel, debian-package]
+    needs: [tests, ubuntu, wheel, debian-package]
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:

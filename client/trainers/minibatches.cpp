@@ -6,6 +6,7 @@
 #include <chrono>
 #include <numeric>
 #include <stdexcept>
+#include <system_error>
 #include <utility>
 
 namespace gossamer {
@@ -94,15 +95,19 @@ const Minibatches::Part& Minibatches::next() {
   return part_;
 }
 
-// If no thread can be started, next() does the work.
 void Minibatches::gather_ahead() {
   const std::span<const std::int64_t> next = upcoming();
   spare_.allocate(examples_->shape(), std::ssize(next));
-  ahead_ = std::async(
-      [room = spare_, examples = examples_, indices = std::vector(next.begin(), next.end())]() mutable {
-        const bool is_slow = gathers_slowly(room, *examples, indices);
-        return std::pair(std::move(room), is_slow);
-      });
+  try {
+    // Not the default policy: without a thread, libstdc++ would defer a function that it has moved from.
+    ahead_ = std::async(std::launch::async, [room = spare_, examples = examples_,
+                                             indices = std::vector(next.begin(), next.end())]() mutable {
+      const bool is_slow = gathers_slowly(room, *examples, indices);
+      return std::pair(std::move(room), is_slow);
+    });
+  } catch (const std::system_error&) {
+    expected_ = 0;  // next() does the work
+  }
 }
 
 void Minibatches::begin_epoch() {

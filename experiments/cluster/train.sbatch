@@ -6,8 +6,8 @@
 # queued again. NETWORK=10.0.0.0/16 (or names of interfaces) in the environment chooses the network.
 # If a rank dies, the job resumes by itself, at most RESTARTS (10) times.
 # With a GPU for each rank, and eight cores that decode its images:
-#   sbatch --ntasks-per-node 4 --gpus-per-node 4 --cpus-per-task 8 experiments/cluster/train.sbatch CONFIG \
-#     --run.out DIR --run.device cuda
+#   sbatch --nodes 1 --ntasks-per-node 4 --gpus-per-node 4 --cpus-per-task 8 experiments/cluster/train.sbatch \
+#     CONFIG --run.out DIR --run.device cuda
 #SBATCH --job-name=gossamer
 #SBATCH --nodes=2
 #SBATCH --ntasks-per-node=2
@@ -24,7 +24,8 @@ set -euo pipefail
 # Ranks are bound to whole cores, so Slurm must not count the threads of a core as CPUs (--hint above).
 keys=(--bind-to core --map-by "slot:PE=${SLURM_CPUS_PER_TASK:-1}")
 # Without a number, Open MPI 5.0.0 to 5.0.6 would divide the tasks by PE.
-[[ -z ${SLURM_NTASKS:-} ]] || keys+=(-n "$SLURM_NTASKS")
+tasks=${SLURM_NTASKS:-$((${SLURM_NNODES:-0} * ${SLURM_NTASKS_PER_NODE:-0}))}
+((tasks == 0)) || keys+=(-n "$tasks")
 if [[ -n ${NETWORK:-} ]]; then
   keys+=(--mca btl_tcp_if_include "$NETWORK" --mca oob_tcp_if_include "$NETWORK")
 fi

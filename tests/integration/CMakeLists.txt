@@ -66,7 +66,7 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
     gossamer_test(${test}_tests ${in_program} JOBS 3 LABELS integration mpi zmq TIMEOUT 600
       SOURCES ${test}_test.cpp SLOW ${slow_in_${test}})
   endforeach()
-  set_property(TEST matrix_tests three_ways_tests private_examples_tests released_tests APPEND PROPERTY LABELS short)
+  set_property(TEST matrix_tests three_ways_tests private_examples_tests APPEND PROPERTY LABELS short)
   set(as_released false)
   if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64" AND Torch_VERSION MATCHES "^1\\.13")
     set(as_released true)

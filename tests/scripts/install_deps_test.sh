@@ -75,9 +75,13 @@ status=0
 sed -i '/libtorch-dev\|python3-torch/d' "$work/packages"
 pretend apt-cache ':'
 pretend apt-get "echo \"\$*\" >>$work/calls"
-[[ -z $(Torch_DIR=/opt/torch "$script" --list) ]] || fail "Torch_DIR is not heeded"
-Torch_DIR=/opt/torch "$script" --tests >"$work/out"
-! grep -q torch "$work/calls" || fail "apt is asked for PyTorch: $(cat "$work/calls")"
+[[ -z $(Torch_DIR=/opt/torch "$script" --tests --list) ]] || fail "Torch_DIR is not heeded"
+mkdir -p "$work/own/share/cmake/Torch" "$work/tree/build/release"
+[[ -z $(CMAKE_PREFIX_PATH=/opt/mpi:$work/own "$script" --list) ]] || fail "CMAKE_PREFIX_PATH is not heeded"
+[[ $(CMAKE_PREFIX_PATH=/opt/mpi "$script" --list) == libtorch-dev ]] || fail "a prefix without libtorch counts"
+echo GOSSAMER_TORCH_PACKAGE:PATH=/opt/torch >"$work/tree/build/release/CMakeCache.txt"
+[[ -z $("$script" --tests --list) ]] || fail "the PyTorch of the quickstart's --torch is not heeded"
+rm -r "$work/tree/build"
 
 pytorch=$work/tree/.pytorch
 mkdir -p "$pytorch/bin" "$work/tree/tests/python"
@@ -96,5 +100,5 @@ pretend ../tree/.pytorch/bin/python "echo \"\$*\" >>$work/pip
   [ \$# = 4 ] && mkdir -p $pytorch/lib/python3.12/site-packages/torch/lib"
 "$script" --tests >"$work/out"
 [[ $(tail -n 1 "$work/pip") == "-m pip install torch==9.9.9" && -d $pytorch/torch/lib ]] || fail "pip got: $(cat "$work/pip")"
-grep -q ' python3-venv ' "$work/calls" || fail "apt was not asked for python3-venv"
+grep -q -- '--no-install-recommends python3-venv -o' "$work/calls" || fail "apt got: $(cat "$work/calls")"
 [[ -z $("$script" --tests --list) ]] || fail "still missing: $("$script" --tests --list)"

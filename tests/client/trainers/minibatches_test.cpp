@@ -1,6 +1,7 @@
 #include "client/trainers/minibatches.h"
 
 #include <gtest/gtest.h>
+#include <pthread.h>
 #include <torch/torch.h>
 
 #include <algorithm>
@@ -93,6 +94,22 @@ TEST(Minibatches, AThreadReadsTheSamePartsAheadAndNoMore) {
   ahead.end_prefetch();
   EXPECT_EQ(files->left, 0);
   EXPECT_NE(files->reader.load(), std::this_thread::get_id());
+}
+
+TEST(Minibatches, AreTheSameIfNoThreadCanStart) {
+  pthread_attr_t usual, too_large;
+  ASSERT_EQ(pthread_getattr_default_np(&usual), 0);
+  pthread_attr_init(&too_large);
+  pthread_attr_setstacksize(&too_large, std::size_t{1} << 60U);
+  const auto files = std::make_shared<SlowFiles>(33);
+  Minibatches plain, ahead;
+  plain.start(indexed(23), 10, stream(0));
+  ahead.start(files, 10, stream(0));
+  ahead.prefetch(4);
+  ASSERT_EQ(pthread_setattr_default_np(&too_large), 0);
+  EXPECT_EQ(take(ahead, 4), take(plain, 4));
+  pthread_setattr_default_np(&usual);
+  EXPECT_EQ(files->reader.load(), std::this_thread::get_id());
 }
 
 TEST(Minibatches, TheThreadsFailureComesWithItsBatch) {

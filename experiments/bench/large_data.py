@@ -4,9 +4,9 @@
     experiments/bench/large_data.py PROGRAM [growth] [full] [crops] [cores] [centre] [--photos FOLDER]
 
 growth: memory and start of two ranks, for a set and its tenfold. full: the same for 1.28 million pictures and an array
-of 40 GB. crops: random resized crops per CPU second, beside torchvision. cores: such crops per second, on a rank with one
-core and with two. centre: the classes of a pretrained ResNet-18, beside timm's transform. FOLDER has JPEGs in place of
-generated ones; centre needs it. Needs torchvision and timm.
+of 40 GB. crops: random resized crops per CPU second, beside torchvision. cores: such crops per second, on a rank with
+one core and with two. centre: the classes of a pretrained ResNet-18, beside timm's transform. FOLDER has JPEGs in place
+of generated ones; centre needs it. Needs torchvision and timm.
 """
 import argparse
 import contextlib

@@ -72,7 +72,7 @@ class Scales(InFolder):
 
     def test_a_trained_module_keeps_its_scale(self):
         torch.manual_seed(1)
-        torch.jit.script(torch.nn.Linear(2, 2)).save("net.pt")
+        torch.jit._script.script(torch.nn.Linear(2, 2)).save("net.pt")
         self.first(f"{TABLE} --model.file net.pt --data.standardize true")
         self.assert_predicts_as_before(self.say(f"simulate {TABLE} {STILL} --model.file first/model.pt"), "pt")
 

@@ -209,7 +209,7 @@ class Long(Regressions):
                 return self.fc(x) * (1e39 if len(x) == 25 and bool(self.fc.weight.abs().sum() > .8) else 10.)
 
         x, y = self.write_sites()
-        torch.jit.script(Steep()).save("net.pt")
+        torch.jit._script.script(Steep()).save("net.pt")
         keys, cluster = self.peers("ring").replace("model.name logistic", "model.file net.pt"), self.new_path()
         simulated = self.converged(keys)
         self.assert_near(simulated, newton(x, y) / 10)
@@ -258,7 +258,8 @@ class Long(Regressions):
         self.write_sites()
         for layer, refusal in ((torch.nn.Dropout(.1), "dropout"), (torch.nn.BatchNorm1d(3), "batch norm"),
                                (torch.nn.Tanh(), None)):
-            torch.jit.script(torch.nn.Sequential(torch.nn.Linear(4, 3), layer, torch.nn.Linear(3, 2))).save("net.pt")
+            net = torch.nn.Sequential(torch.nn.Linear(4, 3), layer, torch.nn.Linear(3, 2))
+            torch.jit._script.script(net).save("net.pt")
             folder = self.new_path()
             keys = f"{TABLE.replace('model.name logistic', 'model.file net.pt')} --run.rounds 10 --run.out {folder}"
             said = self.finish(self.start("simulate", keys), code=2 if refusal else 0)
@@ -280,7 +281,7 @@ class Long(Regressions):
         self.write_sites()
         module = Fragile(4, 2)
         torch.nn.init.zeros_(module.bias)
-        torch.jit.script(module).save("net.pt")
+        torch.jit._script.script(module).save("net.pt")
         keys = f"{TABLE.replace('model.name logistic', 'model.file net.pt')} --run.out {self.new_path()}"
         self.assertIn("has moved", self.finish(self.start("simulate", keys), code=3))
 

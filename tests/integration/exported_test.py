@@ -229,7 +229,7 @@ class Training(Exported):
         self.assertEqual(model_in(self.top / "out"), first)
 
     def test_it_teaches_as_its_torchscript_does(self):
-        torch.jit.script(made(Digits)).save("teacher.pt")
+        torch.jit._script.script(made(Digits)).save("teacher.pt")
         models = []
         for teacher in file_of(Digits), "teacher.pt":
             self.train_on(file_of(Images), f"{DIGITS} --distillation.teacher {teacher}")

@@ -23,7 +23,7 @@ def edit(old, new):
 
 
 def save(module, name="net.pt"):
-    torch.jit.script(module).save(name)
+    torch.jit._script.script(module).save(name)
     return "--model.file", name
 
 

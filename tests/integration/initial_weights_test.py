@@ -62,7 +62,7 @@ class InitialWeights(Runs):
 
     def module_and_other_weights(self):
         net = Net()
-        torch.jit.script(net).save(str(self.top / "net.pt"))
+        torch.jit._script.script(net).save(str(self.top / "net.pt"))
         for tensor in net.first.weight, net.first.bias, net.norm.running_mean:
             nn.init.normal_(tensor)
         return net
@@ -100,7 +100,7 @@ class InitialWeights(Runs):
         save_safetensors({name: tensor for name, tensor in state.items() if tensor.is_floating_point()},
                          self.top / "half.safetensors")
         run = self.simulate("--model.file net.pt --model.initial half.safetensors --run.rounds 0")
-        found = torch.jit.load(str(run / "model.pt")).state_dict()
+        found = torch.jit._serialization.load(str(run / "model.pt")).state_dict()
         for name in "first.weight", "second.weight", "first.bias", "norm.running_mean":
             self.assertTrue(torch.equal(found[name], net.state_dict()[name].half().float()), name)
         self.assertTrue(torch.equal(found["base.weight"], net.base.weight))
@@ -108,7 +108,7 @@ class InitialWeights(Runs):
     def test_a_fleet_starts_as_from_a_module_with_those_weights(self):
         net = self.module_and_other_weights()
         torch.save(net.state_dict(), self.top / "state.pt")
-        torch.jit.script(net).save(str(self.top / "whole.pt"))
+        torch.jit._script.script(net).save(str(self.top / "whole.pt"))
         keys, address = f"{self.data} --run.rounds 2 --model.file {self.top}/net.pt", address_of(self.free_port())
         self.finish(self.launch(f"server {keys} --model.initial {self.top}/state.pt --run.out {self.top}/fleet "
                                 f"--server.listen {address}"),

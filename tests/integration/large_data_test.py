@@ -69,7 +69,7 @@ class LargeRuns(Runs):
 
     def module(self, module):
         file = self.new_path().with_suffix(".pt")
-        torch.jit.script(module).save(str(file))
+        torch.jit._script.script(module).save(str(file))
         return file
 
     def has_one_line_on(self, file):

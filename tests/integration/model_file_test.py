@@ -281,7 +281,7 @@ class Long(ModelFiles):
 
     def test_a_torchscript_module_stands_alone(self):
         import torch
-        torch.jit.script(torch.nn.Sequential(torch.nn.Linear(4, 2))).save(str(self.top / "net.pt"))
+        torch.jit._script.script(torch.nn.Sequential(torch.nn.Linear(4, 2))).save(str(self.top / "net.pt"))
         self.write("rows.csv", patients(11))
         self.say("simulate --data.dataset csv --data.path rows.csv --data.clients 1 --data.standardize true "
                  "--data.missing mean --model.file net.pt --run.rounds 3 --run.out run")
@@ -290,7 +290,7 @@ class Long(ModelFiles):
         for name in ("net.pt", "rows.csv"):
             (self.top / name).unlink()
         extra = {"gossamer.json": ""}
-        module = torch.jit.load(str(self.top / "alone.pt"), _extra_files=extra)
+        module = torch.jit._serialization.load(str(self.top / "alone.pt"), _extra_files=extra)
         self.assertEqual(json.loads(extra["gossamer.json"]), description)
         np.testing.assert_array_equal(module.state_dict()["0.weight"], weights["0.weight"])
         expected = MANUAL["predict"](description, {f"fc{name[1:]}": value for name, value in weights.items()},

@@ -36,7 +36,7 @@ class Sites(Runs):
 
     def module(self, *layers):
         path = self.new_path()
-        torch.jit.script(torch.nn.Sequential(*layers)).save(str(path))
+        torch.jit._script.script(torch.nn.Sequential(*layers)).save(str(path))
         return f"--model.file {path}"
 
     def serve(self, keys):

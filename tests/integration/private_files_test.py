@@ -30,10 +30,10 @@ class Lookup(nn.Module):
         self.table = nn.Embedding(20, 2)
     def forward(self, x):
         return self.table(x[:, 0].abs().long())
-torch.jit.script(Lookup()).save("lookup.pt")
+torch.jit._script.script(Lookup()).save("lookup.pt")
 frozen = nn.Sequential(nn.Linear(2, 3).requires_grad_(False), nn.Linear(3, 2))
-torch.jit.script(frozen).save("frozen.pt")
-torch.jit.script(nn.Sequential(nn.Linear(2, 3), nn.BatchNorm1d(3), nn.Linear(3, 2))).save("norm.pt")
+torch.jit._script.script(frozen).save("frozen.pt")
+torch.jit._script.script(nn.Sequential(nn.Linear(2, 3), nn.BatchNorm1d(3), nn.Linear(3, 2))).save("norm.pt")
 """
 
 

@@ -148,7 +148,7 @@ class SynchronousSgd(Recipes):
         net, text = Gpt(), torch.randint(23, (15, 9))
         x, y = text[:, :-1], text[:, 1:]
         np.savez(self.top / "text.npz", x_train=x, y_train=y, x_test=x, y_test=y)
-        torch.jit.script(net).save(self.top / "gpt.pt")
+        torch.jit._script.script(net).save(self.top / "gpt.pt")
         self.finish(self.launch(
             f"train {SYNC_SGD} --data.path {self.top}/text.npz --data.target classes --data.classes 23 --model.file "
             f"{self.top}/gpt.pt --client.optimizer adamw --client.lr 0.01 --client.weight_decay 0.1 --run.rounds 10 "
@@ -161,7 +161,7 @@ class SynchronousSgd(Recipes):
             nn.functional.cross_entropy(net(x).flatten(0, 1), y.flatten()).backward()
             self.assertGreater(nn.utils.clip_grad_norm_(net.parameters(), 0.3), 0.3)
             optimizer.step()
-        ours = torch.jit.load(self.top / "run" / "model.pt").state_dict()
+        ours = torch.jit._serialization.load(self.top / "run" / "model.pt").state_dict()
         gap = max((ours[name] - value).abs().max().item() for name, value in net.state_dict().items())
         print(f"largest difference to PyTorch: {gap:.1e}")
         self.assertLess(gap, 1e-4)

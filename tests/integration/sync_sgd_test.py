@@ -53,7 +53,7 @@ class OneProcess(SyncSgd):
         y[np.arange(16) >= np.array(lengths)[:, None]] = -100
         np.savez(self.top / "rows.npz", x_train=x, y_train=y, x_test=x, y_test=y)
         torch.manual_seed(1)
-        torch.jit.script(Tagger()).save(str(self.top / "tagger.pt"))
+        torch.jit._script.script(Tagger()).save(str(self.top / "tagger.pt"))
         folder = self.new_path()
         self.finish(self.launch(f"simulate --model.file {self.top}/tagger.pt --data.path {self.top}/rows.npz "
                                 "--data.target classes --data.classes 3 --cohort.fraction 1 --run.rounds 2 "

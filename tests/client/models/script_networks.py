@@ -91,5 +91,5 @@ NETWORKS = {
     "own_layout": network(NeedsChannelsLast()),
 }
 for name, module in NETWORKS.items():
-    torch.jit.script(module).save(f"{sys.argv[1]}/{name}.scripted")
-    torch.jit.trace(module.eval(), EXAMPLE, check_trace=False).save(f"{sys.argv[1]}/{name}.traced")
+    torch.jit._script.script(module).save(f"{sys.argv[1]}/{name}.scripted")
+    torch.jit._trace.trace(module.eval(), EXAMPLE, check_trace=False).save(f"{sys.argv[1]}/{name}.traced")

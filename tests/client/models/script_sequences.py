@@ -63,8 +63,9 @@ class Parallel(nn.Module):
 
 torch.manual_seed(0)
 for name, make in (("nested", nested), ("written", Written), ("tied", tied), ("parallel", Parallel)):
-    torch.jit.script(make()).save(f"{sys.argv[1]}/{name}.scripted")
-    torch.jit.trace(make(), torch.rand(4, 3, 12, 14), check_trace=False).save(f"{sys.argv[1]}/{name}.traced")
+    torch.jit._script.script(make()).save(f"{sys.argv[1]}/{name}.scripted")
+    traced = torch.jit._trace.trace(make(), torch.rand(4, 3, 12, 14), check_trace=False)
+    traced.save(f"{sys.argv[1]}/{name}.traced")
 
 # One module in archives that PyTorch did not write so.
 with zipfile.ZipFile(f"{sys.argv[1]}/tied.scripted") as archive:

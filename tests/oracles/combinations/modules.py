@@ -16,6 +16,6 @@ for name, row_norm, image_norm in (("plain", nn.Identity, nn.Identity), ("norm",
     images = OrderedDict(conv=nn.Conv2d(1, 3, 5, stride=4), norm=image_norm(3), act=nn.ReLU(),
                          flat=nn.Flatten(), drop=nn.Dropout(0.2), fc2=nn.Linear(108, 10))
     for kind, layers in (("rows", rows), ("images", images)):
-        torch.jit.script(nn.Sequential(layers)).save(f"{folder}/{kind}_{name}.pt")
+        torch.jit._script.script(nn.Sequential(layers)).save(f"{folder}/{kind}_{name}.pt")
 tokens = OrderedDict(fc1=nn.Embedding(10, 6), drop=nn.Dropout(0.2), fc2=nn.Linear(6, 10))
-torch.jit.script(nn.Sequential(tokens)).save(f"{folder}/tokens.pt")
+torch.jit._script.script(nn.Sequential(tokens)).save(f"{folder}/tokens.pt")

@@ -33,5 +33,5 @@ class Mixing(nn.Module):
 
 
 torch.manual_seed(1)
-torch.jit.script(Picky(int(sys.argv[2]), int(sys.argv[3]))).save(sys.argv[1])
-torch.jit.script(Mixing(int(sys.argv[2]), int(sys.argv[3]))).save(sys.argv[1] + ".mixing")
+torch.jit._script.script(Picky(int(sys.argv[2]), int(sys.argv[3]))).save(sys.argv[1])
+torch.jit._script.script(Mixing(int(sys.argv[2]), int(sys.argv[3]))).save(sys.argv[1] + ".mixing")

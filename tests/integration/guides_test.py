@@ -63,6 +63,8 @@ class Guides(PageTest):
         self.follow("shards", lambda script: script + "\nwait")
 
     def test_experiments(self):
+        if "built with Chart.js" not in self.shell("gossamer --version"):
+            self.skipTest("built without Chart.js")
         self.save(Page("docs/experiments.md"), "experiment compressors.experiment")
         self.follow("experiments")
         self.assert_draws("report/curves.svg", "int8", "terngrad", "one")

@@ -3,6 +3,7 @@
 
 import gzip
 import os
+import re
 import resource
 import stat
 import subprocess
@@ -25,6 +26,8 @@ class Inputs(Runs):
         done = subprocess.run([PROGRAM, *map(str, words)], cwd=self.top, text=True, timeout=LIMIT_S,
                               env={"PATH": ""} if "preexec_fn" in more else None,
                               stderr=subprocess.PIPE, **{"stdout": subprocess.PIPE, **more})
+        if "preexec_fn" in more and re.search(r"lib(cu|nccl|nv|torch_cuda)\S*: (failed to|cannot) map", done.stderr):
+            self.skipTest("CUDA's libraries do not load within this limit")
         self.assertEqual(done.returncode, code, done.stderr)
         return done
 

@@ -264,7 +264,7 @@ short() {
   mapfile -t targets < <(binaries_of -L short)
   compile release gossamer_c preloaded "${targets[@]}" && run_quick_tests -L short
   left_out=(--note "Left out: readers of data, users' modules, sites, killed processes, pipelines, the mock GPU, most of the Python
-package, the manual and the oracles. scripts/test.sh --full runs them too, in about four times as long.")
+package, the manual and the oracles. scripts/test.sh --full runs them too, and takes several times as long.")
 }
 
 # only REGEX[:CASES] RUNS

@@ -17,6 +17,8 @@ TEST_P(TrainerAndKernels, GiveTheModelOfTheCpu) {
                                           {"run.rounds", "2"},
                                           {"client.local_steps", "2"},
                                           {"server.shards", "2"}};
+  // So short a run would send signs, which have no kernels.
+  if (keys["compression.up"] == "dgc") keys["compression.dgc.values"] = "floats";
   const Outcome on_cpu = simulate(keys, 1);
   EXPECT_THAT(fibres::record().launched, testing::IsEmpty());
   keys["run.device"] = "cuda:1";
@@ -37,9 +39,9 @@ TEST(UnfitKernels, LeaveTheCompressionToTheCpu) {
   const Outcome by_kernels = simulate(keys, 2);
   fibres::record().launched.clear();
   fibres::refuse_kernels();
-  testing::internal::CaptureStderr();
+  testing::internal::CaptureStdout();
   const Outcome by_cpu = simulate(keys, 2);
-  EXPECT_THAT(testing::internal::GetCapturedStderr(), testing::HasSubstr("kernels cannot run on cuda:0"));
+  EXPECT_THAT(testing::internal::GetCapturedStdout(), testing::HasSubstr("kernels cannot run on cuda:0"));
   EXPECT_THAT(fibres::record().launched, testing::IsEmpty());
   EXPECT_EQ(by_cpu.model, by_kernels.model);
 }

@@ -32,6 +32,16 @@ write "$PWD"
 [[ $(written | xargs) == 'gossamer/core/new.h gossamer/core/old.h gossamer/detail/core/deeper.h gossamer/detail/core/inner.h' ]] ||
   fail "written: $(written)"
 c++ -fsyntax-only -I "$work/include" -x c++ - <<<'#include <gossamer/core/old.h>' || fail "old.h does not compile"
-rm core/old.h
+
+before=$(written)
+mkdir core/one core/two
+mv core/new.h core/one/
+sed -i 's|core/new.h|core/one/new.h|' core/old.h
+write "$PWD"
+[[ $(written) == "$before" ]] || fail "after a move: $(written)"
+c++ -fsyntax-only -I "$work/include" -x c++ - <<<'#include <gossamer/core/old.h>' || fail "a moved header is not found"
+cp core/one/new.h core/two/
+if write "$PWD" 2>"$work/log"; then fail "one of two headers was taken for core/new.h"; fi
+rm core/two/new.h core/old.h
 if write "$PWD" 2>"$work/log"; then fail "a released header may vanish"; fi
 grep -q 'core/old.h is missing' "$work/log" || fail "it says: $(<"$work/log")"

@@ -10,9 +10,9 @@
 #include "cli/help/help.h"
 #include "cli/init/plain_guesses.h"
 #include "core/error.h"
-#include "core/key_hint.h"
 #include "core/run_folder.h"
 #include "core/settings/config_file.h"
+#include "core/settings/key_hint.h"
 #include "core/text.h"
 
 namespace gossamer {

@@ -6,7 +6,7 @@
 #include "client/machine_fault.h"
 #include "client/models/torch_reason.h"
 #include "core/error.h"
-#include "core/printable.h"
+#include "core/text/printable.h"
 
 namespace gossamer {
 namespace {

@@ -21,7 +21,7 @@
 #include "client/models/model_options.h"
 #include "client/models/torchscript/module_checksum.h"
 #include "client/trainers/federated_model.h"
-#include "core/cohort_size.h"
+#include "core/cohort/cohort_size.h"
 #include "core/logging.h"
 #include "core/resumed_folder.h"
 #include "core/settings/added_methods.h"

@@ -9,9 +9,9 @@
 
 #include "core/error.h"
 #include "core/files.h"
-#include "core/key_hint.h"
-#include "core/key_scope.h"
 #include "core/settings/config_file.h"
+#include "core/settings/key_hint.h"
+#include "core/settings/key_scope.h"
 #include "core/text.h"
 #include "engine/rules/feature_pairs.h"
 

@@ -5,8 +5,8 @@
 
 #include "cli/fleet/standby.h"
 #include "cli/load.h"
-#include "core/end_process.h"
 #include "core/error.h"
+#include "core/system/end_process.h"
 
 int main(int argc, char** argv) {
   gossamer::Standby standby{argv, std::nullopt};

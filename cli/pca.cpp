@@ -13,7 +13,7 @@
 #include "client/principal_components.h"
 #include "core/error.h"
 #include "core/files.h"
-#include "core/not_covered.h"
+#include "core/settings/not_covered.h"
 #include "core/text.h"
 
 namespace gossamer {

@@ -15,10 +15,10 @@
 #include "cli/list.h"
 #include "cli/plot.h"
 #include "cli/stop_signal.h"
-#include "core/end_process.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
+#include "core/system/end_process.h"
 #include "core/tuning.h"
 #include "engine/configuration.h"
 

@@ -9,7 +9,7 @@
 #include "comms/collectives/zmq_link_source.h"
 #include "comms/final_model.h"
 #include "core/error.h"
-#include "core/run_ended.h"
+#include "core/errors/run_ended.h"
 #include "core/settings/agreed_digest.h"
 #include "engine/emulated_network.h"
 #include "engine/limits.h"

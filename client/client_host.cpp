@@ -6,10 +6,10 @@
 #include "client/site_sums.h"
 #include "client/turn_guard.h"
 #include "core/logging.h"
-#include "core/memory.h"
-#include "core/processors.h"
 #include "core/settings/agreed_digest.h"
 #include "core/settings/sync_kind.h"
+#include "core/system/memory.h"
+#include "core/system/processors.h"
 #include "privacy/sum_wire.h"
 
 namespace gossamer {

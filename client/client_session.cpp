@@ -10,9 +10,9 @@
 #include "comms/device_waits.h"
 #include "comms/final_model.h"
 #include "comms/peer_codec.h"
+#include "core/errors/run_ended.h"
 #include "core/logging.h"
-#include "core/run_ended.h"
-#include "core/skip.h"
+#include "core/notes/skip.h"
 
 namespace gossamer {
 namespace {

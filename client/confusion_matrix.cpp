@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cstdio>
 
-#include "core/printable.h"
+#include "core/text/printable.h"
 
 namespace gossamer {
 namespace {

@@ -4,7 +4,7 @@
 
 #include "client/descriptions.h"
 #include "core/error.h"
-#include "core/parsing.h"
+#include "core/text/parsing.h"
 
 namespace gossamer {
 namespace {

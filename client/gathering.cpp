@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
-#include "core/processors.h"
 #include "core/system/input_memory.h"
 #include "core/system/launcher.h"
+#include "core/system/processors.h"
 
 namespace gossamer {
 namespace {

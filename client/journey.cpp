@@ -9,7 +9,7 @@
 #include "comms/topologies/topology.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/skip.h"
+#include "core/notes/skip.h"
 #include "privacy/privacy_plan.h"
 
 namespace gossamer {

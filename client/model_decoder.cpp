@@ -7,8 +7,8 @@
 #include "comms/codec.h"
 #include "comms/work_settings.h"
 #include "compression/pruning/mask_code.h"
-#include "core/pruning_plan.h"
-#include "core/strategy_rules.h"
+#include "core/settings/pruning_plan.h"
+#include "core/settings/strategy_rules.h"
 #include "privacy/secure_sum/settings.h"
 
 namespace gossamer {

@@ -5,7 +5,7 @@
 
 #include "client/datasets/shared_scale.h"
 #include "client/replica.h"
-#include "core/line_search.h"
+#include "core/settings/line_search.h"
 
 namespace gossamer {
 namespace {

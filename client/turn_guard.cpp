@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "core/logging.h"
+#include "core/notes/skip.h"
 #include "core/settings/agreed_digest.h"
-#include "core/skip.h"
 
 namespace gossamer {
 

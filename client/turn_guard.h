@@ -6,8 +6,8 @@
 #include <optional>
 
 #include "client/sum_folder.h"
+#include "core/cohort/turn_list.h"
 #include "core/result.h"
-#include "core/turn_list.h"
 
 namespace gossamer {
 

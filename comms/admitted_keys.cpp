@@ -9,7 +9,7 @@
 #include "comms/curve_keys.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/parsing.h"
+#include "core/text/parsing.h"
 
 namespace gossamer {
 namespace {

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "core/buffers.h"
-#include "core/notes.h"
+#include "core/notes/notes.h"
 #include "core/result.h"
 #include "core/types.h"
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "comms/frame.h"
-#include "core/peer_note.h"
+#include "core/notes/peer_note.h"
 #include "core/result.h"
 #include "core/search_report.h"
 #include "core/update.h"

@@ -29,7 +29,7 @@
 #include "comms/zmq_wire.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/processors.h"
+#include "core/system/processors.h"
 #include "core/text.h"
 
 namespace gossamer {

@@ -10,7 +10,7 @@
 #include "compression/shrunk.h"
 #include "compression/travelling_part.h"
 #include "core/error.h"
-#include "core/method_table.h"
+#include "core/settings/method_table.h"
 #include "core/tensors/narrow_form.h"
 
 namespace gossamer {

@@ -6,7 +6,7 @@
 #include "compression/pruning/packed_compressor.h"
 #include "compression/pruning/packing.h"
 #include "compression/pruning/prunable.h"
-#include "core/pruning_plan.h"
+#include "core/settings/pruning_plan.h"
 
 namespace gossamer {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "core/error.h"
-#include "core/strategy_rules.h"
+#include "core/settings/strategy_rules.h"
 
 namespace gossamer {
 

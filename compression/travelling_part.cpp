@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "core/strategy_rules.h"
+#include "core/settings/strategy_rules.h"
 
 namespace gossamer {
 namespace {

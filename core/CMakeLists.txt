@@ -2,19 +2,19 @@ set(sources
   buffers.cpp
   checkpoint.cpp
   checksum.cpp
-  control_groups.cpp
+  system/control_groups.cpp
   feature_sums.cpp
   files.cpp
   ini.cpp
-  key_hint.cpp
+  settings/key_hint.cpp
   layout.cpp
   logging.cpp
-  memory.cpp
+  system/memory.cpp
   metrics.cpp
-  notes.cpp
+  notes/notes.cpp
   options.cpp
-  processors.cpp
-  plain_text.cpp
+  system/processors.cpp
+  text/plain_text.cpp
   progress.cpp
   registry.cpp
   rng.cpp
@@ -24,31 +24,31 @@ set(sources
   tuning.cpp
   system/launcher.cpp
   system/folder_lock.cpp
-  not_covered.cpp
+  settings/not_covered.cpp
   metrics/class_scores.cpp
   evaluator.cpp
   metrics/event_file.cpp
   system/input_memory.cpp
   metrics/measures.cpp
-  printable.cpp
-  run_recorder.cpp
+  text/printable.cpp
+  metrics/run_recorder.cpp
   tensors/safetensors.cpp
   metrics/score_histogram.cpp
   metrics/site_report.cpp
-  key_scope.cpp
+  settings/key_scope.cpp
   metrics/named_metrics.cpp
   tensors/tensor_type.cpp
   settings/config_file.cpp
   settings/listing.cpp
   tensors/value_range.cpp
   tensors/mask.cpp
-  pruning_plan.cpp
+  settings/pruning_plan.cpp
   system/file_mapping.cpp
   metrics/followed_metric.cpp
   metrics/metric_reductions.cpp
   byte_source.cpp
   tensors/narrow_form.cpp
-  turn_list.cpp
+  cohort/turn_list.cpp
   metrics/stopwatch.cpp
   settings/added_methods.cpp
   settings/sync_kind.cpp)

@@ -4,7 +4,7 @@
 #include <cmath>
 
 #include "core/evaluator.h"
-#include "core/notes.h"
+#include "core/notes/notes.h"
 
 namespace gossamer {
 

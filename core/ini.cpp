@@ -8,11 +8,11 @@
 
 #include "core/error.h"
 #include "core/files.h"
-#include "core/parsing.h"
-#include "core/plain_text.h"
-#include "core/printable.h"
 #include "core/settings/pasted_text.h"
 #include "core/system/input_memory.h"
+#include "core/text/parsing.h"
+#include "core/text/plain_text.h"
+#include "core/text/printable.h"
 
 namespace gossamer {
 namespace {

@@ -10,8 +10,8 @@
 #include <atomic>
 #include <memory>
 
-#include "core/log_sink.h"
-#include "core/printable.h"
+#include "core/system/log_sink.h"
+#include "core/text/printable.h"
 
 namespace gossamer {
 namespace {

@@ -9,8 +9,8 @@
 
 #include "core/error.h"
 #include "core/evaluator.h"
-#include "core/json_depth.h"
-#include "core/recorder_state.h"
+#include "core/metrics/recorder_state.h"
+#include "core/text/json_depth.h"
 
 namespace gossamer {
 namespace {

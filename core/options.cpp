@@ -8,10 +8,10 @@
 
 #include "core/error.h"
 #include "core/ini.h"
-#include "core/key_hint.h"
-#include "core/key_scope.h"
-#include "core/parsing.h"
+#include "core/settings/key_hint.h"
+#include "core/settings/key_scope.h"
 #include "core/text.h"
+#include "core/text/parsing.h"
 
 namespace gossamer {
 namespace {

@@ -106,7 +106,7 @@ class OptionSchema {
   // A key of a method that another chooser offers too is added once for each.
   void add(OptionSpec spec);
   const OptionSpec* find(std::string_view key) const;
-  // The known key that an unknown one means, for "did you mean" (core/key_hint.h).
+  // The known key that an unknown one means, for "did you mean" (core/settings/key_hint.h).
   const std::string& nearest(std::string_view key) const;
   const std::vector<OptionSpec>& specs() const noexcept { return specs_; }
 

@@ -5,7 +5,7 @@
 #include <variant>
 
 #include "core/types.h"
-#include "core/failure.h"
+#include "core/errors/failure.h"
 
 namespace gossamer {
 

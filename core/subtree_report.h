@@ -4,7 +4,7 @@
 #include <array>
 #include <cmath>
 
-#include "core/notes.h"
+#include "core/notes/notes.h"
 
 namespace gossamer {
 

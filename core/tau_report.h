@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <span>
 
-#include "core/notes.h"
+#include "core/notes/notes.h"
 
 namespace gossamer {
 

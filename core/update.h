@@ -7,7 +7,7 @@
 
 #include "core/buffers.h"
 #include "core/device_floats.h"
-#include "core/notes.h"
+#include "core/notes/notes.h"
 #include "core/types.h"
 
 namespace gossamer {

@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "core/notes.h"
+#include "core/notes/notes.h"
 
 namespace gossamer {
 

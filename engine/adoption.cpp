@@ -8,9 +8,9 @@
 
 #include "comms/describing.h"
 #include "core/error.h"
-#include "core/key_scope.h"
-#include "core/pooled_data.h"
 #include "core/settings/agreed_digest.h"
+#include "core/settings/key_scope.h"
+#include "core/settings/pooled_data.h"
 #include "core/text.h"
 #include "engine/limits.h"
 #include "engine/rules/configuration_checks.h"

@@ -27,9 +27,9 @@ std::optional<RunDescription> ask_server(const Options& given, const std::functi
                                          bool skips_ended_run = false);
 #endif
 
-// `given` with the server's keys, each by its scope (core/key_scope.h); not resolved yet. It needs neither
-// data nor module. Throws ConfigError for a contradiction, "client.lr = 0.05 here, 0.1 at the server; leave
-// it out", and as check_site_privacy() does.
+// `given` with the server's keys, each by its scope (core/settings/key_scope.h); not resolved yet. It needs
+// neither data nor module. Throws ConfigError for a contradiction, "client.lr = 0.05 here, 0.1 at the server;
+// leave it out", and as check_site_privacy() does.
 Options adopt(const Options& of_site, const RunDescription& run);
 
 // Throws ConfigError that names the key or the tensor in which a resolved site differs from the server.

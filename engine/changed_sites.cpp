@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "core/logging.h"
-#include "core/pooled_data.h"
 #include "core/resumed_folder.h"
+#include "core/settings/pooled_data.h"
 #include "engine/rules/configuration_checks.h"
 
 namespace gossamer {

@@ -5,7 +5,7 @@
 #include "comms/topologies/topology.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/strategy_rules.h"
+#include "core/settings/strategy_rules.h"
 #include "server/phases/registry.h"
 #include "server/sharded_coordinator.h"
 

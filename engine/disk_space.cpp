@@ -6,7 +6,7 @@
 
 #include "comms/topologies/topology.h"
 #include "compression/structured_updates.h"
-#include "core/cohort_size.h"
+#include "core/cohort/cohort_size.h"
 #include "core/logging.h"
 #include "core/settings/sync_kind.h"
 #include "core/tensors/narrow_form.h"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "core/not_covered.h"
+#include "core/settings/not_covered.h"
 #include "engine/configuration.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"

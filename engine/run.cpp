@@ -7,10 +7,10 @@
 #include <utility>
 
 #include "client/trainers/learning_rate.h"
-#include "core/data_error.h"
 #include "core/error.h"
-#include "core/line_search.h"
+#include "core/errors/data_error.h"
 #include "core/logging.h"
+#include "core/settings/line_search.h"
 #include "engine/configuration.h"
 #include "engine/coordinators.h"
 #include "engine/rules/notices.h"

@@ -12,9 +12,9 @@
 #include "core/evaluator.h"
 #include "core/layout.h"
 #include "core/metrics.h"
+#include "core/metrics/spent_epsilons.h"
 #include "core/options.h"
 #include "core/run_folder.h"
-#include "core/spent_epsilons.h"
 
 namespace gossamer {
 

@@ -6,7 +6,7 @@
 #include "client/trainers/client_options.h"
 #include "comms/topologies/topology.h"
 #include "compression/compressor.h"
-#include "core/pruning_plan.h"
+#include "core/settings/pruning_plan.h"
 #include "engine/configuration.h"
 #include "pipeline/cut_codec.h"
 #include "pipeline/plan.h"

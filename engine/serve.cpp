@@ -10,7 +10,7 @@
 #include "compression/shrunk.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/pruning_plan.h"
+#include "core/settings/pruning_plan.h"
 #include "core/tensors/narrow_form.h"
 #include "engine/adoption.h"
 #include "engine/changed_sites.h"

@@ -5,7 +5,7 @@
 
 #include "client/saved_states.h"
 #include "core/error.h"
-#include "core/pruning_plan.h"
+#include "core/settings/pruning_plan.h"
 #include "engine/coordinators.h"
 #include "server/strategy/strategy.h"
 #include "simulation/peer_loop.h"

@@ -6,9 +6,9 @@
 #include <string_view>
 
 #include "core/error.h"
-#include "core/key_scope.h"
-#include "core/not_covered.h"
-#include "core/split_learning.h"
+#include "core/settings/key_scope.h"
+#include "core/settings/not_covered.h"
+#include "core/settings/split_learning.h"
 #include "privacy/secure_sum/settings.h"
 
 namespace gossamer {

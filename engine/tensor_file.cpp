@@ -9,7 +9,7 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
-#include "core/strategy_rules.h"
+#include "core/settings/strategy_rules.h"
 #include "core/system/file_mapping.h"
 #include "core/system/input_memory.h"
 #include "core/tensors/safetensors.h"

@@ -8,7 +8,7 @@
 #include "core/checkpoint_schedule.h"
 #include "core/error.h"
 #include "core/files.h"
-#include "core/not_covered.h"
+#include "core/settings/not_covered.h"
 #include "engine/configuration.h"
 #include "engine/foreign_loop.h"
 #include "engine/rules/forecast.h"

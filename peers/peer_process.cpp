@@ -8,9 +8,9 @@
 #include "client/trainers/training_rules.h"
 #include "comms/codec.h"
 #include "core/error.h"
+#include "core/errors/run_ended.h"
 #include "core/logging.h"
 #include "core/metrics/emulation_note.h"
-#include "core/run_ended.h"
 #include "core/settings/agreed_digest.h"
 #include "peers/peer_process_exchange.h"
 

@@ -7,7 +7,7 @@
 
 #include "client/optimizers/selective_decay.h"
 #include "core/error.h"
-#include "core/kept_momentum.h"
+#include "core/settings/kept_momentum.h"
 #include "pipeline/served_range.h"
 
 namespace gossamer {

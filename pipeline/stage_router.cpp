@@ -5,7 +5,7 @@
 #include "client/intervals.h"
 #include "comms/codec.h"
 #include "core/error.h"
-#include "core/run_ended.h"
+#include "core/errors/run_ended.h"
 #include "core/settings/agreed_digest.h"
 
 namespace gossamer {

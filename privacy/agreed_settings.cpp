@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string>
 
-#include "core/key_scope.h"
+#include "core/settings/key_scope.h"
 
 namespace gossamer {
 

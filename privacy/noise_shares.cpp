@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "core/cohort_size.h"
+#include "core/cohort/cohort_size.h"
 #include "core/error.h"
 #include "privacy/accountants/distributed_gaussian.h"
 #include "privacy/privacy_plan.h"

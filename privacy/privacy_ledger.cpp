@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "core/error.h"
-#include "core/json_depth.h"
+#include "core/text/json_depth.h"
 #include "privacy/accountants/search.h"
 
 namespace gossamer {

@@ -5,7 +5,7 @@
 #include <bit>
 #include <utility>
 
-#include "core/printable.h"
+#include "core/text/printable.h"
 #include "privacy/secure_sum/contribution.h"
 
 namespace gossamer {

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/cohort/turn_list.h"
 #include "core/settings/sync_kind.h"
 #include "core/straggler.h"
-#include "core/turn_list.h"
 #include "privacy/privacy_plan.h"
 #include "server/phases/append.h"
 #include "server/sums/secure_sums.h"

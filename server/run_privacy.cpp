@@ -5,10 +5,10 @@
 
 #include "comms/peer_pace.h"
 #include "comms/topologies/topology.h"
-#include "core/cohort_size.h"
+#include "core/cohort/cohort_size.h"
+#include "core/cohort/turn_list.h"
 #include "core/error.h"
 #include "core/settings/sync_kind.h"
-#include "core/turn_list.h"
 #include "privacy/noise_shares.h"
 #include "privacy/secure_sum/settings.h"
 

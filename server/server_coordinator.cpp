@@ -5,10 +5,10 @@
 #include <limits>
 #include <stdexcept>
 
+#include "core/cohort/turn_list.h"
 #include "core/metrics/reported_loss.h"
-#include "core/pruning_plan.h"
+#include "core/settings/pruning_plan.h"
 #include "core/subtree_report.h"
-#include "core/turn_list.h"
 #include "server/flow_coordinator.h"
 #include "server/lockstep_coordinator.h"
 #include "server/sums/secure_sums.h"

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "core/checkpoint.h"
-#include "core/cohort_size.h"
+#include "core/cohort/cohort_size.h"
 #include "core/metrics/metric_reductions.h"
 #include "core/options.h"
 #include "server/coordinator.h"

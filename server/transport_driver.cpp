@@ -4,14 +4,14 @@
 #include <set>
 #include <utility>
 
-#include "core/cohort_size.h"
+#include "core/cohort/cohort_size.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/overloaded.h"
-#include "core/run_ended.h"
+#include "core/errors/run_ended.h"
 #include "core/settings/emulated_devices.h"
 #include "core/settings/sync_kind.h"
-#include "core/tie_break.h"
+#include "core/cohort/tie_break.h"
 #include "server/driver/farewell.h"
 #include "server/driver/stall_watch.h"
 #include "server/driver/update_store.h"

@@ -6,15 +6,15 @@
 #include <utility>
 
 #include "comms/codec.h"
+#include "core/cohort/tie_break.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/notes/partial_note.h"
+#include "core/notes/skip.h"
 #include "core/overloaded.h"
-#include "core/partial_note.h"
 #include "core/settings/sync_kind.h"
-#include "core/skip.h"
 #include "core/tau_report.h"
 #include "core/text.h"
-#include "core/tie_break.h"
 #include "core/work_terms.h"
 #include "server/sums/second_server_turn.h"
 #include "simulation/energy_meter.h"

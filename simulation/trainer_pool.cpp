@@ -6,7 +6,7 @@
 
 #include "client/descriptions.h"
 #include "core/logging.h"
-#include "core/processors.h"
+#include "core/system/processors.h"
 
 namespace gossamer {
 

@@ -7,8 +7,8 @@
 
 #include "cli/added/adapters.h"
 #include "cli/added/chosen_additions.h"
-#include "core/key_hint.h"
 #include "core/logging.h"
+#include "core/settings/key_hint.h"
 
 namespace gossamer {
 namespace {

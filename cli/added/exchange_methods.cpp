@@ -3,7 +3,7 @@
 
 #include "cli/added/adapters.h"
 #include "cli/added/users_code.h"
-#include "core/cohort_size.h"
+#include "core/cohort/cohort_size.h"
 #include "core/settings/added_methods.h"
 #include "engine/configuration.h"
 

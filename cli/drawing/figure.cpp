@@ -9,8 +9,8 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/ini.h"
-#include "core/plain_text.h"
 #include "core/run_folder.h"
+#include "core/text/plain_text.h"
 
 namespace gossamer {
 namespace {

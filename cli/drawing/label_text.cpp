@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "core/plain_text.h"
-#include "core/printable.h"
+#include "core/text/plain_text.h"
+#include "core/text/printable.h"
 
 namespace gossamer {
 namespace {

@@ -7,8 +7,8 @@
 
 #include "cli/experiment/results.h"
 #include "cli/experiment/words.h"
-#include "core/parsing.h"
 #include "core/text.h"
+#include "core/text/parsing.h"
 
 namespace gossamer::experiment {
 namespace {

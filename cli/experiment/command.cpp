@@ -18,9 +18,9 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
-#include "core/printable.h"
-#include "core/processors.h"
+#include "core/system/processors.h"
 #include "core/text.h"
+#include "core/text/printable.h"
 #include "engine/configuration.h"
 
 namespace gossamer::experiment {

@@ -8,8 +8,8 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/ini.h"
-#include "core/key_hint.h"
-#include "core/plain_text.h"
+#include "core/settings/key_hint.h"
+#include "core/text/plain_text.h"
 
 namespace gossamer::experiment {
 namespace {

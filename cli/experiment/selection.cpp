@@ -4,8 +4,8 @@
 #include <map>
 
 #include "cli/experiment/words.h"
-#include "core/parsing.h"
 #include "core/text.h"
+#include "core/text/parsing.h"
 
 namespace gossamer::experiment {
 namespace {

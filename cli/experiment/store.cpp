@@ -11,12 +11,12 @@
 #include "comms/topologies/topology.h"
 #include "core/checksum.h"
 #include "core/error.h"
-#include "core/failure.h"
+#include "core/errors/failure.h"
 #include "core/files.h"
 #include "core/ini.h"
-#include "core/key_scope.h"
 #include "core/metrics.h"
 #include "core/run_folder.h"
+#include "core/settings/key_scope.h"
 
 namespace gossamer::experiment {
 namespace {

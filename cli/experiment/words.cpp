@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <cmath>
 
-#include "core/key_hint.h"
-#include "core/parsing.h"
+#include "core/settings/key_hint.h"
 #include "core/text.h"
+#include "core/text/parsing.h"
 
 namespace gossamer::experiment {
 

@@ -7,8 +7,8 @@
 #include "client/evaluator.h"
 #include "client/models/network_model.h"
 #include "core/metrics/measures.h"
-#include "core/printable.h"
 #include "core/text.h"
+#include "core/text/printable.h"
 
 namespace gossamer {
 namespace {

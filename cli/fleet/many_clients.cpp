@@ -21,9 +21,9 @@
 
 #include "cli/failure.h"
 #include "cli/stop_signal.h"
-#include "core/end_process.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/system/end_process.h"
 
 namespace gossamer {
 namespace {

@@ -8,7 +8,7 @@
 #include "client/datasets/missing.h"
 #include "client/datasets/preparation/preparation.h"
 #include "core/feature_sums.h"
-#include "core/pooled_data.h"
+#include "core/settings/pooled_data.h"
 #include "core/text.h"
 #include "server/phases/column_units.h"
 

@@ -18,7 +18,7 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
-#include "core/printable.h"
+#include "core/text/printable.h"
 #include "engine/configuration.h"
 
 namespace gossamer::init {

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "core/ini.h"
-#include "core/printable.h"
 #include "core/text.h"
+#include "core/text/printable.h"
 #include "engine/rules/guesses.h"
 
 namespace gossamer::init {

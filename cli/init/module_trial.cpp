@@ -15,7 +15,7 @@
 #include "client/trainers/federated_model.h"
 #include "core/error.h"
 #include "core/settings/added_methods.h"
-#include "core/split_learning.h"
+#include "core/settings/split_learning.h"
 #include "engine/configuration.h"
 #include "engine/rules/notices.h"
 #include "pipeline/plan.h"

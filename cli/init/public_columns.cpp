@@ -6,8 +6,8 @@
 
 #include "client/datasets/feature_columns.h"
 #include "core/error.h"
-#include "core/parsing.h"
 #include "core/text.h"
+#include "core/text/parsing.h"
 
 namespace gossamer::init {
 namespace {

@@ -14,7 +14,7 @@
 #include "client/datasets/table_text.h"
 #include "client/datasets/tables/table_header.h"
 #include "core/error.h"
-#include "core/plain_text.h"
+#include "core/text/plain_text.h"
 
 namespace gossamer::init {
 namespace {

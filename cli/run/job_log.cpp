@@ -8,9 +8,9 @@
 #include <utility>
 
 #include "comms/mpi_broadcast.h"
-#include "core/log_sink.h"
 #include "core/logging.h"
-#include "core/printable.h"
+#include "core/system/log_sink.h"
+#include "core/text/printable.h"
 
 namespace gossamer {
 namespace {

@@ -10,8 +10,8 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
-#include "core/not_covered.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/not_covered.h"
 #include "core/text.h"
 #include "privacy/privacy_plan.h"
 

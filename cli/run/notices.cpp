@@ -8,9 +8,9 @@
 
 #include "client/trainers/clipped_gradients.h"
 #include "core/error.h"
-#include "core/line_search.h"
 #include "core/logging.h"
 #include "core/metrics.h"
+#include "core/settings/line_search.h"
 #include "engine/rules/notices.h"
 #include "privacy/noise/noise.h"
 #include "privacy/privacy_plan.h"

@@ -12,8 +12,8 @@
 #include "client/evaluator.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/not_covered.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/not_covered.h"
 #include "engine/rules/configuration_checks.h"
 
 namespace gossamer {

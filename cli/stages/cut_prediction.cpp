@@ -14,7 +14,7 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
-#include "core/printable.h"
+#include "core/text/printable.h"
 
 namespace gossamer {
 namespace {

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "cli/federation.h"
-#include "core/split_learning.h"
+#include "core/settings/split_learning.h"
 #include "pipeline/split/lines.h"
 
 // Split learning in the program's commands (docs/split_learning.md).

@@ -8,8 +8,8 @@
 #include "client/datasets/example_sets.h"
 #include "client/datasets/feature_columns.h"
 #include "core/error.h"
-#include "core/pooled_data.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/pooled_data.h"
 #include "core/text.h"
 
 namespace gossamer {

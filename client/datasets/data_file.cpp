@@ -11,10 +11,10 @@
 #include <span>
 
 #include "core/error.h"
-#include "core/printable.h"
 #include "core/progress.h"
 #include "core/system/input_memory.h"
 #include "core/text.h"
+#include "core/text/printable.h"
 
 namespace gossamer {
 namespace {

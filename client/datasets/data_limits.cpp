@@ -7,8 +7,8 @@
 #include "client/datasets/feature_columns.h"
 #include "client/datasets/npy.h"
 #include "client/datasets/splits/content_split.h"
-#include "core/not_covered.h"
-#include "core/pooled_data.h"
+#include "core/settings/not_covered.h"
+#include "core/settings/pooled_data.h"
 #include "core/text.h"
 
 namespace gossamer {

@@ -28,9 +28,9 @@
 #include "client/datasets/tested_classes.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/pooled_data.h"
 #include "core/resumed_folder.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/pooled_data.h"
 #include "core/system/input_memory.h"
 #include "core/text.h"
 

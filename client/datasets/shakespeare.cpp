@@ -15,7 +15,7 @@
 #include "client/datasets/splits/sites_data.h"
 #include "core/checksum.h"
 #include "core/logging.h"
-#include "core/plain_text.h"
+#include "core/text/plain_text.h"
 
 namespace gossamer {
 namespace {

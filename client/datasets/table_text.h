@@ -15,7 +15,7 @@ namespace gossamer {
 // `sep=;` in the first; quotes are those of RFC 4180. Rows of empty fields are passed over.
 class TableText {
  public:
-  // `text` outlives the reader and is UTF-8 (core/plain_text.h).
+  // `text` outlives the reader and is UTF-8 (core/text/plain_text.h).
   explicit TableText(std::string_view text);
 
   struct Row {

@@ -1,6 +1,6 @@
 #include "client/export/onnx_graph.h"
 
-#include "core/plain_text.h"
+#include "core/text/plain_text.h"
 
 namespace gossamer {
 

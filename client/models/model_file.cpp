@@ -18,7 +18,7 @@
 #include "client/models/state_dict.h"
 #include "core/error.h"
 #include "core/files.h"
-#include "core/printable.h"
+#include "core/text/printable.h"
 
 namespace gossamer {
 namespace {

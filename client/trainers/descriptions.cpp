@@ -2,8 +2,8 @@
 #include "client/trainers/presets.h"
 #include "client/trainers/training_rules.h"
 #include "core/error.h"
-#include "core/kept_momentum.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/kept_momentum.h"
 
 namespace gossamer {
 namespace {

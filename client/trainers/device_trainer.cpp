@@ -12,7 +12,7 @@
 #include "client/trainers/gradients.h"
 #include "client/trainers/learning_rate.h"
 #include "core/error.h"
-#include "core/kept_momentum.h"
+#include "core/settings/kept_momentum.h"
 
 namespace gossamer {
 namespace {

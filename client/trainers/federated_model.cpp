@@ -10,8 +10,8 @@
 #include "client/trainers/objective/objective.h"
 #include "client/trainers/trainer.h"
 #include "core/error.h"
-#include "core/line_search.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/line_search.h"
 #include "core/text.h"
 
 namespace gossamer {

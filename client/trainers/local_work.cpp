@@ -14,9 +14,9 @@
 #include "client/trainers/foreign_state.h"
 #include "client/trainers/vectors.h"
 #include "core/error.h"
-#include "core/kept_momentum.h"
 #include "core/logging.h"
 #include "core/settings/gradient_exchange.h"
+#include "core/settings/kept_momentum.h"
 #include "core/straggler.h"
 #include "core/tensors/mask.h"
 

@@ -6,7 +6,7 @@
 #include "client/trainers/local_work.h"
 #include "client/trainers/methods.h"
 #include "client/trainers/vectors.h"
-#include "core/cohort_size.h"
+#include "core/cohort/cohort_size.h"
 
 namespace gossamer {
 namespace {

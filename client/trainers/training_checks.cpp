@@ -6,7 +6,7 @@
 #include "compression/compressor.h"
 #include "compression/model_codec.h"
 #include "core/error.h"
-#include "core/kept_momentum.h"
+#include "core/settings/kept_momentum.h"
 
 namespace gossamer {
 namespace {

@@ -17,7 +17,7 @@
 #include "comms/mpi_communicator.h"
 #include "core/buffers.h"
 #include "core/logging.h"
-#include "core/processors.h"
+#include "core/system/processors.h"
 
 namespace gossamer {
 namespace {

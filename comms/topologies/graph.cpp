@@ -10,10 +10,10 @@
 #include <utility>
 
 #include "core/error.h"
-#include "core/key_hint.h"
 #include "core/logging.h"
 #include "core/options.h"
 #include "core/rng.h"
+#include "core/settings/key_hint.h"
 #include "core/settings/pasted_text.h"
 
 namespace gossamer {

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "core/notes.h"
+#include "core/notes/notes.h"
 
 namespace gossamer {
 

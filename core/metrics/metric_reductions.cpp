@@ -9,7 +9,7 @@
 #include "core/error.h"
 #include "core/metrics/reported_loss.h"
 #include "core/metrics/site_value.h"
-#include "core/notes.h"
+#include "core/notes/notes.h"
 #include "core/settings/added_methods.h"
 #include "core/text.h"
 

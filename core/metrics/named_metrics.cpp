@@ -5,8 +5,8 @@
 #include <stdexcept>
 
 #include "core/metrics/site_value.h"
-#include "core/notes.h"
-#include "core/printable.h"
+#include "core/notes/notes.h"
+#include "core/text/printable.h"
 
 namespace gossamer {
 namespace {

@@ -1,6 +1,6 @@
 #include "core/metrics/stopwatch.h"
 
-#include "core/split_learning.h"
+#include "core/settings/split_learning.h"
 
 namespace gossamer {
 namespace {

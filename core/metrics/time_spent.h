@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string>
 
-#include "core/notes.h"
+#include "core/notes/notes.h"
 
 namespace gossamer {
 

@@ -4,7 +4,7 @@
 #include <mutex>
 #include <utility>
 
-#include "core/method_table.h"
+#include "core/settings/method_table.h"
 
 namespace gossamer {
 namespace {

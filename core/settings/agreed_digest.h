@@ -2,8 +2,8 @@
 
 #include <cstdint>
 
-#include "core/key_scope.h"
 #include "core/options.h"
+#include "core/settings/key_scope.h"
 
 namespace gossamer {
 

@@ -4,7 +4,7 @@
 
 #include "core/error.h"
 #include "core/ini.h"
-#include "core/plain_text.h"
+#include "core/text/plain_text.h"
 
 namespace gossamer {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "core/key_scope.h"
+#include "core/settings/key_scope.h"
 
 namespace gossamer {
 namespace {

@@ -9,9 +9,9 @@
 #include <limits>
 
 #include "core/error.h"
-#include "core/memory.h"
 #include "core/progress.h"
 #include "core/system/heap.h"
+#include "core/system/memory.h"
 
 namespace gossamer {
 namespace {

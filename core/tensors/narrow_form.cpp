@@ -6,8 +6,8 @@
 
 #include "core/byte_source.h"
 #include "core/checksum.h"
+#include "core/settings/strategy_rules.h"
 #include "core/settings/sync_kind.h"
-#include "core/strategy_rules.h"
 
 namespace gossamer {
 namespace {

@@ -7,10 +7,10 @@
 #include <string_view>
 
 #include "core/error.h"
-#include "core/failure.h"
+#include "core/errors/failure.h"
 #include "core/logging.h"
-#include "core/printable.h"
 #include "core/settings/config_file.h"
+#include "core/text/printable.h"
 #include "engine/configuration.h"
 #include "peers/data_parallel/loop_replica.h"
 

@@ -4,8 +4,8 @@
 
 #include "comms/curve_keys.h"
 #include "core/error.h"
-#include "core/plain_text.h"
 #include "core/settings/listing.h"
+#include "core/text/plain_text.h"
 #include "engine/c/calls.h"
 #include "engine/configuration.h"
 #include "engine/foreign_loop.h"

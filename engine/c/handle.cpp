@@ -5,7 +5,7 @@
 
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/strategy_rules.h"
+#include "core/settings/strategy_rules.h"
 #include "core/tensors/mask.h"
 #include "engine/c/loop_update.h"
 #include "engine/c/lots.h"

@@ -8,7 +8,7 @@
 #include <mutex>
 #include <optional>
 
-#include "core/log_sink.h"
+#include "core/system/log_sink.h"
 #include "engine/c/calls.h"
 
 namespace gossamer {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "core/error.h"
-#include "core/strategy_rules.h"
+#include "core/settings/strategy_rules.h"
 #include "engine/c/loop_strategy.h"
 #include "engine/c/questions.h"
 #include "server/coordinator.h"

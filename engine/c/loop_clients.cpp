@@ -6,8 +6,8 @@
 
 #include "client/loop_state.h"
 #include "core/error.h"
-#include "core/processors.h"
-#include "core/skip.h"
+#include "core/notes/skip.h"
+#include "core/system/processors.h"
 
 namespace gossamer {
 namespace {

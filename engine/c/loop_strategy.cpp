@@ -9,8 +9,8 @@
 #include "core/logging.h"
 #include "core/metrics/named_metrics.h"
 #include "core/metrics/reported_loss.h"
-#include "core/printable.h"
-#include "core/strategy_rules.h"
+#include "core/settings/strategy_rules.h"
+#include "core/text/printable.h"
 #include "privacy/privacy_plan.h"
 
 namespace gossamer {

@@ -6,8 +6,8 @@
 
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/notes/skip.h"
 #include "core/settings/sync_kind.h"
-#include "core/skip.h"
 #include "privacy/privacy_plan.h"
 #include "server/keeper/privacy_limits.h"
 #include "simulation/simulated_clients.h"

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "core/byte_source.h"
-#include "core/strategy_rules.h"
+#include "core/settings/strategy_rules.h"
 #include "engine/c/loop_strategy.h"
 #include "server/server_coordinator.h"
 

@@ -9,7 +9,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/metrics/site_report.h"
-#include "core/skip.h"
+#include "core/notes/skip.h"
 #include "engine/c/hosting_role.h"
 #include "engine/c/loop_clients.h"
 #include "engine/coordinators.h"

@@ -9,9 +9,9 @@
 #include <utility>
 
 #include "core/checksum.h"
-#include "core/failure.h"
-#include "core/printable.h"
+#include "core/errors/failure.h"
 #include "core/tensors/narrow_form.h"
+#include "core/text/printable.h"
 
 namespace gossamer {
 namespace {

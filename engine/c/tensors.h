@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "core/layout.h"
-#include "core/strategy_rules.h"
+#include "core/settings/strategy_rules.h"
 #include "engine/c/calls.h"
 
 // The edge between a loop's named tensors and the engine's flat floats. All of it throws CallError.

@@ -6,7 +6,7 @@
 
 #include "compression/partial_update.h"
 #include "core/checksum.h"
-#include "core/partial_note.h"
+#include "core/notes/partial_note.h"
 #include "engine/rules/features.h"
 
 namespace gossamer {

@@ -1,4 +1,4 @@
-#include "core/cohort_size.h"
+#include "core/cohort/cohort_size.h"
 #include "core/settings/sync_kind.h"
 #include "engine/rules/configuration_checks.h"
 #include "pipeline/plan.h"

@@ -1,9 +1,9 @@
 // The rules of models that are cut into parts: pipelines and split learning.
 #include "compression/compressor.h"
-#include "core/kept_momentum.h"
-#include "core/not_covered.h"
+#include "core/settings/kept_momentum.h"
+#include "core/settings/not_covered.h"
+#include "core/settings/split_learning.h"
 #include "core/settings/sync_kind.h"
-#include "core/split_learning.h"
 #include "engine/configuration.h"
 #include "engine/rules/configuration_checks.h"
 #include "pipeline/plan.h"

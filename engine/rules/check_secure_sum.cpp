@@ -1,7 +1,7 @@
 #include <numeric>
 
 #include "compression/summed_form.h"
-#include "core/cohort_size.h"
+#include "core/cohort/cohort_size.h"
 #include "engine/rules/configuration_checks.h"
 #include "privacy/secure_sum/settings.h"
 #include "server/edge_aggregator.h"

@@ -1,6 +1,6 @@
 // A configuration for sites, in a run whose rounds cannot ask them for their sums and metrics.
-#include "core/pooled_data.h"
-#include "core/split_learning.h"
+#include "core/settings/pooled_data.h"
+#include "core/settings/split_learning.h"
 #include "engine/rules/configuration_checks.h"
 #include "pipeline/plan.h"
 #include "server/phases/registry.h"

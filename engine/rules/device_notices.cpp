@@ -4,7 +4,7 @@
 
 #include "comms/topologies/topology.h"
 #include "core/logging.h"
-#include "core/split_learning.h"
+#include "core/settings/split_learning.h"
 #include "core/text.h"
 #include "engine/rules/notices.h"
 #include "pipeline/plan.h"

@@ -4,7 +4,7 @@
 #include <cmath>
 
 #include "compression/trial.h"
-#include "core/cohort_size.h"
+#include "core/cohort/cohort_size.h"
 #include "core/settings/added_methods.h"
 #include "engine/rules/configuration_checks.h"
 #include "privacy/noise_shares.h"

@@ -3,7 +3,7 @@
 #include <sstream>
 #include <vector>
 
-#include "core/cohort_size.h"
+#include "core/cohort/cohort_size.h"
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
 #include "core/text.h"

@@ -10,8 +10,8 @@
 
 #include "client/trainers/training_rules.h"
 #include "core/error.h"
-#include "core/kept_momentum.h"
 #include "core/logging.h"
+#include "core/settings/kept_momentum.h"
 #include "core/text.h"
 #include "engine/configuration.h"
 #include "engine/coordinators.h"

@@ -3,7 +3,7 @@
 
 #include "client/descriptions.h"
 #include "comms/topologies/topology.h"
-#include "core/cohort_size.h"
+#include "core/cohort/cohort_size.h"
 #include "core/logging.h"
 #include "engine/rules/notices.h"
 #include "privacy/secure_sum/settings.h"

@@ -5,12 +5,12 @@
 #include <set>
 #include <tuple>
 
-#include "core/printable.h"
-#include "core/spent_epsilons.h"
+#include "core/metrics/spent_epsilons.h"
 #include "core/system/file_mapping.h"
 #include "core/tensors/safetensors.h"
 #include "core/tensors/tensor_type.h"
 #include "core/text.h"
+#include "core/text/printable.h"
 #include "engine/site/commands.h"
 #include "engine/site/hashes.h"
 #include "engine/site/notices.h"

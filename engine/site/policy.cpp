@@ -4,10 +4,10 @@
 #include <cmath>
 
 #include "comms/curve_keys.h"
-#include "core/cohort_size.h"
+#include "core/cohort/cohort_size.h"
 #include "core/ini.h"
-#include "core/spent_epsilons.h"
-#include "core/strategy_rules.h"
+#include "core/metrics/spent_epsilons.h"
+#include "core/settings/strategy_rules.h"
 #include "core/text.h"
 #include "engine/security.h"
 #include "privacy/secure_sum/settings.h"

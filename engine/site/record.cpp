@@ -9,8 +9,8 @@
 #include <utility>
 
 #include "core/error.h"
-#include "core/json_depth.h"
 #include "core/logging.h"
+#include "core/text/json_depth.h"
 #include "engine/site/hashes.h"
 #include "privacy/secure_sum/key_files.h"
 

@@ -7,7 +7,7 @@
 #include "client/journey.h"
 #include "comms/final_model.h"
 #include "core/byte_source.h"
-#include "core/strategy_rules.h"
+#include "core/settings/strategy_rules.h"
 #include "core/tensors/narrow_form.h"
 #include "engine/site/hashes.h"
 #include "engine/site/notices.h"

@@ -6,8 +6,8 @@
 
 #include "comms/zmq_transport.h"
 #include "core/logging.h"
-#include "core/spent_epsilons.h"
-#include "core/split_learning.h"
+#include "core/metrics/spent_epsilons.h"
+#include "core/settings/split_learning.h"
 #include "core/tensors/narrow_form.h"
 #include "core/text.h"
 #include "engine/adoption.h"

@@ -7,9 +7,9 @@
 
 #include "core/logging.h"
 #include "core/overloaded.h"
-#include "core/printable.h"
 #include "core/settings/agreed_digest.h"
 #include "core/text.h"
+#include "core/text/printable.h"
 
 namespace gossamer {
 namespace {

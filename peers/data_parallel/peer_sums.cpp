@@ -6,8 +6,8 @@
 #include "core/checksum.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/memory.h"
-#include "core/printable.h"
+#include "core/system/memory.h"
+#include "core/text/printable.h"
 
 namespace gossamer {
 namespace {

@@ -6,7 +6,7 @@
 #include <map>
 #include <utility>
 
-#include "core/cohort_size.h"
+#include "core/cohort/cohort_size.h"
 #include "core/error.h"
 #include "pipeline/split/wire.h"
 #include "simulation/energy_meter.h"

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "core/checksum.h"
-#include "core/data_error.h"
 #include "core/error.h"
+#include "core/errors/data_error.h"
 #include "privacy/clip.h"
 #include "privacy/noise/noise.h"
 

@@ -4,7 +4,7 @@
 #include <memory>
 #include <optional>
 
-#include "core/memory.h"
+#include "core/system/memory.h"
 #include "privacy/secure_sum/two_servers.h"
 
 namespace gossamer::secure_sum {

@@ -3,7 +3,7 @@
 // public, the busiest client sets epsilon, and no list has a less busy one.
 #include <optional>
 
-#include "core/turn_list.h"
+#include "core/cohort/turn_list.h"
 #include "server/cohort/methods.h"
 
 namespace gossamer {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/settings/split_learning.h"
 #include "core/settings/sync_kind.h"
-#include "core/split_learning.h"
 #include "privacy/secure_sum/settings.h"
 
 namespace gossamer {

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "core/logging.h"
-#include "core/pruning_plan.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/pruning_plan.h"
 #include "core/text.h"
 
 namespace gossamer {

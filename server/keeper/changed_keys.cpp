@@ -8,7 +8,7 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/ini.h"
-#include "core/key_scope.h"
+#include "core/settings/key_scope.h"
 #include "core/text.h"
 
 namespace gossamer {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "core/not_covered.h"
+#include "core/settings/not_covered.h"
 #include "core/text.h"
 #include "privacy/privacy_plan.h"
 #include "server/run_privacy.h"

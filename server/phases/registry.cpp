@@ -5,8 +5,8 @@
 
 #include "core/error.h"
 #include "core/feature_sums.h"
-#include "core/line_search.h"
 #include "core/metrics/site_report.h"
+#include "core/settings/line_search.h"
 #include "core/settings/sync_kind.h"
 #include "core/tensors/value_range.h"
 #include "core/text.h"

@@ -5,7 +5,7 @@
 #include <functional>
 #include <vector>
 
-#include "core/pruning_plan.h"
+#include "core/settings/pruning_plan.h"
 
 namespace gossamer {
 

@@ -8,7 +8,7 @@
 #include "compression/pruning/mask_code.h"
 #include "compression/pruning/packing.h"
 #include "core/error.h"
-#include "core/pruning_plan.h"
+#include "core/settings/pruning_plan.h"
 #include "server/pruning/mask_choice.h"
 #include "server/terms/round_terms.h"
 

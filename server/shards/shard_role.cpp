@@ -3,8 +3,8 @@
 #include <vector>
 
 #include "comms/codec.h"
+#include "core/errors/run_ended.h"
 #include "core/overloaded.h"
-#include "core/run_ended.h"
 #include "core/settings/agreed_digest.h"
 #include "server/intervals.h"
 #include "server/remote_shards.h"

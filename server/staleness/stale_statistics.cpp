@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "core/cohort_size.h"
+#include "core/cohort/cohort_size.h"
 #include "core/settings/sync_kind.h"
 
 namespace gossamer {

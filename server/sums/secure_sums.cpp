@@ -5,10 +5,10 @@
 #include <utility>
 
 #include "compression/pruning/packing.h"
-#include "core/cohort_size.h"
+#include "core/cohort/cohort_size.h"
 #include "core/error.h"
-#include "core/line_search.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/line_search.h"
 #include "core/text.h"
 #include "privacy/privacy_plan.h"
 #include "privacy/secure_sum/messages.h"

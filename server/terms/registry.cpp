@@ -1,4 +1,4 @@
-#include "core/pruning_plan.h"
+#include "core/settings/pruning_plan.h"
 #include "server/terms/round_terms.h"
 
 namespace gossamer {

@@ -4,7 +4,7 @@
 #include <set>
 #include <string>
 
-#include "core/key_scope.h"
+#include "core/settings/key_scope.h"
 #include "engine/configuration.h"
 
 namespace gossamer {

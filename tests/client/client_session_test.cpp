@@ -3,7 +3,7 @@
 #include <stdexcept>
 
 #include "comms/peer_codec.h"
-#include "core/run_ended.h"
+#include "core/errors/run_ended.h"
 #include "engine/emulated_network.h"
 #include "tests/client/session_support.h"
 #include "tests/comms/scripted_transport.h"

@@ -4,9 +4,9 @@
 #include <limits>
 
 #include "client/client_host.h"
+#include "core/cohort/turn_list.h"
 #include "core/error.h"
-#include "core/skip.h"
-#include "core/turn_list.h"
+#include "core/notes/skip.h"
 #include "tests/client/session_support.h"
 #include "tests/core/temporary_folder.h"
 

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 
 #include "compression/structured_updates.h"
-#include "core/skip.h"
+#include "core/notes/skip.h"
 #include "tests/client/pruned_support.h"
 
 namespace gossamer::sessions {

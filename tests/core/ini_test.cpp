@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "core/error.h"
-#include "core/plain_text.h"
+#include "core/text/plain_text.h"
 #include "tests/core/temporary_folder.h"
 
 namespace gossamer {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "core/metrics.h"
-#include "core/notes.h"
+#include "core/notes/notes.h"
 #include "core/subtree_report.h"
 
 namespace gossamer {

@@ -1,4 +1,4 @@
-#include "core/notes.h"
+#include "core/notes/notes.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -7,8 +7,8 @@
 
 #include "core/error.h"
 #include "core/files.h"
-#include "core/key_scope.h"
 #include "core/settings/agreed_digest.h"
+#include "core/settings/key_scope.h"
 #include "engine/site_privacy.h"
 #include "tests/engine/configured.h"
 

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <set>
 
-#include "core/key_scope.h"
+#include "core/settings/key_scope.h"
 #include "engine/rules/feature_pairs.h"
 #include "tests/engine/configured.h"
 

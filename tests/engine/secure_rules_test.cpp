@@ -1,9 +1,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "core/cohort_size.h"
+#include "core/cohort/cohort_size.h"
 #include "core/error.h"
-#include "core/key_scope.h"
+#include "core/settings/key_scope.h"
 #include "privacy/secure_sum/settings.h"
 #include "tests/engine/configured.h"
 

@@ -16,7 +16,7 @@
 #include "core/feature_sums.h"
 #include "core/metrics/named_metrics.h"
 #include "core/metrics/site_value.h"
-#include "core/notes.h"
+#include "core/notes/notes.h"
 #include "core/subtree_report.h"
 #include "server/filters/methods.h"
 #include "tests/fuzz/require.h"

@@ -5,7 +5,7 @@
 #include "client/datasets/csv.h"
 #include "client/datasets/feature_columns.h"
 #include "core/error.h"
-#include "core/plain_text.h"
+#include "core/text/plain_text.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string text = gossamer::plain_text({reinterpret_cast<const char*>(data), size});

@@ -8,7 +8,7 @@
 #include "core/checksum.h"
 #include "core/feature_sums.h"
 #include "core/metrics/site_report.h"
-#include "core/printable.h"
+#include "core/text/printable.h"
 #include "privacy/sum_wire.h"
 #include "privacy/summed_answers.h"
 #include "privacy/summed_notes.h"

@@ -10,8 +10,8 @@
 #include <functional>
 #include <numeric>
 
+#include "core/cohort/turn_list.h"
 #include "core/rng.h"
-#include "core/turn_list.h"
 #include "server/replay.h"
 #include "tests/server/coordinator_support.h"
 

@@ -5,8 +5,8 @@
 #include <sstream>
 #include <stdexcept>
 
+#include "core/errors/run_ended.h"
 #include "core/logging.h"
-#include "core/run_ended.h"
 #include "engine/configuration.h"
 #include "server/copies/replicated_shards.h"
 #include "server/sharded_coordinator.h"

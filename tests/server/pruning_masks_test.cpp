@@ -7,7 +7,7 @@
 #include "compression/pruning/packing.h"
 #include "compression/structured_updates.h"
 #include "core/error.h"
-#include "core/pruning_plan.h"
+#include "core/settings/pruning_plan.h"
 #include "server/pruning/mask_choice.h"
 #include "tests/server/pruning_support.h"
 

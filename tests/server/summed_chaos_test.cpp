@@ -7,11 +7,11 @@
 #include <array>
 #include <cstdlib>
 
-#include "core/cohort_size.h"
+#include "core/cohort/cohort_size.h"
+#include "core/cohort/turn_list.h"
 #include "core/feature_sums.h"
 #include "core/metrics/site_report.h"
 #include "core/rng.h"
-#include "core/turn_list.h"
 #include "tests/server/summed_fleet.h"
 
 namespace gossamer {

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <fstream>
 
-#include "core/not_covered.h"
+#include "core/settings/not_covered.h"
 #include "privacy/clipper.h"
 #include "privacy/mechanism.h"
 #include "simulation/peer_loop.h"

@@ -1,5 +1,5 @@
 // Whole federations in one process, on the virtual clock.
-#include "core/processors.h"
+#include "core/system/processors.h"
 #include "tests/simulation/simulated.h"
 
 namespace gossamer {

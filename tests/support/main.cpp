@@ -30,7 +30,7 @@
 #include <thread>
 #include <vector>
 
-#include "core/end_process.h"
+#include "core/system/end_process.h"
 
 namespace {
 

@@ -4,7 +4,7 @@
 #include <filesystem>
 
 #include "cli/load.h"
-#include "core/end_process.h"
+#include "core/system/end_process.h"
 #include "core/tuning.h"
 
 namespace gossamer::testing {

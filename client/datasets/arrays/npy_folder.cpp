@@ -26,8 +26,8 @@
 #include "client/datasets/part_names.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/parsing.h"
 #include "core/text.h"
+#include "core/text/parsing.h"
 
 namespace gossamer {
 namespace {

@@ -4,7 +4,7 @@
 
 #include "client/datasets/arrays/array_inputs.h"
 #include "client/datasets/arrays/array_options.h"
-#include "core/data_error.h"
+#include "core/errors/data_error.h"
 #include "core/system/input_memory.h"
 
 namespace gossamer {

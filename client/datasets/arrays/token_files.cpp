@@ -17,7 +17,7 @@
 #include "client/datasets/methods.h"
 #include "client/datasets/part_names.h"
 #include "client/datasets/splits/content_split.h"
-#include "core/data_error.h"
+#include "core/errors/data_error.h"
 #include "core/logging.h"
 #include "core/text.h"
 

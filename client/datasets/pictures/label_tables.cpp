@@ -8,8 +8,8 @@
 #include "client/datasets/part_names.h"
 #include "client/datasets/table_text.h"
 #include "core/error.h"
-#include "core/plain_text.h"
 #include "core/text.h"
+#include "core/text/plain_text.h"
 
 namespace gossamer {
 namespace {

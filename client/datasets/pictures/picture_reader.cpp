@@ -8,7 +8,7 @@
 #include "client/datasets/pictures/fast_scaler.h"
 #include "client/datasets/pictures/picture_remarks.h"
 #include "core/checksum.h"
-#include "core/data_error.h"
+#include "core/errors/data_error.h"
 #include "core/logging.h"
 
 namespace gossamer {

@@ -14,10 +14,10 @@
 #include "client/datasets/pictures/picture_reader.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/plain_text.h"
 #include "core/system/input_memory.h"
 #include "core/system/launcher.h"
 #include "core/text.h"
+#include "core/text/plain_text.h"
 
 namespace gossamer {
 namespace {

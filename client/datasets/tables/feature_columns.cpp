@@ -7,8 +7,8 @@
 #include <span>
 #include <utility>
 
-#include "core/parsing.h"
 #include "core/text.h"
+#include "core/text/parsing.h"
 
 namespace gossamer {
 namespace {

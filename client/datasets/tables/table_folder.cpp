@@ -10,8 +10,8 @@
 #include "client/datasets/csv_files.h"
 #include "client/datasets/data_file.h"
 #include "client/datasets/table_text.h"
-#include "core/plain_text.h"
 #include "core/text.h"
+#include "core/text/plain_text.h"
 
 namespace gossamer {
 namespace {

@@ -17,9 +17,9 @@
 #include "client/datasets/missing.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/plain_text.h"
 #include "core/system/input_memory.h"
 #include "core/text.h"
+#include "core/text/plain_text.h"
 
 namespace gossamer {
 namespace {

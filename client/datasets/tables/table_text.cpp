@@ -4,7 +4,7 @@
 #include <charconv>
 #include <cmath>
 
-#include "core/parsing.h"
+#include "core/text/parsing.h"
 
 namespace gossamer {
 namespace {

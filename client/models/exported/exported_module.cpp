@@ -15,9 +15,9 @@
 #include "client/models/torch_reason.h"
 #include "client/models/torchscript/script_graph.h"
 #include "core/error.h"
-#include "core/printable.h"
 #include "core/system/input_memory.h"
 #include "core/text.h"
+#include "core/text/printable.h"
 
 namespace gossamer::exported {
 namespace {

@@ -10,9 +10,9 @@
 #include <utility>
 
 #include "client/models/exported/exported_guards.h"
-#include "core/json_depth.h"
-#include "core/printable.h"
 #include "core/system/input_memory.h"
+#include "core/text/json_depth.h"
+#include "core/text/printable.h"
 
 namespace gossamer::exported {
 namespace {

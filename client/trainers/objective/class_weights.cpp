@@ -9,7 +9,7 @@
 #include "client/datasets/on_demand/passes.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/split_learning.h"
+#include "core/settings/split_learning.h"
 #include "core/text.h"
 
 namespace gossamer {

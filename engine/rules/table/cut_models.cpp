@@ -1,4 +1,4 @@
-#include "core/split_learning.h"
+#include "core/settings/split_learning.h"
 #include "engine/rules/table/feature_list.h"
 #include "pipeline/plan.h"
 

@@ -1,4 +1,4 @@
-#include "core/strategy_rules.h"
+#include "core/settings/strategy_rules.h"
 #include "engine/rules/table/feature_list.h"
 
 namespace gossamer::table {

@@ -5,7 +5,7 @@
 
 #include "client/datasets/npy.h"
 #include "client/datasets/pictures/crops.h"
-#include "core/data_error.h"
+#include "core/errors/data_error.h"
 #include "tests/client/datasets/support.h"
 
 namespace gossamer {

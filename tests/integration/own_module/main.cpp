@@ -8,7 +8,7 @@
 
 #include <iostream>
 
-#include "core/end_process.h"
+#include "core/system/end_process.h"
 #include "support/rank_socket.h"
 #include "support/ranks.h"
 #include "tests/integration/own_module/exchanges.h"

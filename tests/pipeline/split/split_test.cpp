@@ -6,7 +6,7 @@
 #include "comms/codec.h"
 #include "compression/compressor.h"
 #include "core/error.h"
-#include "core/not_covered.h"
+#include "core/settings/not_covered.h"
 #include "engine/site_privacy.h"
 #include "pipeline/split/lines.h"
 #include "pipeline/split/prediction.h"

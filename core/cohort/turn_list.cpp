@@ -1,11 +1,11 @@
-#include "core/turn_list.h"
+#include "core/cohort/turn_list.h"
 
 #include <algorithm>
 #include <numeric>
 #include <string>
 #include <utility>
 
-#include "core/cohort_size.h"
+#include "core/cohort/cohort_size.h"
 #include "core/error.h"
 #include "core/rng.h"
 

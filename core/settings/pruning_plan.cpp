@@ -1,4 +1,4 @@
-#include "core/pruning_plan.h"
+#include "core/settings/pruning_plan.h"
 
 #include <algorithm>
 #include <cmath>

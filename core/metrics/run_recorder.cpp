@@ -2,7 +2,7 @@
 #include <utility>
 
 #include "core/metrics.h"
-#include "core/recorder_state.h"
+#include "core/metrics/recorder_state.h"
 
 namespace gossamer {
 

@@ -1,4 +1,4 @@
-#include "core/not_covered.h"
+#include "core/settings/not_covered.h"
 
 #include <algorithm>
 

@@ -2,7 +2,7 @@
 
 #include <cstdint>
 
-#include "core/notes.h"
+#include "core/notes/notes.h"
 
 namespace gossamer {
 

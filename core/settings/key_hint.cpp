@@ -1,4 +1,4 @@
-#include "core/key_hint.h"
+#include "core/settings/key_hint.h"
 
 #include <algorithm>
 #include <array>

@@ -1,4 +1,4 @@
-#include "core/key_scope.h"
+#include "core/settings/key_scope.h"
 
 #include <algorithm>
 #include <array>

@@ -1,4 +1,4 @@
-#include "core/memory.h"
+#include "core/system/memory.h"
 
 #include <sys/resource.h>
 #include <unistd.h>
@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <fstream>
 
-#include "core/control_groups.h"
 #include "core/metrics.h"
+#include "core/system/control_groups.h"
 
 namespace gossamer {
 

@@ -1,4 +1,4 @@
-#include "core/notes.h"
+#include "core/notes/notes.h"
 
 #include <algorithm>
 #include <stdexcept>
@@ -9,8 +9,8 @@
 #include "core/metrics/emulation_note.h"
 #include "core/metrics/named_metrics.h"
 #include "core/metrics/time_spent.h"
-#include "core/partial_note.h"
-#include "core/peer_note.h"
+#include "core/notes/partial_note.h"
+#include "core/notes/peer_note.h"
 #include "core/step_report.h"
 #include "core/subtree_report.h"
 #include "core/tau_report.h"

@@ -1,6 +1,6 @@
-#include "core/printable.h"
+#include "core/text/printable.h"
 
-#include "core/plain_text.h"
+#include "core/text/plain_text.h"
 
 namespace gossamer {
 namespace {

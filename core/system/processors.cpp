@@ -1,4 +1,4 @@
-#include "core/processors.h"
+#include "core/system/processors.h"
 
 #include <sched.h>
 #include <unistd.h>
@@ -9,7 +9,7 @@
 #include <cmath>
 #include <fstream>
 
-#include "core/control_groups.h"
+#include "core/system/control_groups.h"
 
 namespace gossamer {
 namespace {

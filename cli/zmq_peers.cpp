@@ -7,7 +7,7 @@
 #include "client/intervals.h"
 #include "comms/codec.h"
 #include "comms/collectives/zmq_link_source.h"
-#include "comms/final_model.h"
+#include "comms/messages/final_model.h"
 #include "core/error.h"
 #include "core/errors/run_ended.h"
 #include "core/settings/agreed_digest.h"

@@ -3,7 +3,7 @@
 #include <array>
 
 #include "comms/codec.h"
-#include "comms/final_model.h"
+#include "comms/messages/final_model.h"
 #include "core/settings/sync_kind.h"
 
 namespace gossamer {

@@ -8,7 +8,7 @@
 #include "client/site_sums.h"
 #include "client/turn_guard.h"
 #include "comms/device_waits.h"
-#include "comms/final_model.h"
+#include "comms/messages/final_model.h"
 #include "comms/peer_codec.h"
 #include "core/errors/run_ended.h"
 #include "core/logging.h"

@@ -12,7 +12,7 @@
 
 #include "client/client_host.h"
 #include "client/mailbox.h"
-#include "comms/handshake.h"
+#include "comms/joining/handshake.h"
 #include "core/error.h"
 
 namespace gossamer {

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "comms/codec.h"
-#include "comms/work_settings.h"
+#include "comms/messages/work_settings.h"
 #include "compression/pruning/mask_code.h"
 #include "core/settings/pruning_plan.h"
 #include "core/settings/strategy_rules.h"

@@ -3,7 +3,7 @@ set(comms_sources
   device_waits.cpp
   frame.cpp
   latency_transport.cpp
-  long_payloads.cpp
+  payloads/long_payloads.cpp
   parcel.cpp
   peer_codec.cpp
   peer_network.cpp
@@ -30,17 +30,17 @@ set(comms_sources
   topologies/routes.cpp topologies/route_checks.cpp
   topologies/topology.cpp
   topologies/tree.cpp
-  flood_guard.cpp
-  final_model.cpp
-  describing.cpp
-  handshake.cpp
-  run_description.cpp
+  security/flood_guard.cpp
+  messages/final_model.cpp
+  joining/describing.cpp
+  joining/handshake.cpp
+  joining/run_description.cpp
   copies/copy_codec.cpp
-  payload_place.cpp)
+  payloads/payload_place.cpp)
 set(comms_packages PkgConfig::XXHASH cereal::cereal)
 if(GOSSAMER_HAVE_ZMQ)
-  list(APPEND comms_sources admitted_keys.cpp curve_keys.cpp tcp_watch.cpp zmq_hub.cpp zmq_peers.cpp zmq_socket.cpp zap_handler.cpp zmq_transport.cpp zmq_dealer.cpp zmq_frames.cpp zmq_outbox.cpp zmq_router.cpp collectives/zmq_link.cpp
-       zmq_session.cpp zmq_session_wire.cpp zmq_greeting.cpp zmq_route.cpp link_check.cpp collectives/zmq_link_source.cpp
+  list(APPEND comms_sources security/admitted_keys.cpp security/curve_keys.cpp liveness/tcp_watch.cpp zmq_hub.cpp zmq_peers.cpp zmq_socket.cpp security/zap_handler.cpp zmq_transport.cpp zmq_dealer.cpp zmq_frames.cpp zmq_outbox.cpp zmq_router.cpp collectives/zmq_link.cpp
+       zmq_session.cpp zmq_session_wire.cpp zmq_greeting.cpp zmq_route.cpp joining/link_check.cpp collectives/zmq_link_source.cpp
        collectives/shared_lane.cpp)
   list(APPEND comms_packages PkgConfig::LIBZMQ)
   add_subdirectory(web)

@@ -5,7 +5,7 @@
 #include <stdexcept>
 #include <utility>
 
-#include "comms/final_model.h"
+#include "comms/messages/final_model.h"
 
 namespace gossamer {
 namespace {

@@ -3,8 +3,8 @@
 #include <array>
 #include <chrono>
 
+#include "comms/liveness/silent_ranks.h"
 #include "comms/mpi_communicator.h"
-#include "comms/silent_ranks.h"
 
 namespace gossamer {
 

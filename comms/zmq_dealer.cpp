@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "comms/curve_keys.h"
+#include "comms/security/curve_keys.h"
 #include "comms/zmq_frames.h"
 #include "comms/zmq_greeting.h"
 #include "comms/zmq_route.h"

@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "comms/long_payloads.h"
+#include "comms/payloads/long_payloads.h"
 #include "comms/zmq_socket.h"
 
 namespace gossamer {

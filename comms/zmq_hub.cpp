@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "comms/link_news.h"
+#include "comms/liveness/link_news.h"
 
 namespace gossamer {
 namespace {

@@ -5,7 +5,7 @@
 #include <functional>
 #include <map>
 
-#include "comms/long_payloads.h"
+#include "comms/payloads/long_payloads.h"
 #include "comms/zmq_wire.h"
 
 namespace gossamer {

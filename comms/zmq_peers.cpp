@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "comms/codec.h"
-#include "comms/curve_keys.h"
-#include "comms/flood_guard.h"
-#include "comms/throttled_warning.h"
+#include "comms/security/curve_keys.h"
+#include "comms/security/flood_guard.h"
+#include "comms/security/throttled_warning.h"
 
 namespace gossamer {
 namespace {

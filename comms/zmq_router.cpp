@@ -12,8 +12,8 @@
 #include <utility>
 
 #include "comms/codec.h"
+#include "comms/security/zap_handler.h"
 #include "comms/web/relay.h"
-#include "comms/zap_handler.h"
 #include "comms/zmq_frames.h"
 #include "comms/zmq_route.h"
 #include "comms/zmq_session.h"

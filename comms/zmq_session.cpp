@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "comms/long_payloads.h"
+#include "comms/payloads/long_payloads.h"
 #include "core/checksum.h"
 
 namespace gossamer {

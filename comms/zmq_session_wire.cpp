@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "comms/throttled_warning.h"
+#include "comms/security/throttled_warning.h"
 #include "comms/zmq_session.h"
 #include "core/text.h"
 

@@ -11,7 +11,7 @@
 #include <mutex>
 #include <vector>
 
-#include "comms/curve_keys.h"
+#include "comms/security/curve_keys.h"
 #include "comms/web/address.h"
 #include "core/error.h"
 

@@ -23,7 +23,7 @@
 
 #include "comms/bell.h"
 #include "comms/codec.h"
-#include "comms/long_payloads.h"
+#include "comms/payloads/long_payloads.h"
 #include "comms/zmq_outbox.h"
 #include "comms/zmq_session.h"
 #include "comms/zmq_wire.h"

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "comms/arrivals.h"
-#include "comms/payload_place.h"
+#include "comms/payloads/payload_place.h"
 #include "comms/transport.h"
 #include "comms/web/tls_files.h"
 
@@ -48,11 +48,11 @@ struct ZmqLimits {
   NeededPeers needed{};
 };
 
-// With keys (comms/curve_keys.h) a connection is encrypted, and each end knows who the other one is. Both
+// With keys (comms/security/curve_keys.h) a connection is encrypted, and each end knows who the other one is. Both
 // ends have them, or neither.
 struct ZmqServerKeys {
   std::string secret_key;
-  std::filesystem::path clients;  // the folder of public keys that are admitted (comms/admitted_keys.h)
+  std::filesystem::path clients;  // the folder of public keys that are admitted (comms/security/admitted_keys.h)
   // Clients with ids from here on are other server processes of the run, which have the server's own key.
   ClientId first_server = kUnassignedClient;
 };

@@ -9,8 +9,8 @@
 #include <vector>
 #include <zmq.hpp>
 
-#include "comms/long_payloads.h"
-#include "comms/tcp_watch.h"
+#include "comms/liveness/tcp_watch.h"
+#include "comms/payloads/long_payloads.h"
 #include "comms/zmq_transport.h"
 
 // The two ends of a ZeroMQ connection as the transport's I/O thread sees them. Used by the files

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "comms/describing.h"
+#include "comms/joining/describing.h"
 #include "core/error.h"
 #include "core/settings/agreed_digest.h"
 #include "core/settings/key_scope.h"

@@ -4,7 +4,7 @@
 #include <functional>
 #include <optional>
 
-#include "comms/run_description.h"
+#include "comms/joining/run_description.h"
 #include "core/layout.h"
 #include "core/options.h"
 

@@ -4,7 +4,7 @@
 #include <filesystem>
 #include <string>
 
-#include "comms/curve_keys.h"
+#include "comms/security/curve_keys.h"
 
 namespace gossamer {
 

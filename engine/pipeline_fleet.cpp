@@ -1,4 +1,4 @@
-#include "comms/describing.h"
+#include "comms/joining/describing.h"
 #include "core/logging.h"
 #include "engine/adoption.h"
 #include "engine/emulated_network.h"

@@ -4,7 +4,7 @@
 #include <functional>
 #include <string>
 
-#include "comms/final_model.h"
+#include "comms/messages/final_model.h"
 #include "core/versioned_model.h"
 #include "engine/run_setup.h"
 #include "server/run_keeper.h"

@@ -9,9 +9,9 @@
 #include <utility>
 
 #include "comms/codec.h"
-#include "comms/curve_keys.h"
-#include "comms/link_news.h"
-#include "comms/throttled_warning.h"
+#include "comms/liveness/link_news.h"
+#include "comms/security/curve_keys.h"
+#include "comms/security/throttled_warning.h"
 #include "comms/zmq_socket.h"
 #include "core/error.h"
 #include "core/files.h"

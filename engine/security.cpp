@@ -1,6 +1,6 @@
 #include "engine/security.h"
 
-#include "comms/curve_keys.h"
+#include "comms/security/curve_keys.h"
 #include "core/error.h"
 
 namespace gossamer {

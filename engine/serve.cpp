@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "comms/codec.h"
-#include "comms/describing.h"
+#include "comms/joining/describing.h"
 #include "comms/topologies/topology.h"
 #include "comms/zmq_hub.h"
 #include "compression/shrunk.h"

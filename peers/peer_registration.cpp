@@ -2,7 +2,7 @@
 
 #include "client/intervals.h"
 #include "comms/codec.h"
-#include "comms/handshake.h"
+#include "comms/joining/handshake.h"
 #include "comms/peer_codec.h"
 #include "core/error.h"
 #include "core/logging.h"

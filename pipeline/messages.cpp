@@ -4,7 +4,7 @@
 #include <cmath>
 #include <utility>
 
-#include "comms/control_message.h"
+#include "comms/messages/control_message.h"
 #include "compression/compressor.h"
 #include "core/error.h"
 

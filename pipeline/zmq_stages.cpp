@@ -4,8 +4,8 @@
 #include <map>
 #include <utility>
 
-#include "comms/curve_keys.h"
 #include "comms/peer_codec.h"
+#include "comms/security/curve_keys.h"
 #include "comms/zmq_hub.h"
 #include "core/error.h"
 #include "core/logging.h"

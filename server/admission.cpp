@@ -4,7 +4,7 @@
 #include <cmath>
 #include <utility>
 
-#include "comms/run_description.h"
+#include "comms/joining/run_description.h"
 #include "core/settings/agreed_digest.h"
 #include "core/text.h"
 

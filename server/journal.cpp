@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "comms/codec.h"
-#include "comms/long_payloads.h"
+#include "comms/payloads/long_payloads.h"
 #include "core/byte_source.h"
 #include "core/checksum.h"
 #include "core/error.h"

@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "comms/handshake.h"
+#include "comms/joining/handshake.h"
 #include "comms/transport.h"
 #include "server/edge_aggregator.h"
 

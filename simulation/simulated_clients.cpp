@@ -5,7 +5,7 @@
 #include "client/model_decoder.h"
 #include "client/site_sums.h"
 #include "comms/codec.h"
-#include "comms/work_settings.h"
+#include "comms/messages/work_settings.h"
 #include "compression/compressor.h"
 #include "core/clip_report.h"
 #include "core/settings/pruning_plan.h"

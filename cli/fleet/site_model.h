@@ -4,7 +4,7 @@
 #include <optional>
 
 #include "cli/federation.h"
-#include "comms/final_model.h"
+#include "comms/messages/final_model.h"
 
 // How the sites of a fleet get their models.
 namespace gossamer {

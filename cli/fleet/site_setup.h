@@ -4,7 +4,7 @@
 #include <optional>
 
 #include "cli/federation.h"
-#include "comms/run_description.h"
+#include "comms/joining/run_description.h"
 #include "engine/site/site.h"
 
 namespace gossamer {

@@ -10,7 +10,7 @@
 #include <system_error>
 
 #include "client/intervals.h"
-#include "comms/handshake.h"
+#include "comms/joining/handshake.h"
 #include "core/checkpoint.h"
 #include "core/error.h"
 #include "core/files.h"

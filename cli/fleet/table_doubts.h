@@ -3,7 +3,7 @@
 #include <vector>
 
 #include "cli/federation.h"
-#include "comms/run_description.h"
+#include "comms/joining/run_description.h"
 #include "engine/site/site.h"
 
 namespace gossamer {

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "client/models/torch_reason.h"
-#include "comms/control_message.h"
+#include "comms/messages/control_message.h"
 #include "core/logging.h"
 
 namespace gossamer {

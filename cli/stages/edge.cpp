@@ -5,7 +5,7 @@
 #include "cli/stages/cut_prediction.h"
 #include "cli/stop_signal.h"
 #include "client/intervals.h"
-#include "comms/link_news.h"
+#include "comms/liveness/link_news.h"
 #include "comms/zmq_socket.h"
 #include "core/error.h"
 #include "core/logging.h"

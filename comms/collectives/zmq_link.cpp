@@ -15,7 +15,7 @@
 
 #include "comms/collectives/segment_header.h"
 #include "comms/collectives/zmq_link_parts.h"
-#include "comms/curve_keys.h"
+#include "comms/security/curve_keys.h"
 #include "core/checksum.h"
 
 namespace gossamer {

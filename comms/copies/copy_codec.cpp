@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "comms/control_message.h"
+#include "comms/messages/control_message.h"
 #include "comms/peer_codec.h"
 
 namespace gossamer {

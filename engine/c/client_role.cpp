@@ -8,7 +8,7 @@
 #include "client/attacks/forgery.h"
 #include "client/client_session.h"
 #include "client/loop_state.h"
-#include "comms/final_model.h"
+#include "comms/messages/final_model.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/notes/skip.h"

@@ -2,7 +2,7 @@
 #include <array>
 #include <nlohmann/json.hpp>
 
-#include "comms/curve_keys.h"
+#include "comms/security/curve_keys.h"
 #include "core/error.h"
 #include "core/settings/listing.h"
 #include "core/text/plain_text.h"

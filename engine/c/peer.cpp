@@ -3,7 +3,7 @@
 #include <cmath>
 #include <filesystem>
 
-#include "comms/curve_keys.h"
+#include "comms/security/curve_keys.h"
 #include "core/error.h"
 #include "core/overloaded.h"
 #include "core/text.h"

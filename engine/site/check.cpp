@@ -1,7 +1,7 @@
 // gossamer check: each step from a site to its server's run, until one fails.
 #include <array>
 
-#include "comms/link_check.h"
+#include "comms/joining/link_check.h"
 #include "core/text.h"
 #include "engine/adoption.h"
 #include "engine/limits.h"

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "comms/run_description.h"
+#include "comms/joining/run_description.h"
 #include "core/options.h"
 #include "engine/site/site.h"
 

@@ -5,7 +5,7 @@
 #include <charconv>
 #include <set>
 
-#include "comms/curve_keys.h"
+#include "comms/security/curve_keys.h"
 #include "comms/web/address.h"
 #include "comms/zmq_socket.h"
 #include "core/ini.h"

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "comms/run_description.h"
+#include "comms/joining/run_description.h"
 #include "core/options.h"
 
 // The settings of a site with a loop of its own. Both functions throw ConfigError.

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "comms/curve_keys.h"
+#include "comms/security/curve_keys.h"
 #include "core/cohort/cohort_size.h"
 #include "core/ini.h"
 #include "core/metrics/spent_epsilons.h"

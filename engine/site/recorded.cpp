@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "client/journey.h"
-#include "comms/final_model.h"
+#include "comms/messages/final_model.h"
 #include "core/byte_source.h"
 #include "core/settings/strategy_rules.h"
 #include "core/tensors/narrow_form.h"

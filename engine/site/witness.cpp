@@ -9,9 +9,9 @@
 #include <utility>
 
 #include "comms/codec.h"
-#include "comms/final_model.h"
-#include "comms/flood_guard.h"
-#include "comms/throttled_warning.h"
+#include "comms/messages/final_model.h"
+#include "comms/security/flood_guard.h"
+#include "comms/security/throttled_warning.h"
 #include "engine/site/hashes.h"
 #include "engine/site/notices.h"
 #include "engine/site/policy.h"

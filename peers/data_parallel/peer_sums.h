@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-#include "comms/handshake.h"
+#include "comms/joining/handshake.h"
 #include "peers/data_parallel/loop_meeting.h"
 #include "peers/data_parallel/meeting_thread.h"
 #include "peers/elastic/elastic_all_reduce.h"

@@ -5,7 +5,7 @@
 #include <limits>
 #include <set>
 
-#include "comms/control_message.h"
+#include "comms/messages/control_message.h"
 #include "comms/peer_codec.h"
 
 namespace gossamer::membership {

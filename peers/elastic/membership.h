@@ -11,7 +11,7 @@
 #include "peers/elastic/quorum.h"
 
 // The messages between the members of an elastic all-reduce and their leader (docs/internals/memberships.md).
-// They are control messages (comms/control_message.h); `from` is the frame's client.
+// They are control messages (comms/messages/control_message.h); `from` is the frame's client.
 namespace gossamer::membership {
 
 // topology.min_peers; 0 if a sum needs every peer.

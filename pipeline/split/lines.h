@@ -8,7 +8,7 @@
 #include <string>
 
 #include "client/client_session.h"
-#include "comms/final_model.h"
+#include "comms/messages/final_model.h"
 #include "pipeline/split/device.h"
 #include "pipeline/split/edge.h"
 

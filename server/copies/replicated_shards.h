@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "comms/final_model.h"
+#include "comms/messages/final_model.h"
 #include "server/copies/copy_gate.h"
 #include "server/copies/order_log.h"
 #include "server/run_keeper.h"

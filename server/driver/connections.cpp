@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "comms/run_description.h"
+#include "comms/joining/run_description.h"
 #include "core/logging.h"
 #include "privacy/privacy_plan.h"
 #include "privacy/secure_sum/settings.h"

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "comms/codec.h"
-#include "comms/flood_guard.h"
-#include "comms/throttled_warning.h"
+#include "comms/security/flood_guard.h"
+#include "comms/security/throttled_warning.h"
 #include "comms/transport.h"
 #include "core/layout.h"
 #include "core/options.h"

@@ -11,7 +11,7 @@
 #include <tuple>
 #include <utility>
 
-#include "comms/long_payloads.h"
+#include "comms/payloads/long_payloads.h"
 #include "core/byte_source.h"
 #include "core/error.h"
 #include "core/logging.h"

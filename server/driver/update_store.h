@@ -7,7 +7,7 @@
 #include <optional>
 #include <vector>
 
-#include "comms/payload_place.h"
+#include "comms/payloads/payload_place.h"
 #include "core/files.h"
 #include "server/aggregators/update_ranges.h"
 

@@ -6,7 +6,7 @@
 #include <set>
 #include <string>
 
-#include "comms/work_settings.h"
+#include "comms/messages/work_settings.h"
 #include "compression/model_codec.h"
 #include "core/error.h"
 #include "core/metrics/followed_metric.h"

@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "comms/handshake.h"
+#include "comms/joining/handshake.h"
 #include "comms/transport.h"
 #include "core/error.h"
 #include "server/driver/connections.h"

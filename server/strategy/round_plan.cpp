@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "comms/work_settings.h"
+#include "comms/messages/work_settings.h"
 
 namespace gossamer {
 

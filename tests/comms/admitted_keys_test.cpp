@@ -1,10 +1,10 @@
-#include "comms/admitted_keys.h"
+#include "comms/security/admitted_keys.h"
 
 #include <gmock/gmock.h>
 
 #include <fstream>
 
-#include "comms/curve_keys.h"
+#include "comms/security/curve_keys.h"
 #include "core/error.h"
 #include "tests/core/temporary_folder.h"
 

@@ -1,4 +1,4 @@
-#include "comms/control_message.h"
+#include "comms/messages/control_message.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "comms/describing.h"
+#include "comms/joining/describing.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -6,7 +6,7 @@
 #include <deque>
 #include <set>
 
-#include "comms/flood_guard.h"
+#include "comms/security/flood_guard.h"
 #include "core/error.h"
 
 namespace gossamer {

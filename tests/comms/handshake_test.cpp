@@ -1,4 +1,4 @@
-#include "comms/handshake.h"
+#include "comms/joining/handshake.h"
 
 #include <gtest/gtest.h>
 

@@ -1,9 +1,9 @@
-#include "comms/link_news.h"
+#include "comms/liveness/link_news.h"
 
 #include <gmock/gmock.h>
 
-#include "comms/handshake.h"
-#include "comms/long_payloads.h"
+#include "comms/joining/handshake.h"
+#include "comms/payloads/long_payloads.h"
 #include "comms/zmq_hub.h"
 #include "tests/comms/example_frames.h"
 #include "tests/comms/expect_frames.h"

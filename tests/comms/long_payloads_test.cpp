@@ -1,4 +1,4 @@
-#include "comms/long_payloads.h"
+#include "comms/payloads/long_payloads.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "comms/silent_ranks.h"
+#include "comms/liveness/silent_ranks.h"
 
 #include <gmock/gmock.h>
 

@@ -1,4 +1,4 @@
-#include "comms/spare_buffer.h"
+#include "comms/payloads/spare_buffer.h"
 
 #include <gtest/gtest.h>
 

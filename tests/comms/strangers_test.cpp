@@ -12,7 +12,7 @@
 #include <mutex>
 #include <thread>
 
-#include "comms/curve_keys.h"
+#include "comms/security/curve_keys.h"
 #include "comms/zmq_transport.h"
 #include "core/error.h"
 #include "core/files.h"

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "comms/codec.h"
-#include "comms/link_check.h"
+#include "comms/joining/link_check.h"
 #include "comms/web/address.h"
 #include "comms/web/relay.h"
 #include "comms/zmq_transport.h"

@@ -12,7 +12,7 @@
 #include "comms/collectives/segment_header.h"
 #include "comms/collectives/shared_lane.h"
 #include "comms/collectives/zmq_link.h"
-#include "comms/curve_keys.h"
+#include "comms/security/curve_keys.h"
 #include "core/checksum.h"
 #include "core/error.h"
 #include "tests/comms/all_reduce_conformance.h"

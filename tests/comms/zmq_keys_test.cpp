@@ -1,7 +1,7 @@
 // Connections with keys: who is let in, as whom, and what the others are told.
 #include <gmock/gmock.h>
 
-#include "comms/curve_keys.h"
+#include "comms/security/curve_keys.h"
 #include "comms/zmq_greeting.h"
 #include "comms/zmq_transport.h"
 #include "core/error.h"

@@ -5,7 +5,7 @@
 #include <fstream>
 #include <string>
 
-#include "comms/long_payloads.h"
+#include "comms/payloads/long_payloads.h"
 #include "comms/zmq_transport.h"
 #include "tests/comms/slow_line.h"
 #include "tests/comms/transport_conformance.h"

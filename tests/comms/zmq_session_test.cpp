@@ -5,8 +5,8 @@
 #include <cstdlib>
 #include <future>
 
-#include "comms/curve_keys.h"
-#include "comms/long_payloads.h"
+#include "comms/payloads/long_payloads.h"
+#include "comms/security/curve_keys.h"
 #include "comms/zmq_transport.h"
 #include "tests/comms/example_frames.h"
 #include "tests/comms/expect_frames.h"

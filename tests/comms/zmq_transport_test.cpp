@@ -15,9 +15,9 @@
 #include <thread>
 #include <zmq.hpp>
 
-#include "comms/curve_keys.h"
-#include "comms/long_payloads.h"
+#include "comms/payloads/long_payloads.h"
 #include "comms/peer_codec.h"
+#include "comms/security/curve_keys.h"
 #include "comms/zmq_peers.h"
 #include "core/error.h"
 #include "tests/comms/slow_line.h"

@@ -10,7 +10,7 @@
 #include <thread>
 
 #include "comms/codec.h"
-#include "comms/curve_keys.h"
+#include "comms/security/curve_keys.h"
 #include "comms/zmq_transport.h"
 #include "core/error.h"
 #include "core/files.h"

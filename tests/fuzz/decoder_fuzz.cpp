@@ -10,8 +10,8 @@
 
 #include "comms/codec.h"
 #include "comms/collectives/segment_header.h"
+#include "comms/joining/run_description.h"
 #include "comms/peer_codec.h"
-#include "comms/run_description.h"
 #include "comms/shard_codec.h"
 #include "core/feature_sums.h"
 #include "core/metrics/named_metrics.h"

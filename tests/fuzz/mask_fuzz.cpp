@@ -4,8 +4,8 @@
 #include <cstdint>
 #include <span>
 
-#include "comms/final_model.h"
-#include "comms/work_settings.h"
+#include "comms/messages/final_model.h"
+#include "comms/messages/work_settings.h"
 #include "compression/partial_update.h"
 #include "compression/pruning/mask_code.h"
 #include "compression/pruning/packing.h"

@@ -4,7 +4,7 @@
 #include <array>
 #include <cstring>
 
-#include "comms/long_payloads.h"
+#include "comms/payloads/long_payloads.h"
 #include "core/rng.h"
 #include "tests/fuzz/require.h"
 

@@ -2,7 +2,7 @@
 
 #include <gmock/gmock.h>
 
-#include "comms/run_description.h"
+#include "comms/joining/run_description.h"
 #include "server/driver/farewell.h"
 #include "tests/comms/scripted_transport.h"
 #include "tests/server/coordinator_support.h"

@@ -9,7 +9,7 @@
 #include "client/journey.h"
 #include "client/model_decoder.h"
 #include "comms/codec.h"
-#include "comms/final_model.h"
+#include "comms/messages/final_model.h"
 #include "server/keeper/best_round.h"
 #include "server/server_coordinator.h"
 #include "tests/server/pruning_support.h"

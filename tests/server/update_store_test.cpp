@@ -6,7 +6,7 @@
 #include <random>
 
 #include "comms/codec.h"
-#include "comms/long_payloads.h"
+#include "comms/payloads/long_payloads.h"
 #include "core/byte_source.h"
 #include "server/normed_source.h"
 #include "server/server.h"

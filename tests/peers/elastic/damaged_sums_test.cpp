@@ -7,7 +7,7 @@
 
 #include "comms/collectives/segment_header.h"
 #include "comms/collectives/zmq_link_source.h"
-#include "comms/curve_keys.h"
+#include "comms/security/curve_keys.h"
 #include "comms/topologies/methods.h"
 #include "peers/elastic/elastic_all_reduce.h"
 #include "peers/elastic/leader.h"

@@ -4,7 +4,7 @@
 #include <cstring>
 #include <string>
 
-#include "comms/long_payloads.h"
+#include "comms/payloads/long_payloads.h"
 #include "core/byte_source.h"
 #include "core/result.h"
 

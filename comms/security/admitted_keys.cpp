@@ -1,4 +1,4 @@
-#include "comms/admitted_keys.h"
+#include "comms/security/admitted_keys.h"
 
 #include <sys/stat.h>
 
@@ -6,7 +6,7 @@
 #include <system_error>
 #include <utility>
 
-#include "comms/curve_keys.h"
+#include "comms/security/curve_keys.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/text/parsing.h"

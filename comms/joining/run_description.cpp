@@ -1,11 +1,11 @@
-#include "comms/run_description.h"
+#include "comms/joining/run_description.h"
 
 #include <algorithm>
 #include <span>
 #include <string_view>
 #include <utility>
 
-#include "comms/control_message.h"
+#include "comms/messages/control_message.h"
 
 namespace gossamer {
 namespace {

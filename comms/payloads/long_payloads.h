@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "comms/frame.h"
-#include "comms/payload_place.h"
-#include "comms/spare_buffer.h"
+#include "comms/payloads/payload_place.h"
+#include "comms/payloads/spare_buffer.h"
 #include "core/buffers.h"
 #include "core/checksum.h"
 

@@ -1,13 +1,13 @@
-#include "comms/describing.h"
+#include "comms/joining/describing.h"
 
 #include <map>
 #include <string>
 #include <utility>
 
-#include "comms/final_model.h"
-#include "comms/flood_guard.h"
-#include "comms/handshake.h"
-#include "comms/throttled_warning.h"
+#include "comms/joining/handshake.h"
+#include "comms/messages/final_model.h"
+#include "comms/security/flood_guard.h"
+#include "comms/security/throttled_warning.h"
 #include "core/error.h"
 #include "core/logging.h"
 

@@ -1,4 +1,4 @@
-#include "comms/curve_keys.h"
+#include "comms/security/curve_keys.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>

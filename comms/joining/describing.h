@@ -5,7 +5,7 @@
 #include <memory>
 #include <optional>
 
-#include "comms/run_description.h"
+#include "comms/joining/run_description.h"
 #include "comms/transport.h"
 
 // Both ends of a client's first, short connection (docs/internals/wire_format.md).

@@ -2,8 +2,8 @@
 
 #include <zmq.hpp>
 
-#include "comms/admitted_keys.h"
-#include "comms/throttled_warning.h"
+#include "comms/security/admitted_keys.h"
+#include "comms/security/throttled_warning.h"
 #include "comms/zmq_transport.h"
 
 namespace gossamer {

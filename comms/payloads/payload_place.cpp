@@ -1,4 +1,4 @@
-#include "comms/payload_place.h"
+#include "comms/payloads/payload_place.h"
 
 #include <cstring>
 #include <utility>

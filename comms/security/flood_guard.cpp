@@ -1,4 +1,4 @@
-#include "comms/flood_guard.h"
+#include "comms/security/flood_guard.h"
 
 #include <algorithm>
 

@@ -4,7 +4,7 @@
 #include <memory>
 
 #include "comms/frame.h"
-#include "comms/spare_buffer.h"
+#include "comms/payloads/spare_buffer.h"
 
 namespace gossamer {
 

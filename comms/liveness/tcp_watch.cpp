@@ -1,4 +1,4 @@
-#include "comms/tcp_watch.h"
+#include "comms/liveness/tcp_watch.h"
 
 #include <linux/tcp.h>  // glibc's tcp_info ends before the count of bytes
 #include <netinet/in.h>

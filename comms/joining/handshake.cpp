@@ -1,9 +1,9 @@
-#include "comms/handshake.h"
+#include "comms/joining/handshake.h"
 
 #include <algorithm>
 #include <utility>
 
-#include "comms/link_news.h"
+#include "comms/liveness/link_news.h"
 
 namespace gossamer {
 

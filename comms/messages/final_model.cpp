@@ -1,4 +1,4 @@
-#include "comms/final_model.h"
+#include "comms/messages/final_model.h"
 
 #include <algorithm>
 #include <bit>

@@ -1,6 +1,6 @@
-#include "comms/link_check.h"
+#include "comms/joining/link_check.h"
 
-#include "comms/curve_keys.h"
+#include "comms/security/curve_keys.h"
 #include "comms/zmq_greeting.h"
 #include "comms/zmq_route.h"
 

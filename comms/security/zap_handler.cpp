@@ -1,10 +1,10 @@
-#include "comms/zap_handler.h"
+#include "comms/security/zap_handler.h"
 
 #include <array>
 #include <string_view>
 #include <vector>
 
-#include "comms/curve_keys.h"
+#include "comms/security/curve_keys.h"
 #include "comms/zmq_socket.h"
 
 namespace gossamer {

@@ -9,7 +9,7 @@
 #include "cli/flags.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/npy.h"
-#include "client/datasets/shared_scale.h"
+#include "client/datasets/preparation/shared_scale.h"
 #include "client/principal_components.h"
 #include "core/error.h"
 #include "core/files.h"

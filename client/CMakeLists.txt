@@ -12,12 +12,12 @@ gossamer_library(gossamer_descriptions
           optimizers/adagrad.cpp optimizers/adam.cpp optimizers/adamw.cpp optimizers/registry.cpp
           optimizers/rmsprop.cpp optimizers/sgd.cpp optimizers/adadelta.cpp optimizers/adamax.cpp
           optimizers/amsgrad.cpp optimizers/nadam.cpp device_choice.cpp
-          trainers/client_options.cpp trainers/descriptions.cpp
-          trainers/elastic_rules.cpp trainers/learning_rate.cpp trainers/line_search_rules.cpp trainers/presets.cpp
-          trainers/training_checks.cpp trainers/vectors.cpp optimizers/selective_decay.cpp
+          trainers/client_options.cpp trainers/rules/descriptions.cpp
+          trainers/rules/elastic_rules.cpp trainers/rules/learning_rate.cpp trainers/rules/line_search_rules.cpp trainers/presets.cpp
+          trainers/rules/training_checks.cpp trainers/vectors.cpp optimizers/selective_decay.cpp
           models/char_lstm.cpp models/cnn.cpp models/dp_cnn.cpp models/easgd_cnn.cpp models/lenet.cpp
           models/logistic.cpp models/mlp.cpp models/resnet18.cpp
-          models/network.cpp models/network_builder.cpp models/networks.cpp models/stages/cuts.cpp
+          models/networks/network.cpp models/networks/network_builder.cpp models/networks/networks.cpp models/stages/cuts.cpp
           models/stages/gathered_weights.cpp
   LINKS gossamer_core gossamer_compression gossamer_comms)
 # Each has its own type Rates.
@@ -27,11 +27,11 @@ set_source_files_properties(optimizers/adam.cpp optimizers/rmsprop.cpp optimizer
 # A client without its training loop, and without libtorch.
 gossamer_library(gossamer_session
   SOURCES
-    answer_book.cpp client_host.cpp client_session.cpp client_states.cpp journey.cpp mailbox.cpp received_models.cpp
+    session/answer_book.cpp session/client_host.cpp session/client_session.cpp client_states.cpp updates/journey.cpp session/mailbox.cpp received_models.cpp
     saved_states.cpp state_folder.cpp state_keeper.cpp state_spill.cpp loop_state.cpp
-    site_sums.cpp sum_folder.cpp update_encoder.cpp model_decoder.cpp copy_routes.cpp
+    sums/site_sums.cpp sums/sum_folder.cpp updates/update_encoder.cpp updates/model_decoder.cpp session/copy_routes.cpp
     attacks/alie.cpp attacks/forgery.cpp attacks/gaussian.cpp attacks/ipm.cpp attacks/sign_flip.cpp
-    turn_guard.cpp
+    session/turn_guard.cpp
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_descriptions)
 
 if(GOSSAMER_WITH_TORCH)
@@ -46,8 +46,8 @@ if(GOSSAMER_WITH_TORCH)
       device.cpp
       evaluator.cpp
       gathering.cpp
-      models/convolution_kernels.cpp
-      models/depthwise_kernels.cpp
+      models/kernels/convolution_kernels.cpp
+      models/kernels/depthwise_kernels.cpp
       models/files/described_model.cpp
       models/kernels/attention_kernels.cpp
       models/kernels/fused_attention.cpp
@@ -60,17 +60,17 @@ if(GOSSAMER_WITH_TORCH)
       models/kernels/channels_last.cpp
       models/layers.cpp
       models/losses.cpp
-      models/lstm_kernels.cpp
+      models/kernels/lstm_kernels.cpp
       models/files/model_description.cpp
       models/model_file.cpp
       models/model_options.cpp
       models/torchscript/module_checksum.cpp
-      models/narrow_kernels.cpp
+      models/kernels/narrow_kernels.cpp
       models/native_model.cpp
-      models/network_model.cpp
-      models/norm_kernels.cpp
-      models/pooled_convolution.cpp
-      models/pooled_kernels.cpp
+      models/networks/network_model.cpp
+      models/kernels/norm_kernels.cpp
+      models/kernels/pooled_convolution.cpp
+      models/kernels/pooled_kernels.cpp
       models/registry.cpp
       models/torchscript/script_comparison.cpp
       models/torchscript/script_graph.cpp
@@ -81,10 +81,10 @@ if(GOSSAMER_WITH_TORCH)
       models/trial/users_module.cpp
       models/torchscript/script_outputs.cpp
       models/torchscript/script_modes.cpp
-      models/script_operators.cpp
-      models/script_rewrite.cpp
+      models/torchscript/script_operators.cpp
+      models/torchscript/script_rewrite.cpp
       models/torchscript/script_state.cpp
-      models/separable_convolution.cpp
+      models/kernels/separable_convolution.cpp
       models/state_dict.cpp
       models/files/state_dict_reader.cpp
       models/kernels/attention.cpp
@@ -127,11 +127,11 @@ if(GOSSAMER_WITH_TORCH)
       trainers/fednova.cpp
       trainers/fedprox.cpp
       trainers/full_gradient.cpp
-      trainers/gradient_compression.cpp
+      trainers/compressed/gradient_compression.cpp
       trainers/gradient_exchange.cpp
       trainers/layer_products.cpp
       trainers/layer_tracer.cpp
-      trainers/layer_trial.cpp
+      trainers/trials/layer_trial.cpp
       trainers/local_work.cpp
       trainers/local_work_common_steps.cpp
       trainers/minibatches.cpp
@@ -145,11 +145,11 @@ if(GOSSAMER_WITH_TORCH)
       trainers/stack_kernels.cpp
       trainers/stack_pass.cpp
       trainers/sync_sgd.cpp
-      models/calibration.cpp trainers/objective/objective.cpp trainers/objective/teacher.cpp
+      models/networks/calibration.cpp trainers/objective/objective.cpp trainers/objective/teacher.cpp
       models/stages/lazy_module.cpp models/stages/model_stage.cpp
       models/stages/part_weights.cpp models/stages/script_sequence.cpp models/stages/script_source.cpp
       models/stages/stage_models.cpp
-      models/on_device.cpp models/torchscript/script_devices.cpp trainers/device_gradients.cpp trainers/trial_step.cpp
+      models/on_device.cpp models/torchscript/script_devices.cpp trainers/device_gradients.cpp trainers/trials/trial_step.cpp
       models/exported/exported_archive.cpp models/exported/exported_graph.cpp models/exported/exported_module.cpp
       models/exported/exported_passes.cpp models/exported/exported_program.cpp models/exported/exported_guards.cpp
       models/torchscript/script_guards.cpp trainers/early_gradients.cpp

@@ -4,7 +4,7 @@
 
 #include "client/device.h"
 #include "client/trainers/federated_model.h"
-#include "client/trainers/training_rules.h"
+#include "client/trainers/rules/training_rules.h"
 #include "comms/topologies/topology.h"
 
 namespace gossamer {

@@ -3,8 +3,8 @@
 #include <memory>
 
 #include "client/client_states.h"
-#include "client/journey.h"
 #include "client/replica.h"
+#include "client/updates/journey.h"
 #include "core/evaluator.h"
 
 namespace gossamer {

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "client/trainers/algorithm_traits.h"
+#include "client/trainers/rules/algorithm_traits.h"
 #include "core/layout.h"
 #include "core/options.h"
 #include "core/registry.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <limits>
 
-#include "client/datasets/data_changes.h"
+#include "client/datasets/checks/data_changes.h"
 #include "client/intervals.h"
 #include "client/machine_fault.h"
 #include "client/trainers/federated_model.h"

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "client/client.h"
-#include "client/client_session.h"
+#include "client/session/client_session.h"
 
 namespace gossamer {
 

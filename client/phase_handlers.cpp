@@ -3,7 +3,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/datasets/shared_scale.h"
+#include "client/datasets/preparation/shared_scale.h"
 #include "client/replica.h"
 #include "core/settings/line_search.h"
 

@@ -6,9 +6,9 @@
 #include "client/attacks/attack.h"
 #include "client/device.h"
 #include "client/evaluator.h"
-#include "client/models/calibration.h"
+#include "client/models/networks/calibration.h"
 #include "client/trainers/objective/objective.h"
-#include "client/trainers/trial_step.h"
+#include "client/trainers/trials/trial_step.h"
 
 namespace gossamer {
 namespace {

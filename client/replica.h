@@ -5,10 +5,10 @@
 #include <span>
 #include <vector>
 
-#include "client/journey.h"
 #include "client/trainers/client_training.h"
 #include "client/trainers/objective/class_weights.h"
 #include "client/trainers/personal_layers.h"
+#include "client/updates/journey.h"
 #include "core/metrics/site_report.h"
 #include "core/tensors/value_range.h"
 

@@ -4,7 +4,7 @@
 #include <numeric>
 #include <set>
 
-#include "client/trainers/training_rules.h"
+#include "client/trainers/rules/training_rules.h"
 #include "compression/compressor.h"
 #include "core/logging.h"
 

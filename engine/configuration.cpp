@@ -4,8 +4,8 @@
 
 #include "client/descriptions.h"
 #include "client/optimizers/client_optimizer.h"
-#include "client/trainers/learning_rate.h"
-#include "client/trainers/training_rules.h"
+#include "client/trainers/rules/learning_rate.h"
+#include "client/trainers/rules/training_rules.h"
 #include "core/metrics/followed_metric.h"
 #include "core/resumed_folder.h"
 #include "core/settings/added_methods.h"

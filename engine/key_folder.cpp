@@ -1,6 +1,6 @@
 #include "engine/key_folder.h"
 
-#include "client/site_sums.h"
+#include "client/sums/site_sums.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/settings/pasted_text.h"

@@ -4,7 +4,7 @@
 #include <cmath>
 #include <sstream>
 
-#include "client/trainers/training_rules.h"
+#include "client/trainers/rules/training_rules.h"
 #include "comms/frame.h"
 #include "comms/topologies/topology.h"
 #include "compression/compressor.h"

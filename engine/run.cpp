@@ -6,7 +6,7 @@
 #include <ostream>
 #include <utility>
 
-#include "client/trainers/learning_rate.h"
+#include "client/trainers/rules/learning_rate.h"
 #include "core/error.h"
 #include "core/errors/data_error.h"
 #include "core/logging.h"

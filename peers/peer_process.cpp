@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "client/intervals.h"
-#include "client/trainers/training_rules.h"
+#include "client/trainers/rules/training_rules.h"
 #include "comms/codec.h"
 #include "core/error.h"
 #include "core/errors/run_ended.h"

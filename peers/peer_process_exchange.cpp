@@ -1,6 +1,6 @@
 #include "peers/peer_process_exchange.h"
 
-#include "client/trainers/gradient_compression.h"
+#include "client/trainers/compressed/gradient_compression.h"
 
 namespace gossamer {
 

@@ -4,9 +4,9 @@
 
 #include "client/descriptions.h"
 #include "client/optimizers/client_optimizer.h"
+#include "client/trainers/compressed/gradient_parts.h"
 #include "client/trainers/gradient_flow.h"
-#include "client/trainers/gradient_parts.h"
-#include "client/trainers/training_rules.h"
+#include "client/trainers/rules/training_rules.h"
 #include "compression/model_codec.h"
 #include "compression/state_migration.h"
 #include "core/error.h"

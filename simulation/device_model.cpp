@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/datasets/table_text.h"
+#include "client/datasets/tables/table_text.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"

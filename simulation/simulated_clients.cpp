@@ -1,9 +1,9 @@
 #include "simulation/simulated_clients.h"
 
 #include "client/descriptions.h"
-#include "client/journey.h"
-#include "client/model_decoder.h"
-#include "client/site_sums.h"
+#include "client/sums/site_sums.h"
+#include "client/updates/journey.h"
+#include "client/updates/model_decoder.h"
 #include "comms/codec.h"
 #include "comms/messages/work_settings.h"
 #include "compression/compressor.h"

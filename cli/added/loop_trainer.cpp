@@ -12,7 +12,7 @@
 #include "cli/added/torch.h"
 #include "client/datasets/splits/content_split.h"
 #include "client/trainers/batch_room.h"
-#include "client/trainers/learning_rate.h"
+#include "client/trainers/rules/learning_rate.h"
 #include "client/trainers/trainer.h"
 #include "core/metrics/metric_reductions.h"
 #include "core/settings/added_methods.h"

@@ -5,7 +5,7 @@
 #include <cstdio>
 
 #include "client/evaluator.h"
-#include "client/models/network_model.h"
+#include "client/models/networks/network_model.h"
 #include "core/metrics/measures.h"
 #include "core/text.h"
 #include "core/text/printable.h"

@@ -7,8 +7,8 @@
 
 #include "cli/fleet/site_model.h"
 #include "cli/fleet/table_doubts.h"
-#include "client/datasets/feature_columns.h"
 #include "client/datasets/preparation/data_description.h"
+#include "client/datasets/tables/feature_columns.h"
 #include "comms/zmq_socket.h"
 #include "core/error.h"
 #include "core/logging.h"

@@ -4,9 +4,9 @@
 #include <cmath>
 
 #include "client/datasets/example_sets.h"
-#include "client/datasets/feature_columns.h"
-#include "client/datasets/missing.h"
 #include "client/datasets/preparation/preparation.h"
+#include "client/datasets/tables/feature_columns.h"
+#include "client/datasets/tables/missing.h"
 #include "core/feature_sums.h"
 #include "core/settings/pooled_data.h"
 #include "core/text.h"

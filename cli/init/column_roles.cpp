@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "cli/init/draft.h"
-#include "client/datasets/categories.h"
 #include "client/datasets/data_file.h"
-#include "client/datasets/feature_columns.h"
+#include "client/datasets/tables/categories.h"
+#include "client/datasets/tables/feature_columns.h"
 #include "core/error.h"
 #include "core/text.h"
 

@@ -12,14 +12,14 @@
 #include <utility>
 #include <vector>
 
-#include "client/datasets/array_files.h"
+#include "client/datasets/arrays/array_files.h"
 #include "client/datasets/arrays/array_inputs.h"
 #include "client/datasets/arrays/array_options.h"
 #include "client/datasets/arrays/stored_examples.h"
 #include "client/datasets/arrays/token_files.h"
 #include "client/datasets/arrays/token_layouts.h"
 #include "client/datasets/data_file.h"
-#include "client/datasets/data_kind.h"
+#include "client/datasets/files/data_kind.h"
 #include "client/datasets/methods.h"
 #include "client/datasets/npy.h"
 #include "client/datasets/pictures/formats/raster.h"

@@ -4,7 +4,7 @@
 #include <optional>
 #include <string_view>
 
-#include "client/datasets/feature_columns.h"
+#include "client/datasets/tables/feature_columns.h"
 #include "core/error.h"
 #include "core/text.h"
 #include "core/text/parsing.h"

@@ -6,13 +6,13 @@
 #include <set>
 #include <utility>
 
-#include "client/datasets/column_kinds.h"
 #include "client/datasets/csv.h"
 #include "client/datasets/data_file.h"
-#include "client/datasets/feature_columns.h"
-#include "client/datasets/missing.h"
-#include "client/datasets/table_text.h"
+#include "client/datasets/tables/column_kinds.h"
+#include "client/datasets/tables/feature_columns.h"
+#include "client/datasets/tables/missing.h"
 #include "client/datasets/tables/table_header.h"
+#include "client/datasets/tables/table_text.h"
 #include "core/error.h"
 #include "core/text/plain_text.h"
 

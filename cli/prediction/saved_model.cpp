@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "cli/run/model_files.h"
-#include "client/datasets/absent_data.h"
 #include "client/datasets/example_sets.h"
+#include "client/datasets/splits/absent_data.h"
 #include "client/models/files/described_model.h"
 #include "core/error.h"
 #include "core/logging.h"

@@ -6,9 +6,9 @@
 
 #include "client/datasets/arrays/array_inputs.h"
 #include "client/datasets/arrays/array_options.h"
-#include "client/datasets/data_changes.h"
+#include "client/datasets/checks/data_changes.h"
 #include "client/datasets/example_sets.h"
-#include "client/datasets/pictures.h"
+#include "client/datasets/pictures/pictures.h"
 #include "client/datasets/preparation/new_examples.h"
 #include "client/datasets/splits/content_split.h"
 #include "core/error.h"

@@ -5,7 +5,7 @@
 #include "cli/run/initial_scale.h"
 #include "cli/run/model_files.h"
 #include "client/datasets/arrays/array_options.h"
-#include "client/datasets/shared_scale.h"
+#include "client/datasets/preparation/shared_scale.h"
 #include "client/models/files/described_model.h"
 #include "client/models/files/weight_names.h"
 #include "core/error.h"

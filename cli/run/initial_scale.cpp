@@ -5,8 +5,8 @@
 #include <filesystem>
 
 #include "cli/run/model_files.h"
-#include "client/datasets/normalised.h"
-#include "client/datasets/shared_scale.h"
+#include "client/datasets/preparation/normalised.h"
+#include "client/datasets/preparation/shared_scale.h"
 #include "client/models/files/described_model.h"
 #include "core/logging.h"
 #include "core/run_folder.h"

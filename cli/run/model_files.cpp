@@ -4,7 +4,7 @@
 #include <cmath>
 
 #include "client/datasets/data_options.h"
-#include "client/datasets/shared_scale.h"
+#include "client/datasets/preparation/shared_scale.h"
 #include "client/models/files/described_model.h"
 #include "client/trainers/personal_layers.h"
 #include "core/error.h"

@@ -5,7 +5,7 @@
 #include <cstring>
 #include <utility>
 
-#include "client/models/network_model.h"
+#include "client/models/networks/network_model.h"
 #include "client/models/stages/stage_models.h"
 #include "core/checksum.h"
 #include "core/error.h"

@@ -9,15 +9,15 @@
 #include <string>
 #include <utility>
 
-#include "client/datasets/categories.h"
-#include "client/datasets/column_kinds.h"
 #include "client/datasets/data_file.h"
 #include "client/datasets/data_options.h"
-#include "client/datasets/feature_columns.h"
-#include "client/datasets/missing.h"
 #include "client/datasets/preparation/merged_classes.h"
-#include "client/datasets/table_text.h"
+#include "client/datasets/tables/categories.h"
+#include "client/datasets/tables/column_kinds.h"
+#include "client/datasets/tables/feature_columns.h"
+#include "client/datasets/tables/missing.h"
 #include "client/datasets/tables/table_header.h"
+#include "client/datasets/tables/table_text.h"
 #include "core/error.h"
 #include "core/system/input_memory.h"
 #include "core/text.h"

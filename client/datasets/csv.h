@@ -5,8 +5,8 @@
 #include <string_view>
 #include <vector>
 
-#include "client/datasets/csv_columns.h"
-#include "client/datasets/table_text.h"
+#include "client/datasets/tables/csv_columns.h"
+#include "client/datasets/tables/table_text.h"
 
 namespace gossamer {
 

@@ -1,13 +1,13 @@
 // The keys that data sets share, apart from the readers, which a configuration does not need.
 #include "client/datasets/arrays/array_options.h"
 #include "client/datasets/data_options.h"
-#include "client/datasets/missing.h"
-#include "client/datasets/normalised.h"
 #include "client/datasets/partition.h"
-#include "client/datasets/shared_examples.h"
-#include "client/datasets/shared_scale.h"
+#include "client/datasets/preparation/normalised.h"
+#include "client/datasets/preparation/shared_scale.h"
 #include "client/datasets/splits/content_split.h"
-#include "client/datasets/tested_classes.h"
+#include "client/datasets/splits/shared_examples.h"
+#include "client/datasets/splits/tested_classes.h"
+#include "client/datasets/tables/missing.h"
 
 namespace gossamer {
 namespace {

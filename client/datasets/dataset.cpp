@@ -3,7 +3,7 @@
 #include <stdexcept>
 
 #include "client/datasets/preparation/preparation.h"
-#include "client/datasets/test_part.h"
+#include "client/datasets/splits/test_part.h"
 
 namespace gossamer {
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <array>
 
-#include "client/datasets/missing.h"
 #include "client/datasets/on_demand/passes.h"
 #include "client/datasets/preparation/preparation.h"
+#include "client/datasets/tables/missing.h"
 
 namespace gossamer {
 namespace {

@@ -10,7 +10,7 @@
 
 #include "client/datasets/dataset.h"
 #include "client/datasets/partition.h"
-#include "client/datasets/standardized.h"
+#include "client/datasets/preparation/standardized.h"
 
 namespace gossamer {
 

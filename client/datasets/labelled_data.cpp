@@ -5,16 +5,16 @@
 #include <map>
 #include <utility>
 
-#include "client/datasets/data_changes.h"
+#include "client/datasets/checks/data_changes.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/example_sets.h"
-#include "client/datasets/missing.h"
 #include "client/datasets/on_demand/file_examples.h"
 #include "client/datasets/partition.h"
-#include "client/datasets/shared_scale.h"
+#include "client/datasets/preparation/shared_scale.h"
 #include "client/datasets/splits/content_split.h"
 #include "client/datasets/splits/held_out.h"
 #include "client/datasets/splits/sites_data.h"
+#include "client/datasets/tables/missing.h"
 #include "client/datasets/tables/table_reading.h"
 #include "core/error.h"
 #include "core/logging.h"

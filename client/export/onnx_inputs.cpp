@@ -8,8 +8,8 @@
 #include <optional>
 
 #include "client/datasets/arrays/array_inputs.h"
-#include "client/datasets/feature_columns.h"
-#include "client/models/network.h"
+#include "client/datasets/tables/feature_columns.h"
+#include "client/models/networks/network.h"
 #include "core/text.h"
 
 namespace gossamer {

@@ -1,7 +1,7 @@
 // The character model of McMahan et al.: "Communication-efficient learning of deep networks from
 // decentralized data", AISTATS 2017: embedding of 8, two LSTM layers of 256, dense; the next character is
 // predicted at every position of the window.
-#include "client/models/networks.h"
+#include "client/models/networks/networks.h"
 #include "core/error.h"
 
 namespace gossamer {

@@ -1,7 +1,7 @@
 // The MNIST CNN of McMahan et al.: "Communication-efficient learning of deep networks from decentralized
 // data", AISTATS 2017: 5x5x32, pool 2, 5x5x64, pool 2 (convolutions padded to keep the size), dense 512,
 // dense.
-#include "client/models/networks.h"
+#include "client/models/networks/networks.h"
 
 namespace gossamer {
 

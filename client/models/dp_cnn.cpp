@@ -2,7 +2,7 @@
 // stride 2, pool 2 (both pools of stride 1), dense 32, dense. With ReLU in TensorFlow Privacy's tutorial;
 // with tanh in Papernot, Thakurta, Song, Chien, Erlingsson: "Tempered sigmoid activations for deep learning
 // with differential privacy", AAAI 2021.
-#include "client/models/networks.h"
+#include "client/models/networks/networks.h"
 
 namespace gossamer {
 

@@ -1,7 +1,7 @@
 // The 7-layer CIFAR-10 network of Zhang, Choromanska, LeCun: "Deep learning with elastic averaging SGD",
 // NeurIPS 2015: 28x28 crop, 5x5x64, pool 2, 5x5x128, pool 2, 3x3x64 (no padding), dense 256, dropout 0.5,
 // dense. Training crops at random, evaluation in the centre.
-#include "client/models/networks.h"
+#include "client/models/networks/networks.h"
 
 namespace gossamer {
 

@@ -9,12 +9,12 @@
 #include <cstdint>
 #include <stdexcept>
 
-#include "client/models/convolution_kernels.h"
 #include "client/models/kernels/channels_last.h"
-#include "client/models/narrow_kernels.h"
-#include "client/models/norm_kernels.h"
-#include "client/models/pooled_kernels.h"
-#include "client/models/row_products.h"
+#include "client/models/kernels/convolution_kernels.h"
+#include "client/models/kernels/narrow_kernels.h"
+#include "client/models/kernels/norm_kernels.h"
+#include "client/models/kernels/pooled_kernels.h"
+#include "client/models/kernels/row_products.h"
 
 namespace gossamer {
 namespace {

@@ -1,7 +1,7 @@
 // LeNet with 6 and 16 channels, as NIID-Bench trains it (Li, Diao, Chen, He: "Federated learning on non-IID
 // data silos", ICDE 2022), after LeCun, Bottou, Bengio, Haffner: "Gradient-based learning applied to document
 // recognition", 1998: 5x5x6, pool 2, 5x5x16, pool 2 (no padding), dense 120, 84, classes.
-#include "client/models/networks.h"
+#include "client/models/networks/networks.h"
 
 namespace gossamer {
 

@@ -1,5 +1,5 @@
 // Multinomial logistic regression.
-#include "client/models/networks.h"
+#include "client/models/networks/networks.h"
 
 namespace gossamer {
 

@@ -2,7 +2,7 @@
 // AISTATS 2017: two hidden layers of 200 units with ReLU, or those of model.mlp.hidden.
 #include <charconv>
 
-#include "client/models/networks.h"
+#include "client/models/networks/networks.h"
 #include "core/error.h"
 #include "core/text.h"
 

@@ -13,7 +13,7 @@
 #include <map>
 #include <stdexcept>
 
-#include "client/datasets/zip_file.h"
+#include "client/datasets/files/zip_file.h"
 #include "client/models/files/weight_files.h"
 #include "client/models/state_dict.h"
 #include "core/error.h"

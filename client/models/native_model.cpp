@@ -5,9 +5,9 @@
 #include <cmath>
 #include <cstring>
 
+#include "client/models/kernels/pooled_convolution.h"
 #include "client/models/layers.h"
 #include "client/models/model_file.h"
-#include "client/models/pooled_convolution.h"
 #include "core/error.h"
 #include "core/system/input_memory.h"
 

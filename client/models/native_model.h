@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "client/datasets/dataset.h"
-#include "client/models/example_checks.h"
 #include "client/models/losses.h"
+#include "client/models/networks/example_checks.h"
 #include "core/model.h"
 #include "core/options.h"
 

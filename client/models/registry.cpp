@@ -2,8 +2,8 @@
 
 #include "client/descriptions.h"
 #include "client/models/methods.h"
-#include "client/models/network_model.h"
-#include "client/models/networks.h"
+#include "client/models/networks/network_model.h"
+#include "client/models/networks/networks.h"
 #include "core/settings/described_registry.h"
 
 namespace gossamer {

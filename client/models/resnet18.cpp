@@ -1,6 +1,6 @@
 // ResNet-18 of He, Zhang, Ren, Sun: "Deep residual learning for image recognition", CVPR 2016, with the first
 // layer for small images (3x3, stride 1, no pooling). Tensors are named as in torchvision.
-#include "client/models/networks.h"
+#include "client/models/networks/networks.h"
 
 namespace gossamer {
 

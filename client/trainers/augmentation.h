@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <memory>
 
-#include "client/datasets/normalised.h"
+#include "client/datasets/preparation/normalised.h"
 #include "client/trainers/client_options.h"
 #include "client/trainers/trainer.h"
 

@@ -2,7 +2,7 @@
 
 #include "client/descriptions.h"
 #include "client/optimizers/client_optimizer.h"
-#include "client/trainers/learning_rate.h"
+#include "client/trainers/rules/learning_rate.h"
 
 namespace gossamer {
 

@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "client/datasets/splits/content_split.h"
-#include "client/journey.h"
 #include "client/machine_fault.h"
 #include "client/models/torch_reason.h"
+#include "client/updates/journey.h"
 #include "core/checksum.h"
 #include "core/logging.h"
 #include "privacy/privacy_plan.h"

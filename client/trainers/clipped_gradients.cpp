@@ -11,7 +11,7 @@
 #include "client/models/torch_reason.h"
 #include "client/trainers/layer_products.h"
 #include "client/trainers/layer_tracer.h"
-#include "client/trainers/layer_trial.h"
+#include "client/trainers/trials/layer_trial.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "privacy/clip.h"

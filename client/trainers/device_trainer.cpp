@@ -10,7 +10,7 @@
 #include "client/trainers/client_batches.h"
 #include "client/trainers/foreign_state.h"
 #include "client/trainers/gradients.h"
-#include "client/trainers/learning_rate.h"
+#include "client/trainers/rules/learning_rate.h"
 #include "core/error.h"
 #include "core/settings/kept_momentum.h"
 

@@ -6,8 +6,8 @@
 #include <stdexcept>
 #include <utility>
 
-#include "client/trainers/gradient_compression.h"
-#include "client/trainers/gradient_means.h"
+#include "client/trainers/compressed/gradient_compression.h"
+#include "client/trainers/compressed/gradient_means.h"
 #include "client/trainers/vectors.h"
 #include "core/metrics/stopwatch.h"
 

@@ -9,9 +9,9 @@
 #include "client/trainers/client_batches.h"
 #include "client/trainers/gradient_exchange.h"
 #include "client/trainers/gradients.h"
-#include "client/trainers/learning_rate.h"
 #include "client/trainers/minibatches.h"
 #include "client/trainers/private_steps.h"
+#include "client/trainers/rules/learning_rate.h"
 #include "client/trainers/trainer.h"
 
 namespace gossamer {

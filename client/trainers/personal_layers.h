@@ -4,8 +4,8 @@
 #include <optional>
 #include <span>
 
+#include "client/trainers/rules/training_rules.h"
 #include "client/trainers/trainer.h"
-#include "client/trainers/training_rules.h"
 
 namespace gossamer {
 

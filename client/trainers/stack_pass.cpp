@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
+#include "client/models/kernels/pooled_kernels.h"
 #include "client/models/layers.h"
-#include "client/models/pooled_kernels.h"
 #include "client/trainers/stack_kernels.h"
 
 namespace gossamer {

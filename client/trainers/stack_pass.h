@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/models/pooled_convolution.h"
+#include "client/models/kernels/pooled_convolution.h"
 #include "client/trainers/gradient_flow.h"
 #include "core/model.h"
 

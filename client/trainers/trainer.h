@@ -8,7 +8,7 @@
 
 #include "client/datasets/dataset.h"
 #include "client/models/models.h"
-#include "client/trainers/algorithm_traits.h"
+#include "client/trainers/rules/algorithm_traits.h"
 #include "client/trainers/training_state.h"
 #include "core/error.h"
 #include "core/registry.h"

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "client/attacks/forgery.h"
-#include "client/client_session.h"
 #include "client/loop_state.h"
+#include "client/session/client_session.h"
 #include "comms/messages/final_model.h"
 #include "core/error.h"
 #include "core/logging.h"

@@ -3,7 +3,7 @@
 #include <map>
 #include <optional>
 
-#include "client/journey.h"
+#include "client/updates/journey.h"
 #include "engine/c/loop_work.h"
 #include "engine/run_setup.h"
 #include "simulation/simulated_clients.h"

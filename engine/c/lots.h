@@ -2,7 +2,7 @@
 
 #include <optional>
 
-#include "client/journey.h"
+#include "client/updates/journey.h"
 #include "engine/c/tensors.h"
 
 // DP-SGD in a loop: the library draws lots and noise, and counts the steps in a gossamer_lots.

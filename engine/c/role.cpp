@@ -1,7 +1,7 @@
 #include "engine/c/role.h"
 
 #include "client/loop_state.h"
-#include "client/trainers/learning_rate.h"
+#include "client/trainers/rules/learning_rate.h"
 #include "core/metrics/site_report.h"
 #include "core/rng.h"
 #include "engine/c/lots.h"

@@ -9,7 +9,7 @@
 #include <variant>
 #include <vector>
 
-#include "client/journey.h"
+#include "client/updates/journey.h"
 #include "core/evaluator.h"
 #include "core/options.h"
 #include "core/update.h"

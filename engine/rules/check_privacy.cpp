@@ -1,6 +1,6 @@
 #include "client/client_states.h"
 #include "client/datasets/splits/content_split.h"
-#include "client/trainers/training_rules.h"
+#include "client/trainers/rules/training_rules.h"
 #include "compression/compressor.h"
 #include "core/resumed_folder.h"
 #include "core/settings/not_covered.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "client/trainers/training_rules.h"
+#include "client/trainers/rules/training_rules.h"
 #include "compression/model_codec.h"
 #include "compression/trial.h"
 #include "core/cohort/cohort_size.h"

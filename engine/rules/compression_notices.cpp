@@ -3,7 +3,7 @@
 #include <string>
 
 #include "client/descriptions.h"
-#include "client/trainers/training_rules.h"
+#include "client/trainers/rules/training_rules.h"
 #include "compression/methods.h"
 #include "compression/model_codec.h"
 #include "compression/tensor_ways.h"

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/trainers/training_rules.h"
+#include "client/trainers/rules/training_rules.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/settings/kept_momentum.h"

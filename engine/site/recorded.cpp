@@ -4,7 +4,7 @@
 #include <deque>
 #include <utility>
 
-#include "client/journey.h"
+#include "client/updates/journey.h"
 #include "comms/messages/final_model.h"
 #include "core/byte_source.h"
 #include "core/settings/strategy_rules.h"

@@ -5,7 +5,7 @@
 #include <memory>
 #include <vector>
 
-#include "client/trainers/gradient_means.h"
+#include "client/trainers/compressed/gradient_means.h"
 #include "peers/compressed_mean.h"
 
 namespace gossamer {

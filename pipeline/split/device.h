@@ -4,7 +4,7 @@
 #include <memory>
 #include <optional>
 
-#include "client/journey.h"
+#include "client/updates/journey.h"
 #include "pipeline/split/learner.h"
 #include "pipeline/split/wire.h"
 #include "pipeline/stage_host.h"

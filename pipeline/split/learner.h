@@ -5,7 +5,7 @@
 
 #include "client/models/stages/stage.h"
 #include "client/optimizers/client_optimizer.h"
-#include "client/trainers/learning_rate.h"
+#include "client/trainers/rules/learning_rate.h"
 #include "pipeline/split/plan.h"
 
 namespace gossamer {

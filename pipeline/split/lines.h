@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-#include "client/client_session.h"
+#include "client/session/client_session.h"
 #include "comms/messages/final_model.h"
 #include "pipeline/split/device.h"
 #include "pipeline/split/edge.h"

@@ -4,7 +4,7 @@
 #include <numeric>
 #include <utility>
 
-#include "client/models/network_builder.h"
+#include "client/models/networks/network_builder.h"
 #include "core/error.h"
 #include "pipeline/virtual_stages.h"
 

@@ -1,5 +1,5 @@
 // A host with its AnswerBook and StateKeeper.
-#include "client/client_host.h"
+#include "client/session/client_host.h"
 
 #include <gmock/gmock.h>
 

@@ -1,4 +1,4 @@
-#include "client/client_session.h"
+#include "client/session/client_session.h"
 
 #include <stdexcept>
 

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "client/models/networks.h"
+#include "client/models/networks/networks.h"
 #include "core/error.h"
 
 namespace gossamer {

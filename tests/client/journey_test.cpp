@@ -1,4 +1,4 @@
-#include "client/journey.h"
+#include "client/updates/journey.h"
 
 #include <gmock/gmock.h>
 

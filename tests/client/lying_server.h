@@ -4,8 +4,8 @@
 #include <functional>
 #include <optional>
 
-#include "client/client_host.h"
-#include "client/site_sums.h"
+#include "client/session/client_host.h"
+#include "client/sums/site_sums.h"
 #include "core/files.h"
 #include "core/settings/agreed_digest.h"
 #include "privacy/secure_sum/key_files.h"

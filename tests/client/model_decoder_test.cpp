@@ -1,4 +1,4 @@
-#include "client/model_decoder.h"
+#include "client/updates/model_decoder.h"
 
 #include <gmock/gmock.h>
 

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/journey.h"
+#include "client/updates/journey.h"
 #include "comms/codec.h"
 #include "engine/configuration.h"
 

@@ -3,7 +3,7 @@
 
 #include <limits>
 
-#include "client/client_host.h"
+#include "client/session/client_host.h"
 #include "core/cohort/turn_list.h"
 #include "core/error.h"
 #include "core/notes/skip.h"

@@ -1,4 +1,4 @@
-#include "client/update_encoder.h"
+#include "client/updates/update_encoder.h"
 
 #include <gmock/gmock.h>
 

@@ -6,7 +6,7 @@
 
 #include <future>
 
-#include "client/client_session.h"
+#include "client/session/client_session.h"
 #include "engine/disk_space.h"
 #include "engine/limits.h"
 #include "engine/tensor_file.h"

@@ -1,7 +1,7 @@
 // Limits of very large models. A layout takes no memory for its values.
 #include <gmock/gmock.h>
 
-#include "client/journey.h"
+#include "client/updates/journey.h"
 #include "compression/method.h"
 #include "compression/sparse_floats.h"
 #include "core/error.h"

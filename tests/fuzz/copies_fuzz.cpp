@@ -2,7 +2,7 @@
 // parts, and is replaced by its own snapshot at any time, keeps the range of one that is never replaced.
 #include <algorithm>
 
-#include "client/copy_routes.h"
+#include "client/session/copy_routes.h"
 #include "comms/codec.h"
 #include "core/error.h"
 #include "server/copies/held_range.h"

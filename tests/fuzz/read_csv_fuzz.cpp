@@ -3,7 +3,7 @@
 #include <string>
 
 #include "client/datasets/csv.h"
-#include "client/datasets/feature_columns.h"
+#include "client/datasets/tables/feature_columns.h"
 #include "core/error.h"
 #include "core/text/plain_text.h"
 

@@ -3,7 +3,7 @@
 #include <sstream>
 #include <string>
 
-#include "client/datasets/zip_file.h"
+#include "client/datasets/files/zip_file.h"
 #include "core/error.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/client_session.h"
+#include "client/session/client_session.h"
 #include "server/copies/holder_process.h"
 #include "tests/server/copies_network.h"
 

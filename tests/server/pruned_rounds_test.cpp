@@ -6,8 +6,8 @@
 #include <functional>
 #include <set>
 
-#include "client/journey.h"
-#include "client/model_decoder.h"
+#include "client/updates/journey.h"
+#include "client/updates/model_decoder.h"
 #include "comms/codec.h"
 #include "comms/messages/final_model.h"
 #include "server/keeper/best_round.h"

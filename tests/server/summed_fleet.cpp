@@ -4,8 +4,8 @@
 #include <cstring>
 #include <stdexcept>
 
-#include "client/site_sums.h"
-#include "client/update_encoder.h"
+#include "client/sums/site_sums.h"
+#include "client/updates/update_encoder.h"
 #include "comms/codec.h"
 #include "core/files.h"
 #include "engine/configuration.h"

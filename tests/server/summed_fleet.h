@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "client/client_host.h"
+#include "client/session/client_host.h"
 #include "privacy/fixed_point/round_encoding.h"
 #include "server/phases/registry.h"
 #include "server/server_coordinator.h"

@@ -1,4 +1,4 @@
-#include "client/datasets/array_features.h"
+#include "client/datasets/arrays/array_features.h"
 
 #include <algorithm>
 #include <functional>

@@ -1,4 +1,4 @@
-#include "client/datasets/array_files.h"
+#include "client/datasets/arrays/array_files.h"
 
 #include <algorithm>
 #include <set>

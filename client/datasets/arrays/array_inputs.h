@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "client/datasets/array_features.h"
+#include "client/datasets/arrays/array_features.h"
 
 namespace gossamer {
 

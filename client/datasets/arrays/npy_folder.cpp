@@ -12,18 +12,18 @@
 #include <utility>
 #include <vector>
 
-#include "client/datasets/array_features.h"
+#include "client/datasets/arrays/array_features.h"
 #include "client/datasets/arrays/array_inputs.h"
 #include "client/datasets/arrays/array_options.h"
 #include "client/datasets/arrays/stored_examples.h"
 #include "client/datasets/data_file.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/example_sets.h"
+#include "client/datasets/files/part_names.h"
 #include "client/datasets/labelled_data.h"
 #include "client/datasets/methods.h"
-#include "client/datasets/missing.h"
 #include "client/datasets/npy.h"
-#include "client/datasets/part_names.h"
+#include "client/datasets/tables/missing.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/text.h"

@@ -4,7 +4,7 @@
 #include <memory>
 #include <vector>
 
-#include "client/datasets/array_features.h"
+#include "client/datasets/arrays/array_features.h"
 #include "client/datasets/arrays/stored_array.h"
 #include "client/datasets/on_demand/file_examples.h"
 

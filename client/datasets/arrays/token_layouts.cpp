@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "client/datasets/data_file.h"
-#include "client/datasets/part_names.h"
+#include "client/datasets/files/part_names.h"
 #include "core/error.h"
 #include "core/files.h"
 

@@ -5,8 +5,8 @@
 #include <set>
 
 #include "client/datasets/data_file.h"
-#include "client/datasets/part_names.h"
-#include "client/datasets/table_text.h"
+#include "client/datasets/files/part_names.h"
+#include "client/datasets/tables/table_text.h"
 #include "core/error.h"
 #include "core/text.h"
 #include "core/text/plain_text.h"

@@ -5,7 +5,7 @@
 #include <span>
 #include <string_view>
 
-#include "client/datasets/part_names.h"
+#include "client/datasets/files/part_names.h"
 #include "client/datasets/pictures/formats/raster.h"
 #include "client/datasets/pictures/label_tables.h"
 #include "core/error.h"

@@ -1,5 +1,5 @@
 // Pictures in a folder for each class.
-#include "client/datasets/pictures.h"
+#include "client/datasets/pictures/pictures.h"
 
 #include <algorithm>
 #include <cmath>
@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "client/datasets/data_options.h"
+#include "client/datasets/files/part_names.h"
 #include "client/datasets/labelled_data.h"
 #include "client/datasets/methods.h"
-#include "client/datasets/part_names.h"
 #include "client/datasets/pictures/picture_folders.h"
 #include "client/datasets/pictures/picture_reader.h"
 #include "core/error.h"

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "client/datasets/labelled_data.h"
-#include "client/datasets/missing.h"
 #include "client/datasets/preparation/preparation.h"
+#include "client/datasets/tables/missing.h"
 
 namespace gossamer {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "client/datasets/data_options.h"
-#include "client/datasets/feature_columns.h"
-#include "client/datasets/table_text.h"
+#include "client/datasets/tables/feature_columns.h"
+#include "client/datasets/tables/table_text.h"
 #include "core/error.h"
 #include "core/text.h"
 

@@ -1,4 +1,4 @@
-#include "client/datasets/normalised.h"
+#include "client/datasets/preparation/normalised.h"
 
 #include <algorithm>
 #include <charconv>
@@ -7,8 +7,8 @@
 #include <string>
 #include <utility>
 
-#include "client/datasets/mapped_examples.h"
-#include "client/datasets/wrapped_data.h"
+#include "client/datasets/wrappers/mapped_examples.h"
+#include "client/datasets/wrappers/wrapped_data.h"
 #include "core/error.h"
 #include "core/text.h"
 

@@ -7,13 +7,13 @@
 #include <utility>
 
 #include "client/datasets/example_sets.h"
-#include "client/datasets/feature_columns.h"
-#include "client/datasets/mapped_examples.h"
-#include "client/datasets/missing.h"
-#include "client/datasets/normalised.h"
 #include "client/datasets/on_demand/passes.h"
-#include "client/datasets/shared_scale.h"
+#include "client/datasets/preparation/normalised.h"
+#include "client/datasets/preparation/shared_scale.h"
 #include "client/datasets/splits/content_split.h"
+#include "client/datasets/tables/feature_columns.h"
+#include "client/datasets/tables/missing.h"
+#include "client/datasets/wrappers/mapped_examples.h"
 #include "core/checksum.h"
 #include "core/error.h"
 #include "core/feature_sums.h"

@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "client/datasets/csv_columns.h"
 #include "client/datasets/dataset.h"
-#include "client/datasets/standardized.h"
+#include "client/datasets/preparation/standardized.h"
+#include "client/datasets/tables/csv_columns.h"
 
 namespace gossamer {
 

@@ -2,7 +2,7 @@
 #include <charconv>
 #include <cmath>
 
-#include "client/datasets/shared_scale.h"
+#include "client/datasets/preparation/shared_scale.h"
 #include "core/error.h"
 #include "core/text.h"
 

@@ -1,4 +1,4 @@
-#include "client/datasets/shared_scale.h"
+#include "client/datasets/preparation/shared_scale.h"
 
 #include <algorithm>
 #include <array>
@@ -9,12 +9,12 @@
 #include <vector>
 
 #include "client/datasets/example_sets.h"
-#include "client/datasets/mapped_examples.h"
-#include "client/datasets/missing.h"
 #include "client/datasets/on_demand/passes.h"
+#include "client/datasets/preparation/standardized.h"
 #include "client/datasets/splits/content_split.h"
-#include "client/datasets/standardized.h"
-#include "client/datasets/wrapped_data.h"
+#include "client/datasets/tables/missing.h"
+#include "client/datasets/wrappers/mapped_examples.h"
+#include "client/datasets/wrappers/wrapped_data.h"
 #include "core/error.h"
 #include "core/text.h"
 

@@ -1,10 +1,10 @@
-#include "client/datasets/standardized.h"
+#include "client/datasets/preparation/standardized.h"
 
 #include <span>
 #include <utility>
 
 #include "client/datasets/example_sets.h"
-#include "client/datasets/mapped_examples.h"
+#include "client/datasets/wrappers/mapped_examples.h"
 #include "core/feature_sums.h"
 
 namespace gossamer {

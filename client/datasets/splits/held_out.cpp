@@ -8,10 +8,10 @@
 
 #include "client/datasets/data_options.h"
 #include "client/datasets/example_sets.h"
-#include "client/datasets/missing.h"
 #include "client/datasets/on_demand/passes.h"
 #include "client/datasets/partition.h"
 #include "client/datasets/splits/content_split.h"
+#include "client/datasets/tables/missing.h"
 #include "core/error.h"
 #include "core/logging.h"
 

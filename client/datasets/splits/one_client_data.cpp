@@ -1,4 +1,4 @@
-#include "client/datasets/one_client_data.h"
+#include "client/datasets/splits/one_client_data.h"
 
 #include <malloc.h>
 

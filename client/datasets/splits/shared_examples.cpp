@@ -1,6 +1,6 @@
 // Zhao, Li, Lai, Suda, Civin, Chandra: "Federated learning with non-IID data", 2018. A small set of examples
 // that all clients have brings their training closer together.
-#include "client/datasets/shared_examples.h"
+#include "client/datasets/splits/shared_examples.h"
 
 #include <algorithm>
 #include <cmath>
@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "client/datasets/example_sets.h"
-#include "client/datasets/wrapped_data.h"
+#include "client/datasets/wrappers/wrapped_data.h"
 #include "core/error.h"
 #include "core/rng.h"
 

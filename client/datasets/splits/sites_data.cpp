@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "client/datasets/example_sets.h"
-#include "client/datasets/test_part.h"
-#include "client/datasets/wrapped_data.h"
+#include "client/datasets/splits/test_part.h"
+#include "client/datasets/wrappers/wrapped_data.h"
 
 namespace gossamer {
 namespace {

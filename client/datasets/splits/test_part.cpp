@@ -1,4 +1,4 @@
-#include "client/datasets/test_part.h"
+#include "client/datasets/splits/test_part.h"
 
 #include <utility>
 

@@ -1,11 +1,11 @@
-#include "client/datasets/tested_classes.h"
+#include "client/datasets/splits/tested_classes.h"
 
 #include <string>
 #include <utility>
 
 #include "client/datasets/example_sets.h"
 #include "client/datasets/on_demand/passes.h"
-#include "client/datasets/wrapped_data.h"
+#include "client/datasets/wrappers/wrapped_data.h"
 #include "core/error.h"
 
 namespace gossamer {

@@ -1,9 +1,9 @@
-#include "client/datasets/categories.h"
+#include "client/datasets/tables/categories.h"
 
 #include <algorithm>
 #include <utility>
 
-#include "client/datasets/feature_columns.h"
+#include "client/datasets/tables/feature_columns.h"
 
 namespace gossamer {
 

@@ -1,10 +1,10 @@
-#include "client/datasets/column_kinds.h"
+#include "client/datasets/tables/column_kinds.h"
 
 #include <algorithm>
 #include <array>
 #include <cmath>
 
-#include "client/datasets/missing.h"
+#include "client/datasets/tables/missing.h"
 
 namespace gossamer {
 namespace {

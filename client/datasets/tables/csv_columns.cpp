@@ -1,4 +1,4 @@
-#include "client/datasets/csv_columns.h"
+#include "client/datasets/tables/csv_columns.h"
 
 #include <algorithm>
 #include <array>
@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "client/datasets/data_file.h"
-#include "client/datasets/feature_columns.h"
+#include "client/datasets/tables/feature_columns.h"
 #include "core/error.h"
 #include "core/text.h"
 

@@ -1,5 +1,5 @@
 // Rows of numbers, one of them the class: in one file, or in one for each client.
-#include "client/datasets/csv_files.h"
+#include "client/datasets/tables/csv_files.h"
 
 #include <algorithm>
 #include <cctype>
@@ -16,15 +16,15 @@
 #include "client/datasets/csv.h"
 #include "client/datasets/data_file.h"
 #include "client/datasets/data_options.h"
-#include "client/datasets/feature_columns.h"
 #include "client/datasets/labelled_data.h"
 #include "client/datasets/methods.h"
-#include "client/datasets/missing.h"
 #include "client/datasets/preparation/data_description.h"
 #include "client/datasets/splits/content_split.h"
-#include "client/datasets/table_text.h"
+#include "client/datasets/tables/feature_columns.h"
+#include "client/datasets/tables/missing.h"
 #include "client/datasets/tables/table_reading.h"
-#include "client/datasets/wrapped_data.h"
+#include "client/datasets/tables/table_text.h"
+#include "client/datasets/wrappers/wrapped_data.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/text.h"

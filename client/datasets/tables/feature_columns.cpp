@@ -1,4 +1,4 @@
-#include "client/datasets/feature_columns.h"
+#include "client/datasets/tables/feature_columns.h"
 
 #include <algorithm>
 #include <cctype>

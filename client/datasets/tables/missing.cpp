@@ -1,4 +1,4 @@
-#include "client/datasets/missing.h"
+#include "client/datasets/tables/missing.h"
 
 #include <algorithm>
 #include <array>
@@ -9,8 +9,8 @@
 #include <utility>
 
 #include "client/datasets/example_sets.h"
-#include "client/datasets/feature_columns.h"
-#include "client/datasets/mapped_examples.h"
+#include "client/datasets/tables/feature_columns.h"
+#include "client/datasets/wrappers/mapped_examples.h"
 #include "core/error.h"
 #include "core/text.h"
 

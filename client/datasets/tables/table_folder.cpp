@@ -7,9 +7,9 @@
 #include <set>
 #include <string>
 
-#include "client/datasets/csv_files.h"
 #include "client/datasets/data_file.h"
-#include "client/datasets/table_text.h"
+#include "client/datasets/tables/csv_files.h"
+#include "client/datasets/tables/table_text.h"
 #include "core/text.h"
 #include "core/text/plain_text.h"
 

@@ -5,9 +5,9 @@
 #include <string>
 #include <string_view>
 
-#include "client/datasets/column_kinds.h"
 #include "client/datasets/csv.h"
-#include "client/datasets/missing.h"
+#include "client/datasets/tables/column_kinds.h"
+#include "client/datasets/tables/missing.h"
 
 namespace gossamer {
 namespace {

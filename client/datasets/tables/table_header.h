@@ -2,7 +2,7 @@
 
 #include <vector>
 
-#include "client/datasets/table_text.h"
+#include "client/datasets/tables/table_text.h"
 
 namespace gossamer {
 

@@ -13,8 +13,8 @@
 
 #include "client/datasets/data_file.h"
 #include "client/datasets/example_sets.h"
-#include "client/datasets/feature_columns.h"
-#include "client/datasets/missing.h"
+#include "client/datasets/tables/feature_columns.h"
+#include "client/datasets/tables/missing.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/system/input_memory.h"

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "client/datasets/zip_file.h"
+#include "client/datasets/files/zip_file.h"
 #include "client/models/exported/exported_program.h"
 
 namespace gossamer::exported {

@@ -7,11 +7,11 @@
 #include <fstream>
 #include <sstream>
 
-#include "client/datasets/zip_file.h"
+#include "client/datasets/files/zip_file.h"
 #include "client/models/files/weight_files.h"
 #include "client/models/model_file.h"
 #include "client/models/models.h"
-#include "client/models/networks.h"
+#include "client/models/networks/networks.h"
 #include "client/models/torchscript/script_file.h"
 #include "core/error.h"
 #include "core/system/file_mapping.h"

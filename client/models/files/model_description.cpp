@@ -8,7 +8,7 @@
 #include <stdexcept>
 
 #include "client/datasets/arrays/array_options.h"
-#include "client/datasets/feature_columns.h"
+#include "client/datasets/tables/feature_columns.h"
 #include "core/error.h"
 #include "core/settings/added_methods.h"
 #include "core/text.h"

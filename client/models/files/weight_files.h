@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "client/datasets/zip_file.h"
+#include "client/datasets/files/zip_file.h"
 #include "core/model.h"
 
 // Weights in the forms that PyTorch's users have them (docs/model_file.md).

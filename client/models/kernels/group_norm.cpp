@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "client/models/kernels/channels_last.h"
-#include "client/models/norm_kernels.h"
+#include "client/models/kernels/norm_kernels.h"
 
 namespace gossamer {
 namespace {

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
+#include "client/models/kernels/lstm_kernels.h"
 #include "client/models/kernels/matrix_product.h"
-#include "client/models/lstm_kernels.h"
 
 namespace gossamer {
 namespace {

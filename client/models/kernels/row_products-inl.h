@@ -11,7 +11,7 @@
 
 #include <cstddef>
 
-#include "client/models/row_products.h"
+#include "client/models/kernels/row_products.h"
 
 HWY_BEFORE_NAMESPACE();
 namespace gossamer::HWY_NAMESPACE {

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "client/models/kernels/channels_last.h"
-#include "client/models/network_model.h"
+#include "client/models/networks/network_model.h"
 #include "client/models/stages/stage_models.h"
 #include "client/models/stages/weight_stash.h"
 

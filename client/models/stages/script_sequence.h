@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "client/models/network.h"
+#include "client/models/networks/network.h"
 
 namespace gossamer {
 

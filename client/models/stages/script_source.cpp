@@ -10,8 +10,7 @@
 
 #include "client/models/files/described_model.h"
 #include "client/models/losses.h"
-#include "client/models/networks.h"
-#include "client/models/script_rewrite.h"
+#include "client/models/networks/networks.h"
 #include "client/models/stages/block_source.h"
 #include "client/models/stages/lazy_module.h"
 #include "client/models/stages/script_part.h"
@@ -19,6 +18,7 @@
 #include "client/models/torchscript/script_dropout.h"
 #include "client/models/torchscript/script_input_choice.h"
 #include "client/models/torchscript/script_modes.h"
+#include "client/models/torchscript/script_rewrite.h"
 #include "client/models/torchscript/script_state.h"
 #include "core/error.h"
 

@@ -9,7 +9,7 @@
 
 #include "client/models/files/described_model.h"
 #include "client/models/model_file.h"
-#include "client/models/network_model.h"
+#include "client/models/networks/network_model.h"
 #include "client/models/stages/block_source.h"
 #include "core/logging.h"
 #include "core/run_folder.h"

@@ -9,7 +9,7 @@
 #include <sstream>
 #include <string_view>
 
-#include "client/datasets/zip_file.h"
+#include "client/datasets/files/zip_file.h"
 #include "client/models/exported/exported_archive.h"
 #include "client/models/exported/exported_module.h"
 #include "client/models/model_file.h"

@@ -7,7 +7,7 @@
 
 #include <algorithm>
 
-#include "client/models/script_operators.h"
+#include "client/models/torchscript/script_operators.h"
 
 namespace gossamer {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "client/datasets/arrays/array_inputs.h"
 #include "client/datasets/arrays/array_options.h"
-#include "client/datasets/normalised.h"
+#include "client/datasets/preparation/normalised.h"
 #include "core/error.h"
 #include "core/text.h"
 

@@ -5,7 +5,7 @@
 
 #include <stdexcept>
 
-#include "client/models/script_rewrite.h"
+#include "client/models/torchscript/script_rewrite.h"
 #include "core/error.h"
 
 namespace gossamer {

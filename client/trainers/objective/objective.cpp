@@ -6,8 +6,8 @@
 #include <string>
 #include <utility>
 
-#include "client/models/calibration.h"
 #include "client/models/losses.h"
+#include "client/models/networks/calibration.h"
 
 namespace gossamer {
 

@@ -2,8 +2,8 @@
 #include <gmock/gmock.h>
 
 #include "client/datasets/csv.h"
-#include "client/datasets/feature_columns.h"
-#include "client/datasets/unlabelled.h"
+#include "client/datasets/tables/feature_columns.h"
+#include "client/datasets/wrappers/unlabelled.h"
 #include "tests/client/datasets/support.h"
 
 namespace gossamer {

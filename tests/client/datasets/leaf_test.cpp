@@ -1,4 +1,4 @@
-#include "client/datasets/leaf.h"
+#include "client/datasets/leaf/leaf.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "client/datasets/missing.h"
+#include "client/datasets/tables/missing.h"
 
 #include <gmock/gmock.h>
 
@@ -6,7 +6,7 @@
 
 #include "client/datasets/csv.h"
 #include "client/datasets/npy.h"
-#include "client/datasets/unlabelled.h"
+#include "client/datasets/wrappers/unlabelled.h"
 #include "tests/client/datasets/support.h"
 
 namespace gossamer {

@@ -1,4 +1,4 @@
-#include "client/datasets/normalised.h"
+#include "client/datasets/preparation/normalised.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "client/datasets/pictures.h"
+#include "client/datasets/pictures/pictures.h"
 
 #include <gmock/gmock.h>
 

@@ -1,4 +1,4 @@
-#include "client/datasets/shared_examples.h"
+#include "client/datasets/splits/shared_examples.h"
 
 #include <algorithm>
 #include <map>

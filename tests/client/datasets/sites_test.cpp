@@ -5,7 +5,7 @@
 #include <set>
 
 #include "client/datasets/preparation/preparation.h"
-#include "client/datasets/shared_scale.h"
+#include "client/datasets/preparation/shared_scale.h"
 #include "tests/client/datasets/support.h"
 
 namespace gossamer {

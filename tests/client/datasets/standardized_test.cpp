@@ -1,4 +1,4 @@
-#include "client/datasets/standardized.h"
+#include "client/datasets/preparation/standardized.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,10 +1,10 @@
 // Folders of tables, merged classes, and new rows that are read by a description.
 #include <gmock/gmock.h>
 
-#include "client/datasets/csv_files.h"
-#include "client/datasets/data_kind.h"
+#include "client/datasets/files/data_kind.h"
 #include "client/datasets/preparation/data_description.h"
 #include "client/datasets/preparation/merged_classes.h"
+#include "client/datasets/tables/csv_files.h"
 #include "client/datasets/tables/table_reading.h"
 #include "tests/client/datasets/support.h"
 

@@ -1,4 +1,4 @@
-#include "client/datasets/table_text.h"
+#include "client/datasets/tables/table_text.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

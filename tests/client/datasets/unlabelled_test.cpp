@@ -1,4 +1,4 @@
-#include "client/datasets/unlabelled.h"
+#include "client/datasets/wrappers/unlabelled.h"
 
 #include <gmock/gmock.h>
 

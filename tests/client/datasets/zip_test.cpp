@@ -3,8 +3,8 @@
 
 #include <sstream>
 
+#include "client/datasets/files/zip_file.h"
 #include "client/datasets/npy.h"
-#include "client/datasets/zip_file.h"
 #include "tests/client/datasets/support.h"
 
 namespace gossamer {

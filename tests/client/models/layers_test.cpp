@@ -9,8 +9,8 @@
 #include <limits>
 #include <vector>
 
-#include "client/models/narrow_kernels.h"
-#include "client/models/pooled_convolution.h"
+#include "client/models/kernels/narrow_kernels.h"
+#include "client/models/kernels/pooled_convolution.h"
 #include "tests/client/models/same_results.h"
 
 namespace gossamer {

@@ -3,7 +3,7 @@
 #include <torch/script.h>
 #include <torch/torch.h>
 
-#include "client/models/script_rewrite.h"
+#include "client/models/torchscript/script_rewrite.h"
 
 namespace gossamer {
 namespace {

@@ -1,4 +1,4 @@
-#include "client/models/script_rewrite.h"
+#include "client/models/torchscript/script_rewrite.h"
 
 #include <gtest/gtest.h>
 #include <torch/script.h>
@@ -6,9 +6,9 @@
 #include <cmath>
 #include <cstdlib>
 
-#include "client/models/script_operators.h"
 #include "client/models/torchscript/script_comparison.h"
 #include "client/models/torchscript/script_graph.h"
+#include "client/models/torchscript/script_operators.h"
 #include "tests/client/models/support.h"
 #include "tests/core/temporary_folder.h"
 #include "tests/support/folders.h"

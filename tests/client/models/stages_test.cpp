@@ -6,7 +6,7 @@
 
 #include "client/models/files/described_model.h"
 #include "client/models/model_file.h"
-#include "client/models/network_model.h"
+#include "client/models/networks/network_model.h"
 #include "client/models/stages/stage_models.h"
 #include "client/models/torchscript/module_checksum.h"
 #include "core/error.h"

@@ -1,11 +1,11 @@
 // Peers that step together and compress their gradients.
-#include "client/trainers/gradient_compression.h"
+#include "client/trainers/compressed/gradient_compression.h"
 
 #include <gtest/gtest.h>
 
 #include <thread>
 
-#include "client/trainers/training_checks.h"
+#include "client/trainers/rules/training_checks.h"
 #include "comms/collectives/in_process_link.h"
 #include "core/error.h"
 #include "sync_sgd_support.h"

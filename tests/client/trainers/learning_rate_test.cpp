@@ -1,4 +1,4 @@
-#include "client/trainers/learning_rate.h"
+#include "client/trainers/rules/learning_rate.h"
 
 #include <gtest/gtest.h>
 

@@ -5,7 +5,7 @@
 
 #include <cmath>
 
-#include "client/trainers/training_checks.h"
+#include "client/trainers/rules/training_checks.h"
 #include "core/error.h"
 #include "support.h"
 

@@ -2,7 +2,7 @@
 
 #include <torch/torch.h>
 
-#include "client/datasets/normalised.h"
+#include "client/datasets/preparation/normalised.h"
 #include "client/device.h"
 #include "client/models/model_options.h"
 #include "compression/compressor.h"

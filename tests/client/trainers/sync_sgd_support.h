@@ -4,7 +4,7 @@
 
 #include <thread>
 
-#include "client/trainers/gradient_compression.h"
+#include "client/trainers/compressed/gradient_compression.h"
 #include "client/trainers/gradient_exchange.h"
 #include "comms/topologies/topology.h"
 #include "support.h"

@@ -1,0 +1,82 @@
+#include "client/datasets/checks/data_limits.h"
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "client/datasets/npy.h"
+#include "client/datasets/splits/content_split.h"
+#include "client/datasets/tables/feature_columns.h"
+#include "core/settings/not_covered.h"
+#include "core/settings/pooled_data.h"
+#include "core/text.h"
+
+namespace gossamer {
+namespace {
+
+// Values that an earlier start found in the data look given now, so their entries stay. So do the test
+// examples that gossamer pca held out.
+void forget_earlier_limits(Options& options) {
+  for (const std::string& name : not_covered(options)) {
+    const bool stays = name == "classes" || name == "categories" || name == "row_count" ||
+                       (name == "test_rows" && options.real("privacy.setup_noise") > 0);
+    if (!stays) set_not_covered(options, name, false);
+  }
+}
+
+bool finds_categories(const Options& options, const ExampleShape& shape) {
+  if (!have_categories(shape.names)) return false;
+  const auto with_categories_in = [](const std::vector<std::string>& columns) {
+    return std::ranges::count_if(
+        columns, [](const std::string& column) { return !parse_column(column).categories.empty(); });
+  };
+  return with_categories_in(shape.names) > with_categories_in(split(options.text("data.columns")));
+}
+
+bool finds_classes(const Options& options, const ExampleShape& shape) {
+  constexpr std::int64_t kClassesOfMnist = 10;
+  const std::string& name = options.text("data.dataset");
+  if (name == "tokens") return options.text("data.classes").empty();
+  if (shape.has_numbers() || shape.is_multi_label || shape.kind == FeatureKind::tokens) return false;
+  if (name == "pictures") return chosen_classes(options).names.empty();
+  if (!options.text("data.classes").empty() || name == "cifar10" || name == "emnist") return false;
+  return (name != "mnist" && name != "fashion_mnist") || shape.classes > kClassesOfMnist;
+}
+
+// Whether the examples name their owners; otherwise there are none, or each has a file.
+bool examples_name_owners(const Options& options) {
+  const std::string& name = options.text("data.dataset");
+  if (name == "csv") return !options.text("data.client_column").empty();
+  if (name == "npy") return npy_has_owners(data_path(options, name));
+  return name == "leaf" || name == "shakespeare";
+}
+
+}  // namespace
+
+void list_data_limits(Options& options, const ExampleShape& shape, bool held_out, DataUser user) {
+  if (options.schema().find("privacy.not_covered") == nullptr) return;
+  if (options.text("privacy.mechanism") == "none" && !splits_by_content(options)) return;
+  forget_earlier_limits(options);
+  const std::string& name = options.text("data.dataset");
+  if (name == "digits") return;
+  const auto list_if = [&](bool applies, const char* limit) {
+    if (applies) set_not_covered(options, limit);
+  };
+  list_if(finds_categories(options, shape), "categories");
+  list_if(finds_classes(options, shape), "classes");
+  list_if(shape.kind == FeatureKind::tokens && name != "tokens", "vocabulary");
+  list_if(name == "pictures" && options.text("data.pictures.channels") == "auto", "channels");
+  const bool one_site =
+      options.flag("data.own") && user != DataUser::all_clients && !has_pooled_data(options);
+  if (one_site && user == DataUser::server) return;  // its examples are no client's
+  const std::string& placement = options.text("privacy.placement");
+  const bool natural = !one_site && options.text("data.partition") == "natural";
+  const bool dealt = !one_site && !natural && options.integer("data.clients") > 1;
+  list_if(held_out && user != DataUser::client, "test_rows");
+  list_if(!splits_by_content(options) && (held_out || dealt), "split");
+  list_if(natural && (placement == "central" || placement == "distributed" || examples_name_owners(options)),
+          "clients");
+  list_if(dealt && placement != "example" && examples_name_owners(options), "shares");
+}
+
+}  // namespace gossamer

@@ -1,0 +1,319 @@
+#include "client/models/kernels/convolution_kernels.h"
+
+#include <algorithm>
+#include <array>
+
+#include "client/models/kernels/row_products.h"
+#include "core/buffers.h"
+
+#undef HWY_TARGET_INCLUDE
+#define HWY_TARGET_INCLUDE "client/models/kernels/convolution_kernels.cpp"
+#include <hwy/foreach_target.h>
+#include <hwy/highway.h>
+
+#include "client/models/kernels/row_products-inl.h"
+
+HWY_BEFORE_NAMESPACE();
+namespace gossamer::HWY_NAMESPACE {
+
+// An image is covered by tiles of 2x2 outputs, each of which needs 4x4 inputs. A transformed tile has 16
+// places, and at each place a convolution is a matrix product over the channels.
+inline constexpr std::size_t kPlaces = 16, kTaps = 9;
+// So many tiles are transformed at a time: few stay in the second cache, and many share a read of large
+// weights.
+inline constexpr std::size_t kFewTiles = 36, kManyTiles = 132;
+HWY_INLINE std::size_t tiles_at_once(const ConvolutionShape& shape, std::size_t tiles) {
+  return std::min(tiles, shape.in * shape.out <= std::size_t{128} * 128 ? kFewTiles : kManyTiles);
+}
+inline constexpr std::size_t kConvolutionDepth = 256;
+
+// Rows whose lengths are powers of two would compete for the same few lines of the cache.
+HWY_INLINE std::size_t row_step(std::size_t channels) { return channels + kPanelColumns / 2; }
+
+using Four = std::array<RowVector, 4>;
+using Tile = std::array<Four, 4>;
+
+HWY_INLINE Four input_line(const Four& x) {
+  return {hn::Sub(x[0], x[2]), hn::Add(x[1], x[2]), hn::Sub(x[2], x[1]), hn::Sub(x[1], x[3])};
+}
+HWY_INLINE std::array<RowVector, 2> output_line(const Four& x) {
+  return {hn::Add(x[0], hn::Add(x[1], x[2])), hn::Sub(hn::Sub(x[1], x[2]), x[3])};
+}
+HWY_INLINE Four output_line_back(RowVector a, RowVector b) {
+  return {a, hn::Add(a, b), hn::Sub(a, b), hn::Neg(b)};
+}
+HWY_INLINE Four weight_line(RowVector a, RowVector b, RowVector c) {
+  const auto half = hn::Set(RowFloats(), 0.5F);
+  const auto outer = hn::Mul(half, hn::Add(a, c)), inner = hn::Mul(half, b);
+  return {a, hn::Add(outer, inner), hn::Sub(outer, inner), c};
+}
+HWY_INLINE std::array<RowVector, 3> weight_line_back(const Four& x) {
+  const auto half = hn::Set(RowFloats(), 0.5F);
+  const auto sum = hn::Mul(half, hn::Add(x[1], x[2])), difference = hn::Mul(half, hn::Sub(x[1], x[2]));
+  return {hn::Add(x[0], sum), difference, hn::Add(sum, x[3])};
+}
+
+// The images of one side of a convolution, tile by tile.
+class TiledImages {
+ public:
+  TiledImages(std::size_t height, std::size_t width, std::size_t channels)
+      : height_(height), width_(width), channels_(channels), nothing_(channels, 0.0F) {}
+
+  std::size_t per_image() const { return ((height_ + 1) / 2) * ((width_ + 1) / 2); }
+
+  // `to` becomes [place][tile][row_step(channels)].
+  void load_inputs(const float* x, std::size_t first, std::size_t count, float* to) const {
+    const RowFloats d;
+    for (std::size_t tile = 0; tile < count; ++tile) {
+      std::array<const float*, kPlaces> from;
+      const Place place = place_of(first + tile);
+      for (std::size_t i = 0; i < kPlaces; ++i) {
+        // The top row of a tile's inputs lies above its outputs; one above the image wraps around to a large
+        // number.
+        const std::size_t row = place.row + i / 4 - 1, column = place.column + i % 4 - 1;
+        from[i] = pixel_or(x, place.image, row, column, nothing_.data());
+      }
+      float* const out = to + tile * row_step(channels_);
+      for (std::size_t channel = 0; channel < channels_; channel += hn::Lanes(d)) {
+        Tile rows;
+        for (std::size_t i = 0; i < kPlaces; ++i) rows[i / 4][i % 4] = hn::LoadU(d, from[i] + channel);
+        for (Four& row : rows) row = input_line(row);
+        for (std::size_t column = 0; column < 4; ++column)
+          store(input_line({rows[0][column], rows[1][column], rows[2][column], rows[3][column]}), column,
+                count, out + channel);
+      }
+    }
+  }
+
+  // The same for gradients of a convolution's outputs.
+  void load_output_gradients(const float* y, std::size_t first, std::size_t count, float* to) const {
+    const RowFloats d;
+    for (std::size_t tile = 0; tile < count; ++tile) {
+      std::array<const float*, 4> from;
+      const Place place = place_of(first + tile);
+      for (std::size_t i = 0; i < 4; ++i)
+        from[i] = pixel_or(y, place.image, place.row + i / 2, place.column + i % 2, nothing_.data());
+      float* const out = to + tile * row_step(channels_);
+      for (std::size_t channel = 0; channel < channels_; channel += hn::Lanes(d)) {
+        const Four upper = output_line_back(hn::LoadU(d, from[0] + channel), hn::LoadU(d, from[1] + channel));
+        const Four lower = output_line_back(hn::LoadU(d, from[2] + channel), hn::LoadU(d, from[3] + channel));
+        for (std::size_t column = 0; column < 4; ++column)
+          store(output_line_back(upper[column], lower[column]), column, count, out + channel);
+      }
+    }
+  }
+
+  // `from` is [place][tile][panel_columns()]: the outputs' channels from `channel` on.
+  void store_outputs(const float* from, std::size_t first, std::size_t count, std::size_t channel,
+                     float* y) const {
+    const RowFloats d;
+    float beyond[kPanelColumns];
+    for (std::size_t tile = 0; tile < count; ++tile) {
+      const Place place = place_of(first + tile);
+      for (std::size_t half = 0; half < panel_columns(); half += hn::Lanes(d)) {
+        std::array<Four, 2> lines;
+        for (std::size_t column = 0; column < 4; ++column) {
+          Four values;
+          for (std::size_t row = 0; row < 4; ++row) {
+            const std::size_t at = (4 * row + column) * count + tile;
+            values[row] = hn::LoadU(d, from + at * panel_columns() + half);
+          }
+          const auto pair = output_line(values);
+          lines[0][column] = pair[0];
+          lines[1][column] = pair[1];
+        }
+        for (std::size_t i = 0; i < 4; ++i) {
+          const std::size_t row = place.row + i / 2, column = place.column + i % 2;
+          const bool inside = row < height_ && column < width_;
+          float* const to =
+              inside ? y + ((place.image * height_ + row) * width_ + column) * channels_ + channel : beyond;
+          hn::StoreU(output_line(lines[i / 2])[i % 2], d, to + half);
+        }
+      }
+    }
+  }
+
+ private:
+  struct Place {
+    std::size_t image, row, column;
+  };
+  Place place_of(std::size_t tile) const {
+    const std::size_t columns = (width_ + 1) / 2, in_image = tile % per_image();
+    return {tile / per_image(), 2 * (in_image / columns), 2 * (in_image % columns)};
+  }
+  const float* pixel_or(const float* images, std::size_t image, std::size_t row, std::size_t column,
+                        const float* other) const {
+    if (row >= height_ || column >= width_) return other;
+    return images + ((image * height_ + row) * width_ + column) * channels_;
+  }
+  // One column of a transformed tile, whose first place is at `to`.
+  void store(const Four& values, std::size_t column, std::size_t tiles, float* to) const {
+    const std::size_t place_step = tiles * row_step(channels_);
+    for (std::size_t row = 0; row < 4; ++row)
+      hn::StoreU(values[row], RowFloats(), to + (4 * row + column) * place_step);
+  }
+
+  std::size_t height_, width_, channels_;
+  FloatBuffer nothing_;
+};
+
+// The weights as one pass reads them: rows are summed over, columns are its results. `turned` by half a
+// circle.
+struct Weights {
+  const float* values;
+  std::size_t row_step, column_step;
+  bool turned;
+};
+
+// panel [place][rows + 1][panel_columns()], for the columns from `column` on.
+void make_panel(const Weights& weights, std::size_t rows, std::size_t column, float* panel) {
+  const RowFloats d;
+  const std::size_t width = panel_columns();
+  float taps[kTaps][kPanelColumns];
+  for (std::size_t row = 0; row < rows; ++row) {
+    const float* from = weights.values + row * weights.row_step + column * weights.column_step;
+    const std::size_t ahead = std::min<std::size_t>(4, rows - 1 - row) * weights.row_step;
+    for (std::size_t j = 0; j < width; ++j, from += weights.column_step) {
+      __builtin_prefetch(from + ahead);
+      for (std::size_t tap = 0; tap < kTaps; ++tap) taps[tap][j] = from[tap];
+    }
+    for (std::size_t half = 0; half < width; half += hn::Lanes(d)) {
+      const auto tap = [&](std::size_t i) {
+        return hn::LoadU(d, taps[weights.turned ? kTaps - 1 - i : i] + half);
+      };
+      const std::array<Four, 3> lines{weight_line(tap(0), tap(1), tap(2)),
+                                      weight_line(tap(3), tap(4), tap(5)),
+                                      weight_line(tap(6), tap(7), tap(8))};
+      for (std::size_t i = 0; i < 4; ++i) {
+        const Four values = weight_line(lines[0][i], lines[1][i], lines[2][i]);
+        for (std::size_t j = 0; j < 4; ++j)
+          hn::StoreU(values[j], d, panel + ((4 * j + i) * (rows + 1) + row) * width + half);
+      }
+    }
+  }
+}
+
+// The way back: `sums` [place][out + 1][panel_columns()] to the weights' gradients of the inputs from
+// `column` on.
+void read_panel(const float* sums, std::size_t out, std::size_t in, std::size_t column, float* gradient) {
+  const RowFloats d;
+  const std::size_t width = panel_columns();
+  float taps[kTaps][kPanelColumns];
+  for (std::size_t row = 0; row < out; ++row) {
+    for (std::size_t half = 0; half < width; half += hn::Lanes(d)) {
+      std::array<Four, 3> lines;
+      for (std::size_t i = 0; i < 4; ++i) {
+        Four values;
+        for (std::size_t j = 0; j < 4; ++j)
+          values[j] = hn::LoadU(d, sums + ((4 * j + i) * (out + 1) + row) * width + half);
+        const auto three = weight_line_back(values);
+        for (std::size_t j = 0; j < 3; ++j) lines[j][i] = three[j];
+      }
+      for (std::size_t j = 0; j < 3; ++j) {
+        const auto three = weight_line_back(lines[j]);
+        for (std::size_t i = 0; i < 3; ++i) hn::StoreU(three[i], d, taps[3 * j + i] + half);
+      }
+    }
+    float* to = gradient + (row * in + column) * kTaps;
+    for (std::size_t j = 0; j < width; ++j) {
+      for (std::size_t tap = 0; tap < kTaps; ++tap) *to++ = taps[tap][j];
+    }
+  }
+}
+
+// y [examples, height, width, out] from x of `in` channels.
+void filter_images(const ConvolutionShape& shape, const float* x, const Weights& weights, float* y) {
+  const TiledImages inputs(shape.height, shape.width, shape.in),
+      outputs(shape.height, shape.width, shape.out);
+  const std::size_t tiles = shape.examples * inputs.per_image(), width = panel_columns();
+  const std::size_t step = row_step(shape.in), panel_size = kPlaces * (shape.in + 1) * width;
+  const std::size_t most = tiles_at_once(shape, tiles);
+  // Weights that are needed once are not kept.
+  const bool once = tiles == most;
+  FloatBuffer transformed(kPlaces * most * step);
+  FloatBuffer products(kPlaces * most * width);
+  FloatBuffer panels((once ? 1 : shape.out / width) * panel_size);
+  for (std::size_t first = 0; first < tiles; first += most) {
+    const std::size_t count = std::min(most, tiles - first);
+    inputs.load_inputs(x, first, count, transformed.data());
+    for (std::size_t column = 0; column < shape.out; column += width) {
+      float* const panel = panels.data() + (once ? 0 : column / width) * panel_size;
+      if (first == 0) make_panel(weights, shape.in, column, panel);
+      for (std::size_t place = 0; place < kPlaces; ++place) {
+        for (std::size_t k = 0; k < shape.in; k += kConvolutionDepth) {
+          add_all_rows(count, {transformed.data() + place * count * step + k, step, 1},
+                       {panel + (place * (shape.in + 1) + k) * width, width},
+                       std::min(kConvolutionDepth, shape.in - k),
+                       {products.data() + place * count * width, width, k == 0});
+        }
+      }
+      outputs.store_outputs(products.data(), first, count, column, y);
+    }
+  }
+}
+
+void filter_forward(const ConvolutionShape& shape, const float* x, const float* weight, float* y) {
+  filter_images(shape, x, {weight, kTaps, shape.in * kTaps, false}, y);
+}
+
+// The gradient of x is that of y, convolved with the turned weights.
+void filter_back(const ConvolutionShape& shape, const float* grad_y, const float* weight, float* grad_x) {
+  const ConvolutionShape back{shape.examples, shape.height, shape.width, shape.out, shape.in};
+  filter_images(back, grad_y, {weight, shape.in * kTaps, kTaps, true}, grad_x);
+}
+
+void filter_weight_gradient(const ConvolutionShape& shape, const float* x, const float* grad_y,
+                            float* grad_weight) {
+  const TiledImages inputs(shape.height, shape.width, shape.in),
+      outputs(shape.height, shape.width, shape.out);
+  const std::size_t tiles = shape.examples * inputs.per_image(), width = panel_columns();
+  const std::size_t in_step = row_step(shape.in), out_step = row_step(shape.out);
+  const std::size_t panel_size = kPlaces * (shape.out + 1) * width;
+  const std::size_t most = tiles_at_once(shape, tiles);
+  // With few tiles a panel of sums stays in the cache; with more, a place's deltas do.
+  const std::size_t columns = tiles <= kFewTiles ? width : shape.in;
+  FloatBuffer transformed(kPlaces * most * in_step);
+  FloatBuffer deltas(kPlaces * most * out_step);
+  FloatBuffer panels(columns / width * panel_size);
+  for (std::size_t first = 0; first < tiles; first += most) {
+    const std::size_t count = std::min(most, tiles - first);
+    inputs.load_inputs(x, first, count, transformed.data());
+    outputs.load_output_gradients(grad_y, first, count, deltas.data());
+    for (std::size_t begin = 0; begin < shape.in; begin += columns) {
+      for (std::size_t place = 0; place < kPlaces; ++place) {
+        float* panel = panels.data();
+        for (std::size_t column = begin; column < begin + columns; column += width, panel += panel_size) {
+          add_all_rows(shape.out, {deltas.data() + place * count * out_step, 1, out_step},
+                       {transformed.data() + place * count * in_step + column, in_step}, count,
+                       {panel + place * (shape.out + 1) * width, width, first == 0});
+          if (first + count == tiles && place + 1 == kPlaces)
+            read_panel(panel, shape.out, shape.in, column, grad_weight);
+        }
+      }
+    }
+  }
+}
+
+}  // namespace gossamer::HWY_NAMESPACE
+HWY_AFTER_NAMESPACE();
+
+#if HWY_ONCE
+namespace gossamer {
+
+HWY_EXPORT(filter_forward);
+HWY_EXPORT(filter_back);
+HWY_EXPORT(filter_weight_gradient);
+
+void convolve(const ConvolutionShape& shape, const float* x, const float* weight, float* y) {
+  HWY_DYNAMIC_DISPATCH(filter_forward)(shape, x, weight, y);
+}
+void convolve_back(const ConvolutionShape& shape, const float* grad_y, const float* weight, float* grad_x) {
+  HWY_DYNAMIC_DISPATCH(filter_back)(shape, grad_y, weight, grad_x);
+}
+void convolution_weight_gradient(const ConvolutionShape& shape, const float* x, const float* grad_y,
+                                 float* grad_weight) {
+  HWY_DYNAMIC_DISPATCH(filter_weight_gradient)(shape, x, grad_y, grad_weight);
+}
+
+}  // namespace gossamer
+#endif

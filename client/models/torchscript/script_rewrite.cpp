@@ -1,0 +1,334 @@
+#include "client/models/torchscript/script_rewrite.h"
+
+#include <torch/csrc/jit/ir/constants.h>
+#include <torch/csrc/jit/ir/ir.h>
+#include <torch/csrc/jit/passes/constant_propagation.h>
+#include <torch/csrc/jit/passes/inliner.h>
+
+#include <algorithm>
+#include <string_view>
+#include <unordered_set>
+#include <vector>
+
+#include "client/models/kernels/product_kernels.h"
+#include "client/models/torchscript/script_devices.h"
+#include "client/models/torchscript/script_graph.h"
+#include "client/models/torchscript/script_operators.h"
+
+namespace gossamer {
+namespace {
+
+namespace jit = torch::jit;
+
+bool is_any(const jit::Node* node, std::initializer_list<std::string_view> names) {
+  return node != nullptr && std::ranges::find(names, node->kind().toQualString()) != names.end();
+}
+
+// A `with` block, such as that of no_grad(), may; so may a call that is not inlined.
+bool may_switch_gradients(jit::Node* node) {
+  return is_any(node, {"prim::Enter", "prim::Exit", "aten::set_grad_enabled", "prim::CallMethod"}) ||
+         std::ranges::any_of(node->blocks(), [](jit::Block* inner) {
+           return std::ranges::any_of(nodes_in(inner), may_switch_gradients);
+         });
+}
+
+// Null unless the node's result has exactly one use, in the same block and the same gradient mode.
+jit::Node* only_user(jit::Node* node) {
+  if (node == nullptr || node->outputs().size() != 1 || node->output()->uses().size() != 1) return nullptr;
+  jit::Node* const user = node->output()->uses().front().user;
+  if (user->owningBlock() != node->owningBlock()) return nullptr;
+  for (jit::Node* between = node->next(); between != user; between = between->next()) {
+    if (may_switch_gradients(between)) return nullptr;
+  }
+  return user;
+}
+
+// {-1} unless it is a constant list of integers.
+std::vector<std::int64_t> constant_list(const jit::Value* value) {
+  const auto constant = jit::toIValue(value);
+  return constant && constant->isIntList() ? constant->toIntVector() : std::vector<std::int64_t>{-1};
+}
+
+bool is_constant_false(const jit::Value* value) { return !jit::constant_as<bool>(value).value_or(true); }
+
+bool is_relu(const jit::Node* node) { return is_any(node, {"aten::relu", "aten::relu_"}); }
+
+bool is_pool_of_two(const jit::Node* node) {
+  const auto all_are = [&](std::size_t input, std::int64_t expected) {
+    return std::ranges::all_of(constant_list(node->input(input)),
+                               [&](std::int64_t value) { return value == expected; });
+  };
+  // Kernel, stride (empty: the kernel's), padding, dilation, ceil_mode.
+  return is_any(node, {"aten::max_pool2d"}) && all_are(1, 2) && all_are(2, 2) && all_are(3, 0) &&
+         all_are(4, 1) && is_constant_false(node->input(5));
+}
+
+// The arguments of conv1d() or conv2d(), by `axes`; empty for any other node, and for a padding by name.
+std::vector<jit::Value*> convolution_arguments(jit::Node* node, std::size_t axes) {
+  const auto in = node->inputs();
+  if (is_any(node, {axes == 1 ? "aten::conv1d" : "aten::conv2d"}) &&
+      in[4]->type()->kind() == c10::TypeKind::ListType)
+    return in.vec();
+  // A trace has the general form: in[3] is the stride, in[6] whether it is transposed, in[8] the groups.
+  if (is_any(node, {"aten::_convolution"}) && constant_list(in[3]).size() == axes &&
+      constant_list(in[3]).front() > 0 && is_constant_false(in[6]))
+    return {in[0], in[1], in[2], in[3], in[4], in[5], in[8]};
+  return {};
+}
+
+bool is_convolution(jit::Node* node) {
+  return !convolution_arguments(node, 1).empty() || !convolution_arguments(node, 2).empty();
+}
+
+// Each node of `chain` is the only user of the one before.
+void replace_chain(std::vector<jit::Node*> chain, const char* name,
+                   const std::vector<jit::Value*>& arguments) {
+  jit::Node* const fast = chain.front()->owningGraph()->create(c10::Symbol::fromQualString(name), arguments,
+                                                               chain.back()->outputs().size());
+  fast->insertBefore(chain.front())->setSourceRange(chain.front()->sourceRange());
+  chain.back()->replaceAllUsesWith(fast);
+  for (; !chain.empty(); chain.pop_back()) chain.back()->destroy();
+}
+
+void replace_convolution(jit::Node* node) {
+  jit::Node *const second = only_user(node), *const third = only_user(second);
+  if (const auto arguments = convolution_arguments(node, 1); !arguments.empty()) {
+    replace_chain({node}, kScriptSequenceConvolution, arguments);
+  } else if ((is_relu(second) && is_pool_of_two(third)) || (is_pool_of_two(second) && is_relu(third))) {
+    replace_chain({node, second, third}, kScriptPooledConvolution, convolution_arguments(node, 2));
+  } else {
+    replace_chain({node}, kScriptConvolution, convolution_arguments(node, 2));
+  }
+}
+
+void replace_norm(jit::Node* node) {
+  const bool of_groups = is_any(node, {"aten::group_norm"});
+  if (jit::Node* const next = only_user(node); is_relu(next)) {
+    replace_chain({node, next}, of_groups ? kScriptGroupNormRelu : kScriptNormRelu, node->inputs().vec());
+  } else {
+    replace_chain({node}, of_groups ? kScriptGroupNorm : kScriptNorm, node->inputs().vec());
+  }
+}
+
+bool is_attention(const jit::Node* node) { return is_any(node, {"aten::scaled_dot_product_attention"}); }
+
+// Older versions of libtorch have no `scale` or no `enable_gqa`.
+std::vector<jit::Value*> all_arguments(jit::Node* node) {
+  std::vector<jit::Value*> arguments = node->inputs().vec();
+  const jit::WithInsertPoint before(node);
+  if (is_attention(node) && arguments.size() == 6)
+    arguments.push_back(node->owningGraph()->insertConstant(c10::IValue()));
+  if (is_attention(node) && arguments.size() == 7)
+    arguments.push_back(node->owningGraph()->insertConstant(false));
+  return arguments;
+}
+
+// Replaces each node for which `operator_for` returns a name. Returns whether there was one.
+bool replace_operators(jit::Graph& graph, const char* (*operator_for)(const jit::Node*)) {
+  bool found = false;
+  for (jit::Node* node : nodes_in(graph.block())) {
+    const char* const name = operator_for(node);
+    if (name == nullptr) continue;
+    register_script_operators();
+    replace_chain({node}, name, all_arguments(node));
+    found = true;
+  }
+  return found;
+}
+
+const char* fast_product_for(const jit::Node* node) {
+  if (is_attention(node)) return kScriptFusedAttention;
+  // Not the form with out=.
+  return is_any(node, {"aten::linear"}) && node->inputs().size() == 3 && products_beat_blas(SIZE_MAX)
+             ? kScriptLinear
+             : nullptr;
+}
+
+// Not the form for packed sequences.
+const char* fast_lstm_for(const jit::Node* node) {
+  return node->kind() == c10::aten::lstm && input_named(node, {"batch_first"}) ? kScriptLstm : nullptr;
+}
+
+// Its result may have the channels last.
+bool is_fast_layer(const jit::Node* node) {
+  return is_any(node, {kScriptConvolution, kScriptPooledConvolution, kScriptSequenceConvolution, kScriptNorm,
+                       kScriptNormRelu, kScriptGroupNorm, kScriptGroupNormRelu});
+}
+
+// These take any layout, and their result is a new tensor that may have the same.
+bool passes_layout_on(const jit::Node* node) {
+  if (!is_any(node, {"aten::relu", "aten::hardtanh", "aten::silu", "aten::hardswish", "aten::leaky_relu",
+                     "aten::sigmoid", "aten::tanh", "aten::avg_pool2d", "aten::add", "aten::mul",
+                     "aten::max_pool2d", "aten::adaptive_avg_pool2d", "aten::max_pool1d",
+                     "aten::adaptive_avg_pool1d"}))
+    return false;
+  return node->maybeSchema() != nullptr && !node->schema().is_mutable();  // not the form with out=
+}
+
+bool changes_in_place(const jit::Node* node) {
+  return is_any(node, {"aten::relu_", "aten::hardtanh_", "aten::silu_", "aten::hardswish_",
+                       "aten::leaky_relu_", "aten::add_", "aten::mul_"});
+}
+
+// view() fails with another layout, and libtorch's generator would give a value another random number.
+bool layout_matters(const jit::Value* image) {
+  return std::ranges::any_of(image->uses(), [](const jit::Use& use) {
+    if (changes_in_place(use.user)) return use.offset == 0 && layout_matters(use.user->output());
+    return !is_fast_layer(use.user) && !passes_layout_on(use.user) &&
+           !is_any(use.user, {"aten::size", "aten::dim"});
+  });
+}
+
+void pass_result_through(jit::Node* node, const char* name) {
+  jit::Node* const next = node->owningGraph()->create(c10::Symbol::fromQualString(name));
+  node->output()->replaceAllUsesWith(next->insertAfter(node)->output());
+  next->addInput(node->output());
+}
+
+// The gradient of the node's input becomes contiguous.
+void guard_gradient(jit::Node* node, std::size_t input) {
+  jit::Node* const guard = node->owningGraph()->create(c10::Symbol::fromQualString(kScriptContiguousGradient),
+                                                       {node->input(input)});
+  node->replaceInput(input, guard->insertBefore(node)->output());
+}
+
+// libtorch's GELU leaves its result unwritten if the input is contiguous and the gradient is not, as behind
+// permute(). Its batch norm misreads some such gradients. Returns whether the graph has either.
+bool guard_fragile_gradients(jit::Graph& graph) {
+  bool found = false;
+  for (jit::Node* node : nodes_in(graph.block())) {
+    const bool is_norm = is_any(node, {"aten::batch_norm", "aten::instance_norm"});
+    if (!is_norm && !is_any(node, {"aten::gelu", "aten::gelu_"})) continue;
+    register_script_operators();
+    // The hook stays with the node of autograd, whoever uses the result.
+    pass_result_through(node, is_norm ? kScriptSafeNormGradient : kScriptContiguousGradient);
+    found = true;
+  }
+  return found;
+}
+
+// Gradients that leave the rearranged part of the graph.
+void restore_gradient_layouts(jit::Node* node, const std::unordered_set<const jit::Value*>& rearranged) {
+  const std::size_t images = is_fast_layer(node) ? 1 : node->inputs().size();
+  for (std::size_t i = 0; i < images; ++i) {
+    const jit::Value* const input = node->input(i);
+    if (!rearranged.contains(input) && input->type()->kind() == c10::TypeKind::TensorType)
+      guard_gradient(node, i);
+  }
+}
+
+// A new tensor is converted before its first use, so that all its users still see one tensor.
+void restore_layouts(jit::Graph& graph) {
+  std::unordered_set<const jit::Value*> rearranged;
+  const auto is_rearranged = [&](const jit::Value* value) { return rearranged.contains(value); };
+  for (jit::Node* node : nodes_in(graph.block())) {
+    if (changes_in_place(node) && is_rearranged(node->input(0))) {
+      rearranged.insert(node->output());
+      restore_gradient_layouts(node, rearranged);
+    }
+    if (!is_fast_layer(node) &&
+        !(passes_layout_on(node) && std::ranges::any_of(node->inputs(), is_rearranged)))
+      continue;
+    restore_gradient_layouts(node, rearranged);
+    if (layout_matters(node->output())) {
+      pass_result_through(node, kScriptContiguous);
+    } else {
+      rearranged.insert(node->output());
+    }
+  }
+}
+
+bool make_gradient_dense(jit::Node* node) {
+  const auto flag = input_named(node, {"sparse", "sparse_grad"});
+  if (!flag || node->input(*flag)->type()->kind() != c10::TypeKind::BoolType ||
+      !jit::constant_as<bool>(node->input(*flag)).value_or(true))
+    return false;
+  const jit::WithInsertPoint before(node);
+  node->replaceInput(*flag, node->owningGraph()->insertConstant(false));
+  return true;
+}
+
+bool is_in_attention_layer(const jit::Node* node) {
+  const auto source = node->sourceRange().source();
+  if (!source || !source->filename()) return false;
+  const std::string& file = *source->filename();
+  return file.find("torch/nn/modules/transformer") != std::string::npos ||
+         file.find("torch/nn/modules/activation") != std::string::npos;
+}
+
+// These layers ask for autocast for no other purpose, in every version of PyTorch.
+bool avoid_fused_inference(jit::Node* node) {
+  if (std::string_view(node->kind().toQualString()) != "aten::is_autocast_enabled" ||
+      !is_in_attention_layer(node))
+    return false;
+  const jit::WithInsertPoint before(node);
+  node->output()->replaceAllUsesWith(node->owningGraph()->insertConstant(true));
+  node->destroy();
+  return true;
+}
+
+// In its arguments after the ninth, a trace keeps the choice of TF32 and of cuDNN's algorithms that its
+// process had.
+void drop_traced_settings(jit::Node* node) {
+  constexpr std::size_t kArguments = 9;
+  if (is_any(node, {"aten::_convolution"}))
+    replace_chain({node}, "aten::convolution", node->inputs().slice(0, kArguments).vec());
+}
+
+// Changes an inlined copy of forward() so that it can train here, with the same results: sparse gradients
+// become dense, and PyTorch's attention layers do without their fused operators for inference, whose masks
+// have another meaning in older versions of libtorch. Returns whether it has changed the graph.
+bool mend_operators(jit::Graph& graph, at::Device device = at::kCPU) {
+  bool changed = move_graph(graph, device);
+  for (jit::Node* node : nodes_in(graph.block())) {
+    if (make_gradient_dense(node) || avoid_fused_inference(node)) changed = true;
+  }
+  return changed;
+}
+
+}  // namespace
+
+std::shared_ptr<torch::jit::Graph> with_fast_layers(torch::jit::Graph& forward) {
+  std::shared_ptr<jit::Graph> graph = forward.copy();
+  jit::Inline(*graph);
+  mend_operators(*graph);
+  jit::ConstantPropagation(graph);
+  std::vector<jit::Node*> convolutions, norms;
+  for (jit::Node* node : nodes_in(graph->block())) {
+    if (is_any(node, {"aten::grad", "aten::backward"}))
+      return nullptr;  // the layers have no second derivative
+    if (is_convolution(node)) convolutions.push_back(node);
+    if (is_any(node, {"aten::batch_norm", "aten::group_norm"})) norms.push_back(node);
+  }
+  bool is_faster = replace_operators(*graph, fast_product_for);
+  if (!convolutions.empty()) {
+    register_script_operators();
+    std::ranges::for_each(convolutions, replace_convolution);
+    std::ranges::for_each(norms, replace_norm);
+    restore_layouts(*graph);
+    is_faster = true;
+  }
+  if (replace_operators(*graph, fast_lstm_for)) is_faster = true;
+  if (!is_faster) return nullptr;
+  replace_operators(*graph, own_dropout_for);
+  guard_fragile_gradients(*graph);
+  return graph;
+}
+
+std::shared_ptr<torch::jit::Graph> with_safe_gradients(torch::jit::Graph& forward) {
+  std::shared_ptr<jit::Graph> graph = forward.copy();
+  jit::Inline(*graph);
+  const bool is_mended = mend_operators(*graph), drops = replace_operators(*graph, own_dropout_for);
+  return guard_fragile_gradients(*graph) || is_mended || drops ? graph : nullptr;
+}
+
+std::shared_ptr<torch::jit::Graph> for_device(torch::jit::Graph& method, c10::Device device) {
+  std::shared_ptr<jit::Graph> graph = method.copy();
+  jit::Inline(*graph);
+  mend_operators(*graph, device);
+  if (!device.is_cpu()) std::ranges::for_each(nodes_in(graph->block()), drop_traced_settings);
+  guard_fragile_gradients(*graph);
+  return graph;
+}
+
+}  // namespace gossamer

@@ -1,0 +1,114 @@
+#include "client/session/answer_book.h"
+
+#include <array>
+
+#include "comms/codec.h"
+#include "comms/messages/final_model.h"
+#include "core/settings/sync_kind.h"
+
+namespace gossamer {
+namespace {
+
+std::int64_t task_asked_by(const Parcel& request) {
+  return request.header().notes.get_or_default<WorkTerms>().task;
+}
+
+std::vector<std::uint64_t> marks_of_frames(const Parcel& question) {
+  std::vector<std::uint64_t> marks;
+  marks.reserve(2 * question.frames());
+  for (std::size_t s = 0; s < question.frames(); ++s) {
+    marks.push_back(base_of(question[s].header));
+    marks.push_back(question[s].header.payload_checksum);
+  }
+  return marks;
+}
+
+}  // namespace
+
+AnswerBook::AnswerBook(const Options& options) : lockstep_(in_lockstep(options)) {
+  const PrivacyPlan plan = privacy_plan(options);
+  if (plan.target_epsilon && (plan.placement == Placement::client || plan.placement == Placement::example))
+    ledger_.emplace(options, CountingPlan{});
+}
+
+std::shared_ptr<const Parcel> AnswerBook::find(const Parcel& request) const {
+  const FrameHeader& header = request.header();
+  const std::int64_t task = task_asked_by(request);
+  if (task == WorkTerms::kTrain) return update_of(header.client, header.round);
+  const auto found = phases_.find({header.client, task});
+  if (found == phases_.end()) return nullptr;
+  const PhaseEntry& entry = found->second;
+  if (!entry.answer || entry.round != header.round || entry.notes != header.notes) return nullptr;
+  return entry.marks == marks_of_frames(request) ? entry.answer : nullptr;
+}
+
+std::shared_ptr<const Parcel> AnswerBook::update_of(ClientId client) const {
+  const std::lock_guard lock(*mutex_);
+  const auto found = updates_.find(client);
+  return found == updates_.end() ? nullptr : found->second.update;
+}
+
+std::shared_ptr<const Parcel> AnswerBook::update_of(ClientId client, Round round) const {
+  return last_round(client) == round ? update_of(client) : nullptr;
+}
+
+Round AnswerBook::last_round(ClientId client) const {
+  const std::lock_guard lock(*mutex_);
+  const auto found = updates_.find(client);
+  return found == updates_.end() ? 0 : found->second.round;
+}
+
+void AnswerBook::release_for(const FrameHeader& coming) {
+  const std::lock_guard lock(*mutex_);
+  const auto found = updates_.find(coming.client);
+  if (found == updates_.end()) return;
+  const bool evaluates = coming.notes.get_or_default<WorkTerms>().task == WorkTerms::kEvaluate;
+  const bool is_later =
+      coming.round > found->second.round || (evaluates && coming.round == found->second.round);
+  const bool is_final = coming.type == FrameType::state && !is_first_layers(coming);
+  if (is_final || (coming.type == FrameType::model && is_later)) found->second.update.reset();
+}
+
+void AnswerBook::forget_updates() noexcept {
+  const std::lock_guard lock(*mutex_);
+  updates_.clear();
+}
+
+bool AnswerBook::begin_update(ClientId client, Round round) {
+  if (lockstep_) {
+    const std::lock_guard lock(*mutex_);
+    std::erase_if(updates_, [&](const auto& kept) { return kept.second.round != round; });
+  }
+  // Answers to phases may rest on the state that this training changes.
+  std::erase_if(phases_,
+                [&](const auto& kept) { return kept.first.first == client || kept.second.round != round; });
+  if (!ledger_) return true;
+  if (!state_dir_.empty() && !folders_.contains(client)) {
+    SumFolder folder(state_dir_, client, 0, "private");
+    folder.restore(*ledger_);
+    folders_.emplace(client, std::move(folder));
+  }
+  const std::array asked{client};
+  if (!ledger_->allows(asked)) return false;
+  const std::string line = ledger_->spend(round, asked);
+  if (!state_dir_.empty()) folders_.at(client).note_release(line);
+  return true;
+}
+
+void AnswerBook::begin_answer(const Parcel& question) {
+  const FrameHeader& header = question.header();
+  phases_[{header.client, task_asked_by(question)}] = {header.round, header.notes, marks_of_frames(question),
+                                                       nullptr};
+}
+
+void AnswerBook::record(const Parcel& answer) {
+  const FrameHeader& header = answer.header();
+  if (const auto note = header.notes.get<AnswerNote>()) {
+    phases_.at({header.client, note->task}).answer = std::make_shared<const Parcel>(answer);
+  } else {
+    const std::lock_guard lock(*mutex_);
+    updates_[header.client] = {header.round, std::make_shared<const Parcel>(answer)};
+  }
+}
+
+}  // namespace gossamer

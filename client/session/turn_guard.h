@@ -1,0 +1,45 @@
+#pragma once
+
+#include <cstdint>
+#include <filesystem>
+#include <map>
+#include <optional>
+
+#include "client/sums/sum_folder.h"
+#include "core/cohort/turn_list.h"
+#include "core/result.h"
+
+namespace gossamer {
+
+// Holds a server to the turns of this process's clients. In a private run a turn also gives at most one
+// update, and the turns end with run.rounds. Other runs may repeat a round. Throws like SumFolder. Not
+// thread-safe.
+class TurnGuard {
+ public:
+  explicit TurnGuard(const Options& options);
+
+  // Before the first request: used turns are stored in this folder, unless that is empty.
+  void keep_in(std::filesystem::path state_dir) { state_dir_ = std::move(state_dir); }
+
+  // Returns why the client must not train in this round. A used turn gives skipped(), since an honest server
+  // asks again after a crash.
+  std::optional<Fault> objection_to(ClientId client, Round round);
+  // Call before the update leaves.
+  void note_update(ClientId client, Round round);
+
+ private:
+  struct Record {
+    Round last_turn = 0;
+    std::optional<SumFolder> folder;
+  };
+  Record& record_of(ClientId client);
+
+  TurnList list_;
+  bool is_private_;
+  Round rounds_;
+  std::uint64_t run_;
+  std::filesystem::path state_dir_;
+  std::map<ClientId, Record> records_;
+};
+
+}  // namespace gossamer

@@ -1,0 +1,110 @@
+#include <string>
+
+#include "client/trainers/rules/learning_rate.h"
+#include "client/trainers/rules/training_rules.h"
+#include "comms/topologies/topology.h"
+#include "compression/compressor.h"
+#include "compression/model_codec.h"
+#include "core/error.h"
+#include "core/settings/kept_momentum.h"
+
+namespace gossamer {
+namespace {
+
+[[noreturn]] void refuse(const Options& options, const char* key, const std::string& why) {
+  throw ConfigError(std::string(key) + " = " + options.raw(key) + ": " + why);
+}
+
+void check_rate(const Options& options) {
+  if (options.text("sync.correction") != "delay_compensation" || LearningRate(options).is_constant()) return;
+  const bool warms_up = options.integer("client.warmup_rounds") > 0;
+  refuse(options, warms_up ? "client.warmup_rounds" : "client.lr_schedule",
+         "sync.correction = delay_compensation takes gradients from updates by one learning rate; leave it "
+         "out, or use sync.correction = none");
+}
+
+// A client's kept state belongs to successive rounds of this client alone.
+void check_momentum(const Options& options) {
+  if (!keeps_momentum(options)) return;
+  const char* const key = "client.optimizer_state";
+  const std::string instead = "; use client.optimizer_state = reset";
+  if (options.text("sync.late") == "finish")
+    refuse(options, key, "with sync.late = finish a client would be at two rounds of work" + instead);
+  if (kind_of_topology(options.text("topology.name")) != TopologyKind::server && is_momentum_secret(options))
+    refuse(options, key,
+           "with topology.name = " + options.text("topology.name") +
+               " checkpoints would have it from the peers without noise" + instead);
+}
+
+// With auto, which is also in the config.ini of a run without compression, peers gather messages whose length
+// they all have to know.
+void check_step_compression(const Options& options) {
+  const char* const key = "compression.all_reduce";
+  if (!compresses_gradients(options) || !options.given(key) || options.text(key) != "auto") return;
+  constexpr std::int64_t kSide = 512;  // large enough for every method
+  const ParameterLayout layout({{"weight", {kSide, kSide}, 0, kSide * kSide, TensorRole::parameter}});
+  if (!up_compressors().make(options, layout)->payload_bytes())
+    refuse(options, key,
+           "with algorithm.name = " + options.text("algorithm.name") +
+               " it needs messages of a fixed length, unlike those of compression.up = " +
+               options.text("compression.up") + "; use compression.all_reduce = fitted");
+}
+
+void check_clipping(const Options& options, const AlgorithmTraits& algorithm) {
+  const char* const key = "client.clip_gradients";
+  if (options.real(key) == 0) return;
+  const std::string name = "algorithm.name = " + options.text("algorithm.name");
+  if (algorithm.exchanges_gradients && options.text("algorithm.sync_sgd.factors") == "shorter")
+    refuse(options, "algorithm.sync_sgd.factors",
+           std::string(key) + " needs the whole mean gradient, so no factors are sent; leave it out");
+  if (algorithm.reports_on_tau)
+    refuse(options, key, name + " has a rule for gradients as they are; leave it out");
+  if (options.text("privacy.placement") == "example" && options.text("privacy.mechanism") != "none")
+    refuse(options, key,
+           "with privacy.placement = example each example's gradient is clipped by itself; leave it out, and "
+           "use privacy.clip_norm");
+}
+
+void check_augmentation(const Options& options, const AlgorithmTraits& algorithm) {
+  if (!algorithm.reports_on_tau) return;
+  for (const char* key : {"client.random_crop", "client.random_resized_crop", "client.random_flip"}) {
+    if (options.changed(key))
+      refuse(options, key,
+             "algorithm.name = " + options.text("algorithm.name") +
+                 " compares losses on the same examples; leave it out");
+  }
+}
+
+}  // namespace
+
+void check_training(const Options& options, const AlgorithmTraits& algorithm) {
+  check_rate(options);
+  check_clipping(options, algorithm);
+  check_momentum(options);
+  check_step_compression(options);
+  check_augmentation(options, algorithm);
+}
+
+void check_personal_layers(Options& options, const AlgorithmTraits& algorithm) {
+  if (options.text("model.personal").empty()) return;
+  const auto refuse_personal = [&](const std::string& why) { refuse(options, "model.personal", why); };
+  if (algorithm.client_state)
+    refuse_personal("algorithm.name = " + options.text("algorithm.name") +
+                    " keeps vectors of its own on every client; use fedavg, fedprox or fednova");
+  if (kind_of_topology(options.text("topology.name")) != TopologyKind::server)
+    refuse_personal("peers exchange whole models; use topology.name = parameter_server or tree");
+  if (options.text("privacy.placement") == "central")
+    refuse_personal(
+        "privacy.placement = central has noise for the whole model; use privacy.placement = example");
+  if (sends_differences(options))
+    refuse_personal("compression.down = " + options.text("compression.down") +
+                    " sends differences of whole models; use fp16, bf16, int8 or none");
+  const bool can_ask = options.text("privacy.placement") == "none" &&
+                       options.text("topology.name") == "parameter_server" &&
+                       options.integer("server.shards") == 1;
+  options.set_default("server.evaluate", can_ask ? "clients" : "never");
+  if (options.text("server.evaluate") == "server")
+    refuse_personal("server.evaluate = server: the server has no client's layers; use clients or never");
+}
+
+}  // namespace gossamer

@@ -1,0 +1,123 @@
+#include "client/trainers/trials/layer_trial.h"
+
+#include <ATen/CPUGeneratorImpl.h>
+#include <torch/torch.h>
+
+#include <numeric>
+#include <unordered_map>
+#include <vector>
+
+#include "client/models/torch_reason.h"
+#include "client/models/torchscript/script_comparison.h"
+#include "client/trainers/layer_products.h"
+#include "client/trainers/layer_tracer.h"
+#include "client/trainers/stack_pass.h"
+
+namespace gossamer {
+namespace {
+
+constexpr std::int64_t kExamplesAtOnce = 3;
+
+// A loss that needs no labels: the same random combination of each example's outputs.
+at::Tensor stand_in_loss(const at::Tensor& logits, std::int64_t examples) {
+  const at::Tensor rows = logits.reshape({examples, -1});
+  return (rows * at::randn({rows.size(1)}, at::detail::createCPUGenerator(1))).sum();
+}
+
+// Example i counts i + 1 times in the sums.
+TrialResults results_with(Model& model, const std::vector<at::Tensor>& sums, const at::Tensor& logits,
+                          const std::vector<double>& squares) {
+  TrialResults results;
+  for (std::size_t i = 0; i < sums.size(); ++i)
+    results.gradients.emplace_back("the gradient of " + model.layout()->tensors()[i].name, sums[i]);
+  results.gradients.emplace_back("the norms of the gradients", at::tensor(squares, at::kDouble).sqrt());
+  results.others.emplace_back("the output", logits.detach());
+  return results;
+}
+
+std::vector<at::Tensor> zero_sums(Model& model) {
+  std::vector<at::Tensor> sums;
+  for (const at::Tensor& parameter : model.parameters()) sums.push_back(at::zeros(parameter.sizes()));
+  return sums;
+}
+
+TrialResults results_of_singles(Model& model, const at::Tensor& features) {
+  std::vector<at::Tensor> sums = zero_sums(model), outputs;
+  std::vector<double> squares;
+  for (std::int64_t i = 0; i < features.size(0); ++i) {
+    outputs.push_back(model.forward(features.narrow(0, i, 1)));
+    const auto gradients =
+        torch::autograd::grad({stand_in_loss(outputs.back(), 1)}, model.parameters(), {},
+                              /*retain_graph=*/false, /*create_graph=*/false, /*allow_unused=*/true);
+    squares.push_back(0);
+    for (std::size_t k = 0; k < sums.size(); ++k) {
+      if (!gradients[k].defined()) continue;
+      const at::Tensor gradient = gradients[k].is_sparse() ? gradients[k].to_dense() : gradients[k];
+      sums[k].add_(gradient, i + 1);
+      squares.back() += gradient.square().sum().item<double>();
+    }
+  }
+  return results_with(model, sums, at::cat(outputs), squares);
+}
+
+TrialResults results_of_layers(Model& model, const at::Tensor& features) {
+  const std::int64_t examples = features.size(0);
+  std::vector<LayerTrace> layers;
+  const at::Tensor logits = model.forward_traced(features, layers);
+  find_deltas(stand_in_loss(logits, examples), layers);
+  const at::NoGradGuard no_grad;
+  const std::vector<at::Tensor> sums = zero_sums(model);
+  std::unordered_map<const at::TensorImpl*, std::span<float>> sum_of;  // empty for a missing bias
+  for (std::size_t i = 0; i < sums.size(); ++i)
+    sum_of[model.parameters()[i].unsafeGetTensorImpl()] = floats(sums[i]);
+  std::vector<double> squares(static_cast<std::size_t>(examples));
+  std::vector<float> factors(squares.size());
+  std::iota(factors.begin(), factors.end(), 1.0F);
+  LayerProducts products;
+  for (const LayerTrace& layer : layers) {
+    products.take(layer, examples);
+    products.add_squares(squares);
+    products.add_to(factors, false, sum_of[layer.weight.unsafeGetTensorImpl()],
+                    sum_of[layer.bias.unsafeGetTensorImpl()]);
+  }
+  return results_with(model, sums, logits, squares);
+}
+
+std::size_t kept_in_training(Model& model, const at::Tensor& features) {
+  constexpr std::int64_t kCopies = 4;  // activations between the layers, and their gradients
+  std::vector<LayerTrace> layers;
+  model.forward_traced(features, layers);
+  std::int64_t kept = 0;
+  for (const LayerTrace& layer : layers) {
+    const bool has_one_row = layer.kind == LayerTrace::Kind::dense && layer.input.size(0) == features.size(0);
+    if (!has_one_row && layer.kind != LayerTrace::Kind::embedding) kept += layer.weight.numel();
+    if (layer.input.defined())
+      kept += kCopies * (layer.input.numel() + layer.output.numel()) / features.size(0);
+  }
+  return static_cast<std::size_t>(kept);
+}
+
+}  // namespace
+
+LayerTrial try_tracing(Model& model) {
+  const at::AutoGradMode with_gradients(true);
+  const std::vector<at::Tensor> batches = model.examples_to_trace().split(kExamplesAtOnce);
+  LayerTrial trial;
+  try {
+    model.set_training(true);
+    trial.kept_floats = kept_in_training(model, batches.front());
+    model.set_training(false);  // a batch has other dropout masks than its examples
+    std::size_t drawn = 0;
+    trial.obstacle = find_difference([&](const at::Tensor& x) { return results_of_singles(model, x); },
+                                     [&](const at::Tensor& x) { return results_of_layers(model, x); },
+                                     [&] { return batches[drawn++ % batches.size()]; });
+    if (trial.obstacle) trial.obstacle = "in a trial of the batched pass " + *trial.obstacle;
+  } catch (const std::exception& error) {
+    trial.obstacle = torch_reason(error);
+  }
+  model.set_training(true);
+  model.reset_local_state();
+  return trial;
+}
+
+}  // namespace gossamer

@@ -1,0 +1,80 @@
+#pragma once
+
+#include <memory>
+#include <mutex>
+#include <string_view>
+#include <vector>
+
+#include "client/updates/journey.h"
+#include "compression/pruning/packing.h"
+#include "core/tensors/narrow_form.h"
+#include "privacy/sum_wire.h"
+
+namespace gossamer {
+
+// A mask with the means to read the models under it.
+struct ReceivedMask {
+  Round since;
+  std::shared_ptr<const Packing> packing;
+  std::unique_ptr<ReceivedModels> deltas{};  // one of these two is null
+  std::unique_ptr<Compressor> down{};
+};
+
+// The last two masks that the clients of one process have been sent, whoever of them received these. Safe
+// from any thread.
+class ReceivedMasks {
+ public:
+  using Entry = std::shared_ptr<const ReceivedMask>;
+
+  ReceivedMasks(Options options, std::shared_ptr<const ParameterLayout> layout);
+
+  // The mask that a model of this round brings or names.
+  Result<Entry> receive(const MaskedModel& model, Round round);
+  // The client's server has gone back to this round: later masks and base models are forgotten.
+  void rewind(ClientId client, Round round);
+
+ private:
+  const Options options_;
+  const std::shared_ptr<const ParameterLayout> layout_;
+  std::mutex mutex_;         // guards what follows
+  std::vector<Entry> held_;  // the oldest first
+};
+
+// Reads a server's requests, whose model is whole, a difference or pruned. One instance per thread.
+class ModelDecoder {
+ public:
+  // `deltas`: the base models of this process; null unless deltas are sent.
+  ModelDecoder(const Options& options, const std::shared_ptr<const ParameterLayout>& layout, ShardPlan plan,
+               std::shared_ptr<ReceivedModels> deltas, ModelMemory memory = ModelMemory::journey);
+
+  // Sets the model, mask and packing of `work`, or its content. `phase` is null for training. Returns the
+  // request's part for a secure sum, if it has one, with the content that request_digest() takes.
+  Result<SumRequest> decode(Parcel request, const PhaseHandler* phase, Assignment& work);
+  // As Journey's.
+  void rewind(ClientId client, Round round);
+  void share_masks(std::shared_ptr<ReceivedMasks> masks) noexcept { masks_ = std::move(masks); }
+
+ private:
+  Result<ReceivedMasks::Entry> take_mask(Frame& request) const;
+  Result<SharedFloats> read_whole(const Parcel& models, const ReceivedMask* pruned,
+                                  FloatBuffer& buffer) const;
+  Result<SharedFloats> read_dense(const Parcel& models);
+
+  ShardPlan plan_;
+  bool has_sums_;
+  bool has_settings_, evaluation_has_settings_;
+  std::vector<std::unique_ptr<Compressor>> down_;  // one per shard
+  std::shared_ptr<ReceivedModels> deltas_;
+  std::shared_ptr<ReceivedMasks> masks_;  // null unless the model is pruned
+  ModelMemory memory_;
+  std::optional<NarrowForm> narrow_;  // if models stay in it
+  FloatBuffer decoded_;
+  // The last model that was decoded to be shared.
+  struct {
+    std::weak_ptr<const void> owner;
+    std::span<const float> values;
+    std::uint64_t checksum = 0;
+  } last_;
+};
+
+}  // namespace gossamer

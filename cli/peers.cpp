@@ -6,8 +6,8 @@
 #include "compression/compressor.h"
 #include "core/error.h"
 #include "engine/simulate.h"
-#include "peers/compressed_mean.h"
-#include "peers/peer_process_exchange.h"
+#include "peers/means/compressed_mean.h"
+#include "peers/process/peer_process_exchange.h"
 #include "simulation/peer_simulation.h"
 #include "simulation/pooled_peers.h"
 

@@ -8,8 +8,8 @@
 #include "core/error.h"
 #include "engine/emulated_network.h"
 #include "engine/limits.h"
-#include "peers/peer_process.h"
-#include "peers/peer_recorder.h"
+#include "peers/coordinator/peer_recorder.h"
+#include "peers/process/peer_process.h"
 #include "server/keeper/time_book.h"
 
 namespace gossamer {

@@ -14,8 +14,8 @@
 #include "engine/emulated_network.h"
 #include "engine/limits.h"
 #include "engine/security.h"
-#include "peers/peer_process.h"
 #include "peers/peer_registration.h"
+#include "peers/process/peer_process.h"
 
 namespace gossamer {
 namespace {

@@ -1,4 +1,4 @@
-#include "server/evaluating_coordinator.h"
+#include "compat/evaluating_coordinator.h"
 
 #include <algorithm>
 #include <iterator>

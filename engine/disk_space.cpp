@@ -12,7 +12,7 @@
 #include "core/tensors/narrow_form.h"
 #include "core/text.h"
 #include "server/aggregators/aggregator.h"
-#include "server/journal.h"
+#include "server/journal/journal.h"
 
 namespace gossamer {
 namespace {

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "engine/run.h"
-#include "server/status_board.h"
+#include "server/driver/status_board.h"
 
 namespace gossamer {
 

@@ -1,7 +1,7 @@
 set(sources
-  compressed_mean.cpp gaia_centre.cpp meeting_point.cpp payload_mean.cpp peer_coordinator.cpp peer_gossip.cpp peer_model.cpp
-  peer_protocol.cpp peer_recorder.cpp peer_registration.cpp public_copies.cpp shared_scaler_mean.cpp
-  edge_references.cpp stale_rounds.cpp peer_search.cpp peer_state.cpp
+  means/compressed_mean.cpp gossip/gaia_centre.cpp coordinator/meeting_point.cpp means/payload_mean.cpp coordinator/peer_coordinator.cpp peer_gossip.cpp peer_model.cpp
+  peer_protocol.cpp coordinator/peer_recorder.cpp peer_registration.cpp gossip/public_copies.cpp means/shared_scaler_mean.cpp
+  gossip/edge_references.cpp stale_rounds.cpp peer_search.cpp peer_state.cpp
   means/gradient_buckets.cpp means/stripes.cpp means/summed_mean.cpp
   elastic/earlier_rounds.cpp elastic/elastic_all_reduce.cpp elastic/leader.cpp
   elastic/member.cpp elastic/membership.cpp elastic/membership_host.cpp elastic/quorum.cpp
@@ -14,7 +14,7 @@ gossamer_library(gossamer_peers SOURCES ${sources}
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_descriptions gossamer_server)
 if(GOSSAMER_WITH_TORCH)
   gossamer_library(gossamer_peer_process
-    SOURCES peer_process.cpp peer_process_exchange.cpp peer_process_members.cpp
+    SOURCES process/peer_process.cpp process/peer_process_exchange.cpp process/peer_process_members.cpp
     LINKS gossamer_core gossamer_model gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets
           gossamer_client gossamer_server gossamer_peers)
 endif()

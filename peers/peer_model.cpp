@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "peers/public_copies.h"
+#include "peers/gossip/public_copies.h"
 
 namespace gossamer {
 

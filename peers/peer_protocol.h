@@ -16,12 +16,12 @@
 #include "comms/peer_codec.h"
 #include "comms/peer_pace.h"
 #include "comms/topologies/topology.h"
-#include "peers/compressed_mean.h"
-#include "peers/edge_references.h"
 #include "peers/elastic/repeatable_mean.h"
-#include "peers/gaia_centre.h"
+#include "peers/gossip/edge_references.h"
+#include "peers/gossip/gaia_centre.h"
+#include "peers/gossip/public_copies.h"
+#include "peers/means/compressed_mean.h"
 #include "peers/peer_model.h"
-#include "peers/public_copies.h"
 #include "peers/stale_rounds.h"
 
 namespace gossamer {

@@ -12,8 +12,8 @@
 #include "core/error.h"
 #include "core/settings/kept_momentum.h"
 #include "core/settings/line_search.h"
-#include "peers/compressed_mean.h"
-#include "peers/gaia_centre.h"
+#include "peers/gossip/gaia_centre.h"
+#include "peers/means/compressed_mean.h"
 #include "peers/peer_search.h"
 
 namespace gossamer {

@@ -9,7 +9,7 @@
 #include "server/strategy/round_plan.h"
 #include "server/sums/round_sum.h"
 #include "server/terms/round_terms.h"
-#include "server/late_streaks.h"
+#include "server/guards/late_streaks.h"
 
 namespace gossamer {
 

@@ -14,7 +14,7 @@
 #include "core/settings/sync_kind.h"
 #include "core/tensors/narrow_form.h"
 #include "privacy/clip.h"
-#include "server/normed_source.h"
+#include "server/guards/normed_source.h"
 
 namespace gossamer {
 namespace {

@@ -7,9 +7,9 @@
 
 #include "server/driver/client_actions.h"
 #include "server/driver/client_events.h"
+#include "server/driver/remote_states.h"
 #include "server/driver/site_wait.h"
-#include "server/remote_states.h"
-#include "server/replay.h"
+#include "server/journal/replay.h"
 
 namespace gossamer {
 

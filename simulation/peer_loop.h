@@ -10,8 +10,8 @@
 #include <variant>
 #include <vector>
 
+#include "peers/coordinator/peer_recorder.h"
 #include "peers/peer_protocol.h"
-#include "peers/peer_recorder.h"
 #include "simulation/peer_wires.h"
 #include "simulation/virtual_peers.h"
 

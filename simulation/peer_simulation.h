@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "client/trainers/gradient_exchange.h"
+#include "peers/coordinator/peer_recorder.h"
 #include "peers/peer_protocol.h"
-#include "peers/peer_recorder.h"
 #include "simulation/peer_wires.h"
 #include "simulation/pool_evaluator.h"
 

@@ -7,7 +7,7 @@
 
 #include "client/descriptions.h"
 #include "comms/collectives/in_process_link.h"
-#include "peers/peer_process_exchange.h"
+#include "peers/process/peer_process_exchange.h"
 
 namespace gossamer {
 namespace {

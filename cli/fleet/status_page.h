@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "cli/fleet/status_server.h"
-#include "server/status_board.h"
+#include "server/driver/status_board.h"
 
 namespace gossamer {
 

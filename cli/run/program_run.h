@@ -8,7 +8,7 @@
 #include "cli/stop_signal.h"
 #include "core/progress.h"
 #include "engine/run.h"
-#include "server/status_board.h"
+#include "server/driver/status_board.h"
 
 namespace gossamer {
 

@@ -1,7 +1,7 @@
 // Peers without a server or a common sum, each with a model of its own. Lian, Zhang, Zhang, Hsieh, Zhang,
 // Liu: Can decentralized algorithms outperform centralized algorithms?, 2017 (D-PSGD); Jin, Yuan, Iandola,
 // Keutzer: How to scale distributed deep learning?, 2016 (pairwise); Blot, Picard, Cord, Thome: Gossip
-// training for deep learning, 2016 (GoSGD). Of differences: peers/public_copies.h.
+// training for deep learning, 2016 (GoSGD). Of differences: peers/gossip/public_copies.h.
 #include "comms/topologies/gossip.h"
 
 #include <algorithm>
@@ -18,7 +18,7 @@ class Gossip final : public Topology {
   explicit Gossip(const Options& options)
       : graph_(options.text("topology.graph")), degree_(options.integer("topology.degree")) {
     const std::string& method = options.text("topology.gossip.method");
-    // Gaia's centres have the neighbours of D-PSGD, and rules of their own (peers/gaia_centre.h).
+    // Gaia's centres have the neighbours of D-PSGD, and rules of their own (peers/gossip/gaia_centre.h).
     settings_.method = method == "d_psgd" || method == "gaia" ? GossipMethod::d_psgd
                        : method == "pairwise"                 ? GossipMethod::pairwise
                        : method == "go_sgd"                   ? GossipMethod::go_sgd

@@ -4,7 +4,7 @@
 #include <span>
 #include <variant>
 
-#include "peers/compressed_mean.h"
+#include "peers/means/compressed_mean.h"
 
 namespace gossamer {
 

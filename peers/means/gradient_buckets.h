@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "client/trainers/compressed/gradient_means.h"
-#include "peers/compressed_mean.h"
+#include "peers/means/compressed_mean.h"
 
 namespace gossamer {
 

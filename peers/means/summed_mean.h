@@ -3,7 +3,7 @@
 #include <cstddef>
 #include <memory>
 
-#include "peers/compressed_mean.h"
+#include "peers/means/compressed_mean.h"
 
 // Means that are sums of floats along the topology's routes. `form` is plain, or shared_factors: PowerSGD as
 // in its paper (Vogels, Karimireddy, Jaggi, NeurIPS 2019), which sums P = M Q together with all tensors that

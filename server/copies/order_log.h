@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "comms/copies/copy_codec.h"
-#include "server/journal.h"
+#include "server/journal/journal.h"
 
 namespace gossamer {
 

@@ -7,8 +7,8 @@
 #include "server/driver/connections.h"
 #include "server/driver/journaled_run.h"
 #include "server/driver/local_queue.h"
+#include "server/driver/status_board.h"
 #include "server/shards/shard_relay.h"
-#include "server/status_board.h"
 
 namespace gossamer {
 

@@ -13,10 +13,10 @@
 #include "comms/transport.h"
 #include "core/layout.h"
 #include "core/options.h"
-#include "server/claims.h"
-#include "server/lobby.h"
-#include "server/returning.h"
-#include "server/status_board.h"
+#include "server/driver/claims.h"
+#include "server/driver/lobby.h"
+#include "server/driver/status_board.h"
+#include "server/journal/returning.h"
 
 namespace gossamer {
 

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "compression/model_codec.h"
+#include "server/journal/replay.h"
 #include "server/keeper/time_book.h"
-#include "server/replay.h"
 
 namespace gossamer {
 

@@ -6,7 +6,7 @@
 #include "comms/transport.h"
 #include "server/coordinator.h"
 #include "server/driver/run_clock.h"
-#include "server/journal.h"
+#include "server/journal/journal.h"
 #include "server/run_keeper.h"
 
 namespace gossamer {

@@ -16,7 +16,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "privacy/clip.h"
-#include "server/normed_source.h"
+#include "server/guards/normed_source.h"
 
 namespace gossamer {
 

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "server/members.h"
-#include "server/phase.h"
 #include "server/phases/briefing.h"
+#include "server/phases/phase.h"
 #include "server/phases/round_phase.h"
 
 namespace gossamer {

@@ -4,7 +4,7 @@
 
 #include "core/subtree_report.h"
 #include "server/members.h"
-#include "server/phase.h"
+#include "server/phases/phase.h"
 
 namespace gossamer {
 

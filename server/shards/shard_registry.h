@@ -12,7 +12,7 @@
 #include "core/layout.h"
 #include "core/options.h"
 #include "server/actions.h"
-#include "server/claims.h"
+#include "server/driver/claims.h"
 
 namespace gossamer {
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "core/text.h"
-#include "server/outlier_guard.h"
+#include "server/guards/outlier_guard.h"
 #include "server/sums/round_sum.h"
 
 namespace gossamer {

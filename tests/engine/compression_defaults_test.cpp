@@ -6,7 +6,7 @@
 #include "core/error.h"
 #include "core/ini.h"
 #include "engine/rules/configuration_checks.h"
-#include "peers/compressed_mean.h"
+#include "peers/means/compressed_mean.h"
 #include "tests/core/temporary_folder.h"
 #include "tests/engine/configured.h"
 

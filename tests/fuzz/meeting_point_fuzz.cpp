@@ -8,7 +8,7 @@
 #include "comms/codec.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "peers/meeting_point.h"
+#include "peers/coordinator/meeting_point.h"
 #include "tests/comms/scripted_transport.h"
 #include "tests/fuzz/fuzz_folder.h"
 #include "tests/fuzz/require.h"

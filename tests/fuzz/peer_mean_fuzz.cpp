@@ -5,7 +5,7 @@
 #include <deque>
 
 #include "core/error.h"
-#include "peers/compressed_mean.h"
+#include "peers/means/compressed_mean.h"
 #include "tests/fuzz/require.h"
 
 namespace {

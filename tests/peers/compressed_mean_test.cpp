@@ -1,5 +1,5 @@
 // Means of updates that travel compressed, among any number of ranks, in both forms.
-#include "peers/compressed_mean.h"
+#include "peers/means/compressed_mean.h"
 
 #include <gmock/gmock.h>
 

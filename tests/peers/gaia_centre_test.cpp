@@ -1,5 +1,5 @@
 // Gaia's centres in one PeerProtocol, with their training and messages in a seeded order.
-#include "peers/gaia_centre.h"
+#include "peers/gossip/gaia_centre.h"
 
 #include <gmock/gmock.h>
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "core/rng.h"
-#include "peers/compressed_mean.h"
+#include "peers/means/compressed_mean.h"
 
 namespace gossamer::mean_ring {
 

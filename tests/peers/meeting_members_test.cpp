@@ -5,7 +5,7 @@
 
 #include "comms/codec.h"
 #include "core/error.h"
-#include "peers/meeting_point.h"
+#include "peers/coordinator/meeting_point.h"
 #include "tests/comms/scripted_transport.h"
 #include "tests/core/temporary_folder.h"
 #include "tests/server/coordinator_support.h"

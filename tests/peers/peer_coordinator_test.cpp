@@ -1,5 +1,5 @@
 // How far peers may go, when a round of theirs is over, and what losing one means.
-#include "peers/peer_coordinator.h"
+#include "peers/coordinator/peer_coordinator.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,5 +1,5 @@
 // A peer's process by itself, with a network that says what the test wants it to.
-#include "peers/peer_process.h"
+#include "peers/process/peer_process.h"
 
 #include "comms/codec.h"
 #include "tests/simulation/simulated_peers.h"

@@ -1,5 +1,5 @@
 // Gossip of differences: consensus by compressed messages alone, and copies that agree.
-#include "peers/public_copies.h"
+#include "peers/gossip/public_copies.h"
 
 #include <gtest/gtest.h>
 

@@ -12,7 +12,7 @@
 
 #include "core/cohort/turn_list.h"
 #include "core/rng.h"
-#include "server/replay.h"
+#include "server/journal/replay.h"
 #include "tests/server/coordinator_support.h"
 
 namespace gossamer {

@@ -1,11 +1,11 @@
 // Who gets in: several connections in the name of one client, and what a waiting server says.
-#include "server/claims.h"
+#include "server/driver/claims.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "comms/codec.h"
-#include "server/lobby.h"
+#include "server/driver/lobby.h"
 #include "tests/comms/scripted_transport.h"
 
 namespace gossamer {

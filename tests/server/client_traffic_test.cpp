@@ -1,5 +1,5 @@
 // The parts between a driver and its clients: events, actions, local work and saved states.
-#include "server/remote_states.h"
+#include "server/driver/remote_states.h"
 #include "tests/server/driver_parts.h"
 
 namespace gossamer {

@@ -1,11 +1,11 @@
-#include "server/journal.h"
+#include "server/journal/journal.h"
 
 #include <gtest/gtest.h>
 
 #include <fstream>
 
 #include "coordinator_support.h"
-#include "server/returning.h"
+#include "server/journal/returning.h"
 #include "tests/core/temporary_folder.h"
 
 namespace gossamer {

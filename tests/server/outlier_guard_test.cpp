@@ -1,5 +1,5 @@
 // Updates that are far from the others of their round.
-#include "server/outlier_guard.h"
+#include "server/guards/outlier_guard.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

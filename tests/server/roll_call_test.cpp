@@ -2,11 +2,11 @@
 // whatever the clients do next.
 #include <gtest/gtest.h>
 
+#include "compat/evaluating_coordinator.h"
+#include "compat/scaling_coordinator.h"
 #include "compression/model_codec.h"
 #include "core/clip_report.h"
 #include "core/rng.h"
-#include "server/evaluating_coordinator.h"
-#include "server/scaling_coordinator.h"
 #include "tests/server/coordinator_support.h"
 
 namespace gossamer {

@@ -5,9 +5,9 @@
 
 #include <sstream>
 
+#include "compat/evaluating_coordinator.h"
 #include "coordinator_support.h"
 #include "core/error.h"
-#include "server/evaluating_coordinator.h"
 #include "tests/core/temporary_folder.h"
 
 namespace gossamer {

@@ -1,4 +1,4 @@
-#include "server/scaling_coordinator.h"
+#include "compat/scaling_coordinator.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

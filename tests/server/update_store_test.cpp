@@ -8,7 +8,7 @@
 #include "comms/codec.h"
 #include "comms/payloads/long_payloads.h"
 #include "core/byte_source.h"
-#include "server/normed_source.h"
+#include "server/guards/normed_source.h"
 #include "server/server.h"
 #include "tests/core/temporary_folder.h"
 #include "tests/server/coordinator_support.h"

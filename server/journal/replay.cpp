@@ -1,4 +1,4 @@
-#include "server/replay.h"
+#include "server/journal/replay.h"
 
 #include <iterator>
 #include <set>

@@ -1,4 +1,4 @@
-#include "peers/compressed_mean.h"
+#include "peers/means/compressed_mean.h"
 
 #include <algorithm>
 #include <iterator>
@@ -13,10 +13,10 @@
 #include "core/error.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/gradient_exchange.h"
+#include "peers/means/payload_mean.h"
+#include "peers/means/shared_scaler_mean.h"
 #include "peers/means/stripes.h"
 #include "peers/means/summed_mean.h"
-#include "peers/payload_mean.h"
-#include "peers/shared_scaler_mean.h"
 
 namespace gossamer {
 namespace {

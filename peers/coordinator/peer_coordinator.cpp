@@ -1,4 +1,4 @@
-#include "peers/peer_coordinator.h"
+#include "peers/coordinator/peer_coordinator.h"
 
 #include <algorithm>
 #include <cmath>
@@ -13,7 +13,7 @@
 #include "core/settings/line_search.h"
 #include "core/settings/sync_kind.h"
 #include "peers/elastic/membership.h"
-#include "peers/gaia_centre.h"
+#include "peers/gossip/gaia_centre.h"
 #include "peers/peer_search.h"
 #include "peers/peer_state.h"
 #include "privacy/privacy_plan.h"

@@ -1,4 +1,4 @@
-#include "server/phase.h"
+#include "server/phases/phase.h"
 
 #include <algorithm>
 #include <cmath>

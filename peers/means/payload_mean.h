@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "core/shard_plan.h"
-#include "peers/compressed_mean.h"
+#include "peers/means/compressed_mean.h"
 
 namespace gossamer {
 

@@ -1,4 +1,4 @@
-#include "server/outlier_guard.h"
+#include "server/guards/outlier_guard.h"
 
 #include <algorithm>
 

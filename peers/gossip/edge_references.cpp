@@ -1,4 +1,4 @@
-#include "peers/edge_references.h"
+#include "peers/gossip/edge_references.h"
 
 #include <utility>
 

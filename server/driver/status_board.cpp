@@ -1,4 +1,4 @@
-#include "server/status_board.h"
+#include "server/driver/status_board.h"
 
 #include <algorithm>
 #include <bit>

@@ -1,4 +1,4 @@
-#include "peers/public_copies.h"
+#include "peers/gossip/public_copies.h"
 
 #include <algorithm>
 #include <stdexcept>

@@ -1,4 +1,4 @@
-#include "peers/peer_process_exchange.h"
+#include "peers/process/peer_process_exchange.h"
 
 #include "client/trainers/compressed/gradient_compression.h"
 

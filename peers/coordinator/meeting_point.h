@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "comms/transport.h"
+#include "peers/coordinator/peer_recorder.h"
 #include "peers/elastic/earlier_rounds.h"
 #include "peers/elastic/membership_host.h"
-#include "peers/peer_recorder.h"
 #include "server/driver/connections.h"
 
 namespace gossamer {

@@ -1,4 +1,4 @@
-#include "peers/peer_process.h"
+#include "peers/process/peer_process.h"
 
 #include <algorithm>
 #include <array>
@@ -12,7 +12,7 @@
 #include "core/logging.h"
 #include "core/metrics/emulation_note.h"
 #include "core/settings/agreed_digest.h"
-#include "peers/peer_process_exchange.h"
+#include "peers/process/peer_process_exchange.h"
 
 namespace gossamer {
 namespace {

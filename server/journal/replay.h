@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "server/coordinator.h"
-#include "server/journal.h"
+#include "server/journal/journal.h"
 #include "server/run_keeper.h"
 
 namespace gossamer {

@@ -1,4 +1,4 @@
-#include "peers/shared_scaler_mean.h"
+#include "peers/means/shared_scaler_mean.h"
 
 #include <algorithm>
 #include <cmath>

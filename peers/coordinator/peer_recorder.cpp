@@ -1,4 +1,4 @@
-#include "peers/peer_recorder.h"
+#include "peers/coordinator/peer_recorder.h"
 
 #include <algorithm>
 #include <stdexcept>

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "core/layout.h"
-#include "peers/compressed_mean.h"
+#include "peers/means/compressed_mean.h"
 
 namespace gossamer {
 

@@ -1,4 +1,4 @@
-#include "server/lobby.h"
+#include "server/driver/lobby.h"
 
 #include <vector>
 

@@ -1,4 +1,4 @@
-#include "peers/gaia_centre.h"
+#include "peers/gossip/gaia_centre.h"
 
 #include <algorithm>
 #include <string>

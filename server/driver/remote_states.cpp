@@ -1,4 +1,4 @@
-#include "server/remote_states.h"
+#include "server/driver/remote_states.h"
 
 #include <algorithm>
 #include <set>

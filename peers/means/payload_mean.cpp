@@ -1,4 +1,4 @@
-#include "peers/payload_mean.h"
+#include "peers/means/payload_mean.h"
 
 #include <algorithm>
 #include <cmath>

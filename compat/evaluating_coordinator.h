@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "compression/compressor.h"
-#include "server/phase.h"
 #include "server/phases/evaluation.h"
+#include "server/phases/phase.h"
 #include "server/wrapping_coordinator.h"
 
 namespace gossamer {

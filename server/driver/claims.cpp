@@ -1,4 +1,4 @@
-#include "server/claims.h"
+#include "server/driver/claims.h"
 
 #include "comms/codec.h"
 

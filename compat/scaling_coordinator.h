@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "core/feature_sums.h"
-#include "server/phase.h"
+#include "server/phases/phase.h"
 #include "server/phases/scaling.h"
 #include "server/wrapping_coordinator.h"
 

@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "peers/peer_coordinator.h"
+#include "peers/coordinator/peer_coordinator.h"
 #include "server/run_keeper.h"
 
 namespace gossamer {

@@ -1,4 +1,4 @@
-#include "peers/meeting_point.h"
+#include "peers/coordinator/meeting_point.h"
 
 #include <algorithm>
 #include <utility>

@@ -6,10 +6,10 @@
 #include "comms/codec.h"
 #include "core/checksum.h"
 #include "core/logging.h"
-#include "peers/peer_coordinator.h"
-#include "peers/peer_process.h"
-#include "peers/peer_process_exchange.h"
+#include "peers/coordinator/peer_coordinator.h"
 #include "peers/peer_state.h"
+#include "peers/process/peer_process.h"
+#include "peers/process/peer_process_exchange.h"
 
 namespace gossamer {
 namespace {

@@ -31,7 +31,7 @@
 #include "comms/topologies/topology.h"
 #include "core/buffers.h"
 #include "core/error.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 
 namespace gossamer {
 namespace {

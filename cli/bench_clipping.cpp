@@ -20,7 +20,7 @@
 #include "client/trainers/gradients.h"
 #include "core/error.h"
 #include "core/rng.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 
 namespace gossamer {
 namespace {

@@ -24,7 +24,7 @@
 #include "comms/collectives/mpi_link.h"
 #include "comms/collectives/paced_link.h"
 #include "core/error.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 
 namespace gossamer {
 namespace {

@@ -25,7 +25,7 @@
 #include "client/trainers/trainer.h"
 #include "core/error.h"
 #include "core/rng.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 
 namespace gossamer {
 namespace {

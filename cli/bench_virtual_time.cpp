@@ -12,7 +12,7 @@
 #include "comms/codec.h"
 #include "compression/compressor.h"
 #include "core/error.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 #include "server/run_keeper.h"
 #include "simulation/event_loop.h"
 

@@ -17,12 +17,12 @@
 #include "client/participant.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "engine/adoption.h"
-#include "engine/emulated_network.h"
-#include "engine/limits.h"
-#include "engine/security.h"
-#include "engine/server_connection.h"
-#include "engine/site_privacy.h"
+#include "engine/settings/adoption.h"
+#include "engine/fleet/emulated_network.h"
+#include "engine/settings/limits.h"
+#include "engine/fleet/security.h"
+#include "engine/fleet/server_connection.h"
+#include "engine/site/site_privacy.h"
 #include "engine/site/site.h"
 
 namespace gossamer {

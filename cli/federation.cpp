@@ -28,11 +28,11 @@
 #include "core/settings/config_file.h"
 #include "core/settings/sync_kind.h"
 #include "core/system/launcher.h"
-#include "engine/configuration.h"
 #include "engine/coordinators.h"
 #include "engine/rules/forecast.h"
 #include "engine/rules/guesses.h"
 #include "engine/rules/notices.h"
+#include "engine/settings/configuration.h"
 #include "server/phases/registry.h"
 
 namespace gossamer {

@@ -20,7 +20,7 @@
 #include "core/logging.h"
 #include "core/system/end_process.h"
 #include "core/tuning.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 
 namespace gossamer {
 namespace {

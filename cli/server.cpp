@@ -14,7 +14,7 @@
 #include "core/tuning.h"
 #include "engine/rules/notices.h"
 #include "engine/serve.h"
-#include "engine/tensor_server.h"
+#include "engine/tensors/tensor_server.h"
 
 namespace gossamer {
 namespace {

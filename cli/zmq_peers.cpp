@@ -11,9 +11,9 @@
 #include "core/error.h"
 #include "core/errors/run_ended.h"
 #include "core/settings/agreed_digest.h"
-#include "engine/emulated_network.h"
-#include "engine/limits.h"
-#include "engine/security.h"
+#include "engine/fleet/emulated_network.h"
+#include "engine/fleet/security.h"
+#include "engine/settings/limits.h"
 #include "peers/peer_registration.h"
 #include "peers/process/peer_process.h"
 

@@ -8,12 +8,12 @@ set(sources
   rules/compression_defaults.cpp rules/compression_notices.cpp rules/method_notices.cpp rules/privacy_notices.cpp
   rules/sum_notices.cpp rules/forecast.cpp rules/forecast_advice.cpp rules/device_notices.cpp rules/guesses.cpp
 
-  configuration.cpp foreign_loop.cpp schema.cpp second_link.cpp
-  adoption.cpp coordinators.cpp emulated_network.cpp limits.cpp plan.cpp run.cpp simulate.cpp site_privacy.cpp
-  tensor_file.cpp tensor_server.cpp pipeline_run.cpp changed_sites.cpp rules/check_sites.cpp)
+  settings/configuration.cpp settings/foreign_loop.cpp settings/schema.cpp fleet/second_link.cpp
+  settings/adoption.cpp coordinators.cpp fleet/emulated_network.cpp settings/limits.cpp plan.cpp run.cpp simulate.cpp site/site_privacy.cpp
+  tensors/tensor_file.cpp tensors/tensor_server.cpp stages/pipeline_run.cpp settings/changed_sites.cpp rules/check_sites.cpp)
 if(GOSSAMER_HAVE_ZMQ)
-  list(APPEND sources key_folder.cpp second_server.cpp security.cpp serve.cpp server_connection.cpp)
-  list(APPEND sources pipeline_fleet.cpp disk_space.cpp
+  list(APPEND sources fleet/key_folder.cpp fleet/second_server.cpp fleet/security.cpp serve.cpp fleet/server_connection.cpp)
+  list(APPEND sources stages/pipeline_fleet.cpp fleet/disk_space.cpp
     site/audit.cpp site/check.cpp site/commands.cpp site/enrolment.cpp site/hashes.cpp site/policy.cpp site/record.cpp
     site/loop_site.cpp site/recorded.cpp site/site.cpp site/spending.cpp site/witness.cpp)
 endif()

@@ -5,7 +5,7 @@
 #include "cli/added/users_code.h"
 #include "core/cohort/cohort_size.h"
 #include "core/settings/added_methods.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 
 namespace gossamer {
 namespace {

@@ -9,7 +9,7 @@
 #include "client/datasets/data_options.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 
 namespace gossamer::experiment {
 namespace {

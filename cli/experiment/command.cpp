@@ -21,7 +21,7 @@
 #include "core/system/processors.h"
 #include "core/text.h"
 #include "core/text/printable.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 
 namespace gossamer::experiment {
 namespace {

@@ -4,7 +4,7 @@
 #include "cli/commands.h"
 #include "cli/flags.h"
 #include "core/error.h"
-#include "engine/key_folder.h"
+#include "engine/fleet/key_folder.h"
 
 namespace gossamer {
 namespace {

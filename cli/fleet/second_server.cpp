@@ -1,5 +1,5 @@
 // gossamer second-server: the second server of privacy.secure_aggregation = two_servers.
-#include "engine/second_server.h"
+#include "engine/fleet/second_server.h"
 
 #include <iostream>
 

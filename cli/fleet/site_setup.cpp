@@ -12,10 +12,10 @@
 #include "comms/zmq_socket.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "engine/adoption.h"
 #include "engine/coordinators.h"
-#include "engine/limits.h"
-#include "engine/security.h"
+#include "engine/fleet/security.h"
+#include "engine/settings/adoption.h"
+#include "engine/settings/limits.h"
 
 namespace gossamer {
 namespace {

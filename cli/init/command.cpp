@@ -19,7 +19,7 @@
 #include "core/files.h"
 #include "core/logging.h"
 #include "core/text/printable.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 
 namespace gossamer::init {
 namespace {

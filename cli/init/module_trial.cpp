@@ -16,8 +16,8 @@
 #include "core/error.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/split_learning.h"
-#include "engine/configuration.h"
 #include "engine/rules/notices.h"
+#include "engine/settings/configuration.h"
 #include "pipeline/plan.h"
 
 namespace gossamer::init {

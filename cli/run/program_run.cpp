@@ -13,9 +13,9 @@
 #include "core/settings/pooled_data.h"
 #include "core/system/launcher.h"
 #include "core/text.h"
-#include "engine/configuration.h"
 #include "engine/coordinators.h"
-#include "engine/emulated_network.h"
+#include "engine/fleet/emulated_network.h"
+#include "engine/settings/configuration.h"
 
 namespace gossamer {
 namespace {

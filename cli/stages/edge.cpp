@@ -9,9 +9,9 @@
 #include "comms/zmq_socket.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "engine/emulated_network.h"
-#include "engine/limits.h"
-#include "engine/security.h"
+#include "engine/fleet/emulated_network.h"
+#include "engine/fleet/security.h"
+#include "engine/settings/limits.h"
 
 namespace gossamer {
 

@@ -8,7 +8,7 @@
 #include "client/models/stages/stage_models.h"
 #include "client/trainers/federated_model.h"
 #include "core/tuning.h"
-#include "engine/emulated_network.h"
+#include "engine/fleet/emulated_network.h"
 #ifdef GOSSAMER_HAVE_MPI
 #include "comms/mpi_transport.h"
 #endif

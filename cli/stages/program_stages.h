@@ -3,7 +3,7 @@
 #include <memory>
 
 #include "cli/federation.h"
-#include "engine/pipeline_run.h"
+#include "engine/stages/pipeline_run.h"
 
 namespace gossamer {
 

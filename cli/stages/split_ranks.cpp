@@ -6,8 +6,8 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "engine/coordinators.h"
-#include "engine/emulated_network.h"
-#include "engine/limits.h"
+#include "engine/fleet/emulated_network.h"
+#include "engine/settings/limits.h"
 #include "server/transport_driver.h"
 
 namespace gossamer {

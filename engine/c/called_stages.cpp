@@ -14,7 +14,7 @@
 #include "core/text/printable.h"
 #include "engine/c/calls.h"
 #include "engine/c/tensors.h"
-#include "engine/tensor_file.h"
+#include "engine/tensors/tensor_file.h"
 #include "pipeline/no_gradient.h"
 #include "pipeline/plan.h"
 

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "engine/c/gossamer.h"
-#include "engine/pipeline_run.h"
+#include "engine/stages/pipeline_run.h"
 
 namespace gossamer {
 

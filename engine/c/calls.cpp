@@ -11,7 +11,7 @@
 #include "core/logging.h"
 #include "core/settings/config_file.h"
 #include "core/text/printable.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 #include "peers/data_parallel/loop_replica.h"
 
 namespace gossamer {

@@ -7,9 +7,9 @@
 #include "core/settings/listing.h"
 #include "core/text/plain_text.h"
 #include "engine/c/calls.h"
-#include "engine/configuration.h"
-#include "engine/foreign_loop.h"
-#include "engine/key_folder.h"
+#include "engine/fleet/key_folder.h"
+#include "engine/settings/configuration.h"
+#include "engine/settings/foreign_loop.h"
 #include "engine/site/commands.h"
 #include "privacy/accountants/account.h"
 

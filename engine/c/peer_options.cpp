@@ -9,9 +9,9 @@
 
 #include "comms/web/address.h"
 #include "core/text.h"
-#include "engine/limits.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
+#include "engine/settings/limits.h"
 
 namespace gossamer {
 namespace {

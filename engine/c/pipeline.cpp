@@ -9,9 +9,9 @@
 #include "core/text.h"
 #include "engine/c/called_stages.h"
 #include "engine/c/calls.h"
-#include "engine/configuration.h"
-#include "engine/foreign_loop.h"
-#include "engine/tensor_file.h"
+#include "engine/settings/configuration.h"
+#include "engine/settings/foreign_loop.h"
+#include "engine/tensors/tensor_file.h"
 #include "pipeline/plan.h"
 
 namespace gossamer {

@@ -4,7 +4,7 @@
 #include "core/error.h"
 #include "engine/c/hosting_role.h"
 #include "engine/serve.h"
-#include "engine/tensor_server.h"
+#include "engine/tensors/tensor_server.h"
 
 namespace gossamer {
 

@@ -14,7 +14,7 @@
 #include "engine/c/loop_clients.h"
 #include "engine/coordinators.h"
 #include "engine/simulate.h"
-#include "engine/tensor_server.h"
+#include "engine/tensors/tensor_server.h"
 
 namespace gossamer {
 namespace {

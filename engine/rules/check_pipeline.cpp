@@ -4,8 +4,8 @@
 #include "core/settings/not_covered.h"
 #include "core/settings/split_learning.h"
 #include "core/settings/sync_kind.h"
-#include "engine/configuration.h"
 #include "engine/rules/configuration_checks.h"
+#include "engine/settings/configuration.h"
 #include "pipeline/plan.h"
 #include "server/sync/sync_policy.h"
 

@@ -4,9 +4,9 @@
 #include "compression/model_codec.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/sync_kind.h"
-#include "engine/configuration.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
+#include "engine/settings/configuration.h"
 #include "server/edge_aggregator.h"
 #include "server/sharded_coordinator.h"
 

@@ -4,10 +4,10 @@
 #include <utility>
 
 #include "core/text.h"
-#include "engine/configuration.h"
 #include "engine/rules/combinations.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/feature_pairs.h"
+#include "engine/settings/configuration.h"
 #include "server/sync/sync_policy.h"
 
 namespace gossamer {

@@ -4,9 +4,9 @@
 #include <nlohmann/json.hpp>
 
 #include "core/settings/listing.h"
-#include "engine/configuration.h"
-#include "engine/foreign_loop.h"
 #include "engine/rules/configuration_checks.h"
+#include "engine/settings/configuration.h"
+#include "engine/settings/foreign_loop.h"
 
 namespace gossamer {
 namespace {

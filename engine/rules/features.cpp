@@ -4,8 +4,8 @@
 #include <array>
 #include <stdexcept>
 
-#include "engine/configuration.h"
 #include "engine/rules/configuration_checks.h"
+#include "engine/settings/configuration.h"
 
 namespace gossamer {
 namespace {

@@ -7,11 +7,11 @@
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
 #include "core/text.h"
-#include "engine/configuration.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
 #include "engine/rules/forecast.h"
 #include "engine/rules/notices.h"
+#include "engine/settings/configuration.h"
 #include "privacy/privacy_plan.h"
 
 namespace gossamer {

@@ -13,9 +13,9 @@
 #include "core/logging.h"
 #include "core/settings/kept_momentum.h"
 #include "core/text.h"
-#include "engine/configuration.h"
 #include "engine/coordinators.h"
 #include "engine/rules/configuration_checks.h"
+#include "engine/settings/configuration.h"
 
 namespace gossamer {
 namespace {

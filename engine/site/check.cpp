@@ -3,9 +3,9 @@
 
 #include "comms/joining/link_check.h"
 #include "core/text.h"
-#include "engine/adoption.h"
-#include "engine/limits.h"
-#include "engine/security.h"
+#include "engine/fleet/security.h"
+#include "engine/settings/adoption.h"
+#include "engine/settings/limits.h"
 #include "engine/site/commands.h"
 #include "engine/site/loop_site.h"
 #include "engine/site/site.h"

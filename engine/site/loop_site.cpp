@@ -1,8 +1,8 @@
 #include "engine/site/loop_site.h"
 
-#include "engine/adoption.h"
-#include "engine/configuration.h"
-#include "engine/foreign_loop.h"
+#include "engine/settings/adoption.h"
+#include "engine/settings/configuration.h"
+#include "engine/settings/foreign_loop.h"
 
 namespace gossamer {
 

@@ -9,7 +9,7 @@
 #include "core/metrics/spent_epsilons.h"
 #include "core/settings/strategy_rules.h"
 #include "core/text.h"
-#include "engine/security.h"
+#include "engine/fleet/security.h"
 #include "privacy/secure_sum/settings.h"
 #include "server/phases/evaluation.h"
 #include "server/run_privacy.h"

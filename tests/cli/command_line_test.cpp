@@ -8,7 +8,7 @@
 #include <sstream>
 
 #include "core/error.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 
 namespace gossamer {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "core/settings/key_scope.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 
 namespace gossamer {
 namespace {

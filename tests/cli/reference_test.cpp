@@ -7,7 +7,7 @@
 
 #include "cli/list.h"
 #include "core/files.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 #include "tests/support/folders.h"
 
 namespace gossamer {

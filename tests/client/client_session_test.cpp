@@ -4,7 +4,7 @@
 
 #include "comms/peer_codec.h"
 #include "core/errors/run_ended.h"
-#include "engine/emulated_network.h"
+#include "engine/fleet/emulated_network.h"
 #include "tests/client/session_support.h"
 #include "tests/comms/scripted_transport.h"
 

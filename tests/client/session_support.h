@@ -11,7 +11,7 @@
 
 #include "client/updates/journey.h"
 #include "comms/codec.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 
 namespace gossamer::sessions {
 

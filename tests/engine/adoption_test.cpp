@@ -1,4 +1,4 @@
-#include "engine/adoption.h"
+#include "engine/settings/adoption.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -9,7 +9,7 @@
 #include "core/files.h"
 #include "core/settings/agreed_digest.h"
 #include "core/settings/key_scope.h"
-#include "engine/site_privacy.h"
+#include "engine/site/site_privacy.h"
 #include "tests/engine/configured.h"
 
 namespace gossamer::testing {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "core/tensors/value_range.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 #include "server/phases/registry.h"
 #include "tests/server/coordinator_support.h"
 

@@ -1,4 +1,4 @@
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 
 namespace gossamer::testing {
 

@@ -5,7 +5,7 @@
 
 #include <cmath>
 
-#include "engine/foreign_loop.h"
+#include "engine/settings/foreign_loop.h"
 #include "tests/engine/configured.h"
 
 namespace gossamer {

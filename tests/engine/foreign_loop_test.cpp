@@ -1,4 +1,4 @@
-#include "engine/foreign_loop.h"
+#include "engine/settings/foreign_loop.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -6,7 +6,7 @@
 #include <map>
 
 #include "client/state_folder.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 #include "tests/core/temporary_folder.h"
 
 namespace gossamer {

@@ -1,5 +1,5 @@
 // The second server and the first one's link to it, over a local socket.
-#include "engine/second_server.h"
+#include "engine/fleet/second_server.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

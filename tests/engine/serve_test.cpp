@@ -7,10 +7,10 @@
 #include <future>
 
 #include "client/session/client_session.h"
-#include "engine/disk_space.h"
-#include "engine/limits.h"
-#include "engine/tensor_file.h"
-#include "engine/tensor_server.h"
+#include "engine/fleet/disk_space.h"
+#include "engine/settings/limits.h"
+#include "engine/tensors/tensor_file.h"
+#include "engine/tensors/tensor_server.h"
 #include "server/driver/update_store.h"
 #include "tests/core/temporary_folder.h"
 #include "tests/engine/configured.h"

@@ -3,7 +3,7 @@
 
 #include "core/error.h"
 #include "core/logging.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 #include "peers/data_parallel/loop_meeting.h"
 #include "peers/data_parallel/loop_replica.h"
 #include "tests/comms/scripted_transport.h"

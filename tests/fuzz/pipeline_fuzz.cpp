@@ -3,7 +3,7 @@
 #include <array>
 
 #include "core/error.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 #include "tests/fuzz/require.h"
 #include "tests/pipeline/scalar_stages.h"
 

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "comms/web/address.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 #include "engine/site/commands.h"
 #include "tests/fuzz/fuzz_folder.h"
 

@@ -5,7 +5,7 @@
 #include <sstream>
 
 #include "core/error.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 #include "tests/core/temporary_folder.h"
 #include "tests/pipeline/scalar_stages.h"
 

@@ -4,7 +4,7 @@
 #include <stdexcept>
 #include <utility>
 
-#include "engine/pipeline_run.h"
+#include "engine/stages/pipeline_run.h"
 
 namespace gossamer {
 

@@ -7,7 +7,7 @@
 
 #include "core/errors/run_ended.h"
 #include "core/logging.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 #include "server/copies/replicated_shards.h"
 #include "server/sharded_coordinator.h"
 #include "server/transport_driver.h"

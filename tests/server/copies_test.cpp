@@ -5,7 +5,7 @@
 #include <cstdlib>
 #include <stdexcept>
 
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 #include "tests/core/temporary_folder.h"
 #include "tests/server/copies_fleet.h"
 

@@ -8,7 +8,7 @@
 
 #include "core/layout.h"
 #include "core/rng.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 
 namespace gossamer {
 

@@ -8,8 +8,8 @@
 #include "client/updates/update_encoder.h"
 #include "comms/codec.h"
 #include "core/files.h"
-#include "engine/configuration.h"
-#include "engine/second_link.h"
+#include "engine/fleet/second_link.h"
+#include "engine/settings/configuration.h"
 #include "privacy/secure_sum/key_files.h"
 #include "tests/server/coordinator_support.h"
 

@@ -4,7 +4,7 @@
 #include "comms/codec.h"
 #include "core/metrics/emulation_note.h"
 #include "core/tau_report.h"
-#include "engine/emulated_network.h"
+#include "engine/fleet/emulated_network.h"
 #include "server/flow_coordinator.h"
 #include "tests/simulation/simulated.h"
 

@@ -8,7 +8,7 @@
 #include "client/datasets/data_options.h"
 #include "client/trainers/federated_model.h"
 #include "core/error.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 #include "server/optimizers/server_optimizer.h"
 #include "server/tree_coordinator.h"
 #include "simulation/shared_line.h"

@@ -5,7 +5,7 @@
 
 #include <future>
 
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 
 namespace gossamer {
 namespace {

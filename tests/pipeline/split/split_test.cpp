@@ -7,7 +7,7 @@
 #include "compression/compressor.h"
 #include "core/error.h"
 #include "core/settings/not_covered.h"
-#include "engine/site_privacy.h"
+#include "engine/site/site_privacy.h"
 #include "pipeline/split/lines.h"
 #include "pipeline/split/prediction.h"
 #include "privacy/clip.h"

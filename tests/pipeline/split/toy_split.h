@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 #include "pipeline/split/device.h"
 #include "pipeline/split/edge.h"
 

@@ -1,4 +1,4 @@
-#include "engine/adoption.h"
+#include "engine/settings/adoption.h"
 
 #include <algorithm>
 #include <array>
@@ -12,10 +12,10 @@
 #include "core/settings/key_scope.h"
 #include "core/settings/pooled_data.h"
 #include "core/text.h"
-#include "engine/limits.h"
+#include "engine/fleet/security.h"
 #include "engine/rules/configuration_checks.h"
-#include "engine/security.h"
-#include "engine/site_privacy.h"
+#include "engine/settings/limits.h"
+#include "engine/site/site_privacy.h"
 
 namespace gossamer {
 namespace {

@@ -1,4 +1,4 @@
-#include "engine/key_folder.h"
+#include "engine/fleet/key_folder.h"
 
 #include "client/sums/site_sums.h"
 #include "core/error.h"

@@ -1,4 +1,4 @@
-#include "engine/security.h"
+#include "engine/fleet/security.h"
 
 #include "comms/security/curve_keys.h"
 #include "core/error.h"

@@ -1,4 +1,4 @@
-#include "engine/tensor_file.h"
+#include "engine/tensors/tensor_file.h"
 
 #include <algorithm>
 #include <array>

@@ -1,11 +1,11 @@
 #include "comms/joining/describing.h"
 #include "core/logging.h"
-#include "engine/adoption.h"
-#include "engine/emulated_network.h"
-#include "engine/limits.h"
-#include "engine/pipeline_run.h"
-#include "engine/security.h"
+#include "engine/fleet/emulated_network.h"
+#include "engine/fleet/security.h"
+#include "engine/settings/adoption.h"
+#include "engine/settings/limits.h"
 #include "engine/site/witness.h"
+#include "engine/stages/pipeline_run.h"
 #include "pipeline/zmq_stages.h"
 
 namespace gossamer {

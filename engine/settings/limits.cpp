@@ -1,4 +1,4 @@
-#include "engine/limits.h"
+#include "engine/settings/limits.h"
 
 #include <sys/resource.h>
 

@@ -1,4 +1,4 @@
-#include "engine/emulated_network.h"
+#include "engine/fleet/emulated_network.h"
 
 #include <algorithm>
 #include <chrono>

@@ -1,11 +1,11 @@
-#include "engine/foreign_loop.h"
+#include "engine/settings/foreign_loop.h"
 
 #include <algorithm>
 
 #include "core/settings/not_covered.h"
-#include "engine/configuration.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
+#include "engine/settings/configuration.h"
 #include "server/keeper/privacy_limits.h"
 
 namespace gossamer {

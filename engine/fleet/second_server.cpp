@@ -1,6 +1,6 @@
 // A question travels as an update of client 0 and its answer as a model; a refusal is `rejected`, and
 // `ready` says that the work has begun. All carry the question's number in `round`.
-#include "engine/second_server.h"
+#include "engine/fleet/second_server.h"
 
 #include <zmq.h>
 
@@ -17,8 +17,8 @@
 #include "core/files.h"
 #include "core/logging.h"
 #include "core/system/folder_lock.h"
-#include "engine/limits.h"
-#include "engine/security.h"
+#include "engine/fleet/security.h"
+#include "engine/settings/limits.h"
 #include "privacy/secure_sum/key_files.h"
 #include "privacy/secure_sum/second_service.h"
 #include "privacy/secure_sum/settings.h"

@@ -1,4 +1,4 @@
-#include "engine/second_link.h"
+#include "engine/fleet/second_link.h"
 
 #include <memory>
 #include <utility>
@@ -8,7 +8,7 @@
 #include "privacy/secure_sum/settings.h"
 
 #ifdef GOSSAMER_HAVE_ZMQ
-#include "engine/second_server.h"
+#include "engine/fleet/second_server.h"
 #endif
 
 namespace gossamer {

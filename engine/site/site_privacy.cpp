@@ -1,4 +1,4 @@
-#include "engine/site_privacy.h"
+#include "engine/site/site_privacy.h"
 
 #include <algorithm>
 #include <array>

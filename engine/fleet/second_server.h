@@ -6,7 +6,7 @@
 #include <string>
 
 #include "core/options.h"
-#include "engine/second_link.h"
+#include "engine/fleet/second_link.h"
 
 namespace gossamer {
 

@@ -1,4 +1,4 @@
-#include "engine/pipeline_run.h"
+#include "engine/stages/pipeline_run.h"
 
 #include <algorithm>
 #include <cmath>

@@ -14,7 +14,7 @@
 //   Options options = adopt(given, *run);
 //   resolve(options, RunsIn::zmq);
 //   check_agreement(options, layout, *run);
-//   log_info(accepted_guarantee(options));  // engine/site_privacy.h
+//   log_info(accepted_guarantee(options));  // engine/site/site_privacy.h
 namespace gossamer {
 
 // `options` are resolved.

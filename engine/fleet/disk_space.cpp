@@ -1,4 +1,4 @@
-#include "engine/disk_space.h"
+#include "engine/fleet/disk_space.h"
 
 #include <algorithm>
 #include <cmath>

@@ -1,4 +1,4 @@
-#include "engine/tensor_server.h"
+#include "engine/tensors/tensor_server.h"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
@@ -9,11 +9,11 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/settings/not_covered.h"
-#include "engine/configuration.h"
-#include "engine/foreign_loop.h"
 #include "engine/rules/forecast.h"
 #include "engine/rules/notices.h"
-#include "engine/tensor_file.h"
+#include "engine/settings/configuration.h"
+#include "engine/settings/foreign_loop.h"
+#include "engine/tensors/tensor_file.h"
 #include "privacy/privacy_plan.h"
 #include "server/keeper/privacy_limits.h"
 

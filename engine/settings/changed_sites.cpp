@@ -1,4 +1,4 @@
-#include "engine/changed_sites.h"
+#include "engine/settings/changed_sites.h"
 
 #include <algorithm>
 #include <utility>

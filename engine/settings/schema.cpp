@@ -7,7 +7,7 @@
 #include "comms/topologies/topology.h"
 #include "compression/compressor.h"
 #include "core/settings/pruning_plan.h"
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 #include "pipeline/cut_codec.h"
 #include "pipeline/plan.h"
 #include "privacy/clipper.h"

@@ -1,9 +1,9 @@
-#include "engine/server_connection.h"
+#include "engine/fleet/server_connection.h"
 
 #include <utility>
 
 #include "comms/zmq_hub.h"
-#include "engine/emulated_network.h"
+#include "engine/fleet/emulated_network.h"
 
 namespace gossamer {
 

@@ -1,4 +1,4 @@
-#include "engine/configuration.h"
+#include "engine/settings/configuration.h"
 
 #include <algorithm>
 
@@ -12,11 +12,11 @@
 #include "core/settings/kept_momentum.h"
 #include "core/settings/pooled_data.h"
 #include "core/settings/sync_kind.h"
-#include "engine/changed_sites.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
 #include "engine/rules/guesses.h"
 #include "engine/rules/notices.h"
+#include "engine/settings/changed_sites.h"
 #include "pipeline/plan.h"
 #include "server/cohort/cohort_sampler.h"
 #include "server/phases/evaluation.h"

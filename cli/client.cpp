@@ -17,6 +17,7 @@
 #include "client/participant.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/settings/run_kind.h"
 #include "engine/settings/adoption.h"
 #include "engine/fleet/emulated_network.h"
 #include "engine/settings/limits.h"
@@ -35,7 +36,7 @@ void check_standby(const CommandLine& line, const Options& options) {
   refuse_if(!line.next.empty(), "several configurations");
   refuse_if(are_peers(options), "topology.name = " + options.text("topology.name"));
   refuse_if(options.integer("server.shards") > 1, "server.shards = " + options.raw("server.shards"));
-  refuse_if(options.text("sync.pull") == "on_request", "sync.pull = on_request, which has work at once");
+  refuse_if(pulls_on_request(options), "sync.pull = on_request, which has work at once");
   refuse_if(line.standby == nullptr, "a program that links libtorch");
 }
 
@@ -83,7 +84,7 @@ std::string kept_for_standby(const std::optional<RunDescription>& run) {
 std::filesystem::path set_default_state_dir(Options& options) {
   const char* const top = std::getenv("GOSSAMER_STATE");
   if (top == nullptr || *top == '\0' || !options.text("client.state_dir").empty() || options.integer("client.id") < 0 ||
-      options.text("sync.pull") == "on_request" || are_peers(options) || is_pipelined(options) || is_split_learning(options))
+      pulls_on_request(options) || are_peers(options) || is_pipelined(options) || is_split_learning(options))
     return {};
   auto folder = std::filesystem::path(top) / (std::to_string(options.digest()) + '-' + options.raw("client.id"));
   options.set("client.state_dir", folder.string());

@@ -26,6 +26,7 @@
 #include "core/resumed_folder.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/config_file.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 #include "core/system/launcher.h"
 #include "engine/coordinators.h"
@@ -51,7 +52,7 @@ double examples_a_client(const Options& options, const FederatedData& data) {
 // Whether the user has chosen data.fill. DP-SGD measures none, and needs that of model.initial at all sites.
 bool has_public_fill(const Options& given, const Options& options) {
   const std::string& fill = given.text("data.fill");
-  if (fill.empty()) return options.text("privacy.placement") == "example";
+  if (fill.empty()) return has_example_noise(options);
   if (fill == given.text("data.measured_fill")) return false;
   if (!given.flag("run.resume")) return true;
   const std::filesystem::path stored = RunFolder(resumed_folder(given)).config();
@@ -72,7 +73,7 @@ void measure_shared_scale(Options& options, const FederatedData& data) {
 // The part of stand_in_for_sites() that needs the data.
 void do_work_of_sites(const Options& given, Options& options, const FederatedData& data, bool tells) {
   const bool measures = scales_together(options) && options.text("data.shared_scale").empty();
-  const bool evaluates = given.text("server.evaluate") == "clients";
+  const bool evaluates = evaluates_at_clients(given);
   if (measures) measure_shared_scale(options, data);
   if (evaluates) check_tested(options, data);
   if (!tells || (!measures && !evaluates)) return;

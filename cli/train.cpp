@@ -32,6 +32,7 @@
 #include "core/logging.h"
 #include "core/resumed_folder.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/run_kind.h"
 #include "engine/coordinators.h"
 #include "engine/fleet/emulated_network.h"
 #include "engine/settings/limits.h"
@@ -104,7 +105,7 @@ class Seats {
 
 bool checkpoints_hold_states(const Options& options) {
   return saves_client_state(options, false) && options.text("client.state_dir").empty() &&
-         (options.text("topology.name") != "tree" || can_resume_tree(options));
+         (!has_aggregator_tree(options) || can_resume_tree(options));
 }
 
 // The personal layers of a rank's clients, beyond the life of its transport. Not set if nobody wants them.
@@ -242,7 +243,7 @@ void fit_peers_to_ranks(Options& options, const MpiSession& session) {
   if (is_pipelined(options)) return;
   const TopologyKind kind = topologies().make(options)->kind();
   // The number in a resumed run's configuration is that of its last job.
-  if (kind != TopologyKind::server && kind != TopologyKind::gossip && options.text("privacy.mechanism") == "none" &&
+  if (kind != TopologyKind::server && kind != TopologyKind::gossip && !is_private_run(options) &&
       stored_setting(options, "data.clients", ""))
     options.set("data.clients", std::to_string(ranks));
   const bool shares_ranks = kind == TopologyKind::gossip && options.integer("sync.backup_workers") == 0 &&
@@ -251,7 +252,7 @@ void fit_peers_to_ranks(Options& options, const MpiSession& session) {
   if (options.given("data.clients")) {
     // A file for sites has to give their number, even if its data has none.
     if (ranks == options.integer("data.clients") || !options.flag("data.own") || !options.given("data.dataset") ||
-        options.text("privacy.mechanism") != "none" || has_natural_clients(options))
+        is_private_run(options) || has_natural_clients(options))
       return;
     log_info("data.clients = " + options.raw("data.clients") + ": each rank is a peer, so the data is divided among " +
              std::to_string(ranks));

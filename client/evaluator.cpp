@@ -8,7 +8,6 @@
 #include <stdexcept>
 
 #include "client/datasets/preparation/preparation.h"
-#include "client/datasets/splits/content_split.h"
 #include "client/gathering.h"
 #include "client/models/losses.h"
 #include "client/models/on_device.h"
@@ -19,6 +18,7 @@
 #include "core/metrics/measures.h"
 #include "core/metrics/metric_reductions.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/run_kind.h"
 #include "core/text.h"
 
 namespace gossamer {

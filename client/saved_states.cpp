@@ -7,6 +7,7 @@
 #include "client/trainers/rules/training_rules.h"
 #include "compression/compressor.h"
 #include "core/logging.h"
+#include "core/settings/run_kind.h"
 
 namespace gossamer {
 namespace {
@@ -75,7 +76,7 @@ void restore_simulated_states(const Options& options, const CheckpointReader& ch
 void warn_of_lost_states(const Options& options, ClientId client, std::size_t others) {
   const std::string who = "client " + std::to_string(client) +
                           (others > 0 ? " and " + std::to_string(others) + " more start" : " starts");
-  if (options.text("sync.pull") == "on_request")
+  if (pulls_on_request(options))
     return log_warning(who +
                        " at the server's model: with sync.pull = on_request, run.resume does not restore the "
                        "clients' own models and states");

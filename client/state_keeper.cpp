@@ -11,13 +11,14 @@
 #include "compression/compressor.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 
 namespace gossamer {
 namespace {
 
 Round client_rounds_per_version(const Options& options) {
-  if (options.text("topology.name") != "tree") return 1;
+  if (!has_aggregator_tree(options)) return 1;
   const TreePlan plan(options.integer("data.clients"), tree_fanout(options));
   Round rounds = 1;
   for (std::int64_t level = 0; level < plan.levels(); ++level) {
@@ -33,13 +34,12 @@ Round client_rounds_per_version(const Options& options) {
 StateKeeper::StateKeeper(const Options& options, bool keeps_state)
     : options_(options),
       keeps_state_(keeps_state),
-      in_checkpoints_((keeps_state || gossamer::keeps_state(options)) &&
-                      options.text("sync.pull") == "with_work"),
+      in_checkpoints_((keeps_state || gossamer::keeps_state(options)) && !pulls_on_request(options)),
       schedule_(options),
       rounds_per_version_(client_rounds_per_version(options)) {
   const std::string& folder = options.text("client.state_dir");
   if (folder.empty()) return;
-  if (options.text("sync.pull") == "on_request")
+  if (pulls_on_request(options))
     throw ConfigError(
         "client.state_dir = " + folder +
         ": with sync.pull = on_request clients are in the middle of their training at any time; "

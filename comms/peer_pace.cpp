@@ -3,14 +3,15 @@
 #include <algorithm>
 
 #include "comms/peer_codec.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 
 namespace gossamer {
 
 PeerPace::PeerPace(const Options& options)
     : has_common_rounds_(kind_of_sync(options) != SyncKind::single_updates),
-      exchanges_together_(in_lockstep(options) || options.text("topology.name") != "gossip"),
-      is_private_(options.text("privacy.mechanism") != "none"),
+      exchanges_together_(in_lockstep(options) || !is_gossip_run(options)),
+      is_private_(is_private_run(options)),
       rounds_(options.integer("run.rounds")),
       staleness_(kind_of_sync(options) == SyncKind::bounded
                      ? std::min(options.integer("sync.staleness"), rounds_)

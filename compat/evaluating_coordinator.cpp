@@ -6,6 +6,7 @@
 
 #include "compression/model_codec.h"
 #include "core/rng.h"
+#include "core/settings/run_kind.h"
 
 namespace gossamer {
 
@@ -73,7 +74,7 @@ Actions EvaluatingCoordinator::end_evaluation() {
 }
 
 std::unique_ptr<Coordinator> with_evaluation(const Options& options, std::unique_ptr<Coordinator> trains) {
-  if (options.text("server.evaluate") != "clients") return trains;
+  if (!evaluates_at_clients(options)) return trains;
   return std::make_unique<EvaluatingCoordinator>(options, std::move(trains));
 }
 

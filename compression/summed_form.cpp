@@ -8,6 +8,7 @@
 #include "compression/methods.h"
 #include "compression/tensor_ways.h"
 #include "core/error.h"
+#include "core/settings/run_kind.h"
 
 namespace gossamer {
 namespace {
@@ -149,7 +150,7 @@ std::optional<std::string> why_not_summable(const Options& options) {
 
 std::unique_ptr<SummedForm> make_summed_form(const Options& options, const ParameterLayout& layout) {
   if (const auto reason = why_not_summable(options)) throw ConfigError(*reason);
-  if (options.text("compression.up") == "none")
+  if (!has_update_compressor(options))
     return std::make_unique<WholeUpdates>(ParameterLayout(layout.tensors()));
   return std::make_unique<LinearPayloads>(options, layout);
 }

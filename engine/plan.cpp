@@ -12,10 +12,10 @@
 #include "compression/summed_form.h"
 #include "core/cohort/cohort_size.h"
 #include "core/settings/pruning_plan.h"
+#include "core/settings/run_kind.h"
 #include "core/subtree_report.h"
 #include "core/tensors/narrow_form.h"
 #include "privacy/fixed_point/round_encoding.h"
-#include "privacy/secure_sum/settings.h"
 #include "server/edge_aggregator.h"
 #include "simulation/device_model.h"
 
@@ -42,7 +42,7 @@ FrameBytes frame_bytes(const Options& options, const ParameterLayout& layout) {
     }
   };
   add(down_compressors(), bytes.down, bytes.down_known);
-  if (secure_sum::is_chosen(options)) {
+  if (has_secure_aggregation(options)) {
     const auto encoding = make_round_encoding(options, make_summed_form(options, layout)->layout());
     bytes.up = kFrameHeaderBytes + encoding->shape(encoding->usual_bounds()).bytes();
   } else if (has_narrow_updates(options, layout.tensors())) {
@@ -160,7 +160,7 @@ std::string plan_of_round(const Options& options, const ParameterLayout& layout,
     write_server_plan(out, options, layout, training, devices,
                       std::min(states_mb, static_cast<double>(state_budget) * 1e-6));
   }
-  if (secure_sum::is_chosen(options))
+  if (has_secure_aggregation(options))
     out << "# secure aggregation: its keys, shares and exchanges come on top of these bytes and times\n";
   if (pruning_plan(options).method != PruningMethod::none)
     out << "# pruning.method: these bytes and times are those without it\n";

@@ -11,6 +11,7 @@
 #include "core/errors/data_error.h"
 #include "core/logging.h"
 #include "core/settings/line_search.h"
+#include "core/settings/run_kind.h"
 #include "engine/coordinators.h"
 #include "engine/fleet/second_link.h"
 #include "engine/rules/notices.h"
@@ -142,7 +143,7 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
   // Patience and peers end a run without asking whether anybody has trained. A private run does not tell.
   const bool is_complete = stopped_by == RunKeeper::kOutOfPatience || stopped_by == "rounds";
   if (is_complete && summary.rounds > 0 && summary.samples_per_s == 0 &&
-      options.flag("server.tensors_only") && options.text("privacy.mechanism") == "none")
+      options.flag("server.tensors_only") && !is_private_run(options))
     throw RunError("no update counted in " + std::to_string(summary.rounds) + " rounds");
   // A resumed run may have been given its trained model as the first.
   if (!untrained.empty() && summary.model_sha256 == untrained && summary.rounds > resumed &&

@@ -11,6 +11,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/settings/pruning_plan.h"
+#include "core/settings/run_kind.h"
 #include "core/tensors/narrow_form.h"
 #include "engine/coordinators.h"
 #include "engine/fleet/disk_space.h"
@@ -25,7 +26,6 @@
 #include "engine/site/site.h"
 #include "engine/site/witness.h"
 #include "peers/coordinator/meeting_point.h"
-#include "privacy/secure_sum/settings.h"
 #include "server/copies/holder_process.h"
 #include "server/copies/replicated_shards.h"
 #include "server/driver/update_store.h"
@@ -43,9 +43,10 @@ namespace {
 std::uint64_t journal_digest(const Options& options) {
   const std::string& up = options.text("compression.up");
   const auto is_shrunk = [&](const char* method) {
-    return (up == method || up == "auto") && is_shrunk_for_feedback(method, options);
+    return (up == method || compresses_with(options, UpdateMethod::automatic)) &&
+           is_shrunk_for_feedback(method, options);
   };
-  const bool is_newer = secure_sum::is_chosen(options) || is_shrunk("terngrad") || is_shrunk("qsgd");
+  const bool is_newer = has_secure_aggregation(options) || is_shrunk("terngrad") || is_shrunk("qsgd");
   // With another number of sites, the same events would give other cohorts.
   const std::int64_t sites = options.integer("data.first_clients") > 0 ? options.integer("data.clients") : 0;
   return (is_newer ? ~options.digest() : options.digest()) + static_cast<std::uint64_t>(sites);
@@ -270,7 +271,7 @@ std::optional<RunResult> serve(RunSetup& setup, const ServerWatch& watch) {
     serve_as_shard(setup, watch);
     return std::nullopt;
   }
-  if (options.text("server.evaluate") == "server" && !setup.evaluate)
+  if (evaluates_at_server(options) && !setup.evaluate)
     throw ConfigError("server.evaluate = server: this server has neither a module nor data; use never");
   static_cast<void>(second_link(options));  // refuses its keys before there is a folder
   const auto store = make_update_store(setup);

@@ -8,6 +8,7 @@
 #include "core/error.h"
 #include "core/settings/first_lesson.h"
 #include "core/settings/line_search.h"
+#include "core/settings/run_kind.h"
 #include "peers/elastic/membership.h"
 #include "peers/peer_search.h"
 #include "peers/peer_state.h"
@@ -15,8 +16,6 @@
 
 namespace gossamer {
 namespace {
-
-bool compresses(const Options& options) { return options.text("compression.up") != "none"; }
 
 // A trainer's state is vectors as long as the parameters (GradientExchange::end_round(), then moments),
 // and the number of steps if there are moments (LocalWork::keep_optimizer()).
@@ -49,9 +48,9 @@ PeerProtocol::PeerProtocol(const Options& options, const ParameterLayout& layout
       uniform_weights_(options.text("server.weighting") == "uniform"),
       exchanges_gradients_(exchanges_gradients),
       keeps_state_(optimizer_floats_ > 0 ||
-                   (exchanges_gradients && compresses(options) && keeps_state(options))),
+                   (exchanges_gradients && has_update_compressor(options) && keeps_state(options))),
       survives_(membership::min_peers(options) > 0),
-      is_private_(options.text("privacy.mechanism") != "none"),
+      is_private_(is_private_run(options)),
       follows_recorder_(!pace_.has_common_rounds() && has_rate_schedule(options)),
       topology_(topologies().make(options)),
       plan_(topology_->gossip_plan(static_cast<int>(population_))),
@@ -67,7 +66,7 @@ PeerProtocol::PeerProtocol(const Options& options, const ParameterLayout& layout
   has_references_ = plan_ && !lockstep_ && sends_differences(options);
   if (plan_ && lockstep_ && sends_differences(options)) copies_.emplace(options, layout);
   const bool compresses_sums =
-      topology_->kind() == TopologyKind::all_reduce && !exchanges_gradients && compresses(options);
+      topology_->kind() == TopologyKind::all_reduce && !exchanges_gradients && has_update_compressor(options);
   for (const ClientId client : clients) {
     Peer& peer = peers_[client];
     if (peers_are_centres(options)) peer.centre.emplace(options, layout, client);

@@ -6,6 +6,7 @@
 #include <numeric>
 #include <string_view>
 
+#include "core/settings/run_kind.h"
 #include "pipeline/cut_codec.h"
 
 namespace gossamer {
@@ -89,7 +90,7 @@ PipelinePlan::PipelinePlan(const Options& options)
       shards(options.integer("server.shards")),
       micro_batches(options.integer("pipeline.micro_batches")),
       schedule(schedule_named(options.text("pipeline.schedule"))),
-      has_server(options.text("topology.name") == "parameter_server"),
+      has_server(has_parameter_server(options)),
       sums_gradients(options.text("algorithm.name") == "sync_sgd"),
       weighs_by_examples(options.text("server.weighting") == "examples"),
       compresses(options.text("pipeline.compression") != "none" ||

@@ -8,6 +8,7 @@
 #include <stdexcept>
 
 #include "core/error.h"
+#include "core/settings/run_kind.h"
 #include "core/text.h"
 #include "privacy/accountants/search.h"
 #include "privacy/adaptive_clip.h"
@@ -34,7 +35,7 @@ Placement placement_of(const Options& options) {
   return name == "example"       ? Placement::example
          : name == "client"      ? Placement::client
          : name == "central"     ? Placement::central
-         : name == "distributed" ? Placement::distributed
+         : has_distributed_noise(options) ? Placement::distributed
                                  : Placement::none;
 }
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs clang-format, clang-tidy, shellcheck, flake8 and (tests left out) mypy over the files that the commit below does
-# not have; its own are exempt. It ends with 1 if one of them finds something.
+# not have; its own are exempt. It also runs scripts/check_settings.py. It ends with 1 if a check finds something.
 #
 #   scripts/lint.sh [--all | --quick | --tidy] [PRESET=release]
 #
@@ -57,6 +57,7 @@ if $quick; then
   ((${#shell[@]} == 0)) || shellcheck --external-sources "${shell[@]}" || status=1
   ((${#python[@]} == 0)) || flake8 --max-line-length 120 "${python[@]}" || status=1
   ((${#typed[@]} == 0)) || mypy --ignore-missing-imports --no-error-summary "${typed[@]}" || status=1
+  scripts/check_settings.py "$before" || status=1
 fi
 if $tidy && ((${#cpp[@]})); then
   [[ -f build/$preset/compile_commands.json ]] || cmake --preset "$preset" >/dev/null || exit 1

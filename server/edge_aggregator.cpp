@@ -11,8 +11,8 @@
 #include "core/error.h"
 #include "core/metrics/reported_loss.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/run_kind.h"
 #include "core/text.h"
-#include "privacy/secure_sum/settings.h"
 #include "server/phases/append.h"
 #include "server/phases/registry.h"
 #include "server/sums/secure_sums.h"
@@ -64,7 +64,7 @@ std::string tree_sync_mode(const Options& options, const TreePlan& plan, const T
 bool can_resume_tree(const Options& options) {
   const auto is_lockstep = [](const std::string& mode) { return kind_of_sync(mode) == SyncKind::lockstep; };
   return is_lockstep(options.text("sync.mode")) && options.text("topology.tree.filter") == "none" &&
-         !secure_sum::is_chosen(options) &&
+         !has_secure_aggregation(options) &&
          std::ranges::all_of(split(options.text("topology.tree.sync")), is_lockstep);
 }
 

@@ -13,7 +13,7 @@
 #include "core/settings/emulated_devices.h"
 #include "core/settings/not_covered.h"
 #include "core/settings/pruning_plan.h"
-#include "privacy/secure_sum/settings.h"
+#include "core/settings/run_kind.h"
 #include "server/keeper/changed_keys.h"
 #include "server/keeper/extra_checkpoints.h"
 #include "server/keeper/privacy_limits.h"
@@ -63,7 +63,7 @@ RunKeeper::RunKeeper(const Options& options, RunFolder folder, std::string clock
       rounds_(options.integer("run.rounds")),
       eval_every_(options.integer("run.eval_every")),
       patience_(options.integer("run.patience")),
-      evaluates_(options.text("server.evaluate") == "server"),
+      evaluates_(evaluates_at_server(options)),
       best_round_(options),
       reductions_(options),
       times_(std::make_shared<TimeBook>()) {
@@ -99,7 +99,7 @@ void RunKeeper::check_reductions(RoundMetrics& metrics) {
   for (NamedMetrics* named : {&metrics.named, &metrics.test_named}) {
     std::erase_if(*named, [&](const auto& metric) {
       const std::string& name = metric.first;
-      if (reductions_.is_summable(name) || !secure_sum::is_chosen(options_)) return false;
+      if (reductions_.is_summable(name) || !has_secure_aggregation(options_)) return false;
       if (!std::exchange(warned_of_extreme_, true))
         log_warning("the metric " + name +
                     " is not recorded, since secure aggregation hides the largest; run.reduce = " + name +
@@ -146,7 +146,7 @@ std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& su
   if (end_ == nullptr && best_round_.reaches_target(metrics.round)) end_ = kAtTarget;
   progress_.round_done(metrics);
   // The notes of secure sums tell of lost rounds or precision; those of a line search do not.
-  const bool warns = metrics.sums_given_up > 0 || (secure_sum::is_chosen(options_) && !metrics.exchanges);
+  const bool warns = metrics.sums_given_up > 0 || (has_secure_aggregation(options_) && !metrics.exchanges);
   if (!commit.note.empty())
     (warns ? log_warning : log_info)("round " + std::to_string(metrics.round) + ": " + commit.note);
   if (!commit.warning.empty()) log_warning(commit.warning);

@@ -8,9 +8,9 @@
 #include "core/cohort/cohort_size.h"
 #include "core/cohort/turn_list.h"
 #include "core/error.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 #include "privacy/noise_shares.h"
-#include "privacy/secure_sum/settings.h"
 
 namespace gossamer {
 namespace {
@@ -45,7 +45,7 @@ std::uint64_t participations_in_flow(const Options& options, std::uint64_t round
 bool has_every_round(const Options& options, Counting counting) {
   return counting != Counting::participations ||
          (in_lockstep(options) && options.text("cohort.sampler") == "uniform" &&
-          options.real("devices.straggler_fraction") == 0 && !secure_sum::is_chosen(options));
+          options.real("devices.straggler_fraction") == 0 && !has_secure_aggregation(options));
 }
 
 // A ledger with half a head could not be resumed.

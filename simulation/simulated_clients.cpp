@@ -9,6 +9,7 @@
 #include "compression/compressor.h"
 #include "core/clip_report.h"
 #include "core/settings/pruning_plan.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/split_learning.h"
 #include "core/settings/strategy_rules.h"
 #include "core/settings/sync_kind.h"
@@ -23,7 +24,7 @@ namespace gossamer {
 
 SimulatedClients::SimulatedClients(const Options& options, ClientStates states)
     : saves_under_way_(!in_lockstep(options)), states_(std::move(states)) {
-  if (secure_sum::is_chosen(options))
+  if (has_secure_aggregation(options))
     sums_ = std::make_shared<SiteSums>(options, SiteSums::Clients::simulated);
 }
 

@@ -15,12 +15,12 @@
 #include "client/datasets/arrays/array_options.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/labelled_data.h"
-#include "client/datasets/splits/content_split.h"
 #include "client/models/losses.h"
 #include "client/models/torchscript/script_dropout.h"
 #include "core/checksum.h"
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/run_kind.h"
 #include "core/text.h"
 
 namespace gossamer {

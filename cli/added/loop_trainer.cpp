@@ -10,12 +10,12 @@
 #include "cli/added/module_model.h"
 #include "cli/added/thread_generator.h"
 #include "cli/added/torch.h"
-#include "client/datasets/splits/content_split.h"
 #include "client/trainers/batch_room.h"
 #include "client/trainers/rules/learning_rate.h"
 #include "client/trainers/trainer.h"
 #include "core/metrics/metric_reductions.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/run_kind.h"
 #include "core/system/launcher.h"
 #include "privacy/privacy_plan.h"
 

@@ -13,6 +13,7 @@
 #include "client/models/torchscript/script_dropout.h"
 #include "client/models/torchscript/script_state.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/run_kind.h"
 
 namespace gossamer {
 namespace {
@@ -168,8 +169,7 @@ void ModuleModel::check_training(const Options& options) {
   const std::string unknown =
       "forward() depends on earlier calls, or on random numbers that are not libtorch's";
   const std::string remedy = "keep state in a registered buffer, and change it in place";
-  if (options.text("privacy.mechanism") != "none")
-    refuse(unknown + ", which could carry data past the clipping; " + remedy);
+  if (is_private_run(options)) refuse(unknown + ", which could carry data past the clipping; " + remedy);
   warn(unknown + ", so runs do not repeat, and the model file may be incomplete (" + remedy + ")");
 }
 

@@ -8,6 +8,7 @@
 #include "cli/experiment/expression.h"
 #include "cli/experiment/words.h"
 #include "core/error.h"
+#include "core/settings/run_kind.h"
 #include "core/text.h"
 
 namespace gossamer::experiment {
@@ -125,7 +126,7 @@ std::optional<Directions> directions_in(Scope& scope) {
   const double deviation = number_in(directions.noise).value_or(-1);
   if (noise != nullptr && deviation < 0) noise->refuse("expected a number of at least 0");
   if (deviation == 0 && scope.find("privacy.mechanism") != nullptr &&
-      scope.text("privacy.mechanism") != "none")
+      adds_noise(scope.text("privacy.mechanism")))
     count->refuse("epsilon would not cover them; set directions_noise");
   if (const Setting* earlier = scope.find("privacy.setup_noise"))
     earlier->refuse("not possible with the variable directions, whose noise it is");

@@ -10,6 +10,7 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
+#include "core/settings/run_kind.h"
 
 namespace gossamer {
 namespace {
@@ -37,7 +38,7 @@ std::filesystem::path next_numbered(const std::filesystem::path& file) {
 void compare_with_start(const Federation& site, Model& model, const FinalModel& last, ClientId client) {
   Options options = site.options;
   options.set("model.initial", site.initial_of_site);
-  if (options.text("server.evaluate") != "clients" || !options.text("model.personal").empty() ||
+  if (!evaluates_at_clients(options) || !options.text("model.personal").empty() ||
       !may_compare_with_start(options))
     return;
   const auto tests = site.data->test_of(client);

@@ -12,6 +12,7 @@
 #include "comms/zmq_socket.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/settings/run_kind.h"
 #include "engine/coordinators.h"
 #include "engine/fleet/security.h"
 #include "engine/settings/adoption.h"
@@ -21,7 +22,7 @@ namespace gossamer {
 namespace {
 
 void check_client_id(const Options& options) {
-  if (options.integer("client.id") < 0 && options.text("topology.name") == "tree")
+  if (options.integer("client.id") < 0 && has_aggregator_tree(options))
     throw ConfigError(
         "client.id = -1: with topology.name = tree the id says which aggregator is a client's; give one");
 }

@@ -18,6 +18,7 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
+#include "core/settings/run_kind.h"
 #include "core/text/printable.h"
 #include "engine/settings/configuration.h"
 
@@ -56,7 +57,7 @@ void check_given(const CommandLine& line, const std::string& place) {
   const bool is_private = line.extra.contains("private");
   if (!is_private && line.extra.contains("rows"))
     throw ConfigError("--rows = " + line.extra.at("rows") + ": only used with --private; leave it out");
-  if (!is_private && given.text("privacy.mechanism") != "none")
+  if (!is_private && is_private_run(given))
     throw ConfigError("privacy.mechanism = " + given.text("privacy.mechanism") +
                       ": gossamer init copies classes and categories from the data without noise; give "
                       "--private EPSILON instead");
@@ -141,7 +142,7 @@ Options from_public_facts(Draft& draft, const CommandLine& line) {
 
 void note_training(Draft& draft, const Options& options) {
   const std::string& file = options.text("model.file");
-  const bool is_judged = options.text("server.evaluate") != "never";
+  const bool is_judged = !never_evaluates(options);
   const bool weighs = options.changed("client.class_weights");
   draft.note("training", (file.empty() ? options.text("model.name") : file) + ", " +
                              counted(options.integer("run.rounds"), "round") + " with " +
@@ -154,16 +155,16 @@ void print_commands(const Options& options, const std::string& file) {
   const std::string config = for_shell(file);
   std::cout << "\nWrote " << config << ". To train on this machine:\n\n    gossamer simulate " << config
             << '\n';
-  const bool is_private = options.text("privacy.mechanism") != "none";
+  const bool is_private = is_private_run(options);
 #ifdef GOSSAMER_HAVE_MPI
   if (!is_private && !options.changed("topology.name") && !options.changed("algorithm.name"))
     std::cout << "\nOn a cluster:\n\n    mpirun -n " << options.raw("data.clients") << " gossamer train "
               << config << " --topology.name ring --algorithm.name sync_sgd\n";
 #endif
-  if (is_private && options.text("server.evaluate") == "never")
+  if (is_private && never_evaluates(options))
     std::cout
         << "\nWith --server.evaluate server it tests on held-out rows, which epsilon then does not cover.\n";
-  if (!is_private && (!options.flag("data.own") || options.text("server.evaluate") != "clients")) return;
+  if (!is_private && (!options.flag("data.own") || !evaluates_at_clients(options))) return;
   const std::string& test = options.text("data.test_path");
   const std::int64_t sites = options.integer("data.clients");
   std::cout << "\nTo train across " << counted(sites, "site")

@@ -13,6 +13,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/run_kind.h"
 #include "core/text.h"
 #include "engine/rules/forecast.h"
 
@@ -53,8 +54,7 @@ void check_guarantee(const Options& given) {
   for (const char* key : {"privacy.sampling_rate", "privacy.lot_size"})
     refuse_if(given.given(key) && given.real(key) == 0, key);
   refuse_if(given.text("data.split") == "position", "data.split");
-  refuse_if(given.given("server.evaluate") && given.text("server.evaluate") != "never" &&
-                given.text("data.test_path").empty(),
+  refuse_if(given.given("server.evaluate") && !never_evaluates(given) && given.text("data.test_path").empty(),
             "server.evaluate");
   if (given.changed("data.categorical"))
     throw ConfigError("data.categorical = " + given.text("data.categorical") +

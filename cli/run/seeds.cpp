@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <string>
 
+#include "core/settings/run_kind.h"
+
 namespace gossamer {
 
 std::vector<Options> runs_by_seed(const Options& options) {
@@ -14,7 +16,7 @@ std::vector<Options> runs_by_seed(const Options& options) {
     const std::string seed = std::to_string(options.integer("run.seed") + run);
     one.set("run.seeds", "1");
     one.set("run.seed", seed);
-    if (options.schema().find("privacy.mechanism") != nullptr && options.text("privacy.mechanism") != "none")
+    if (is_private_run(options))
       one.set("privacy.repeats", std::to_string(std::max(runs, options.integer("privacy.repeats"))));
     const std::string ending = "-seed" + seed;
     std::string folder = options.text("run.out");

@@ -8,6 +8,7 @@
 #include "client/datasets/splits/shared_examples.h"
 #include "client/datasets/splits/tested_classes.h"
 #include "client/datasets/tables/missing.h"
+#include "core/settings/run_kind.h"
 
 namespace gossamer {
 namespace {
@@ -237,10 +238,6 @@ bool splits_by_content(const Options& options) {
 
 bool splits_by_site(const Options& options) {
   return options.schema().find("data.split") != nullptr && options.text("data.split") == "site";
-}
-
-bool is_private_run(const Options& options) {
-  return options.schema().find("privacy.mechanism") != nullptr && options.text("privacy.mechanism") != "none";
 }
 
 }  // namespace gossamer

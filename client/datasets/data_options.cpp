@@ -31,6 +31,7 @@
 #include "core/resumed_folder.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/pooled_data.h"
+#include "core/settings/run_kind.h"
 #include "core/system/input_memory.h"
 #include "core/text.h"
 
@@ -183,7 +184,7 @@ std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user) {
 
 // A split by content may hold out none of a few examples.
 void check_tested(const Options& options, const FederatedData& data) {
-  if (data.test()->size() > 0 || options.text("server.evaluate") != "server") return;
+  if (data.test()->size() > 0 || !evaluates_at_server(options)) return;
   throw ConfigError("data.test_fraction = " + shortest(test_fraction(options)) + ": no example of " +
                     data_path(options, options.text("data.dataset")).string() +
                     " is held out; give more, test examples of their own, or server.evaluate = never");

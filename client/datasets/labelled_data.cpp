@@ -18,6 +18,7 @@
 #include "client/datasets/tables/table_reading.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/settings/run_kind.h"
 #include "core/text.h"
 
 namespace gossamer {

@@ -7,6 +7,7 @@
 #include "client/sums/site_sums.h"
 #include "core/logging.h"
 #include "core/settings/agreed_digest.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 #include "core/system/memory.h"
 #include "core/system/processors.h"
@@ -18,7 +19,7 @@ ClientHost::ClientHost(const Options& options, Journey& journey, HostedData data
     : options_(options),
       journey_(journey),
       data_(std::move(data)),
-      on_request_(options.text("sync.pull") == "on_request"),
+      on_request_(pulls_on_request(options)),
       lockstep_(in_lockstep(options)),
       processors_(usable_threads()),
       memory_bytes_(usable_memory()),

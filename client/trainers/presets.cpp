@@ -6,6 +6,7 @@
 #include "core/error.h"
 #include "core/resumed_folder.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/run_kind.h"
 
 namespace gossamer {
 namespace {
@@ -61,7 +62,7 @@ void preset_fedsgd(Options& options) {
 }
 
 void preset_scaffold(Options& options) {
-  if (options.text("privacy.placement") != "none")
+  if (has_noise_placement(options))
     throw ConfigError("privacy.placement = " + options.text("privacy.placement") +
                       ": algorithm.name = scaffold sends control variates, which no noise protects; use "
                       "algorithm.name = fedavg");
@@ -73,7 +74,7 @@ void preset_scaffold(Options& options) {
 }
 
 void preset_fednova(Options& options) {
-  if (options.text("privacy.placement") != "none")
+  if (has_noise_placement(options))
     throw ConfigError("privacy.placement = " + options.text("privacy.placement") +
                       ": algorithm.name = fednova reveals the numbers of examples and steps of each update; "
                       "use algorithm.name = fedavg");
@@ -84,7 +85,7 @@ void preset_fednova(Options& options) {
 }
 
 void preset_feddyn(Options& options) {
-  if (options.text("privacy.placement") != "none")
+  if (has_noise_placement(options))
     throw ConfigError("privacy.placement = " + options.text("privacy.placement") +
                       ": algorithm.name = feddyn sends sums of earlier updates, which no noise protects; use "
                       "algorithm.name = fedavg");
@@ -201,11 +202,11 @@ void preset_codistillation(Options& options) {
     throw ConfigError("model.loss = " + loss +
                       ": algorithm.name = codistillation compares probabilities of classes; use "
                       "model.loss = cross_entropy or nll");
-  if (options.text("privacy.placement") == "example")
+  if (has_example_noise(options))
     throw ConfigError(
         "privacy.placement = example: algorithm.name = codistillation has a loss whose gradients are not "
         "clipped for single examples; use algorithm.name = fedavg");
-  if (options.text("topology.name") == "gossip")
+  if (is_gossip_run(options))
     options.preset("topology.gossip.method", "codistillation", "algorithm.name = codistillation");
 }
 

@@ -8,8 +8,8 @@
 #include "comms/messages/work_settings.h"
 #include "compression/pruning/mask_code.h"
 #include "core/settings/pruning_plan.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/strategy_rules.h"
-#include "privacy/secure_sum/settings.h"
 
 namespace gossamer {
 
@@ -52,7 +52,7 @@ void ReceivedMasks::rewind(ClientId client, Round round) {
 ModelDecoder::ModelDecoder(const Options& options, const std::shared_ptr<const ParameterLayout>& layout,
                            ShardPlan plan, std::shared_ptr<ReceivedModels> deltas, ModelMemory memory)
     : plan_(std::move(plan)),
-      has_sums_(secure_sum::is_chosen(options)),
+      has_sums_(has_secure_aggregation(options)),
       has_settings_(strategy_has(options, "plan")),
       evaluation_has_settings_(strategy_has(options, "plan_evaluation")),
       down_(one_a_shard(down_compressors(), options, plan_)),

@@ -12,6 +12,7 @@
 #include "core/notes/skip.h"
 #include "core/settings/line_search.h"
 #include "core/settings/pruning_plan.h"
+#include "core/settings/run_kind.h"
 #include "privacy/agreed_settings.h"
 #include "privacy/summed_answers.h"
 #include "privacy/summed_notes.h"
@@ -229,7 +230,7 @@ std::span<float> UpdateEncoder::residuals(ClientState* state, std::size_t floats
 std::unique_ptr<UpdateEncoder> make_update_encoder(const Options& options,
                                                    std::shared_ptr<const ParameterLayout> layout,
                                                    const ShardPlan& plan, JourneySetup setup) {
-  if (secure_sum::is_chosen(options)) return std::make_unique<SecureSumEncoder>(options, std::move(layout));
+  if (has_secure_aggregation(options)) return std::make_unique<SecureSumEncoder>(options, std::move(layout));
   return std::make_unique<CompressingEncoder>(options, std::move(layout), plan, std::move(setup));
 }
 

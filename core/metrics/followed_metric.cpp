@@ -6,6 +6,7 @@
 #include "core/error.h"
 #include "core/metrics/metric_reductions.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/run_kind.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -22,24 +23,20 @@ std::string without_prefix(const std::string& name, std::string_view prefix) {
   return name.starts_with(prefix) ? name.substr(prefix.size()) : name;
 }
 
-bool has_value_of(const Options& options, const char* key, std::string_view value) {
-  return options.schema().find(key) == nullptr || options.text(key) == value;
-}
-
 [[noreturn]] void refuse_setting(const Options& options, const std::string& key, const std::string& why) {
   throw ConfigError(key + " = " + options.raw(key) + ": " + why);
 }
 
 void check_summed_metrics(const Options& options, bool is_of_loop) {
   const MetricReductions reductions(options);
-  if (has_value_of(options, "privacy.secure_aggregation", "none")) return;
+  if (!has_secure_aggregation(options)) return;
   const std::string with = "with privacy.secure_aggregation = " + options.text("privacy.secure_aggregation");
   for (const auto& given : reductions.given()) {
     if (!reductions.is_summable(given.first))
       refuse_setting(options, "run.reduce", with + " the server sees only sums; use mean or sum");
   }
   const std::string& name = options.text("run.metric");
-  if (!is_of_loop && options.text("server.evaluate") == "clients" &&
+  if (!is_of_loop && evaluates_at_clients(options) &&
       (name == "auc" || name == "average_precision" || name == "top5_accuracy"))
     refuse_setting(options, "run.metric",
                    with +
@@ -78,9 +75,9 @@ FollowedMetric followed_metric(const Options& options, bool is_of_loop) {
   if (options.schema().find("run.metric") == nullptr) return {};
   FollowedMetric metric{options.text("run.metric")};
   const bool is_of_test = metric.name == "accuracy" || metric.name.starts_with(kOfTest);
-  metric.is_of_training = is_of_loop && (metric.name.starts_with(kOfTraining) ||
-                                         (!is_of_test && options.text("server.evaluate") == "never"));
-  if (has_value_of(options, "run.metric_direction", "auto")) {
+  metric.is_of_training =
+      is_of_loop && (metric.name.starts_with(kOfTraining) || (!is_of_test && never_evaluates(options)));
+  if (text_or(options, "run.metric_direction", "auto") == "auto") {
     metric.lower_is_better = has_word_of(metric.name, kWordsOfFalling);
     // neg_log_loss rises, and neg_log_likelihood falls.
     if (has_word_of(metric.name, "neg negative minus inverse") ||
@@ -103,11 +100,11 @@ void check_metric_settings(const Options& options, bool is_of_loop) {
     refuse_setting(options, "run.metric", "expected one of " + joined(metric_names()));
   check_summed_metrics(options, is_of_loop);
   const FollowedMetric metric = followed_metric(options, is_of_loop);
-  const bool is_concealed = metric.is_of_training && !has_value_of(options, "privacy.mechanism", "none");
+  const bool is_concealed = metric.is_of_training && is_private_run(options);
   if (is_concealed && find_metric(name) == nullptr)
     refuse_setting(options, "run.metric",
                    "the clients of a private run send no metrics; use one of the server's evaluation");
-  if (options.text("server.evaluate") != "never" || (metric.is_of_training && !is_concealed)) return;
+  if (!never_evaluates(options) || (metric.is_of_training && !is_concealed)) return;
   const std::string why =
       " run.metric, which server.evaluate = never does not look at; use server.evaluate = server";
   if (options.integer("run.patience") > 0)

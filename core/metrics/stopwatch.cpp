@@ -1,22 +1,13 @@
 #include "core/metrics/stopwatch.h"
 
+#include "core/settings/run_kind.h"
 #include "core/settings/split_learning.h"
 
 namespace gossamer {
-namespace {
-
-bool chooses_a_method(const Options& options, const char* key) {
-  return options.schema().find(key) != nullptr && options.text(key) != "none";
-}
-
-}  // namespace
-
 // The seconds of training tell of the number of examples. In split learning they include the server's.
 Stopwatch::Stopwatch(const Options& options)
-    : reports_(!chooses_a_method(options, "privacy.mechanism") &&
-               !chooses_a_method(options, "privacy.secure_aggregation") && !is_split_learning(options)),
-      compresses_(chooses_a_method(options, "compression.up") ||
-                  chooses_a_method(options, "compression.down")) {}
+    : reports_(!is_private_run(options) && !has_secure_aggregation(options) && !is_split_learning(options)),
+      compresses_(has_update_compressor(options) || text_or(options, "compression.down", "none") != "none") {}
 
 Activity Stopwatch::switch_to(Activity activity) {
   const Clock::time_point now = Clock::now();

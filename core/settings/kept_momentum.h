@@ -1,6 +1,7 @@
 #pragma once
 
 #include "core/options.h"
+#include "core/settings/run_kind.h"
 
 namespace gossamer {
 
@@ -16,7 +17,7 @@ inline bool keeps_momentum(const Options& options) {
 
 // Whether it is made of gradients that a private run has to protect. Those of DP-SGD have their noise.
 inline bool is_momentum_secret(const Options& options) {
-  return options.text("privacy.mechanism") != "none" && options.text("privacy.placement") != "example";
+  return is_private_run(options) && !has_example_noise(options);
 }
 
 }  // namespace gossamer

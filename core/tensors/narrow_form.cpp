@@ -6,15 +6,12 @@
 
 #include "core/byte_source.h"
 #include "core/checksum.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/strategy_rules.h"
 #include "core/settings/sync_kind.h"
 
 namespace gossamer {
 namespace {
-
-bool is_set_to(const Options& options, const char* key, const char* value) {
-  return options.schema().find(key) == nullptr || options.text(key) == value;
-}
 
 bool is_at_most_one(const Options& options, const char* key) {
   return options.schema().find(key) == nullptr || options.integer(key) <= 1;
@@ -43,17 +40,15 @@ bool has_narrow_models(const Options& options, std::span<const TensorSpec> tenso
     return tensor.size > 0 && narrow_type(tensor) != TensorType::f32;
   };
   return std::ranges::any_of(tensors, has_16_bits) && std::ranges::all_of(tensors, &TensorSpec::travels) &&
-         is_set_to(options, "topology.name", "parameter_server") &&
-         is_at_most_one(options, "pipeline.stages") && is_set_to(options, "compression.down", "none") &&
-         is_set_to(options, "privacy.secure_aggregation", "none") &&
-         is_set_to(options, "pruning.method", "none") && !strategy_has(options, "extra");
+         has_parameter_server(options) && is_at_most_one(options, "pipeline.stages") &&
+         text_or(options, "compression.down", "none") == "none" && !has_secure_aggregation(options) &&
+         text_or(options, "pruning.method", "none") == "none" && !strategy_has(options, "extra");
 }
 
 bool has_narrow_updates(const Options& options, std::span<const TensorSpec> tensors) {
-  return has_narrow_models(options, tensors) && is_set_to(options, "compression.up", "none") &&
-         is_set_to(options, "privacy.mechanism", "none") &&
+  return has_narrow_models(options, tensors) && !has_update_compressor(options) && !is_private_run(options) &&
          (options.schema().find("sync.mode") == nullptr || in_lockstep(options)) &&
-         is_at_most_one(options, "server.shards") && is_set_to(options, "attack.name", "none");
+         is_at_most_one(options, "server.shards") && text_or(options, "attack.name", "none") == "none";
 }
 
 class NarrowForm::Rounded final : public ByteSource {

@@ -1,5 +1,6 @@
 // The functions of gossamer.h for a compressor outside a run.
 #include "compression/compressor.h"
+#include "core/settings/run_kind.h"
 
 #include <cmath>
 
@@ -18,7 +19,7 @@ void check_compressor_keys(const Options& options) {
       throw ConfigError(spec.key + " = " + options.raw(spec.key) +
                         ": a compressor takes compression.up with its settings, and run.seed; leave it out");
   }
-  if (options.text("compression.up") == "auto")
+  if (compresses_with(options, UpdateMethod::automatic))
     throw ConfigError("compression.up = auto: chooses by the rounds of a run; name a method");
   options.check_methods();
 }
@@ -30,7 +31,7 @@ class LoneCompressor {
   LoneCompressor(const Options& options, LoopTensors tensors)
       : layout_(tensors_by_name(tensors)),
         seed_(static_cast<std::uint64_t>(options.integer("run.seed"))),
-        needs_loss_(options.text("compression.up") == "esgd"),
+        needs_loss_(compresses_with(options, UpdateMethod::esgd)),
         method_(up_compressors().make(options, layout_)),
         state_(method_->state_floats(), 0.0F) {}
 

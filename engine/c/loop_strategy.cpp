@@ -9,6 +9,7 @@
 #include "core/logging.h"
 #include "core/metrics/named_metrics.h"
 #include "core/metrics/reported_loss.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/strategy_rules.h"
 #include "core/text/printable.h"
 #include "privacy/privacy_plan.h"
@@ -119,7 +120,7 @@ std::string LoopStrategy::setting() const {
 void LoopStrategy::set_run(const Options& options, const ParameterLayout& layout) {
   is_private_ = privacy_plan(options).is_private();
   most_settings_bytes_ = most_settings_bytes(layout);
-  if (parts_.plans_evaluations && options.text("server.evaluate") != "clients")
+  if (parts_.plans_evaluations && !evaluates_at_clients(options))
     log_warning("the strategy's plan_evaluation() is only called with server.evaluate = clients");
 }
 

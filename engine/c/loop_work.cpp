@@ -7,6 +7,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/notes/skip.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 #include "privacy/privacy_plan.h"
 #include "server/keeper/privacy_limits.h"
@@ -35,7 +36,7 @@ LoopWork::LoopWork(const Options& options, RequestQueue& queue, std::span<const 
 RequestQueue::Ticket LoopWork::ask(Assignment work, const ClientStates& states) {
   // Under DP-SGD, only the noise of its empty lots hides that a client has no examples.
   if (work.terms.task == WorkTerms::kTrain && examples_[static_cast<std::size_t>(work.client)] == 0 &&
-      options_.text("privacy.placement") != "example")
+      !has_example_noise(options_))
     return kNoExamples;
   ClientState state{states.copy_training(work.client), {}};
   work.state = &state;
@@ -98,7 +99,7 @@ void LoopWork::count_skip(const Assignment& work, LoopAnswer& answer) {
     log_warning(located(work.client, work.round, *error) + "; it misses this round");
   }
   // Where only updates end a round, the run would never end.
-  const bool waits = !in_lockstep(options_) || options_.text("topology.name") == "tree";
+  const bool waits = !in_lockstep(options_) || has_aggregator_tree(options_);
   skipped_examples_ += examples(work.client);
   if (waits && !is_private && skipped_examples_ / most_examples_ > 100 * std::ssize(examples_))
     throw RunError("no update has come in hundreds of requests; the clients skip them all");

@@ -6,6 +6,7 @@
 
 #include "core/error.h"
 #include "core/metrics/site_report.h"
+#include "core/settings/run_kind.h"
 #include "privacy/clip.h"
 #include "privacy/noise/noise.h"
 #include "privacy/noise/poisson_sample.h"
@@ -82,7 +83,7 @@ void add_noise_to_lot(gossamer_lots& lots, std::span<float> sum) {
 }  // namespace
 
 std::optional<gossamer_lots> lots_for(const Options& options, const Assignment& work) {
-  if (options.text("privacy.placement") != "example") return std::nullopt;
+  if (!has_example_noise(options)) return std::nullopt;
   const PrivacyPlan plan = privacy_plan(options);
   const auto counted = static_cast<std::int64_t>(plan.steps);
   gossamer_lots lots{.steps = work.terms.steps > 0 ? std::min(work.terms.steps, counted) : counted,

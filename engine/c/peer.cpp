@@ -6,6 +6,7 @@
 #include "comms/security/curve_keys.h"
 #include "core/error.h"
 #include "core/overloaded.h"
+#include "core/settings/run_kind.h"
 #include "core/text.h"
 #include "engine/c/peer_options.h"
 #include "engine/c/tensors.h"
@@ -218,7 +219,7 @@ class LoopPeer {
     if (weight != 0 && !(weight >= kLeastWeight && weight <= kMostWeight))
       throw wrong_call("weight = " + shortest(weight) + "; expected 0, or 1e-9 to 1e12");
     const bool has_loss = std::isfinite(loss);
-    if (!has_loss && weight > 0 && options_.text("compression.up") == "esgd")
+    if (!has_loss && weight > 0 && compresses_with(options_, UpdateMethod::esgd))
       throw wrong_call("compression.up = esgd: needs the training loss, which is missing");
     return {.weight = static_cast<float>(weight), .loss = has_loss ? loss : 0};
   }

@@ -8,6 +8,7 @@
 #include "core/metrics/metric_reductions.h"
 #include "core/metrics/reported_loss.h"
 #include "core/metrics/site_report.h"
+#include "core/settings/run_kind.h"
 #include "core/tensors/narrow_form.h"
 #include "core/text.h"
 #include "engine/c/loop_update.h"
@@ -62,7 +63,7 @@ double training_loss_of(const Options& options, const gossamer_result& result) {
   const auto needed_by = [&](const std::string& key) {
     return wrong_call(key + " = " + options.text(key) + ": needs the training loss, which is missing");
   };
-  if (options.text("compression.up") == "esgd") throw needed_by("compression.up");
+  if (compresses_with(options, UpdateMethod::esgd)) throw needed_by("compression.up");
   if (cohort_samplers().make(options)->listens()) throw needed_by("cohort.sampler");
   return kNoLoss;
 }

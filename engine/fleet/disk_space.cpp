@@ -8,6 +8,7 @@
 #include "compression/structured_updates.h"
 #include "core/cohort/cohort_size.h"
 #include "core/logging.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 #include "core/tensors/narrow_form.h"
 #include "core/text.h"
@@ -42,7 +43,7 @@ std::optional<std::string> why_disk_is_too_small(const Options& options, const P
   const auto model = static_cast<double>(layout.size() * sizeof(float));
   const double updates = updates_per_round(options), sent = bytes_per_update(options, layout);
   const bool are_decoded =
-      options.text("compression.up") != "none" && aggregators().make(options)->traits().whole_rounds;
+      has_update_compressor(options) && aggregators().make(options)->traits().whole_rounds;
   const std::int64_t rounds =
       std::min(options.integer("server.checkpoint_every"), options.integer("run.rounds"));
   // The last two checkpoints and a new one, or only the final model.

@@ -7,6 +7,7 @@
 
 #include "comms/collectives/paced_link.h"
 #include "comms/latency_transport.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 #include "simulation/device_model.h"
 
@@ -57,7 +58,7 @@ std::shared_ptr<DeviceWaits> waits_of_devices(const Options& options, ExamplesOf
       .turn = [devices](const DeviceTimes::Request& request) { return turn_of(*devices, request); },
       .upload = std::bind_front(&DeviceModel::upload_seconds, devices),
       .examples = std::move(examples),
-      .answers_first = options.text("sync.pull") == "on_request",
+      .answers_first = pulls_on_request(options),
       .finishes_late_work = in_lockstep(options) && options.text("sync.late") == "finish"});
 }
 

@@ -7,6 +7,7 @@
 #include "compression/qsgd_schedule.h"
 #include "core/resumed_folder.h"
 #include "core/settings/pruning_plan.h"
+#include "core/settings/run_kind.h"
 #include "core/text.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/notices.h"
@@ -50,7 +51,7 @@ void check_all_reduce_form(const Options& options, const Topology& topology) {
   refuse_if(form == "shared_factors" && !can_share_factors(options), options, key,
             "needs compression.up = powersgd, without compression.momentum_correction; leave it out");
   if (form != "shared_scaler") return;
-  refuse_if(options.text("compression.up") != "terngrad", options, key,
+  refuse_if(!compresses_with(options, UpdateMethod::terngrad), options, key,
             "only compression.up = terngrad has a scaler to share");
   refuse_if(keeps_state(options), options, key,
             "what is sent follows from all peers' updates, and leaves no residual or velocity with one of "
@@ -75,7 +76,7 @@ void check_resumed_shards(const Options& options) {
 
 void compress_models_for_updates(Options& options) {
   const std::string method = options.text("compression.up");
-  if (method == "none") return;
+  if (!has_update_compressor(options)) return;
   const std::string& down = options.text("compression.down");
   refuse_if(down != "none" && down != method, options, "compression.down",
             "gossip has one kind of message, and " + with_value(options, "compression.up") +

@@ -2,6 +2,7 @@
 #include "compression/compressor.h"
 #include "core/settings/kept_momentum.h"
 #include "core/settings/not_covered.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/split_learning.h"
 #include "core/settings/sync_kind.h"
 #include "engine/rules/configuration_checks.h"
@@ -68,7 +69,7 @@ void settle_split_learning(Options& options) {
   // A journal would lack the edge's half of a round, and a device has no use for the whole model.
   options.set("server.journal", "false");
   options.set("model.send", "none");
-  if (options.text("privacy.mechanism") == "none") return;
+  if (!is_private_run(options)) return;
   // A run's config.ini without privacy has split.frozen = false, which is no wish.
   options.set("split.frozen", "true");
   // Each epoch releases the noisy activations of each example once, as a step of DP-SGD with all examples

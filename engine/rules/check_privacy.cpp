@@ -4,6 +4,7 @@
 #include "compression/compressor.h"
 #include "core/resumed_folder.h"
 #include "core/settings/not_covered.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 #include "engine/rules/configuration_checks.h"
 #include "server/edge_aggregator.h"
@@ -22,7 +23,7 @@ void check_countable(const Options& options, const TreePlan& tree) {
 
 // Test examples that are protected too must not decide which model is the last.
 void check_held_out(Options& options) {
-  if (options.text("server.evaluate") == "never") set_not_covered(options, "test_rows", false);
+  if (never_evaluates(options)) set_not_covered(options, "test_rows", false);
   if (!is_not_covered(options, "test_rows")) return;
   if (const std::string& metric = options.text("run.metric");
       metric != "accuracy" && metric != "loss" && metric != "r2")
@@ -43,14 +44,14 @@ void list_run_limits(Options& options) {
   const bool counts_rows =
       options.real("privacy.sampling_rate") == 0 ||
       (options.real("privacy.lot_size") == 0 && options.integer("client.batch_size") == 0);
-  if (options.text("privacy.placement") == "example" && options.text("data.dataset") != "digits" &&
-      counts_rows)
+  if (has_example_noise(options) && options.text("data.dataset") != "digits" && counts_rows)
     set_not_covered(options, "row_count");
   const TopologyKind kind = kind_of_topology(options.text("topology.name"));
   const bool sums_in_order = kind != TopologyKind::server && kind != TopologyKind::gossip;
   set_not_covered(options, "timing",
                   (!in_lockstep(options) && !sums_in_order) || options.real("cohort.deadline_s") > 0 ||
-                      options.integer("sync.backup_workers") > 0 || options.text("compression.up") == "auto");
+                      options.integer("sync.backup_workers") > 0 ||
+                      compresses_with(options, UpdateMethod::automatic));
   set_not_covered(options, "repeats", options.integer("privacy.repeats") > 1);
   // A foreign loop's first model is always given, and mostly random.
   set_not_covered(options, "initial",
@@ -84,7 +85,7 @@ void check_private_states(Options& options, RunsIn place) {
 }
 
 void check_privacy(Options& options, const TreePlan* tree, double examples_a_client) {
-  if (options.text("privacy.mechanism") != "none") {
+  if (is_private_run(options)) {
     if (tree != nullptr) check_countable(options, *tree);
     // An exact number of examples does not leave its client.
     options.preset("server.weighting", "uniform", with_value(options, "privacy.placement"));
@@ -92,7 +93,7 @@ void check_privacy(Options& options, const TreePlan* tree, double examples_a_cli
     list_run_limits(options);
   }
   settle_lots(options, examples_a_client);
-  settle_privacy(options, options.text("privacy.mechanism") == "none" ? 0 : counting_plan(options).planned);
+  settle_privacy(options, !is_private_run(options) ? 0 : counting_plan(options).planned);
 }
 
 }  // namespace gossamer

@@ -1,4 +1,5 @@
 #include "compression/model_codec.h"
+#include "core/settings/run_kind.h"
 #include "engine/rules/configuration_checks.h"
 #include "simulation/device_model.h"
 
@@ -16,14 +17,14 @@ void check_attack(const Options& options, const AlgorithmTraits& algorithm, Runs
   refuse_if(algorithm.client_state, options, "attack.name",
             "bad clients train for each other, and with " + key_of_client_state(options) +
                 " each has a state of its own" + others);
-  refuse_if(options.text("privacy.mechanism") != "none", options, "attack.name",
+  refuse_if(is_private_run(options), options, "attack.name",
             "bad clients train on each other's data, for which no noise is counted" + others);
 }
 
 void check_energy(const Options& options, RunsIn place) {
   if (!options.flag("energy.modelled") || place != RunsIn::simulation) return;
   const std::string budget = "energy.budget_j, as a setting or in devices.trace: ";
-  if (options.text("topology.name") == "tree" && DeviceModel(options).has_budgets())
+  if (has_aggregator_tree(options) && DeviceModel(options).has_budgets())
     refuse(budget +
            "topology.name = tree cannot be resumed without some of its clients; use parameter_server, or no "
            "budget");

@@ -1,5 +1,6 @@
 // A configuration for sites, in a run whose rounds cannot ask them for their sums and metrics.
 #include "core/settings/pooled_data.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/split_learning.h"
 #include "engine/rules/configuration_checks.h"
 #include "pipeline/plan.h"
@@ -9,12 +10,12 @@ namespace gossamer {
 
 bool stand_in_for_sites(Options& options, RunsIn place) {
   if (!options.flag("data.own") || can_ask_clients(options) || options.flag("server.tensors_only") ||
-      options.text("privacy.mechanism") != "none" || is_pipelined(options) || is_split_learning(options))
+      is_private_run(options) || is_pipelined(options) || is_split_learning(options))
     return false;
   // These need each client's own evaluation, and are refused later.
   const bool is_per_client = options.changed("model.personal") || options.changed("data.client_test") ||
                              options.changed("server.evaluate_fraction");
-  const bool asks_for_metrics = options.text("server.evaluate") == "clients";
+  const bool asks_for_metrics = evaluates_at_clients(options);
   if (place == RunsIn::simulation || place == RunsIn::mpi || has_pooled_data(options)) {
     if (asks_for_metrics && !is_per_client) options.set("server.evaluate", "server");
     return true;

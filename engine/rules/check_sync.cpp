@@ -2,6 +2,7 @@
 #include "core/cohort/cohort_size.h"
 #include "core/resumed_folder.h"
 #include "core/settings/kept_momentum.h"
+#include "core/settings/run_kind.h"
 #include "core/text.h"
 #include "engine/rules/configuration_checks.h"
 #include "server/sync/sync_policy.h"
@@ -69,7 +70,7 @@ void check_sync(Options& options, const AlgorithmTraits& algorithm, const TreePl
              key_of_client_state(options) + " needs every client in every round; leave it out");
     return;
   }
-  if (needs_every_update(options) && options.text("sync.pull") != "on_request")
+  if (needs_every_update(options) && !pulls_on_request(options))
     refuse(chosen + ": " + key_of_client_state(options) +
            " keeps a state on every client and works with sync.mode = bsp" +
            (algorithm.exchanges_on_request ? " or async" : " only"));

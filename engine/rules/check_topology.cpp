@@ -3,6 +3,7 @@
 #include "comms/topologies/route_checks.h"
 #include "compression/model_codec.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
@@ -64,7 +65,7 @@ void check_tree(const Options& options, const TreePlan& plan) {
 }
 
 bool can_resume(const Options& options) {
-  if (options.text("topology.name") == "tree") return can_resume_tree(options) && !sends_differences(options);
+  if (has_aggregator_tree(options)) return can_resume_tree(options) && !sends_differences(options);
   return options.text("topology.gossip.method") != "gaia" || in_lockstep(options);
 }
 

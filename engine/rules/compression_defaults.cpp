@@ -10,6 +10,7 @@
 #include "core/resumed_folder.h"
 #include "core/settings/gradient_exchange.h"
 #include "core/settings/kept_momentum.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 #include "core/text.h"
 #include "engine/rules/configuration_checks.h"
@@ -40,7 +41,7 @@ double messages_per_sender(const Options& options, const Topology& topology) {
     return 2 * rounds * options.real("topology.gossip.probability") /
            std::max(1.0, static_cast<double>(degree));
   }
-  if (topology.kind() != TopologyKind::server || options.text("compression.up") != "dgc") return rounds;
+  if (topology.kind() != TopologyKind::server || !compresses_with(options, UpdateMethod::dgc)) return rounds;
   const auto tree = topology.tree_plan(clients);
   const auto senders = static_cast<double>(tree ? tree->root().children : clients);
   if (!has_unbounded_staleness(options))
@@ -65,7 +66,7 @@ double steps_of_run(const Options& options, double examples_a_client) {
 bool fit_dgc(Options& options, const Topology& topology, bool has_known_length, double examples_a_client) {
   constexpr double kMostDensity = 0.25, kLeastDensityOfSigns = 0.01;
   const char *const density = "compression.dgc.density", *const warmup = "compression.dgc.warmup_rounds";
-  if (options.text("compression.up") != "dgc" && options.text("compression.down") != "dgc") return false;
+  if (!compresses_with(options, UpdateMethod::dgc) && options.text("compression.down") != "dgc") return false;
   const bool has_gradients = compresses_gradients(options);
   // Gradients bear less delay than updates, and the messages of gossip carry the mixing too.
   const double turns = has_gradients ? 30 : topology.kind() == TopologyKind::gossip ? 10 : 5;
@@ -90,7 +91,7 @@ bool server_has_momentum(const Options& options) {
 // another momentum, and if values hardly wait.
 void fit_momentum_correction(Options& options, bool is_short, bool has_own_loop) {
   const char* const key = "compression.momentum_correction";
-  if (options.text("compression.up") != "dgc") return;
+  if (!compresses_with(options, UpdateMethod::dgc)) return;
   if (is_one_step(options)) keep_stored_value(options, key);
   if (corrects_client_momentum(options)) return;
   const bool overshoots = !is_one_step(options) || has_momentum(options) || server_has_momentum(options) ||
@@ -100,7 +101,7 @@ void fit_momentum_correction(Options& options, bool is_short, bool has_own_loop)
 
 void fit_one_bit(Options& options) {
   const char *const block = "compression.one_bit.block", *const scales = "compression.one_bit.scales";
-  if (options.text("compression.up") != "one_bit") return;
+  if (!compresses_with(options, UpdateMethod::one_bit)) return;
   const bool has_gradients = compresses_gradients(options) || is_one_step(options);
   const bool has_no_block = is_open(options, block);
   choose_rule(options, scales, "matrix", has_gradients && has_no_block);
@@ -116,7 +117,7 @@ void fit_min_size(Options& options) {
 
 void fit_all_reduce(Options& options) {
   const char* const key = "compression.all_reduce";
-  if (options.text("compression.up") != "none" && !is_pipelined(options) && is_open(options, key))
+  if (has_update_compressor(options) && !is_pipelined(options) && is_open(options, key))
     options.set_default(key, "fitted");
 }
 

@@ -11,6 +11,7 @@
 #include "core/settings/gradient_exchange.h"
 #include "core/settings/kept_momentum.h"
 #include "core/settings/pruning_plan.h"
+#include "core/settings/run_kind.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/notices.h"
 #include "peers/means/gradient_buckets.h"
@@ -30,17 +31,16 @@ void announce_unused_memories(const Options& options) {
     if (options.chosen(key) && value != "auto" && value != "off" && value != "false" && value != "0")
       log_warning(with_value(options, key) + ": not used, since " + reason);
   };
-  if (method == "none") {
-    const std::string reason = options.text("topology.name") == "gossip"
-                                   ? "gossip compresses no updates"
-                                   : with_value(options, "compression.up");
+  if (!has_update_compressor(options)) {
+    const std::string reason =
+        is_gossip_run(options) ? "gossip compresses no updates" : with_value(options, "compression.up");
     for (const char* key : kMomentumKeys) announce(key, reason);
     if (!sends_differences(options)) announce("compression.error_feedback", reason);
   } else if (corrects_client_momentum(options)) {
     for (const char* key : {"compression.momentum", "compression.nesterov", "compression.local_clip"})
       announce(key, "dgc corrects " + with_value(options, "client.momentum"));
   } else if (options.text(kMomentumKeys[0]) != "on" &&
-             (method == "auto" || !memories_of(method, options).momentum)) {
+             (compresses_with(options, UpdateMethod::automatic) || !memories_of(method, options).momentum)) {
     for (const char* key : kMomentumKeys) announce(key, "compression.momentum_correction is not on");
   }
 }
@@ -53,7 +53,7 @@ MeanForm form_of_run(const Options& options, const ParameterLayout& layout, cons
 
 void announce_fitted_dgc(const Options& options, const ParameterLayout& layout) {
   const char* const key = "compression.dgc.density";
-  const bool is_for_updates = options.text("compression.up") == "dgc";
+  const bool is_for_updates = compresses_with(options, UpdateMethod::dgc);
   if ((!is_for_updates && options.text("compression.down") != "dgc") || options.given(key)) return;
   const bool is_fitted = options.raw(key) != options.schema().find(key)->default_value;
   std::string line = std::string(is_fitted ? "dgc fits the length of the run: " : "dgc as in its paper: ") +
@@ -70,7 +70,7 @@ void announce_short_dgc(const Options& options) {
   const std::int64_t messages = options.integer("run.rounds") *
                                 (compresses_gradients(options) ? options.integer("client.local_steps") : 1);
   if (messages == 0) return;  // the steps of epochs depend on the data
-  if (options.text("compression.up") == "dgc" && options.chosen(key) && !options.flag("run.resume") &&
+  if (compresses_with(options, UpdateMethod::dgc) && options.chosen(key) && !options.flag("run.resume") &&
       options.real(key) * static_cast<double>(messages) < 1 && options.real(key) < 0.25)
     log_warning(with_value(options, key) + ": too low for " + with_value(options, "run.rounds") +
                 ", so a deep network loses much accuracy; leave it out, and it fits the run");
@@ -78,15 +78,16 @@ void announce_short_dgc(const Options& options) {
 
 void announce_dgc_momentum(const Options& options) {
   if (corrects_client_momentum(options)) return;
-  if (options.text("compression.up") == "dgc" && !memories_of("dgc", options).momentum) return;
+  if (compresses_with(options, UpdateMethod::dgc) && !memories_of("dgc", options).momentum) return;
   const char* const key = "compression.momentum_correction";
   const bool is_stored_default = options.flag("run.resume") && options.text(key) == "auto";
   if (asks_for_momentum_correction(options) && !is_stored_default && keeps_momentum(options) &&
       options.text("client.optimizer") == "sgd")
     log_warning(with_value(options, key) + ": comes on top of the kept " +
                 with_value(options, "client.momentum") + ", which overshoots; leave one of them out");
-  if (options.text("compression.up") != "dgc" || options.text("compression.momentum_correction") != "auto" ||
-      is_one_step(options) || compresses_gradients(options))
+  if (!compresses_with(options, UpdateMethod::dgc) ||
+      options.text("compression.momentum_correction") != "auto" || is_one_step(options) ||
+      compresses_gradients(options))
     return;
   log_warning(
       "compression.momentum_correction = auto: dgc puts momentum on updates of many local steps, which "
@@ -94,7 +95,7 @@ void announce_dgc_momentum(const Options& options) {
 }
 
 void announce_compressed_gossip(const Options& options) {
-  if (options.text("topology.name") != "gossip" || options.text("compression.down") == "none") return;
+  if (!is_gossip_run(options) || options.text("compression.down") == "none") return;
   if (options.given("compression.up"))
     log_info("gossip sends models, so its compression is " + with_value(options, "compression.down"));
   const char* const step = "topology.gossip.consensus_step";
@@ -151,15 +152,15 @@ bool is_one_step(const Options& options) {
 }
 
 bool asks_for_momentum_correction(const Options& options) {
-  const std::string &method = options.text("compression.up"), &choice = options.text(kMomentumKeys[0]);
-  if (method == "none" || options.text("topology.name") == "gossip") return false;
+  const std::string& choice = options.text(kMomentumKeys[0]);
+  if (!has_update_compressor(options) || is_gossip_run(options)) return false;
   if (choice != "auto") return choice == "on";
-  return method == "dgc" &&
+  return compresses_with(options, UpdateMethod::dgc) &&
          std::ranges::any_of(kMomentumKeys, [&](const char* key) { return options.given(key); });
 }
 
 bool has_consensus_step(const Options& options) {
-  return options.text("topology.name") == "gossip" && options.text("topology.gossip.method") == "d_psgd" &&
+  return is_gossip_run(options) && options.text("topology.gossip.method") == "d_psgd" &&
          sends_differences(options);
 }
 
@@ -175,7 +176,7 @@ void announce_uncompressed(const Options& options, const ParameterLayout& layout
   announce_fitted_dgc(options, layout);
   const TensorWays ways(options);
   const auto is_compressed = [&](const TensorSpec& spec) { return ways.of(spec) == TensorWay::compressed; };
-  if (options.text("compression.up") == "none") return;
+  if (!has_update_compressor(options)) return;
   if (std::ranges::any_of(layout.tensors(), is_compressed))
     return announce_costly_all_reduce(options, layout, has_own_loop);
   log_warning("compression.up = " + options.text("compression.up") +

@@ -4,6 +4,7 @@
 
 #include "comms/topologies/topology.h"
 #include "core/logging.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/split_learning.h"
 #include "core/text.h"
 #include "engine/rules/notices.h"
@@ -26,11 +27,9 @@ bool can_be_emulated(const std::string& key, bool among_peers) {
 }  // namespace
 
 void announce_real_devices(const Options& options) {
-  const std::string& topology = options.text("topology.name");
-  const bool among_peers = kind_of_topology(topology) != TopologyKind::server;
+  const bool among_peers = kind_of_topology(options.text("topology.name")) != TopologyKind::server;
   const bool is_cut = is_pipelined(options) || is_split_learning(options);
-  const bool may_emulate = !is_cut && options.text("privacy.mechanism") == "none" &&
-                           options.text("privacy.secure_aggregation") == "none";
+  const bool may_emulate = !is_cut && !is_private_run(options) && !has_secure_aggregation(options);
   std::vector<std::string> possible, impossible;
   for (const OptionSpec& spec : options.schema().specs()) {
     if (describes_simulated_devices(options, spec.key) && options.changed(spec.key))
@@ -38,7 +37,8 @@ void announce_real_devices(const Options& options) {
   }
   if (options.flag("devices.emulated")) {
     if (impossible.empty() && among_peers) impossible.emplace_back("the links between peers");
-    if (impossible.empty() && topology == "tree") impossible.emplace_back("the links above aggregators");
+    if (impossible.empty() && has_aggregator_tree(options))
+      impossible.emplace_back("the links above aggregators");
     if (!impossible.empty())
       log_warning("devices.emulated = true: does not emulate " + joined(impossible) +
                   ", so the run may be faster than its simulation");

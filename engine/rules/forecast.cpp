@@ -6,6 +6,7 @@
 #include "compression/trial.h"
 #include "core/cohort/cohort_size.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/run_kind.h"
 #include "engine/rules/configuration_checks.h"
 #include "privacy/noise_shares.h"
 #include "server/run_privacy.h"
@@ -25,7 +26,7 @@ constexpr std::size_t kFewWeights = 1000;
 // The updates that reach the model in one of run.rounds, at most.
 double averaged_updates(const Options& options) {
   const std::string& mode = options.text("sync.mode");
-  if (options.text("topology.name") != "parameter_server")
+  if (!has_parameter_server(options))
     return static_cast<double>(options.integer("data.clients")) *
            static_cast<double>(counting_plan(options).releases_a_round);
   if (mode == "async") return 1;
@@ -43,7 +44,7 @@ double affordable_rounds(const Options& options, const PrivacyPlan& plan) {
 
 // How decoding scales the signal (gain) and the clients' noise (norm). With error feedback both arrive whole.
 CompressionTrial effect_of_compression(const Options& options, const PrivacyPlan& plan) {
-  if (options.text("compression.up") == "none" || keeps_state(options)) return {};
+  if (!has_update_compressor(options) || keeps_state(options)) return {};
   const ParameterLayout any_model({{"weight", {1}, 0, 0, TensorRole::parameter}});
   const CompressorTraits traits = up_compressors().make(options, any_model)->traits();
   if (!traits.linear && !traits.unbiased) return {};

@@ -6,6 +6,7 @@
 #include "core/cohort/cohort_size.h"
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/run_kind.h"
 #include "core/text.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
@@ -33,7 +34,7 @@ std::vector<ForecastAdvice> possible_changes(const Options& options, const Param
   const PrivacyPlan plan = privacy_plan(options);
   const std::string epsilon = plan.target_epsilon ? "" : "changes epsilon";
   std::vector<ForecastAdvice> changes{{}};
-  if (options.text("compression.up") != "none") changes.push_back({{{"compression.up", "none"}}});
+  if (has_update_compressor(options)) changes.push_back({{{"compression.up", "none"}}});
   const std::int64_t clients = options.integer("data.clients"), cohort = cohort_size(options);
   if (cohort < clients) {
     // A round should stay affordable among millions of clients.

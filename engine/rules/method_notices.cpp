@@ -13,6 +13,7 @@
 #include "core/settings/added_methods.h"
 #include "core/settings/kept_momentum.h"
 #include "core/settings/line_search.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 #include "core/text.h"
 #include "engine/rules/configuration_checks.h"
@@ -32,7 +33,7 @@ std::optional<std::string> too_sparse_by(const Options& options) {
   const double cut = trims ? options.real("server.trimmed_mean.share") : 0.5;
   if (cut == 0) return std::nullopt;
   if (options.text("topology.tree.filter") != "none") return "topology.tree.filter";
-  if (options.text("compression.up") != "none" &&
+  if (has_update_compressor(options) &&
       try_compressor(options, up_compressors(), options.integer("run.rounds")).values <= cut)
     return "compression.up";
   return std::nullopt;
@@ -89,8 +90,7 @@ void announce_cosine(const Options& options) {
 void announce_cohort(const Options& options) {
   const std::int64_t clients = options.integer("data.clients");
   if (clients < 2 || cohort_size(options) > 1 || options.given("cohort.fraction") ||
-      options.changed("cohort.size") || !in_lockstep(options) ||
-      options.text("topology.name") != "parameter_server")
+      options.changed("cohort.size") || !in_lockstep(options) || !has_parameter_server(options))
     return;
   log_warning(with_value(options, "cohort.fraction") + ": each round trains only 1 of the " +
               std::to_string(clients) + " clients; cohort.fraction = 1 takes all of them");
@@ -103,7 +103,7 @@ std::vector<std::string> suspects(const Options& options, Round rounds) {
   const auto suspect = [&](const char* key, bool likely) {
     if (likely && std::ranges::find(keys, key) == keys.end()) keys.emplace_back(key);
   };
-  const bool is_private = options.text("privacy.mechanism") != "none";
+  const bool is_private = is_private_run(options);
   suspect("server.aggregator", options.text("attack.name") != "none" || too_sparse_by(options));
   suspect("privacy.target_epsilon", is_private && options.changed("privacy.target_epsilon"));
   suspect("privacy.noise_multiplier", is_private && !options.changed("privacy.target_epsilon"));
@@ -117,7 +117,7 @@ std::vector<std::string> suspects(const Options& options, Round rounds) {
   suspect("algorithm.eamsgd.momentum", options.text("algorithm.name") == "eamsgd");
   suspect("client.momentum", options.real("client.momentum") > 0);
   suspect("server.lr", options.changed("server.lr"));
-  suspect("compression.up", options.text("compression.up") != "none");
+  suspect("compression.up", has_update_compressor(options));
   suspect("compression.down", options.text("compression.down") != "none");
   suspect("run.rounds", rounds < kFewRounds);
   suspect(has_line_search(options) ? "run.rounds" : "client.lr", true);
@@ -215,7 +215,7 @@ void announce_choices(const Options& options) {
     log_warning("client.local_epochs = " + options.raw("client.local_epochs") +
                 ": not used, since client.local_steps = " + options.raw("client.local_steps") +
                 " decides how long a round is");
-  if (options.real("run.target_accuracy") > 0 && options.text("server.evaluate") == "never")
+  if (options.real("run.target_accuracy") > 0 && never_evaluates(options))
     log_warning("run.target_accuracy = " + options.raw("run.target_accuracy") +
                 ": not used, since it is not computed with server.evaluate = never");
   if (options.integer("quantization.warmup_rounds") > options.integer("run.rounds"))
@@ -243,7 +243,7 @@ void announce_choices(const Options& options) {
 void announce_single_batches(Options options, double examples_a_client) {
   const bool is_one_batch =
       examples_a_client > 0 && examples_a_client <= static_cast<double>(options.integer("client.batch_size"));
-  const bool has_lots = options.text("privacy.mechanism") != "none" && !is_momentum_secret(options);
+  const bool has_lots = is_private_run(options) && !is_momentum_secret(options);
   if (!is_one_batch || has_lots || is_one_step(options)) return;
   options.set("client.batch_size", "0");
   if (is_one_step(options)) announce_reset_optimizers(options);

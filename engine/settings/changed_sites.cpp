@@ -6,6 +6,7 @@
 #include "core/logging.h"
 #include "core/resumed_folder.h"
 #include "core/settings/pooled_data.h"
+#include "core/settings/run_kind.h"
 #include "engine/rules/configuration_checks.h"
 
 namespace gossamer {
@@ -14,7 +15,7 @@ namespace {
 bool can_regroup_peers(const Options& options) {
   const TopologyKind kind = kind_of_topology(options.text("topology.name"));
   return kind != TopologyKind::server && kind != TopologyKind::gossip && options.given("data.clients") &&
-         options.text("privacy.mechanism") == "none" && options.integer("topology.min_peers") == 0 &&
+         !is_private_run(options) && options.integer("topology.min_peers") == 0 &&
          options.integer("pipeline.stages") == 1 && !options.flag("server.tensors_only");
 }
 

@@ -11,6 +11,7 @@
 #include "core/settings/added_methods.h"
 #include "core/settings/kept_momentum.h"
 #include "core/settings/pooled_data.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
@@ -27,10 +28,10 @@ namespace {
 
 // Means and deviations are taken without noise, so only of examples that are protected together.
 void check_measured(const Options& options, RunsIn place) {
-  if (options.text("privacy.mechanism") == "none") return;
+  if (!is_private_run(options)) return;
   const bool one_site = options.flag("data.own") && place != RunsIn::simulation && place != RunsIn::mpi &&
                         !has_pooled_data(options);
-  if (one_site && options.text("privacy.placement") != "example") return;
+  if (one_site && !has_example_noise(options)) return;
   const std::string why =
       "without noise, of examples that privacy.placement = " + options.text("privacy.placement") +
       " protects from one another; ";
@@ -107,8 +108,7 @@ void leave_room_for_backups(Options& options) {
                      clients = options.integer("data.clients");
   if (backups > 0 && backups < clients && options.changed("cohort.fraction") &&
       options.real("cohort.fraction") == 1 && options.integer("cohort.size") == 0 &&
-      options.text("topology.name") == "parameter_server" && !is_pipelined(options) &&
-      !needs_every_update(options))
+      has_parameter_server(options) && !is_pipelined(options) && !needs_every_update(options))
     options.set("cohort.size", std::to_string(clients - backups));
 }
 
@@ -147,7 +147,7 @@ AlgorithmTraits apply_presets(Options& options) {
   options.preset("devices.partial_work", traits.keeps_partial_work ? "keep" : "drop",
                  with_value(options, "algorithm.name"));
   set_adaptive_rate(options, 1);
-  if (options.text("topology.name") == "gossip" && !in_lockstep(options))
+  if (is_gossip_run(options) && !in_lockstep(options))
     options.set_default("topology.gossip.method", "pairwise");
   return traits;
 }
@@ -168,7 +168,7 @@ void check_all(Options& options, const AlgorithmTraits& traits, RunsIn place, do
     check_feature(options, "pipeline");  // before advice that pipelines cannot follow
   check_training(options, rules_of_algorithm(options).traits);
   check_optimizers(options);
-  if (options.text("topology.name") != "parameter_server" && !in_lockstep(options)) {
+  if (!has_parameter_server(options) && !in_lockstep(options)) {
     // Likewise before the advice to use ssp or gossip.
     if (is_pipelined(options)) check_feature(options, "pipeline_ring");
     if (options.integer("topology.min_peers") > 0) check_feature(options, "elastic_peers");
@@ -231,7 +231,7 @@ void resolve_plain(Options& options, RunsIn place, double examples_a_client) {
   check_given_settings(options, place);
   check_features(options, Checked::before_presets);
   const AlgorithmTraits traits = apply_presets(options);
-  if (options.text("topology.name") != "gossip" || options.text("compression.up") == "none")
+  if (!is_gossip_run(options) || !has_update_compressor(options))
     return check_all(options, traits, place, examples_a_client);
   check_feature(options, "gossip_with_compressed_updates");
   compress_models_for_updates(options);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/settings/not_covered.h"
+#include "core/settings/run_kind.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
 #include "engine/settings/configuration.h"
@@ -27,7 +28,7 @@ void check_foreign_loop(const Options& options, ForeignLoop loop) {
   const bool at_server = loop.side != ForeignLoop::Side::client;
   const bool simulates = loop.side == ForeignLoop::Side::simulation;
   check_feature(options, "foreign_loop");
-  if (options.text("privacy.placement") == "example") check_feature(options, "foreign_loop_with_dp_sgd");
+  if (has_example_noise(options)) check_feature(options, "foreign_loop_with_dp_sgd");
   if (!simulates) check_feature(options, "foreign_loop_in_fleet");  // simulated peers ask the loop too
   if (kind_of_topology(options.text("topology.name")) != TopologyKind::server)
     check_feature(options, "foreign_loop_among_peers");
@@ -48,7 +49,7 @@ void resolve_for_loop(Options& options, RunsIn place, bool evaluates) {
   if (!options.given("data.own")) options.set("data.own", "true");
   if (!options.given("server.evaluate") && !evaluates) options.set("server.evaluate", "never");
   check_foreign_loop(options, loop);  // before the general rules, whose advice would be for built-in models
-  const bool has_lots = options.text("privacy.placement") == "example";
+  const bool has_lots = has_example_noise(options);
   for (const std::string key : {"privacy.sampling_rate", "privacy.lot_size"}) {
     if (has_lots && options.real(key) == 0)
       refuse(
@@ -62,8 +63,7 @@ void resolve_for_loop(Options& options, RunsIn place, bool evaluates) {
 }
 
 void list_loop_promises(Options& options) {
-  for (const char* promise : kLoopPromises)
-    set_not_covered(options, promise, options.text("privacy.placement") == "example");
+  for (const char* promise : kLoopPromises) set_not_covered(options, promise, has_example_noise(options));
 }
 
 std::vector<std::string> advisory_keys(const Options& options) {

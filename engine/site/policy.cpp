@@ -7,10 +7,10 @@
 #include "core/cohort/cohort_size.h"
 #include "core/ini.h"
 #include "core/metrics/spent_epsilons.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/strategy_rules.h"
 #include "core/text.h"
 #include "engine/fleet/security.h"
-#include "privacy/secure_sum/settings.h"
 #include "server/phases/evaluation.h"
 #include "server/run_privacy.h"
 
@@ -113,13 +113,12 @@ SitePolicy SitePolicy::of(const Options& site) {
 std::string SitePolicy::first_text(const Options& site) {
   Options rules(policy_schema());
   rules.set_default("servers", public_key_of_server(site));
-  const std::string& placement = site.text("privacy.placement");
   const bool has_record = !site.given("site.record") || site.changed("site.record");
-  if (site.changed("privacy.target_epsilon") && (placement == "example" || placement == "client") &&
+  if (site.changed("privacy.target_epsilon") && (has_example_noise(site) || has_client_noise(site)) &&
       has_record) {
     rules.set("epsilon", site.raw("privacy.target_epsilon"));
     rules.set("delta", site.raw("privacy.delta"));
-    rules.set("protects", placement);
+    rules.set("protects", site.text("privacy.placement"));
   }
   std::string text =
       "# This site's rules. Remove the # before a rule to apply it; all others allow everything.\n";
@@ -161,7 +160,7 @@ void SitePolicy::check_run(const Options& run, const std::string& id, const Used
   if (evaluating_clients(run) < least_cohort)
     throw PolicyRefusal("least_cohort", "an evaluation asks only " + std::to_string(evaluating_clients(run)));
   // Secure sums have their own limit, which Site::admit() sets.
-  if (least_cohort > 1 && !secure_sum::is_chosen(run) &&
+  if (least_cohort > 1 && !has_secure_aggregation(run) &&
       (run.integer("cohort.min_size") < least_cohort || run.text("sync.mode") != "bsp" ||
        strategy_plans(run)))
     throw PolicyRefusal(
@@ -169,7 +168,7 @@ void SitePolicy::check_run(const Options& run, const std::string& id, const Used
         "it needs secure aggregation, or sync.mode = bsp with cohort.min_size = " +
             std::to_string(least_cohort) +
             " and without a strategy's plan; cohort.wait_for = each then keeps the wait for each site");
-  if (secure_sums && !secure_sum::is_chosen(run))
+  if (secure_sums && !has_secure_aggregation(run))
     throw PolicyRefusal("secure_sums", "the server reads each update");
   if (epsilon) check_budget(*this, run, id, spent);
 }

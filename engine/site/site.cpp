@@ -7,6 +7,7 @@
 #include "comms/zmq_transport.h"
 #include "core/logging.h"
 #include "core/metrics/spent_epsilons.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/split_learning.h"
 #include "core/tensors/narrow_form.h"
 #include "core/text.h"
@@ -18,7 +19,6 @@
 #include "engine/site/notices.h"
 #include "engine/site/site_privacy.h"
 #include "pipeline/plan.h"
-#include "privacy/secure_sum/settings.h"
 
 namespace gossamer {
 namespace {
@@ -47,10 +47,10 @@ void check_site_settings(const Options& options, const RunDescription& run) {
   if (!own.empty() && (is_pipelined(options) || is_split_learning(options)))
     throw ConfigError(own +
                       ": does not cover pipelines and split learning, so this site stays out of the run");
-  if (!own.empty() && topology != "parameter_server" && topology != "tree")
+  if (!own.empty() && !has_root_server(options))
     throw ConfigError(own + ": does not cover the connections between peers of topology.name = " + topology);
   if (options.text("site.record").empty()) return;
-  if (topology == "tree" || options.integer("server.shards") > 1)
+  if (has_aggregator_tree(options) || options.integer("server.shards") > 1)
     throw ConfigError(own +
                       ": needs a single server, which keeps its signatures; this run has a tree or shards");
   if (id_in(run, kRunIdKey).empty()) throw ConfigError(own + ": this server keeps no signatures");
@@ -64,7 +64,7 @@ std::string id_in(const RunDescription& run, const char* key) {
 }
 
 bool may_report_doubts(const Options& options) {
-  return options.text("privacy.mechanism") == "none" && !secure_sum::is_chosen(options);
+  return !is_private_run(options) && !has_secure_aggregation(options);
 }
 
 Site::Site(Options given, Use use) : given_(std::move(given)), use_(use), policy_(SitePolicy::of(given_)) {
@@ -152,8 +152,7 @@ void Site::admit(Options& options, const RunDescription& run, const SiteData& da
     refuse(id, refusal);
     throw;
   }
-  if (policy_.least_cohort > options.integer("privacy.least_cohort") &&
-      options.text("privacy.secure_aggregation") != "none")
+  if (policy_.least_cohort > options.integer("privacy.least_cohort") && has_secure_aggregation(options))
     options.set("privacy.least_cohort", std::to_string(policy_.least_cohort));
   if (use_ == Use::trial) return;
   id_ = id;

@@ -8,8 +8,8 @@
 #include "core/error.h"
 #include "core/settings/key_scope.h"
 #include "core/settings/not_covered.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/split_learning.h"
-#include "privacy/secure_sum/settings.h"
 
 namespace gossamer {
 namespace {
@@ -39,23 +39,23 @@ std::string own_key_of_sums(const Options& given) {
 }
 
 std::string accepted_noise(const Options& options) {
-  const std::string& placement = options.text("privacy.placement");
-  if (options.text("privacy.mechanism") == "none" || options.real("privacy.noise_multiplier") == 0)
+  if (!is_private_run(options) || options.real("privacy.noise_multiplier") == 0)
     return std::string("none; this client's ") + (is_split_learning(options) ? "activations and " : "") +
            "updates leave it without noise";
   if (options.integer("privacy.insecure_seed") >= 0)
     return "none; the noise follows from privacy.insecure_seed";
   const std::string unit = is_split_learning(options)   ? "each example's features, and not its label"
-                           : placement == "example"     ? "each example, by noise added here"
-                           : placement == "client"      ? "this client's data as a whole, by noise added here"
-                           : placement == "distributed" ? "this client's data as a whole, by noise that the "
-                                                          "cohort adds together"
-                                                        : "this client's data as a whole, by noise that the "
-                                                          "server is trusted to add";
+                           : has_example_noise(options) ? "each example, by noise added here"
+                           : has_client_noise(options)  ? "this client's data as a whole, by noise added here"
+                           : has_distributed_noise(options)
+                               ? "this client's data as a whole, by noise that the "
+                                 "cohort adds together"
+                               : "this client's data as a whole, by noise that the "
+                                 "server is trusted to add";
   const std::string epsilon = std::isinf(options.real("privacy.target_epsilon"))
                                   ? "epsilon without a limit (no privacy.target_epsilon)"
                                   : "epsilon at most " + options.raw("privacy.target_epsilon");
-  const bool forgets = placement != "central" && !std::isinf(options.real("privacy.target_epsilon")) &&
+  const bool forgets = !has_central_noise(options) && !std::isinf(options.real("privacy.target_epsilon")) &&
                        (options.text("client.state_dir").empty() || options.integer("client.id") < 0);
   return epsilon + " at delta " + options.raw("privacy.delta") + " for " + unit + " (" +
          options.text("privacy.mechanism") + ", noise multiplier " + options.raw("privacy.noise_multiplier") +
@@ -72,8 +72,7 @@ std::string accepted_sums(const Options& options) {
                            " clients (" + options.text("privacy.secure_aggregation") + "), ";
   if (options.text("security.roster").empty())
     return sums + "against a curious server only, since security.roster is not set";
-  const bool has_record = options.text("privacy.secure_aggregation") == "bonawitz" ||
-                          options.text("privacy.placement") == "distributed";
+  const bool has_record = uses_bonawitz(options) || has_distributed_noise(options);
   return sums +
          (has_record && options.text("client.state_dir").empty()
               ? "against a lying server until this process restarts, since client.state_dir is not set"
@@ -94,22 +93,21 @@ void check_site_privacy(const Options& given, const Options& adopted) {
     needs_consent(spec.key, spec.key.starts_with("attack."), "an attack spoils updates on purpose");
   const std::string weakens = "that weakens the privacy that is set here";
   const std::string own_key = own_key_of_sums(given);
-  if (!own_key.empty() && !secure_sum::is_chosen(adopted))
+  if (!own_key.empty() && !has_secure_aggregation(adopted))
     throw ConfigError("privacy.secure_aggregation = none at the server, and this site has set " + own_key +
                       "; the site enforces that, so agree on it with the server's operator");
-  const bool is_distributed = adopted.text("privacy.placement") == "distributed";
+  const bool is_distributed = has_distributed_noise(adopted);
   if (!own_key.empty() || (is_distributed && has_set_noise(given))) {
     needs_consent("privacy.colluding", adopted.real("privacy.colluding") < given.real("privacy.colluding"),
                   weakens);
     needs_consent("privacy.lost", adopted.real("privacy.lost") > given.real("privacy.lost"), weakens);
   }
   if (!has_set_noise(given)) return;
-  if (adopted.text("privacy.mechanism") == "none")
+  if (!is_private_run(adopted))
     throw ConfigError(
         "privacy.mechanism = none at the server, and this site has privacy settings; it enforces them, so "
         "agree on them with the server's operator");
-  needs_consent("privacy.placement", is_distributed || adopted.text("privacy.placement") == "central",
-                weakens);
+  needs_consent("privacy.placement", is_distributed || has_central_noise(adopted), weakens);
   needs_consent("privacy.noise_multiplier", adopted.real("privacy.noise_multiplier") == 0, weakens);
   needs_consent("privacy.delta", adopted.real("privacy.delta") > given.real("privacy.delta"), weakens);
   needs_consent("split.cut", is_split_learning(adopted), "labels would leave this site without noise");
@@ -122,8 +120,8 @@ void check_site_privacy(const Options& given, const Options& adopted) {
 
 std::string accepted_guarantee(const Options& options) {
   const std::string start = "accepted privacy: ";
-  if (!secure_sum::is_chosen(options)) return start + accepted_noise(options);
-  const bool is_private = options.text("privacy.mechanism") != "none";
+  if (!has_secure_aggregation(options)) return start + accepted_noise(options);
+  const bool is_private = is_private_run(options);
   return start + accepted_sums(options) + (is_private ? "; noise: " + accepted_noise(options) : "; no noise");
 }
 

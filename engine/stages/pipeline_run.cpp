@@ -9,6 +9,7 @@
 #include "core/ini.h"
 #include "core/logging.h"
 #include "core/settings/kept_momentum.h"
+#include "core/settings/run_kind.h"
 #include "engine/coordinators.h"
 #include "pipeline/pipeline_server.h"
 #include "pipeline/resident_model.h"
@@ -21,7 +22,7 @@ namespace {
 // Whether other cuts give another model. Then they must not depend on a measurement.
 bool do_cuts_matter(const Options& options, const PipelinePlan& plan) {
   return plan.schedule == Schedule::pipedream || plan.compresses || !options.text("model.file").empty() ||
-         options.text("compression.up") != "none" || (plan.has_ring() && plan.pipelines > 2);
+         has_update_compressor(options) || (plan.has_ring() && plan.pipelines > 2);
 }
 
 // `machine`: null in virtual time.

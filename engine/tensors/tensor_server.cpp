@@ -9,6 +9,7 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/settings/not_covered.h"
+#include "core/settings/run_kind.h"
 #include "engine/rules/forecast.h"
 #include "engine/rules/notices.h"
 #include "engine/settings/configuration.h"
@@ -89,7 +90,7 @@ void set_up_tensor_server(RunSetup& setup, RunsIn place) {
   const Options given = options;
   const auto settle = [&](Options& any) { resolve_for_loop(any, place, static_cast<bool>(setup.evaluate)); };
   settle(options);
-  if (options.real("run.target_accuracy") > 0 && options.text("server.evaluate") == "never")
+  if (options.real("run.target_accuracy") > 0 && never_evaluates(options))
     throw ConfigError("run.target_accuracy = " + options.raw("run.target_accuracy") +
                       ": it is not computed with server.evaluate = never; use server.evaluate = clients");
 

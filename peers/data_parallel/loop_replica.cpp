@@ -10,6 +10,7 @@
 #include "compression/compressor.h"
 #include "core/checksum.h"
 #include "core/error.h"
+#include "core/settings/run_kind.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -51,7 +52,7 @@ std::size_t floats_for(std::size_t bytes) { return (bytes + sizeof(float) - 1) /
 
 LoopReplica::LoopReplica(const Options& options, bool is_local, const Model& model)
     : is_local_(is_local),
-      is_plain_(options.text("compression.up") == "none" && !keeps_state(options)),
+      is_plain_(!has_update_compressor(options) && !keeps_state(options)),
       declared_(model.data.size()),
       layout_(layout_of_sums(model.tensors, is_local_)),
       first_anchored_(is_local_ ? 0 : layout_.parameter_count()),

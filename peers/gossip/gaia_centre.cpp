@@ -3,12 +3,13 @@
 #include <algorithm>
 #include <string>
 
+#include "core/settings/run_kind.h"
 #include "server/filters/methods.h"
 
 namespace gossamer {
 
 bool peers_are_centres(const Options& options) {
-  return options.text("topology.name") == "gossip" && options.text("topology.gossip.method") == "gaia";
+  return is_gossip_run(options) && options.text("topology.gossip.method") == "gaia";
 }
 
 GaiaCentre::GaiaCentre(const Options& options, const ParameterLayout& layout, ClientId self)

@@ -13,6 +13,7 @@
 #include "core/error.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/gradient_exchange.h"
+#include "core/settings/run_kind.h"
 #include "peers/means/payload_mean.h"
 #include "peers/means/shared_scaler_mean.h"
 #include "peers/means/stripes.h"
@@ -50,17 +51,18 @@ bool can_take(MeanForm form, const Options& options, const Topology& topology, c
 // values withstand that, unless noise makes all values large.
 bool error_grows_by_hop(const Options& options) {
   if (keeps_state(options)) return false;
-  const std::string& method = options.text("compression.up");
-  const auto bits = [&] { return std::stoi(options.text("compression." + method + ".bits")); };
-  if (method == "random_k" || method == "random_mask" || method == "low_rank") return true;
-  if (method == "sketched") return bits() < 4 || options.real("compression.sketched.density") < 1;
-  bool is_coarse = method == "terngrad" || method == "wangni";
-  if (method == "qsgd") {
+  if (compresses_with(options, UpdateMethod::random_k, UpdateMethod::random_mask, UpdateMethod::low_rank))
+    return true;
+  if (compresses_with(options, UpdateMethod::sketched))
+    return std::stoi(options.text("compression.sketched.bits")) < 4 ||
+           options.real("compression.sketched.density") < 1;
+  bool is_coarse = compresses_with(options, UpdateMethod::terngrad, UpdateMethod::wangni);
+  if (compresses_with(options, UpdateMethod::qsgd)) {
     const bool is_euclidean = options.text("compression.qsgd.norm") == "l2";
     if (is_euclidean && fewest_qsgd_bits(options) == 2) return true;
     is_coarse = fewest_qsgd_bits(options) <= (is_euclidean ? 4 : 2);
   }
-  return is_coarse && options.text("privacy.mechanism") != "none";
+  return is_coarse && is_private_run(options);
 }
 
 CompressedMeanCost cost_in(MeanForm form, const Options& options, const ParameterLayout& layout,
@@ -93,7 +95,7 @@ MeanForm fitted_form(const Options& options, const ParameterLayout& layout, cons
     return static_cast<double>(expected_bytes_of_mean(options, layout, topology, world_size, form));
   };
   const double plain = bytes(MeanForm::plain), gathered = bytes(MeanForm::gather);
-  const bool is_sparse = options.text("compression.up") == "dgc" || options.text("compression.up") == "top_k";
+  const bool is_sparse = compresses_with(options, UpdateMethod::dgc, UpdateMethod::top_k);
   MeanForm form = MeanForm::gather;
   if (can_share_factors(options) && (is_sync_sgd(options) || gathered > kMostShareBesideHops * plain)) {
     form = MeanForm::shared_factors;

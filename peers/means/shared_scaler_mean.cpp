@@ -11,6 +11,7 @@
 #include "compression/ternary.h"
 #include "compression/whole_numbers.h"
 #include "core/checksum.h"
+#include "core/settings/run_kind.h"
 
 namespace gossamer {
 namespace {
@@ -46,7 +47,7 @@ std::size_t chunk_bytes(std::size_t numbers, std::size_t floats, Summands summan
 }  // namespace
 
 bool can_share_scalers(const Options& options, const ParameterLayout& layout, int world_size) {
-  return options.text("compression.up") == "terngrad" &&
+  return compresses_with(options, UpdateMethod::terngrad) &&
          up_compressors().make(options, layout)->state_floats() == 0 && world_size <= WholeNumbers::kMost;
 }
 

@@ -7,6 +7,7 @@
 #include "client/trainers/compressed/gradient_parts.h"
 #include "compression/matrix.h"
 #include "compression/one_bit_matrix.h"
+#include "core/settings/run_kind.h"
 
 namespace gossamer {
 namespace {
@@ -16,8 +17,8 @@ constexpr std::size_t kLeastStripeFloats = 2048;
 constexpr std::size_t kUnitFloats = 512, kUnitRows = 32;
 
 bool compresses_matrices(const Options& options) {
-  const std::string& method = options.text("compression.up");
-  return method == "powersgd" || method == "low_rank" || (method == "one_bit" && has_matrix_scales(options));
+  return compresses_with(options, UpdateMethod::powersgd, UpdateMethod::low_rank) ||
+         (compresses_with(options, UpdateMethod::one_bit) && has_matrix_scales(options));
 }
 
 }  // namespace

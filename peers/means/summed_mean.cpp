@@ -14,6 +14,7 @@
 #include "compression/powersgd_steps.h"
 #include "compression/tensor_ways.h"
 #include "core/checksum.h"
+#include "core/settings/run_kind.h"
 
 namespace gossamer {
 namespace {
@@ -218,7 +219,7 @@ class SummedMean final : public CompressedMean {
 }  // namespace
 
 bool can_share_factors(const Options& options) {
-  return options.text("compression.up") == "powersgd" && !memories_of("powersgd", options).momentum;
+  return compresses_with(options, UpdateMethod::powersgd) && !memories_of("powersgd", options).momentum;
 }
 
 std::unique_ptr<CompressedMean> make_summed_mean(const Options& options, const ParameterLayout& layout,

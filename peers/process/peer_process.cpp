@@ -12,6 +12,7 @@
 #include "core/logging.h"
 #include "core/metrics/emulation_note.h"
 #include "core/settings/agreed_digest.h"
+#include "core/settings/run_kind.h"
 #include "peers/process/peer_process_exchange.h"
 
 namespace gossamer {
@@ -28,7 +29,7 @@ constexpr int kBusyStepTurns = 1 << 14;
 
 void sum_over(std::unique_ptr<Link> link, const Options& options, const Topology& topology,
               PeerPlace& place) {
-  if (options.text("compression.up") == "none" || compresses_gradients(options)) {
+  if (!has_update_compressor(options) || compresses_gradients(options)) {
     place.all_reduce = make_all_reduce(topology, std::move(link));
   } else {
     place.messages = std::make_unique<MessageExchange>(std::move(link));

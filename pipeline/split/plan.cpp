@@ -6,6 +6,7 @@
 
 #include "client/models/networks/network_builder.h"
 #include "core/error.h"
+#include "core/settings/run_kind.h"
 #include "pipeline/virtual_stages.h"
 
 namespace gossamer {
@@ -62,7 +63,7 @@ SplitPlan::SplitPlan(const Options& options, const ModelOutline& model, ExampleS
       is_frozen(options.flag("split.frozen")),
       exit_weight(static_cast<float>(options.real("split.exit_weight"))),
       logits(model.blocks.back().output) {
-  if (options.text("privacy.mechanism") != "none" && shape.kind == FeatureKind::tokens && shape.labels > 1)
+  if (is_private_run(options) && shape.kind == FeatureKind::tokens && shape.labels > 1)
     throw ConfigError("split.cut = " + options.text("split.cut") +
                       ": the labels of a text are the text, and the edge would get them without noise; leave "
                       "it out of a private run");

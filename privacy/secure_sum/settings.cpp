@@ -7,6 +7,7 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/settings/pasted_text.h"
+#include "core/settings/run_kind.h"
 #include "privacy/secure_sum/key_files.h"
 
 namespace gossamer::secure_sum {
@@ -69,17 +70,11 @@ SiteRules Settings::rules(std::uint64_t run) const {
   return {run, least_cohort, colluding, lost, least_colluding};
 }
 
-bool is_chosen(const Options& options) {
-  return options.schema().find("privacy.secure_aggregation") != nullptr &&
-         options.text("privacy.secure_aggregation") != "none";
-}
-
 std::optional<Settings> settings_of(const Options& options) {
-  if (!is_chosen(options)) return std::nullopt;
+  if (!has_secure_aggregation(options)) return std::nullopt;
   const auto count = [&](const char* key) { return static_cast<std::uint32_t>(options.integer(key)); };
   const bool is_signed = options.flag("privacy.signed") || !options.text("security.roster").empty();
-  return Settings{.scheme = options.text("privacy.secure_aggregation") == "bonawitz" ? Scheme::bonawitz
-                                                                                     : Scheme::two_servers,
+  return Settings{.scheme = uses_bonawitz(options) ? Scheme::bonawitz : Scheme::two_servers,
                   .threat = is_signed ? Threat::lying : Threat::curious,
                   .colluding = options.real("privacy.colluding"),
                   .least_colluding = count("privacy.least_colluding"),

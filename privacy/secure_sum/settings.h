@@ -7,6 +7,7 @@
 
 #include "core/options.h"
 #include "core/registry.h"
+#include "core/settings/run_kind.h"
 #include "privacy/secure_sum/context.h"
 #include "privacy/secure_sum/roster.h"
 
@@ -30,9 +31,7 @@ struct Settings {
   SiteRules rules(std::uint64_t run) const;
 };
 
-// False also if the schema lacks the keys.
-bool is_chosen(const Options& options);
-// Not set unless is_chosen(). Reads no file.
+// Not set unless has_secure_aggregation(). Reads no file.
 std::optional<Settings> settings_of(const Options& options);
 
 // The file of security.roster; null if the key is not set. Throws FileError.

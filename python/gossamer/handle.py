@@ -17,6 +17,7 @@ from .library import (CDecision, CLots, CMetric, COrder, CRequest, CResult, Fixe
 from .masks import Masks
 from .requests import AGGREGATE, DECLARE, TRAIN, Request, Result
 from .resources import Resource
+from .run_kind import is_private_run
 
 WAIT_MS = 100  # Python handles signals only between calls of the library
 _NO_LOSS, _NO_ACCURACY = 1, 2
@@ -144,7 +145,7 @@ class Handle:
                                   "instead") from None
             raise
         self.__dict__.pop("config", None)  # a server resolves its keys only now
-        if (any(spec.name == "t_" for spec in layout.sent) and self.config["privacy.mechanism"] != "none"
+        if (any(spec.name == "t_" for spec in layout.sent) and is_private_run(self.config)
                 and getattr(model, "learning_rate", None) in ("optimal", "invscaling")):
             log.logger.warning("private clients do not send the estimator's step count t_, so its learning rate "
                                "restarts in each round; use learning_rate='constant' with eta0=work.lr")
@@ -198,7 +199,7 @@ class Handle:
 
     def _warn_of_metrics(self, result: Result) -> None:
         for name, value in result.metrics.items():
-            if not math.isfinite(value) and (not result.arrays or self.config["privacy.mechanism"] == "none"):
+            if not math.isfinite(value) and (not result.arrays or not is_private_run(self.config)):
                 log.warn_once(f"metric {name} = {value} is left out; report a finite number, or None if undefined")
 
     def fail(self, request: int, reason: str) -> None:

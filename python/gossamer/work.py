@@ -20,6 +20,7 @@ from .layout import Array, Layout, widened
 from .log import logger
 from .lots import Lots
 from .requests import EVALUATE, Request, Result, count_of, numbers_of
+from .run_kind import is_compressor, is_private_run
 
 
 class Source(Protocol):
@@ -322,7 +323,7 @@ class Work:
             error.add_note(f"gossamer: in {self}")
         if self.is_answered or os.getpid() != self._process:
             return None
-        if self.config["privacy.mechanism"] == "none" or self._lots:
+        if not is_private_run(self.config) or self._lots:
             self.fail(reason_of(error))
             return None
         logger.error("%s has failed; the run is private, so the server is not told", self, exc_info=error)
@@ -356,7 +357,7 @@ class Work:
     def _since(self, start: object, trained: list[Array]) -> list[Array]:
         layout, config = self._source.layout, self._source.config
         state = self._request.state if "aggregate" in str(config["server.strategy"]) else b""
-        compresses = config["compression.up"] != "none" or config["compression.down"] != "none"
+        compresses = is_compressor(config["compression.up"]) or is_compressor(config["compression.down"])
         may_warn = compresses and (self._request.settings or state) and self._source not in _warned_of_start
         if start is None and not may_warn:
             return trained
@@ -392,7 +393,7 @@ class Work:
             finite = [np.isfinite(widened(one) if spec.type == "bfloat16" else one).all() for one in (first, array)]
             if finite == [True, False]:  # a mask has -inf from the start
                 line = f"tensor {spec.name}: has NaN or an infinity; expected finite numbers"
-                if self.config["privacy.mechanism"] == "none":
+                if not is_private_run(self.config):
                     raise NumberError(line)
                 return logger.warning("%s: %s; the personal tensors stay as they were", self, line)
         self._personal = {spec.name: array.copy() for (spec, _), array in zip(personal, arrays)}

@@ -3,6 +3,7 @@
 #include "comms/codec.h"
 #include "core/logging.h"
 #include "core/settings/emulated_devices.h"
+#include "core/settings/run_kind.h"
 #include "server/keeper/time_book.h"
 
 namespace gossamer {
@@ -15,7 +16,7 @@ ClientActions::ClientActions(const Options& options, Connections& connections, J
       local_(local),
       board_(board),
       run_id_(options.digest()),
-      on_request_(options.text("sync.pull") == "on_request"),
+      on_request_(pulls_on_request(options)),
       tells_time_(emulates_devices(options) && options.real("devices.availability") < 1),
       encoder_(run_id_) {}
 

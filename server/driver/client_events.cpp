@@ -5,6 +5,7 @@
 #include "comms/codec.h"
 #include "core/logging.h"
 #include "core/overloaded.h"
+#include "core/settings/run_kind.h"
 #include "server/admission.h"
 #include "server/keeper/time_book.h"
 
@@ -17,7 +18,7 @@ ClientEvents::ClientEvents(const Options& options, Connections& connections, Jou
       relay_(relay),
       board_(board),
       run_id_(options.digest()),
-      on_request_(options.text("sync.pull") == "on_request") {}
+      on_request_(pulls_on_request(options)) {}
 
 void ClientEvents::registered(ClientId client, const Hello& hello) {
   if (on_request_) connections_.ask(client, 1);

@@ -5,8 +5,8 @@
 
 #include "comms/joining/run_description.h"
 #include "core/logging.h"
+#include "core/settings/run_kind.h"
 #include "privacy/privacy_plan.h"
-#include "privacy/secure_sum/settings.h"
 #include "server/admission.h"
 
 namespace gossamer {
@@ -146,7 +146,7 @@ void Connections::wait_in_lobby(std::int64_t needed, const Lobby::IsHere& is_her
                                 Lobby::Clock::now());
   // Such sites do not tell why they stay away.
   const bool are_silent = !rules_.children.are_aggregators &&
-                          (privacy_plan(options_).is_private() || secure_sum::is_chosen(options_));
+                          (privacy_plan(options_).is_private() || has_secure_aggregation(options_));
   if (line) log_info(*line + (are_silent ? "; if a site cannot join, gossamer check there says why" : ""));
 }
 

@@ -3,18 +3,17 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/settings/run_kind.h"
 #include "core/settings/split_learning.h"
 #include "core/settings/sync_kind.h"
-#include "privacy/secure_sum/settings.h"
 
 namespace gossamer {
 
 bool avoids_stalled_ranks(const Options& options) {
   const bool has_spare_clients = has_unbounded_staleness(options) || ends_rounds_early(options);
   // Epsilon and the thresholds of secure sums rest on how clients are drawn.
-  return has_spare_clients && options.text("topology.name") == "parameter_server" &&
-         options.text("privacy.mechanism") == "none" && !secure_sum::is_chosen(options) &&
-         !is_split_learning(options);
+  return has_spare_clients && has_parameter_server(options) && !is_private_run(options) &&
+         !has_secure_aggregation(options) && !is_split_learning(options);
 }
 
 void StallWatch::updated(ClientId client, Seconds now) {

@@ -16,6 +16,7 @@
 #include "core/checksum.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/settings/run_kind.h"
 #include "server/edge_aggregator.h"
 
 namespace gossamer {
@@ -392,9 +393,8 @@ void Journal::begin(Round version) {
 }
 
 bool keeps_journal(const Options& options) {
-  const std::string& topology = options.text("topology.name");
   return options.flag("server.journal") && options.integer("server.checkpoint_every") > 0 &&
-         (topology == "parameter_server" || (topology == "tree" && can_resume_tree(options))) &&
+         (has_parameter_server(options) || (has_aggregator_tree(options) && can_resume_tree(options))) &&
          (options.integer("server.shards") == 1 || options.integer("server.replicas") > 0);
 }
 

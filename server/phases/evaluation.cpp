@@ -12,8 +12,8 @@
 #include "core/metrics/followed_metric.h"
 #include "core/metrics/site_report.h"
 #include "core/rng.h"
+#include "core/settings/run_kind.h"
 #include "core/text/printable.h"
-#include "privacy/secure_sum/settings.h"
 #include "server/phases/registry.h"
 #include "server/server.h"
 
@@ -41,13 +41,13 @@ bool is_changed_if_known(const Options& options, const char* key) {
 void check_evaluated_fraction(const Options& options) {
   if (!is_changed_if_known(options, "server.evaluate_fraction")) return;
   const std::string setting = "server.evaluate_fraction = " + options.raw("server.evaluate_fraction") + ": ";
-  if (options.text("server.evaluate") != "clients")
+  if (!evaluates_at_clients(options))
     throw ConfigError(setting + "only used with server.evaluate = clients, but server.evaluate = " +
                       options.text("server.evaluate"));
-  if (options.text("topology.name") == "tree")
+  if (has_aggregator_tree(options))
     throw ConfigError(
         setting + "the aggregators of a tree ask all their clients; use topology.name = parameter_server");
-  if (secure_sum::is_chosen(options))
+  if (has_secure_aggregation(options))
     throw ConfigError(setting +
                       "with privacy.secure_aggregation = " + options.text("privacy.secure_aggregation") +
                       " the sums of changing subsets would reveal each client's counts; leave it out");
@@ -60,9 +60,8 @@ void check_initial_evaluation(const Options& options) {
     throw ConfigError("run.eval_initial = true: with " + key + " = " + options.raw(key) +
                       " no single server can evaluate before the first round; use " + key + " = " + value);
   };
-  const std::string& topology = options.text("topology.name");
-  require(options.text("server.evaluate") == "server", "server.evaluate", "server");
-  require(topology == "parameter_server" || topology == "tree", "topology.name", "parameter_server");
+  require(evaluates_at_server(options), "server.evaluate", "server");
+  require(has_root_server(options), "topology.name", "parameter_server");
   require(options.integer("server.shards") == 1, "server.shards", "1");
   require(options.raw("data.standardize") != "shared", "data.standardize", "true");
 }
@@ -179,11 +178,11 @@ Question question_with_model(const Server& server, const Compressor& down, std::
 void check_evaluation(const Options& options) {
   check_initial_evaluation(options);
   check_evaluated_fraction(options);
-  if (options.text("server.evaluate") != "clients") return;
+  if (!evaluates_at_clients(options)) return;
   const auto refuse = [](const std::string& why) {
     throw Coded(ConfigError("server.evaluate = clients: " + why), {FailureCode::setting, "server.evaluate"});
   };
-  if (options.text("privacy.placement") != "none")
+  if (has_noise_placement(options))
     refuse("a private run does not release the clients' metrics; use server.evaluate = server or never");
   check_round_phase(options, "server.evaluate", "server.evaluate = server or never");
   if (sends_differences(options))

@@ -7,10 +7,10 @@
 #include "core/feature_sums.h"
 #include "core/metrics/site_report.h"
 #include "core/settings/line_search.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 #include "core/tensors/value_range.h"
 #include "core/text.h"
-#include "privacy/secure_sum/settings.h"
 #include "server/phases/answer_bundle.h"
 #include "server/phases/evaluation.h"
 #include "server/phases/scaling.h"
@@ -33,18 +33,17 @@ std::string obstacle_in_modes(const Options& options, const std::string& key) {
 
 std::string obstacle_to_phases(const Options& options) {
   if (std::string why = obstacle_in_modes(options, "sync.mode"); !why.empty()) return why;
-  const std::string& topology = options.text("topology.name");
-  if ((topology != "parameter_server" && topology != "tree") || options.integer("server.shards") > 1)
+  if (!has_root_server(options) || options.integer("server.shards") > 1)
     return "one server asks the clients; use topology.name = parameter_server or tree, with server.shards = "
            "1";
-  return topology == "tree" ? obstacle_in_modes(options, "topology.tree.sync") : "";
+  return has_aggregator_tree(options) ? obstacle_in_modes(options, "topology.tree.sync") : "";
 }
 
 bool has_scaling_phase(const Options& options) {
   return options.schema().find("data.standardize") != nullptr &&
          options.raw("data.standardize") == "shared" && can_ask_clients(options);
 }
-bool has_evaluation_phase(const Options& options) { return options.text("server.evaluate") == "clients"; }
+bool has_evaluation_phase(const Options& options) { return evaluates_at_clients(options); }
 
 }  // namespace
 
@@ -62,7 +61,7 @@ RoundPhases make_round_phases(const Options& options, const ParameterLayout& lay
 
 bool has_round_phases(const Options& options) {
   return has_scaling_phase(options) || has_line_search(options) || has_evaluation_phase(options) ||
-         has_calibration(options) || secure_sum::is_chosen(options);
+         has_calibration(options) || has_secure_aggregation(options);
 }
 
 std::uint64_t most_answer_bytes(const Options& options, std::size_t features, std::int64_t classes) {
@@ -71,7 +70,7 @@ std::uint64_t most_answer_bytes(const Options& options, std::size_t features, st
   if (has_scaling_phase(options)) most = std::max<std::uint64_t>(most, FeatureSums::most_bytes(features));
   if (has_evaluation_phase(options)) most = std::max<std::uint64_t>(most, SiteReport::most_bytes(classes));
   if (has_calibration(options)) most = std::max<std::uint64_t>(most, kMostRanges * sizeof(ValueRange));
-  if (options.text("topology.name") != "tree") return most;
+  if (!has_aggregator_tree(options)) return most;
   return most_bundle_bytes(options.integer("data.clients"), most);
 }
 

@@ -6,6 +6,7 @@
 
 #include "core/error.h"
 #include "core/feature_sums.h"
+#include "core/settings/run_kind.h"
 #include "server/phases/registry.h"
 
 namespace gossamer {
@@ -71,7 +72,7 @@ std::unique_ptr<RoundPhase> make_scaling_phase(std::size_t features, std::vector
 
 void check_scaling(const Options& options) {
   if (options.raw("data.standardize") != "shared") return;
-  if (options.text("privacy.mechanism") != "none")
+  if (is_private_run(options))
     throw ConfigError(
         "data.standardize = shared: sends sums over each client's features without noise, which a private "
         "run must not; with data.own = true use data.standardize = true, by which they stay at their sites, "

@@ -6,6 +6,7 @@
 #include "comms/codec.h"
 #include "comms/peer_codec.h"
 #include "core/settings/agreed_digest.h"
+#include "core/settings/run_kind.h"
 
 namespace gossamer {
 
@@ -88,7 +89,7 @@ void ShardRelay::pass_on(const Parcel& update) {
 std::vector<Event> ShardRelay::begin(ClientId client) {
   gate_.forget(client);
   early_.erase(client);
-  if (options_.text("sync.pull") == "on_request") return {Joined{client}, Ready{client}};
+  if (pulls_on_request(options_)) return {Joined{client}, Ready{client}};
   return {Joined{client}};
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/cohort/cohort_size.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 
 namespace gossamer {
@@ -20,7 +21,7 @@ StaleStatistics::StaleStatistics(const Options& options, const ParameterLayout& 
   if (kind_of_sync(mode) != SyncKind::single_updates)
     return;  // the others divide by their workers or their buffer
   const float share = 1 / static_cast<float>(cohort_size(options));
-  if (options.text("sync.pull") == "on_request") {
+  if (pulls_on_request(options)) {
     of_drift_ = share;  // an elastic update has its own factor, which is at most this share
   } else {
     // They keep pace with the parameters.

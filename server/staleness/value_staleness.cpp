@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/error.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 
 namespace gossamer {
@@ -47,7 +48,7 @@ void ValueStaleness::commit() {
 
 // Lockstep has no stale updates, and ssp bounds staleness instead of weighing it.
 std::unique_ptr<ValueStaleness> make_value_staleness(const Options& options) {
-  const bool wanted = options.text("compression.up") == "adacomp" &&
+  const bool wanted = compresses_with(options, UpdateMethod::adacomp) &&
                       options.flag("compression.adacomp.staleness") && has_unbounded_staleness(options);
   return wanted ? std::make_unique<ValueStaleness>() : nullptr;
 }

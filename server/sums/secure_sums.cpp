@@ -9,6 +9,7 @@
 #include "core/error.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/line_search.h"
+#include "core/settings/run_kind.h"
 #include "core/text.h"
 #include "privacy/privacy_plan.h"
 #include "privacy/secure_sum/messages.h"
@@ -230,14 +231,14 @@ void SecureSums::restore(const CheckpointReader& reader) {
 }
 
 std::unique_ptr<SecureSums> make_secure_sums(const Options& options, const ParameterLayout& layout) {
-  if (!secure_sum::is_chosen(options)) return nullptr;
+  if (!has_secure_aggregation(options)) return nullptr;
   check_sum_size(options, layout);
   return std::make_unique<SecureSums>(options, layout);
 }
 
 std::uint64_t most_sum_bytes(const Options& options, const ParameterLayout& layout, std::uint64_t model_bytes,
                              std::size_t features, std::int64_t classes) {
-  if (!secure_sum::is_chosen(options)) return 0;
+  if (!has_secure_aggregation(options)) return 0;
   check_sum_size(options, layout);
   secure_sum::Shape update =
       make_round_encoding(options, make_summed_form(options, layout)->layout())->largest_shape();

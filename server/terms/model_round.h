@@ -2,6 +2,7 @@
 
 #include "compression/qsgd_schedule.h"
 #include "core/options.h"
+#include "core/settings/run_kind.h"
 
 namespace gossamer {
 
@@ -14,8 +15,9 @@ inline bool has_rate_schedule(const Options& options) {
 // Whether a client's work depends on the round of the run (WorkTerms::model_round).
 inline bool needs_model_round(const Options& options) {
   return has_rate_schedule(options) ||
-         (options.text("compression.up") == "qsgd" && has_qsgd_schedule(options)) ||
-         (options.text("compression.up") == "dgc" && options.integer("compression.dgc.warmup_rounds") > 0);
+         (compresses_with(options, UpdateMethod::qsgd) && has_qsgd_schedule(options)) ||
+         (compresses_with(options, UpdateMethod::dgc) &&
+          options.integer("compression.dgc.warmup_rounds") > 0);
 }
 
 }  // namespace gossamer

@@ -1,4 +1,5 @@
 #include "core/settings/pruning_plan.h"
+#include "core/settings/run_kind.h"
 #include "server/terms/round_terms.h"
 
 namespace gossamer {
@@ -6,7 +7,7 @@ namespace gossamer {
 std::vector<std::unique_ptr<RoundTerms>> make_round_terms(const Options& options, const Server& server) {
   std::vector<std::unique_ptr<RoundTerms>> terms;
   if (server.round_clip_norm()) terms.push_back(make_clip_norm_terms(server));
-  if (options.text("compression.up") == "auto") terms.push_back(make_method_terms(options));
+  if (compresses_with(options, UpdateMethod::automatic)) terms.push_back(make_method_terms(options));
   if (options.text("sync.local_steps") == "adaptive") terms.push_back(make_local_steps_terms(options));
   const bool has_algorithm = options.schema().find("algorithm.name") != nullptr;  // a key of the clients
   if (has_algorithm && options.text("algorithm.name") == "fednova")

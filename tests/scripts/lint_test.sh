@@ -18,7 +18,7 @@ git clone --quiet --shared --no-checkout "$source" "$work/tree" 2>"$work/log" ||
 cd "$work/tree"
 exempt=$(sed -n 's/^before=//p' "$source/scripts/lint.sh")
 git checkout --quiet "$exempt"
-cp "$source/scripts/lint.sh" "$source/scripts/tidy.py" scripts/
+cp "$source/scripts/lint.sh" "$source/scripts/tidy.py" "$source/scripts/check_settings.py" scripts/
 mkdir -p build/release
 printf '[{\n  "command": "c++ -std=c++20 -I%s -c core/new.cpp",\n  "file": "%s"\n}]\n' \
   "$PWD" "$PWD/core/new.cpp" >build/release/compile_commands.json
@@ -58,6 +58,16 @@ expect scripts/new.sh '#!/bin/sh\nrm -r $1\n' 'SC2086'
 expect scripts/new '#!/usr/bin/env bash\nrm -r $1\n' 'SC2086'
 expect experiments/new.py 'import os\n' 'F401' --quick
 expect experiments/new.py 'x: int = "1"\nprint(x)\n' 'Incompatible types'
+
+# A central setting is compared with a literal: directly, through a variable, in Python, and once more in an exempt file.
+compared='privacy.mechanism is compared with "none"'
+expect core/new.h 'bool is = options.text("privacy.mechanism") != "none";\n' "core/new.h:1: $compared" --quick
+expect core/new.h 'auto name = o->text("sync.pull");\nbool is = name == "x";\n' 'core/new.h:2: sync.pull' --quick
+mkdir python
+expect python/new.py 'print(dict(a=1)["privacy.mechanism"] == "none")\n' "python/new.py:1: $compared" --quick
+echo 'bool is = "none" == options.text("privacy.mechanism");' >>privacy/privacy_plan.cpp
+if scripts/lint.sh --quick >"$work/log" 2>&1; then fail "an exempt file may get a new comparison"; fi
+grep -q "^privacy/privacy_plan.cpp:.* $compared" "$work/log" || fail "it says: $(cat "$work/log")"
 
 # Without that commit, here nor where the clone came from, it says what is missing.
 git init --quiet "$work/other"

@@ -18,6 +18,7 @@
 #include "core/logging.h"
 #include "core/resumed_folder.h"
 #include "core/run_folder.h"
+#include "core/settings/run_kind.h"
 
 namespace gossamer {
 namespace {

@@ -9,6 +9,7 @@
 #include "client/datasets/tables/feature_columns.h"
 #include "core/settings/not_covered.h"
 #include "core/settings/pooled_data.h"
+#include "core/settings/run_kind.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -55,7 +56,7 @@ bool examples_name_owners(const Options& options) {
 
 void list_data_limits(Options& options, const ExampleShape& shape, bool held_out, DataUser user) {
   if (options.schema().find("privacy.not_covered") == nullptr) return;
-  if (options.text("privacy.mechanism") == "none" && !splits_by_content(options)) return;
+  if (!is_private_run(options) && !splits_by_content(options)) return;
   forget_earlier_limits(options);
   const std::string& name = options.text("data.dataset");
   if (name == "digits") return;
@@ -69,14 +70,14 @@ void list_data_limits(Options& options, const ExampleShape& shape, bool held_out
   const bool one_site =
       options.flag("data.own") && user != DataUser::all_clients && !has_pooled_data(options);
   if (one_site && user == DataUser::server) return;  // its examples are no client's
-  const std::string& placement = options.text("privacy.placement");
   const bool natural = !one_site && options.text("data.partition") == "natural";
   const bool dealt = !one_site && !natural && options.integer("data.clients") > 1;
   list_if(held_out && user != DataUser::client, "test_rows");
   list_if(!splits_by_content(options) && (held_out || dealt), "split");
-  list_if(natural && (placement == "central" || placement == "distributed" || examples_name_owners(options)),
+  list_if(natural &&
+              (has_central_noise(options) || has_distributed_noise(options) || examples_name_owners(options)),
           "clients");
-  list_if(dealt && placement != "example" && examples_name_owners(options), "shares");
+  list_if(dealt && !has_example_noise(options) && examples_name_owners(options), "shares");
 }
 
 }  // namespace gossamer

@@ -5,6 +5,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/resumed_folder.h"
+#include "core/settings/run_kind.h"
 
 namespace gossamer {
 namespace {

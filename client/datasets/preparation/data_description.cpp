@@ -17,6 +17,7 @@
 #include "client/datasets/tables/feature_columns.h"
 #include "client/datasets/tables/table_reading.h"
 #include "core/error.h"
+#include "core/settings/run_kind.h"
 #include "core/text.h"
 
 namespace gossamer {

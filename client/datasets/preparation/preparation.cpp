@@ -10,7 +10,6 @@
 #include "client/datasets/on_demand/passes.h"
 #include "client/datasets/preparation/normalised.h"
 #include "client/datasets/preparation/shared_scale.h"
-#include "client/datasets/splits/content_split.h"
 #include "client/datasets/tables/feature_columns.h"
 #include "client/datasets/tables/missing.h"
 #include "client/datasets/wrappers/mapped_examples.h"
@@ -19,6 +18,7 @@
 #include "core/feature_sums.h"
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/run_kind.h"
 #include "core/text.h"
 
 namespace gossamer {

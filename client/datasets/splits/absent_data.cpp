@@ -10,6 +10,7 @@
 #include "core/error.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/pooled_data.h"
+#include "core/settings/run_kind.h"
 #include "core/text.h"
 
 namespace gossamer {
@@ -48,7 +49,7 @@ void set_absent_target(const Options& options, const std::string& why, ExampleSh
 
 bool needs_no_data(const Options& options) {
   if (!options.flag("data.own") || has_pooled_data(options)) return false;
-  if (options.text("server.evaluate") != "server") return true;
+  if (!evaluates_at_server(options)) return true;
   // Personal layers change the default of server.evaluate, but only after the data is read, if there is some.
   return options.schema().find("model.personal") != nullptr && !options.text("model.personal").empty() &&
          !options.given("server.evaluate") && options.text("data.path").empty() &&
@@ -57,8 +58,8 @@ bool needs_no_data(const Options& options) {
 
 std::unique_ptr<FederatedData> make_absent_data(const Options& options) {
   const std::string why =
-      (options.text("server.evaluate") == "server" ? "model.personal = " + options.text("model.personal")
-                                                   : "server.evaluate = " + options.text("server.evaluate")) +
+      (evaluates_at_server(options) ? "model.personal = " + options.text("model.personal")
+                                    : "server.evaluate = " + options.text("server.evaluate")) +
       ": the server reads no data, so it has to be told ";
   ExampleShape shape;
   shape.kind = FeatureKind::reals;

@@ -15,6 +15,7 @@
 #include "core/ini.h"
 #include "core/resumed_folder.h"
 #include "core/rng.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/split_learning.h"
 
 namespace gossamer {

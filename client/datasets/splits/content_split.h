@@ -18,7 +18,6 @@ bool splits_by_content(const Options& options);
 // data.split = site: by content, and so that a natural client has the examples, in the order and scale, that
 // it would have alone with data.own.
 bool splits_by_site(const Options& options);
-bool is_private_run(const Options& options);
 
 // One uniform number in [0, 1) per example, from its features, its labels and, with `by_owner`, its owner's
 // name. Equal examples get independent numbers. `stream` separates the uses.

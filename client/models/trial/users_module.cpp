@@ -12,16 +12,10 @@
 #include "client/models/torchscript/newer_operators.h"
 #include "core/checksum.h"
 #include "core/metrics/named_metrics.h"
+#include "core/settings/run_kind.h"
 #include "core/text.h"
 
 namespace gossamer {
-namespace {
-
-bool is_set_to(const Options& options, const char* key, std::string_view value) {
-  return options.schema().find(key) != nullptr && options.raw(key) == value;
-}
-
-}  // namespace
 
 UsersModule::Trial::Trial(UsersModule& module, bool training, bool with_gradients)
     : module_(module),
@@ -86,8 +80,9 @@ void UsersModule::give_up_prediction(std::string reason) {
 void UsersModule::try_passes(const Options& options) {
   try_evaluation(options);
   check_changes();
-  if (is_set_to(options, "privacy.placement", "example")) check_reach();
-  if (shape_.may_ignore_labels() && !loss_ && !is_set_to(options, "client.random_crop", "0"))
+  if (has_example_noise(options)) check_reach();
+  if (shape_.may_ignore_labels() && !loss_ &&
+      (options.schema().find("client.random_crop") == nullptr || options.integer("client.random_crop") != 0))
     traits_.ignores_labels = ignores_labels();
 }
 
@@ -126,7 +121,7 @@ std::optional<std::string> UsersModule::failure_of_pass(bool training, bool with
 void UsersModule::try_evaluation(const Options& options) {
   traits_.evaluates_with_gradients = failure_of_pass(false, false) || !trial_labels(1).defined();
   if (!traits_.evaluates_with_gradients) return;
-  const auto failure = failure_of_pass(/*training=*/is_set_to(options, "server.evaluate", "never"), true);
+  const auto failure = failure_of_pass(/*training=*/never_evaluates(options), true);
   if (failure) refuse(*failure);
 }
 

@@ -9,6 +9,7 @@
 #include "client/datasets/on_demand/passes.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/split_learning.h"
 #include "core/text.h"
 
@@ -57,13 +58,13 @@ ClassWeights::ClassWeights(const Options& options, const ExampleShape& shape)
   if (options.text("model.loss") == "module")
     refuse_class_weights(options, "with model.loss = module only the module can weigh classes; leave it out");
   // A listed weight scales an example's gradient before it is clipped, so the sensitivity stays.
-  if (is_balanced_ && options.text("privacy.placement") == "example")
+  if (is_balanced_ && has_example_noise(options))
     refuse_class_weights(options,
                          "with privacy.placement = example one example must not change the weights of the "
                          "others; list one weight per class, such as 1,5");
   if (is_balanced_) return;
   listed_ = listed_class_weights(options, shape.classes);
-  if (options.text("privacy.placement") != "example" || is_split_learning(options)) return;
+  if (!has_example_noise(options) || is_split_learning(options)) return;
   // Clipping would undo a weight above 1.
   const float largest = std::max(1.0F, std::ranges::max(listed_));
   for (float& weight : listed_) weight /= largest;

@@ -4,6 +4,7 @@
 #include "core/error.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/kept_momentum.h"
+#include "core/settings/run_kind.h"
 
 namespace gossamer {
 namespace {
@@ -244,7 +245,7 @@ bool trainer_keeps_state(const Options& options) {
 }
 
 bool compresses_gradients(const Options& options) {
-  return options.text("compression.up") != "none" && rules_of_algorithm(options).traits.exchanges_gradients;
+  return has_update_compressor(options) && rules_of_algorithm(options).traits.exchanges_gradients;
 }
 
 }  // namespace gossamer

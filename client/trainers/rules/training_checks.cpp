@@ -7,6 +7,7 @@
 #include "compression/model_codec.h"
 #include "core/error.h"
 #include "core/settings/kept_momentum.h"
+#include "core/settings/run_kind.h"
 
 namespace gossamer {
 namespace {
@@ -59,7 +60,7 @@ void check_clipping(const Options& options, const AlgorithmTraits& algorithm) {
            std::string(key) + " needs the whole mean gradient, so no factors are sent; leave it out");
   if (algorithm.reports_on_tau)
     refuse(options, key, name + " has a rule for gradients as they are; leave it out");
-  if (options.text("privacy.placement") == "example" && options.text("privacy.mechanism") != "none")
+  if (has_example_noise(options) && is_private_run(options))
     refuse(options, key,
            "with privacy.placement = example each example's gradient is clipped by itself; leave it out, and "
            "use privacy.clip_norm");
@@ -93,17 +94,16 @@ void check_personal_layers(Options& options, const AlgorithmTraits& algorithm) {
                     " keeps vectors of its own on every client; use fedavg, fedprox or fednova");
   if (kind_of_topology(options.text("topology.name")) != TopologyKind::server)
     refuse_personal("peers exchange whole models; use topology.name = parameter_server or tree");
-  if (options.text("privacy.placement") == "central")
+  if (has_central_noise(options))
     refuse_personal(
         "privacy.placement = central has noise for the whole model; use privacy.placement = example");
   if (sends_differences(options))
     refuse_personal("compression.down = " + options.text("compression.down") +
                     " sends differences of whole models; use fp16, bf16, int8 or none");
-  const bool can_ask = options.text("privacy.placement") == "none" &&
-                       options.text("topology.name") == "parameter_server" &&
-                       options.integer("server.shards") == 1;
+  const bool can_ask =
+      !has_noise_placement(options) && has_parameter_server(options) && options.integer("server.shards") == 1;
   options.set_default("server.evaluate", can_ask ? "clients" : "never");
-  if (options.text("server.evaluate") == "server")
+  if (evaluates_at_server(options))
     refuse_personal("server.evaluate = server: the server has no client's layers; use clients or never");
 }
 

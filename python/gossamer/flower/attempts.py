@@ -5,6 +5,7 @@ from typing import Any
 
 from ..errors import RunError, UsageError
 from ..log import logger
+from ..run_kind import is_private_run
 from ..work import Work
 
 
@@ -28,7 +29,7 @@ class Attempts:
         except Exception as error:
             self._failures += 1
             # `with work:` already keeps a private client in the run.
-            if work.config["privacy.mechanism"] != "none" or self._failures >= work.config["cohort.max_failures"]:
+            if is_private_run(work.config) or self._failures >= work.config["cohort.max_failures"]:
                 raise
             logger.error("%s has failed, and is skipped", work, exc_info=error)
             self._last = error

@@ -13,6 +13,7 @@ from .. import adapters
 from ..errors import TensorError, UsageError
 from ..layout import Array, Layout
 from ..log import logger
+from ..run_kind import is_private_run
 
 Settings: TypeAlias = Callable[[], Mapping[str, Any]]
 
@@ -86,7 +87,7 @@ def roles_of(model: Any, arrays: dict[str, Array], roles: Mapping[str, str] | No
     if hasattr(model, "named_buffers"):
         own = {name: "buffer" for name, _ in model.named_buffers() if name in arrays}
         fixed = {id(tensor) for tensor in model.parameters() if not tensor.requires_grad}
-        if fixed and (settings is None or settings()["privacy.mechanism"] != "none"):
+        if fixed and (settings is None or is_private_run(settings())):
             own |= {name: "frozen" for name, tensor in model.state_dict(keep_vars=True).items() if id(tensor) in fixed}
     elif settings is not None and list(arrays) == positions(len(arrays)):
         _warn_of_statistics(arrays, given, settings)

@@ -18,6 +18,7 @@ from ..layout import STORAGE, Array, Layout
 from ..library import FixedArrays
 from ..requests import QUESTION, TRAIN, Request, Result
 from ..run import Failure
+from ..run_kind import is_private_run
 from ..work import Work
 from . import isolation
 from .batch import Batch, advice_on_batches
@@ -151,7 +152,7 @@ class Caller:
 
     def _train_together(self, requests: list[Request]) -> None:
         # With a shared generator, one client's absence changes the others' draws, and the sum by many clip norms.
-        is_watched = len(requests) > 1 and self.config["privacy.mechanism"] != "none"
+        is_watched = len(requests) > 1 and is_private_run(self.config)
         before = isolation.generator_states() if is_watched else []
         self._functions.train(Batch([SimulatedWork(request, self) for request in requests]))
         if is_watched and isolation.generator_states() != before:

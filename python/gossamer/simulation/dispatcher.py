@@ -13,6 +13,7 @@ from ..interruption import Interruption
 from ..progress import Progress
 from ..requests import EVALUATE, FINISHED, RECORDED, TRAIN, Request, Result
 from ..run import Failure
+from ..run_kind import is_private_run
 from ..strategy.runner import Runner
 from .caller import Outcome
 from .failures import Failures, WorkerError
@@ -150,7 +151,7 @@ class Dispatcher:
             self._repeated.add(request.id)
             self._waiting.appendleft(request)
             return
-        is_private = self._handle.config["privacy.mechanism"] != "none"
+        is_private = is_private_run(self._handle.config)
         self._failures.add(request.task, failure, is_private)
         report = self._handle.fail if gives_up else self._handle.miss
         report(request.id, "its function has failed" if is_private else failure.reason)

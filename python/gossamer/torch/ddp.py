@@ -15,6 +15,7 @@ from ..config import Config, settings_of
 from ..errors import UsageError
 from ..log import logger, warn_once
 from ..peer import Bucketing, keys_of_peer, naming_ranks
+from ..run_kind import is_compressor
 from . import shards
 from .backward import BackwardHooks
 from .exchange import Exchange
@@ -281,7 +282,7 @@ def _defaults_for(optimizers: Iterable[Any], config: Config) -> dict[str, str]:
 
 def _hint_at_16_bits(member: Member, config: Config) -> None:
     is_given = any(setting.startswith("compression.up=") for setting in settings_of(config))
-    if member.is_local or is_given or member.setting("compression.up") != "none":
+    if member.is_local or is_given or is_compressor(member.setting("compression.up")):
         return
     for dtype, method in (torch.bfloat16, "bf16"), (torch.float16, "fp16"):
         if all(tensor.dtype is dtype for tensor in member.parameters) and not _is_on_loopback(member):

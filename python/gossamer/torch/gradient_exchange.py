@@ -1,6 +1,7 @@
 """All-reduces of the gradients, during each backward pass."""
 
 from ..errors import RunError, UsageError
+from ..run_kind import is_compressor
 from .exchange import Exchange
 from .member import Member
 from .progress import Progress
@@ -15,7 +16,7 @@ class GradientExchange(Exchange):
         super().__init__(member, progress)
         self._share = (1.0, 1.0)  # the weight and the scale of this pass
         self._is_averaged = self._syncs = True
-        self._is_compressed = member.setting("compression.up") != "none"
+        self._is_compressed = is_compressor(member.setting("compression.up"))
         self._checksum: int | None = None  # at the step's first pass, if that had no all-reduce
 
     def join(self) -> None:

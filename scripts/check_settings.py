@@ -1,0 +1,66 @@
+#!/usr/bin/python3
+"""Refuses code that compares a central setting with a literal, since a forgotten or misspelt case would go unnoticed.
+
+    scripts/check_settings.py COMMIT
+
+It checks all sources outside tests/. A file may keep the comparisons that it had in COMMIT.
+"""
+from __future__ import annotations
+
+import re
+import subprocess
+import sys
+from collections import Counter
+from pathlib import Path
+
+CPP_PREDICATES = "core/settings/run_kind.h"
+PYTHON_PREDICATES = "python/gossamer/run_kind.py"
+SETTINGS = ("privacy.mechanism", "privacy.placement", "privacy.secure_aggregation", "topology.name", "sync.pull",
+            "compression.up", "server.evaluate")
+
+READ = (r'(?:text\(|raw\(|member\.setting\(|\[)\s*"(?P<setting>' + "|".join(map(re.escape, SETTINGS))
+        + r')"\s*[)\]]')
+READER = r"[\w.()>-]*"
+LITERAL = r'"(?P<value>[^"\n]*)"'
+EQUALS = r"\s*[!=]=\s*"
+
+
+def git(*arguments: str) -> str:
+    return subprocess.run(["git", *arguments], capture_output=True, text=True).stdout
+
+
+def comparisons(source: str) -> list[tuple[int, str, str]]:
+    """Returns the offset, setting and value of each comparison, also of those through a local variable."""
+    if not re.search(READ, source):
+        return []
+    found = [(match.start(), match["setting"], match["value"])
+             for pattern in (READ + EQUALS + LITERAL, LITERAL + EQUALS + READER + READ)
+             for match in re.finditer(pattern, source)]
+    for variable in re.finditer(rf"\b(?P<name>\w+)\s*=\s*{READER}{READ}[;,\n]", source):
+        rest_of_function = re.split(r"\n}|\n *def ", source[variable.end():])[0]
+        found += [(variable.end() + match.start(), variable["setting"], match["value"])
+                  for match in re.finditer(rf"(?<![\w.]){variable['name']}{EQUALS}{LITERAL}", rest_of_function)]
+    return sorted(found)
+
+
+def findings(name: str, commit: str) -> list[str]:
+    source = Path(name).read_text()
+    found = comparisons(source)
+    before = comparisons(git("show", f"{commit}:{name}")) if found else []
+    added = Counter(one[1:] for one in found) - Counter(one[1:] for one in before)
+    predicates = PYTHON_PREDICATES if name.endswith(".py") else CPP_PREDICATES
+    return [f'{name}:{len(source[:offset + 1].splitlines())}: {setting} is compared with "{value}"; '
+            f"use a predicate of {predicates}" for offset, setting, value in found if (setting, value) in added]
+
+
+def main(commit: str) -> int:
+    names = git("ls-files", "--cached", "--others", "--exclude-standard", "*.h", "*.cpp", "*.cu", "python/*.py",
+                ":!tests", f":!{CPP_PREDICATES}", f":!{PYTHON_PREDICATES}").splitlines()
+    lines = [line for name in names if Path(name).is_file() for line in findings(name, commit)]
+    for line in lines:
+        print(line)
+    return 1 if lines else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1]) if len(sys.argv) == 2 else __doc__)

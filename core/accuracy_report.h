@@ -12,8 +12,8 @@ namespace gossamer {
 struct AccuracyReport {
   static constexpr NoteKind kKind = NoteKind::accuracy;
 
-  double correct = 0;   // 0 to count
-  double count = 0;     // a whole number
+  double correct = 0;   // correct predictions, from 0 to `count`
+  double count = 0;     // test examples; a whole number
   double loss_sum = 0;  // any number: a model that diverged is not its client's fault
 
   static AccuracyReport of(const Evaluation& evaluation) {

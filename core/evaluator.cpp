@@ -4,7 +4,7 @@
 
 namespace gossamer {
 
-// Chan, Golub, LeVeque 1979: keeps its precision for targets far from 0.
+// Merges the sums as in Chan, Golub, LeVeque 1979, which keeps its precision for targets far from 0.
 NumberSums& NumberSums::operator+=(const NumberSums& part) noexcept {
   if (part.count == 0) return *this;
   const double share = part.count / (count + part.count), difference = part.mean - mean;

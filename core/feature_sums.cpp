@@ -39,7 +39,7 @@ void FeatureSums::add(const FeatureSums& others) {
 
 double FeatureSums::deviation(std::size_t feature) const {
   const double deviation = std::sqrt(squares_[feature] / std::max(1.0, count_));
-  // What is left of a constant feature is rounding.
+  // A deviation below these bounds is the rounding error of a constant feature.
   constexpr double kLeast = 1e-30, kOfMean = 1e-7;
   return deviation > std::max(kLeast, kOfMean * std::abs(means_[feature])) ? deviation : 0;
 }
@@ -69,7 +69,7 @@ Result<FeatureSums> FeatureSums::decode(const Compressed& content, std::size_t f
                      std::to_string(features) + " features have " + std::to_string(encoded_bytes(features)));
   std::vector<double> all(content.payload.size() / sizeof(double));
   std::memcpy(all.data(), content.payload.bytes.data(), content.payload.size());
-  // So that the scale of all has 32-bit floats, whatever one client says. Comparisons with NaN are false.
+  // These limits keep the pooled scale within float32, whatever a client sends. NaN fails all comparisons.
   constexpr double kMostExamples = 0x1p53, kMostValue = 1e37;
   const double count = all[0];
   const std::span<const double> means = std::span(all).subspan(1, features),

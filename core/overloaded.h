@@ -2,7 +2,7 @@
 
 namespace gossamer {
 
-// One lambda per alternative, for std::visit: an alternative without one does not compile.
+// A visitor for std::visit with one lambda per alternative. A missing alternative does not compile.
 template <class... Handlers>
 struct Overloaded : Handlers... {
   using Handlers::operator()...;

@@ -9,15 +9,15 @@
 
 namespace gossamer {
 
-// The folder that RunFolder::create() is going to resume.
+// Returns the folder that RunFolder::create() will resume.
 std::filesystem::path resumed_folder(const Options& options);
 
-// A setting's value in that folder's config.ini, or `fallback` if the file lacks it. Not set unless the run
-// resumes from a checkpoint.
+// Returns a setting's value in the resumed run's config.ini, or `fallback` if the file lacks it. Returns
+// nothing unless the run resumes from a checkpoint.
 std::optional<std::string> stored_setting(const Options& options, std::string_view key, std::string fallback);
 
-// For a setting whose default has changed since a release: unless it is given, a run that resumes from a
-// checkpoint or a journal takes its stored value. One that has none takes `older`, or else the default.
+// Restores a setting that is not given from config.ini, if the run resumes from a checkpoint or a journal. If
+// the file lacks it, sets `older` or else the default. Meant for settings whose default has changed.
 void keep_stored_value(Options& options, std::string_view key,
                        std::optional<std::string> older = std::nullopt);
 

@@ -10,7 +10,7 @@ enum class SearchEnd : std::int64_t { none, converged, converged_on_fewer, stall
 // The result of one round's line search.
 struct SearchReport {
   std::int64_t exchanges = 0;
-  double gradient_max = 0;  // at the round's new model
+  double gradient_max = 0;  // the largest gradient component at the round's new model
   SearchEnd end = SearchEnd::none;
 
   bool is_sane() const {
@@ -19,7 +19,7 @@ struct SearchReport {
   }
 };
 
-// For the summary's stopped_by.
+// Returns the text for the summary's stopped_by.
 inline const char* name_of(SearchEnd end) {
   if (end == SearchEnd::stalled) return "stalled";
   return end == SearchEnd::converged ? "converged" : "converged_on_fewer_clients";

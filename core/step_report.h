@@ -9,7 +9,7 @@ struct StepReport {
   static constexpr NoteKind kKind = NoteKind::steps;
   static constexpr double kMostSteps = 1e12;
 
-  double steps = 1;  // with momentum: the sum of the coefficients of its gradients
+  double steps = 1;  // local steps; with momentum, the sum of the gradients' coefficients
 
   bool is_sane() const { return steps >= 1 && steps <= kMostSteps; }
 };

@@ -8,7 +8,7 @@
 
 namespace gossamer {
 
-// How many clients a round asks for, or are at work at any time: cohort.size, or max(C * K, 1) (McMahan et
+// Returns the number of clients per round, or training at any time: cohort.size, or max(C * K, 1) (McMahan et
 // al. 2017).
 inline std::int64_t cohort_size(const Options& options) {
   const std::int64_t clients = options.integer("data.clients");

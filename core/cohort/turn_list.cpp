@@ -27,7 +27,7 @@ std::int64_t TurnList::Terms::most_turns(Round rounds) const {
   return rounds / clients * size + (rounds % clients * size + clients - 1) / clients;
 }
 
-// Shuffled, since clients with close numbers often have similar data.
+// Shuffles the clients, since those with close ids often have similar data.
 TurnList::TurnList(const Terms& terms)
     : terms_(terms), clients_(static_cast<std::size_t>(terms.clients)), places_(clients_.size()) {
   std::iota(clients_.begin(), clients_.end(), 0U);

@@ -17,9 +17,9 @@ class TurnList {
     std::int64_t size;  // 1 .. clients
     std::uint64_t seed;
 
-    // Backup workers take turns like the others. Throws ConfigError if the list would be too long.
+    // Reads the settings. Backup workers take turns too. Throws ConfigError if the list would be too long.
     static Terms of(const Options& options);
-    // Returns the turns of the client with the most. No other has two fewer.
+    // Returns the most turns that any client has in `rounds` rounds. Every client has at most one fewer.
     std::int64_t most_turns(Round rounds) const;
     bool operator==(const Terms&) const = default;
   };
@@ -27,9 +27,9 @@ class TurnList {
   explicit TurnList(const Terms& terms);
 
   const Terms& terms() const noexcept { return terms_; }
-  // Ascending. Requires round >= 1.
+  // Returns the round's clients in ascending order. Requires round >= 1.
   std::vector<ClientId> cohort(Round round) const;
-  // Accepts any numbers.
+  // Returns whether the client is in the round's cohort. Accepts any client and round.
   bool has_turn(ClientId client, Round round) const;
   Round first_turn(ClientId client) const;
 
@@ -37,8 +37,8 @@ class TurnList {
   std::int64_t first_place(Round round) const;
 
   Terms terms_;
-  std::vector<std::uint32_t> clients_;  // by place
-  std::vector<std::uint32_t> places_;   // by client
+  std::vector<std::uint32_t> clients_;  // the client at each place of the circle
+  std::vector<std::uint32_t> places_;   // the place of each client
 };
 
 inline bool takes_turns(const Options& options) { return options.text("cohort.sampler") == "turns"; }

@@ -7,27 +7,27 @@
 
 namespace gossamer {
 
-// The failures that a caller treats specially, whatever their wording. The numbers travel and are stored.
+// Codes of the failures that callers handle specially. The numbers are sent and stored.
 enum class FailureCode : std::uint8_t {
   none,
-  setting,   // the subject is refused
-  unset,     // the subject is a setting that needs a value
-  tensor,    // the subject is refused
-  gradient,  // that of the subject is refused
-  differs,   // a peer differs from its group in the subject, a term
+  setting,   // Failure::subject names a refused setting
+  unset,     // Failure::subject names a setting that needs a value
+  tensor,    // Failure::subject names a refused tensor
+  gradient,  // Failure::subject names a tensor whose gradient is refused
+  differs,   // Failure::subject names a term in which a peer differs from its group
   skipped,
   diverged,
   id_taken,
   no_description,   // the server does not describe its run
-  answered_before,  // a secure sum is not after a party's latest
-  missing_mask,     // a client that registers anew is sent it again
+  answered_before,  // the id of a secure sum is not later than the last id that a party answered
+  missing_mask,     // the client lacks the pruning mask, and gets it by registering again
   flood,
-  closed,      // the client has ended its session, and not its link
+  closed,      // the client has ended its session, but its link is still open
   in_transit,  // a long payload has advanced since the last timeout
-  no_link,     // the reason is the cause
+  no_link,     // the server is unreachable; the fault's reason gives the cause
 };
 
-// A stored summary has no code but these words in its `stopped_by`, so they never change.
+// Returns the message for a diverged run. Stored summaries are matched by these words, so they never change.
 inline std::string divergence(const std::string& rest = "") { return "training diverged" + rest; }
 
 struct Failure {
@@ -35,7 +35,7 @@ struct Failure {
   std::string subject{};
 };
 
-// An exception with a code. It is caught as a `Thrown`.
+// An exception of type `Thrown` that also carries a failure code.
 template <class Thrown>
 struct Coded : Thrown, Failure {
   Coded(Thrown error, Failure failure) : Thrown(std::move(error)), Failure(std::move(failure)) {}

@@ -37,7 +37,7 @@ void score_row(std::span<const float> row, std::size_t top, std::span<double> sc
   }
 }
 
-// The place of the largest logit, of equal ones the first; beyond the row if it has a NaN.
+// Returns the index of the first largest logit, or an index beyond the row if the row has a NaN.
 std::size_t top_of(std::span<const float> row) {
   std::size_t top = 0;
   float largest = row[0];

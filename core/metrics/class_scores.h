@@ -13,7 +13,7 @@ namespace gossamer {
 void tally_classes(std::span<const float> logits, std::span<const std::int64_t> labels, std::int64_t classes,
                    Evaluation& evaluation);
 
-// Turns the unscored outputs into scores.
+// Converts the model outputs in `evaluation.unscored` into class scores.
 Evaluation with_scores(Evaluation evaluation);
 
 }  // namespace gossamer

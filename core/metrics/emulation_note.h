@@ -4,12 +4,12 @@
 
 namespace gossamer {
 
-// From a process with devices.emulated: how well it has kept the pace of its devices. Notes add up.
+// A process's report of how well it kept the pace of its emulated devices. Reports add up.
 struct EmulationNote {
   static constexpr NoteKind kKind = NoteKind::emulation;
 
-  double device_s = 0;  // that the devices would have taken
-  double late_s = 0;    // that the process took beyond that
+  double device_s = 0;  // seconds that the devices would have taken
+  double late_s = 0;    // seconds that the process took beyond device_s
 
   bool is_sane() const { return device_s >= 0 && device_s <= 1e15 && late_s >= 0 && late_s <= 1e15; }
 };

@@ -61,7 +61,7 @@ std::string proto_float(unsigned field, double value) {
   return proto_varint(field << 3U | 5U) + little_endian_bytes(std::bit_cast<std::uint32_t>(narrow));
 }
 
-// CRC-32C, rotated and shifted as TFRecord prescribes.
+// Returns the CRC-32C, rotated and shifted as TFRecord prescribes.
 std::string record_checksum(std::string_view bytes) {
   static constexpr auto kTable = [] {
     std::array<std::uint32_t, 256> table{};
@@ -84,7 +84,7 @@ std::string event_record(double time, Round step, const std::string& content) {
   return length + record_checksum(length) + event + record_checksum(event);
 }
 
-// The numbers in an object are a group of tags, as in client_accuracy/3.
+// Appends the numbers in `value` to `summary`. An object becomes a group of tags, as in client_accuracy/3.
 void add_scalars(const std::string& tag, const nlohmann::ordered_json& value, std::string& summary) {
   if (value.is_number() && tag != "round") {
     summary += proto_bytes(kSummaryValue,
@@ -95,15 +95,15 @@ void add_scalars(const std::string& tag, const nlohmann::ordered_json& value, st
   }
 }
 
-// Made from the round's line in metrics.jsonl, so that the two cannot differ.
+// Returns a round's event, built from its line in metrics.jsonl so that the two cannot differ.
 std::string round_record(const RoundMetrics& metrics, double origin) {
   std::string summary;
   add_scalars({}, nlohmann::ordered_json::parse(to_json(metrics)), summary);
   return event_record(origin + metrics.wall_s, metrics.round, proto_bytes(kEventSummary, summary));
 }
 
-// Returns the latest time in their names, or 0. If another file follows, the last one is only emptied:
-// TensorBoard's reader in Python never moves on from a file that was deleted under it.
+// Removes the event files, and returns the latest time in their names, or 0. If another file follows, only
+// empties the last one: TensorBoard's Python reader never moves on from a file that was deleted.
 std::int64_t clear_event_files(const std::filesystem::path& folder, bool another_follows) {
   std::int64_t latest = 0;
   std::error_code error;

@@ -10,14 +10,14 @@ namespace gossamer {
 struct RoundMetrics;
 class RunFolder;
 
-// The numbers of a run's metrics.jsonl as TensorBoard's scalars, with the round as their step. Not
+// Writes the numbers of a run's metrics.jsonl as TensorBoard scalars, with the round as their step. Not
 // thread-safe; throws RunError if the file cannot be written.
 class EventFile {
  public:
-  // Discards the events of an earlier process, whose last rounds may be trained again. If `wanted`, begins
-  // a new one with the rounds that metrics.jsonl holds now.
+  // Discards the events of an earlier process, whose last rounds may be trained again. If `wanted`, starts a
+  // new event file with the rounds that metrics.jsonl holds now.
   void open(const RunFolder& folder, bool wanted);
-  // Does nothing unless a file is open.
+  // Appends a round's metrics if a file is open.
   void add(const RoundMetrics& metrics);
 
  private:

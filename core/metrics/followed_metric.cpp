@@ -13,7 +13,7 @@ namespace gossamer {
 namespace {
 
 constexpr std::string_view kOfTraining = "train_", kOfTest = "test_";
-// The first list decides for a name such as dice_loss.
+// Words in a metric's name that tell its direction. The first list wins for a name such as dice_loss.
 constexpr std::string_view kWordsOfFalling = "loss error errors mse rmse mae mape nll perplexity ppl wer cer";
 constexpr std::string_view kWordsOfRising =
     "accuracy acc auc auroc auprc precision recall f1 dice iou miou jaccard map r2 bleu rouge psnr ssim "
@@ -79,7 +79,7 @@ FollowedMetric followed_metric(const Options& options, bool is_of_loop) {
       is_of_loop && (metric.name.starts_with(kOfTraining) || (!is_of_test && never_evaluates(options)));
   if (text_or(options, "run.metric_direction", "auto") == "auto") {
     metric.lower_is_better = has_word_of(metric.name, kWordsOfFalling);
-    // neg_log_loss rises, and neg_log_likelihood falls.
+    // Negated names are ambiguous: a higher neg_log_loss is better, but a lower neg_log_likelihood.
     if (has_word_of(metric.name, "neg negative minus inverse") ||
         (!metric.lower_is_better && !has_word_of(metric.name, kWordsOfRising)))
       refuse_setting(

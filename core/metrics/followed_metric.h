@@ -8,26 +8,25 @@
 
 namespace gossamer {
 
-// run.metric with its direction and target. It is a measure of core/metrics/measures.h, or a loop's named
-// metric.
+// run.metric with its direction and target: a built-in metric (measures.h), or one that a user's loop names.
 struct FollowedMetric {
   std::string name = "accuracy";
   bool is_of_training = false;  // reported with the updates, and not by an evaluation
   bool lower_is_better = false;
   std::optional<double> target{};
 
-  // Null unless it is a measure of an evaluation.
+  // Returns the built-in evaluation metric, or null if this metric is not one.
   const Metric* measure() const;
   std::optional<double> value_in(const RoundMetrics& metrics) const;
-  // The round's named metric of this name, or null.
+  // Returns this metric's entry among the round's named metrics, or null.
   const NamedMetrics::value_type* named_in(const RoundMetrics& metrics) const;
   bool is_better(double value, double than) const noexcept {
     return lower_is_better ? value < than : value > than;
   }
 };
 
-// Accuracy for a schema without run.metric. `is_of_loop`: the user's own loop trains, and reports the
-// metrics. Throws ConfigError if the direction is neither given nor plain from the name.
+// Returns run.metric, or accuracy if the schema lacks it. `is_of_loop`: the user's own loop trains and
+// reports the metrics. Throws ConfigError if the direction is neither given nor clear from the name.
 FollowedMetric followed_metric(const Options& options, bool is_of_loop);
 // Throws ConfigError if the run cannot have the values that run.metric, run.reduce, run.patience or
 // run.target_metric need.

@@ -13,12 +13,12 @@ namespace gossamer {
 
 struct Evaluation;
 
-// The quality of a model on test examples, as scikit-learn defines it (docs/metrics.md). A measure that does
-// not apply is not set. With two classes the second is the positive one; with more, each is a macro average.
+// Metrics of a model on test examples, as scikit-learn defines them (docs/metrics.md). A metric that does not
+// apply is not set. With two classes the second is the positive one; with more, each is a macro average.
 struct Measures {
   std::int64_t examples = 0;
-  std::int64_t classes = 0;          // that have test examples; 0 if they were not counted
-  std::optional<double> accuracy{};  // for classes only
+  std::int64_t classes = 0;          // classes that have test examples; 0 if they were not counted
+  std::optional<double> accuracy{};  // set for classification only
   std::optional<double> loss{};
   std::optional<double> auc{};
   std::optional<double> average_precision{};
@@ -36,7 +36,7 @@ struct Measures {
 
 Measures measures_of(const Evaluation& evaluation);
 
-// A client's measures on its own test examples.
+// A client's metrics on its own test examples.
 struct SiteMeasures {
   std::string name;  // unique in a run; the client's number if its data has no name
   ClientId client = 0;
@@ -45,27 +45,27 @@ struct SiteMeasures {
   bool operator==(const SiteMeasures&) const = default;
 };
 
-// One value of run.metric.
+// A built-in metric that run.metric can name.
 struct Metric {
   enum class Target { any, classes, numbers };
 
   std::string_view name;   // "auc"; metrics.jsonl has it as test_auc
-  std::string_view label;  // for people: "AUC"
+  std::string_view label;  // the name for display: "AUC"
   std::optional<double> Measures::*value;
   Target target = Target::any;
   bool lower_is_better = false;
 };
 
-// Accuracy, loss, and then the others in the order of Measures.
+// Returns all built-in metrics: accuracy, loss, and then the others in the order of Measures.
 std::span<const Metric> all_metrics();
 std::vector<std::string> metric_names();
-// Null for an unknown name.
+// Returns the built-in metric of this name, or null.
 const Metric* find_metric(std::string_view name);
 
-// "accuracy 93.50%", "AUC 0.9123", "RMSE 54.32"; empty if the measure is not set.
+// Formats a metric: "accuracy 93.50%", "AUC 0.9123", "RMSE 54.32". Returns "" if it is not set.
 std::string to_text(const Metric& metric, const Measures& measures);
-// The main measures in one line: accuracy, and AUC for two classes; or R^2, RMSE and MAE; and the `chosen`
-// one.
+// Formats the main metrics in one line: accuracy (and AUC for two classes), or R^2, RMSE and MAE; and the
+// `chosen` metric.
 std::string headline(const Measures& measures, const Metric* chosen = nullptr,
                      std::string_view between = ", ");
 

@@ -24,7 +24,7 @@ std::string without_outer_blanks(const std::string& text) {
   return first == std::string::npos ? "" : text.substr(first, text.find_last_not_of(' ') + 1 - first);
 }
 
-// `named`: what the note decodes to.
+// Reads the per-site values of an aggregator's note into `round`. `named` is the decoded note.
 void read_site_values(std::span<const std::byte> note, const NamedMetrics& named, RoundMetrics& round) {
   std::size_t names_end = 0;
   for (const auto& metric : named) names_end += 1 + metric.first.size() + sizeof(MetricSum);

@@ -11,7 +11,7 @@
 namespace gossamer {
 namespace {
 
-// Each entry, in ascending order of names: the length of the name in one byte, the name, a MetricSum.
+// The longest entry of the note: a length byte, the name and a MetricSum. Entries are sorted by name.
 constexpr std::size_t kMostMetricEntryBytes = 1 + kMostMetricNameBytes + sizeof(MetricSum);
 static_assert(kMostNamedMetrics * kMostMetricEntryBytes < Notes::kMostBytes * 3 / 4, "room for other notes");
 

@@ -25,15 +25,15 @@ using NamedMetrics = std::map<std::string, MetricSum>;
 inline constexpr std::size_t kMostNamedMetrics = 32;  // per update, and per round
 inline constexpr std::size_t kMostMetricNameBytes = 64;
 
-// Returns one line if the names cannot travel: too many, or one that is empty, too long, not UTF-8 or has
+// Returns a one-line error if there are too many names, or if a name is empty, too long, not UTF-8 or has
 // control characters.
 std::optional<std::string> refusal_of_names(const NamedMetrics& metrics);
-// Leaves out a metric without a finite mean and a positive weight, such as the NaN of a site with one class.
-// Throws std::invalid_argument with refusal_of_names().
+// Stores the metrics as a note. Omits any without a finite mean and a positive weight, such as the NaN of a
+// site with one class. Throws std::invalid_argument with refusal_of_names().
 void set_named_metrics(Notes& notes, const NamedMetrics& metrics);
-// Empty if there are none.
+// Returns the named metrics in the notes; empty if there are none.
 NamedMetrics named_metrics_of(const Notes& notes);
-// From a peer: not set unless set_named_metrics() could have written this note.
+// Decodes an untrusted note. Returns nothing unless set_named_metrics() could have written it.
 std::optional<NamedMetrics> decode_named_metrics(std::span<const std::byte> note);
 
 // Adds by name. New names beyond kMostNamedMetrics are left out, and so is a term that would overflow.

@@ -13,7 +13,7 @@ struct RecorderState {
 };
 
 std::string to_json(const RecorderState& state);
-// Throws FileError on any other text.
+// Parses the output of to_json(). Throws FileError on any other text.
 RecorderState recorder_state_from_json(std::string_view json);
 
 // Removes the rounds after `last` from a metrics.jsonl, if there is one, and returns the others. Throws like

@@ -80,8 +80,8 @@ void RunRecorder::follow_accuracy(Round round, double accuracy) {
   last_evaluated_ = round;
 }
 
-// The target may be another one than when the state was taken, so the crossing is looked for again where the
-// whole history is there.
+// Recomputes the best accuracy and the round that reached the target, which may have changed since the
+// checkpoint. Does nothing unless the history is complete.
 void RunRecorder::follow_again(const std::vector<RoundMetrics>& history) {
   if (std::ssize(history) - std::ranges::count(history, 0, &RoundMetrics::round) != totals_.rounds) return;
   totals_.best_test_accuracy.reset();

@@ -12,7 +12,7 @@ struct ScoreBin {
 
   bool operator==(const ScoreBin&) const = default;
 };
-// In any order, and a score may repeat: the histograms of two sets of examples add up by concatenation.
+// Bins in any order. A score may repeat, so two histograms add up by concatenation.
 using ScoreHistogram = std::vector<ScoreBin>;
 
 // The scores that a model gives to one class: on the examples of that class, and on all others.
@@ -24,10 +24,10 @@ struct ClassScores {
 
 std::int64_t count_of(const ScoreHistogram& histogram) noexcept;
 
-// At most kMostScoreBins bins with descending scores. Their bounds are quantiles, so the range of the scores
-// does not matter. Fewer than 1024 examples keep their scores. Otherwise a bin has at most 1/512 of the
-// examples, at its median score, which moves an AUC by at most 1/1024 per histogram. The highest scores get
-// finer bins, since the precision of a rare class depends on them. Requires fewer than 2^32 examples.
+// Returns at most kMostScoreBins bins with descending scores. Their bounds are quantiles, so the range of the
+// scores does not matter. Fewer than 1024 examples keep their scores. Otherwise a bin has at most 1/512 of
+// the examples, at its median score, which moves an AUC by at most 1/1024 per histogram. The highest scores
+// get finer bins, since the precision of a rare class depends on them. Requires fewer than 2^32 examples.
 ScoreHistogram condensed(ScoreHistogram histogram);
 inline constexpr std::size_t kMostScoreBins = 2048;
 
@@ -35,10 +35,10 @@ struct CurveAreas {
   double auc = 0;  // a tie counts half
   double average_precision = 0;
 };
-// Requires positives and negatives.
+// Returns the areas under the ROC and precision-recall curves. Requires positives and negatives.
 CurveAreas areas_of(const ClassScores& scores);
 
-// An integer that ascends with the score, and its inverse. Both zeros have one key.
+// Convert a score to an integer with the same order, and back. +0 and -0 give the same integer.
 std::uint32_t key_of_score(float score) noexcept;
 float score_of_key(std::uint32_t key) noexcept;
 

@@ -39,7 +39,7 @@ void put_histogram(ByteBuffer& bytes, const ScoreHistogram& bins) {
   }
 }
 
-// Once a read or a requirement has failed, everything reads as 0 or empty.
+// Reads a site report's payload. After a failed read or requirement, everything reads as 0 or empty.
 class ReportReader {
  public:
   explicit ReportReader(std::span<const std::byte> bytes) : rest_(bytes) {}

@@ -25,18 +25,18 @@ namespace gossamer {
 //           count
 struct SiteReport {
   static constexpr std::size_t kMostNameBytes = 120;
-  // So that the sums of all clients fit into 64 bits, and a bin's count into 32.
+  // The limit on examples, so that the sums of all clients fit into 64 bits, and a bin's count into 32.
   static constexpr std::int64_t kMostExamples = 0xFFFF'FFFF;
 
   std::string name;  // may be empty
   Evaluation evaluation;
 
-  // Cuts a longer name, and condenses the histograms.
+  // Returns the payload. Truncates the name to kMostNameBytes, and condenses the histograms.
   ByteBuffer encode() const;
-  // From a peer: `malformed` unless the payload agrees with itself and with `totals`, which are sane. An
-  // empty payload, as in the journals of earlier releases, gives the totals alone.
+  // Decodes an untrusted payload. Returns `malformed` unless it is consistent with itself and with `totals`,
+  // which must be sane. An empty payload, as in earlier releases' journals, gives the totals alone.
   static Result<SiteReport> decode(const AccuracyReport& totals, std::span<const std::byte> payload);
-  // The longest payload for data of so many classes.
+  // Returns the size of the longest payload for this number of classes.
   static std::size_t most_bytes(std::int64_t classes) noexcept;
 };
 

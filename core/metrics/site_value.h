@@ -21,7 +21,7 @@ struct SiteValue {
     note += static_cast<char>(metric);
     note.append(reinterpret_cast<const char*>(&value), sizeof value);
   }
-  // Takes it off the front of `rest`, which has at least kBytes.
+  // Reads a SiteValue from the front of `rest`, which must have at least kBytes, and advances `rest`.
   static SiteValue take(std::span<const std::byte>& rest) {
     SiteValue site;
     std::memcpy(&site.client, rest.data(), sizeof site.client);

@@ -8,15 +8,15 @@
 
 namespace gossamer {
 
-// The cost of a run so far; neither is set unless it is private.
+// The privacy budget that a run has spent so far. Neither field is set unless the run is private.
 struct SpentEpsilons {
   std::optional<double> epsilon{};
-  // With privacy.placement = distributed: against those who see only the models. Then `epsilon` holds against
-  // the server and the cohort.
+  // The epsilon against observers of the models only, with privacy.placement = distributed. `epsilon` then
+  // holds against the server and the cohort.
   std::optional<double> outsiders{};
 };
 
-// For people, rounded up.
+// Formats an epsilon for display, rounded up to two decimals.
 inline std::string in_hundredths(double epsilon) { return shortest(std::ceil(100 * epsilon) / 100); }
 
 }  // namespace gossamer

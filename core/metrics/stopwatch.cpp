@@ -4,7 +4,7 @@
 #include "core/settings/split_learning.h"
 
 namespace gossamer {
-// The seconds of training tell of the number of examples. In split learning they include the server's.
+// Reports no times if they could reveal the number of examples, or include the server's (split learning).
 Stopwatch::Stopwatch(const Options& options)
     : reports_(!is_private_run(options) && !has_secure_aggregation(options) && !is_split_learning(options)),
       compresses_(has_update_compressor(options) || text_or(options, "compression.down", "none") != "none") {}

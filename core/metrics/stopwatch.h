@@ -13,12 +13,12 @@ class Stopwatch {
  public:
   explicit Stopwatch(const Options& options);
 
-  // Returns the activity so far.
+  // Starts timing `activity`, and returns the previous activity.
   Activity switch_to(Activity activity);
-  // Adds a TimeNote, unless this run's times must stay at the client.
+  // Adds a TimeNote with the times since the last call, unless this run's times must stay at the client.
   void report_in(Notes& notes);
 
-  // An activity that interrupts another one. `watch` may be null.
+  // Times an activity for one scope, and then resumes the previous activity. `watch` may be null.
   class During {
    public:
     During(Stopwatch* watch, Activity activity)

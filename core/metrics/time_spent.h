@@ -9,7 +9,7 @@
 
 namespace gossamer {
 
-// Wall-clock seconds by activity. Whatever is none of the other three counts as exchange.
+// Wall-clock seconds by activity. All time outside the other three activities counts as exchange.
 struct TimeSpent {
   double train_s = 0, compress_s = 0, exchange_s = 0, evaluate_s = 0;
 
@@ -31,7 +31,7 @@ inline long percent_of(const TimeSpent& seconds, Activity activity) {
 
 struct ActivityName {
   Activity seconds;
-  const char* field;  // in JSON
+  const char* field;  // the field's name in JSON
   const char* label;
 };
 inline constexpr std::array<ActivityName, 4> kActivities{
@@ -40,7 +40,7 @@ inline constexpr std::array<ActivityName, 4> kActivities{
      {&TimeSpent::exchange_s, "exchange_s", "exchanging or waiting"},
      {&TimeSpent::evaluate_s, "evaluate_s", "evaluating"}}};
 
-// The work of a process since its last note. Its waiting follows from the recorder's clock.
+// A process's seconds of work since its last note. The recorder derives waiting time from its own clock.
 struct TimeNote {
   static constexpr NoteKind kKind = NoteKind::time;
 
@@ -56,8 +56,8 @@ struct ProcessTimes {
   std::string name;  // "rank 2", "client 7" or "aggregator 0"
   TimeSpent seconds{};
   std::int64_t samples = 0;
-  std::int64_t rounds = 0;       // in which it had to train
-  std::int64_t slow_rounds = 0;  // in which it took clearly longer than the others, or came too late
+  std::int64_t rounds = 0;       // rounds in which the process had to train
+  std::int64_t slow_rounds = 0;  // rounds in which it was a straggler, or came too late
 
   bool operator==(const ProcessTimes&) const = default;
 };

@@ -13,7 +13,7 @@
 
 namespace gossamer {
 
-// On the wire; a new kind has a line in notes.cpp too.
+// The kinds of notes, as numbered on the wire. A new kind also needs a line in notes.cpp.
 enum class NoteKind : std::uint16_t {
   work_terms = 1,
   tau = 2,
@@ -29,7 +29,7 @@ enum class NoteKind : std::uint16_t {
   emulation = 12,
 };
 
-// A note is a struct without padding whose kKind names it, and whose is_sane() holds a peer to its limits.
+// A note is a struct without padding, identified by kKind, whose is_sane() validates received values.
 template <class T>
 concept Note = std::is_trivially_copyable_v<T> && std::is_same_v<decltype(T::kKind), const NoteKind> &&
     requires(const T& note) {
@@ -40,7 +40,7 @@ concept Note = std::is_trivially_copyable_v<T> && std::is_same_v<decltype(T::kKi
 class Notes {
  public:
   static constexpr std::size_t kHeadBytes = 4;     // kind and length, before each note
-  static constexpr std::size_t kMostBytes = 4000;  // together
+  static constexpr std::size_t kMostBytes = 4000;  // the limit for all notes together
 
   // Replaces the note of the same kind.
   template <Note T>
@@ -59,16 +59,16 @@ class Notes {
   T get_or_default() const noexcept {
     return get<T>().value_or(T{});
   }
-  // As they travel.
+  // Returns the notes in their wire format.
   std::span<const std::byte> bytes() const noexcept {
     return bytes_ ? std::span<const std::byte>(*bytes_) : std::span<const std::byte>();
   }
-  // From a peer: `malformed` unless every note is known, sane and there once.
+  // Decodes untrusted notes. Returns `malformed` unless each is known, sane and present only once.
   static Result<Notes> read(std::span<const std::byte> bytes);
 
   bool operator==(const Notes& other) const noexcept;
 
-  // For notes of variable length. write() replaces the note of the same kind; find() is empty without one.
+  // Access notes of variable length. write() replaces a note of the same kind; find() is empty without one.
   void write(NoteKind kind, std::span<const std::byte> note);
   std::span<const std::byte> find(NoteKind kind) const noexcept;
   void erase(NoteKind kind);

@@ -6,7 +6,7 @@
 
 namespace gossamer {
 
-// The update has only some of the model's values (compression/partial_update.h).
+// Marks an update that has only some of the model's values (compression/partial_update.h).
 struct PartialNote {
   static constexpr NoteKind kKind = NoteKind::partial;
 

@@ -4,7 +4,7 @@
 
 namespace gossamer {
 
-// In place of an update: the client has none in this round, and stays in the run.
+// Returns the fault that replaces the update of a client that skips a round but stays in the run.
 inline Fault skipped() {
   return {FaultKind::timeout, "the client has skipped the round", -1, FailureCode::skipped};
 }

@@ -9,34 +9,34 @@
 #include "core/registry.h"
 #include "core/settings/sync_kind.h"
 
-// The models, data sets, loops, topologies and sync modes that a user's executable adds before it starts.
-// `chooser` is the setting that chooses among them, such as "model.name".
+// A model, data set, loop, topology or sync mode that a user's executable adds before it starts. Below,
+// `chooser` is the setting that selects a method, such as "model.name".
 namespace gossamer {
 
 struct AddedMethod {
   MethodInfo info;
   std::any make;                                 // the Factory of its registry
-  std::map<std::string, std::string> implied{};  // settings, unless the user gives them
+  std::map<std::string, std::string> implied{};  // settings that apply unless the user gives them
   // The traits of a sync mode, for the layers below its policy.
   std::function<SyncKind()> kind{};
   std::function<bool(const Options&)> ends_rounds_early{};
 };
 
-// Throws std::logic_error once the program has started, and for a name that was added before.
+// Registers a method. Throws std::logic_error if the program has started, or the name was added before.
 void add_method(const std::string& chooser, AddedMethod method);
 const std::vector<AddedMethod>& added_methods(const std::string& chooser);
-// Null for a built-in or unknown name.
+// Returns the added method of this name; null for a built-in or unknown name.
 const AddedMethod* find_added(const std::string& chooser, const std::string& name);
-// Whether the chosen method is an added one. model.file takes the place of any model.name.
+// Returns whether `chooser` selects an added method. model.file overrides any model.name.
 bool is_added(const Options& options, const std::string& chooser);
-// Whether the model is model.file or an added one, and so no built-in network.
+// Returns whether the model is model.file or an added one, rather than a built-in network.
 bool has_users_module(const Options& options);
-// Whether a loop of the user's trains, in any language, and so may report metrics.
+// Returns whether the user's own loop trains, in any language, and so may report metrics.
 bool has_own_loop(const Options& options);
-// Sets what the added model and data set imply.
+// Applies the `implied` settings of the added model and data set.
 void set_implied_settings(Options& options);
 
-// The first added method becomes the default.
+// Returns the group with its added methods appended. The first added method becomes the default.
 MethodGroup with_added(MethodGroup group);
 
 template <class Interface>

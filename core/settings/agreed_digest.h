@@ -7,8 +7,8 @@
 
 namespace gossamer {
 
-// The digest that the processes of a run compare. Unlike Options::digest(), which stored runs hold, it has no
-// paths: the module and a graph count by their checksums, and only simulations read a trace of devices.
+// Returns the digest that the processes of a run compare. Unlike Options::digest() of stored runs, it has no
+// paths: model.file and a graph count by their checksums, and devices.trace (for simulations) not at all.
 inline std::uint64_t agreed_digest(const Options& options) {
   const auto is_set = [&](const char* key) {
     return options.schema().find(key) != nullptr && !options.text(key).empty();

@@ -9,7 +9,7 @@
 namespace gossamer {
 namespace {
 
-// A run's config.ini has every setting. Released ones have no mark, but nobody types so many defaults.
+// Returns whether a run wrote this file. Older runs left no marker, but nobody types this many defaults.
 bool is_written_by_run(const std::vector<IniEntry>& entries, const OptionSchema& schema) {
   constexpr int kMostTypedDefaults = 50;
   return std::ranges::count_if(entries, [&](const IniEntry& entry) {
@@ -18,8 +18,8 @@ bool is_written_by_run(const std::vector<IniEntry>& entries, const OptionSchema&
          }) > kMostTypedDefaults;
 }
 
-// A run without compression stores defaults that it never used. They stay open for a compressor that a flag
-// adds.
+// Drops the unused compression defaults that a run without compression stored, so that they do not bind a
+// compressor that a flag adds.
 void drop_unused_defaults(std::vector<IniEntry>& stored, const OptionSchema& schema) {
   const auto is_method = [](const IniEntry& entry) {
     return entry.key == "compression.up" || entry.key == "compression.down";
@@ -59,7 +59,7 @@ std::vector<std::string> read_config_file(const std::string& path, Options& opti
   std::vector<std::string> warnings;
   for (const IniEntry& entry : entries) {
     const std::string place = path + ":" + std::to_string(entry.line) + ": ";
-    // The value stays: names of files may be in any encoding.
+    // Only warn, and keep the value: file names may be in any encoding.
     if (!is_utf8(entry.value))
       warnings.push_back(place + entry.key +
                          " is in an older code page, whose letters differ from the same ones in UTF-8; save "

@@ -11,7 +11,7 @@
 
 namespace gossamer {
 
-// A registry whose descriptions live in a library that cannot link its factories. Throws std::logic_error
+// Builds a registry from descriptions in a library that cannot link their factories. Throws std::logic_error
 // unless each method has a factory and each factory a method.
 template <class Interface, class... Context>
 Registry<Interface, Context...> with_factories(

@@ -4,7 +4,7 @@
 
 namespace gossamer {
 
-// False for a schema without [devices].
+// Returns devices.emulated; false if the schema lacks that setting.
 inline bool emulates_devices(const Options& options) {
   return options.schema().find("devices.emulated") != nullptr && options.flag("devices.emulated");
 }

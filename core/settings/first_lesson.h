@@ -7,8 +7,8 @@
 
 namespace gossamer {
 
-// With algorithm.name = codistillation: the first round of work in which a peer learns from its neighbours'
-// models. Before it none need to travel.
+// Returns the first round in which a peer of codistillation learns from its neighbours' models. No models
+// need to be sent before that round.
 inline Round first_lesson(const Options& options) {
   if (options.real("algorithm.codistillation.weight") == 0) return std::numeric_limits<Round>::max();
   return options.integer("algorithm.codistillation.burn_in_rounds") + 1;

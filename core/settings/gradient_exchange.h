@@ -5,7 +5,7 @@
 #include "core/options.h"
 #include "core/settings/run_kind.h"
 
-// Questions about peers that compress the gradient of each step, in the CLI or in a loop of their own.
+// Predicates on the settings of peers that compress each step's gradient, in the CLI or in their own loop.
 namespace gossamer {
 
 inline bool is_sync_sgd(const Options& options) {

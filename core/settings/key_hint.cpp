@@ -11,7 +11,7 @@
 namespace gossamer {
 namespace {
 
-// What people type who know other frameworks.
+// Other frameworks' names for settings, each with its name here.
 constexpr std::array<std::pair<std::string_view, std::string_view>, 24> kOtherNames{{
     {"alpha", "data.alpha"},           {"batchsize", "client.batch_size"},
     {"bs", "client.batch_size"},       {"checkpoint", "server.checkpoint_every"},
@@ -27,7 +27,7 @@ constexpr std::array<std::pair<std::string_view, std::string_view>, 24> kOtherNa
     {"topology", "topology.name"},     {"workers", "data.clients"},
 }};
 
-// Letters that are missing, added, replaced or in each other's place.
+// Returns the edit distance: the number of letters that are missing, added, replaced or swapped.
 std::size_t edits(std::string_view word, std::string_view other) {
   std::vector<std::size_t> above(other.size() + 1), row = above, next = above;
   std::iota(row.begin(), row.end(), std::size_t{0});
@@ -52,8 +52,8 @@ std::string_view section_of(std::string_view key) {
 
 std::string_view last_part(std::string_view key) { return key.substr(key.rfind('.') + 1); }
 
-// client.learning_rate, server.learning_rate and learning_rate: the other name's key, of the same section if
-// it has one.
+// Returns the setting that another framework's name means, in the same section if that has it. Examples are
+// client.learning_rate, server.learning_rate and learning_rate.
 std::string by_other_name(std::string_view key, const std::vector<std::string>& known) {
   std::string last(last_part(key));
   std::ranges::replace(last, '-', '_');
@@ -80,7 +80,7 @@ std::string nearest_key(std::string_view given, const std::vector<std::string>& 
   if (std::string meant = by_other_name(key, known); !meant.empty()) return meant;
   const auto distance = [&](const std::string& one) {
     const std::size_t whole = edits(key, one);
-    // Without a section `lr` is the clients' and not the server's: what they train with is asked for most.
+    // Ties go to the client section: a bare `lr` more often means client.lr than server.lr.
     const bool of_clients = section_of(one) == "client";
     return std::tuple(std::min(whole, edits(last_part(key), last_part(one))), whole, !of_clients);
   };

@@ -6,11 +6,11 @@
 
 namespace gossamer {
 
-// The closest of `known` to `word` by edit distance; empty if there is none.
+// Returns the entry of `known` with the least edit distance to `word`; empty if there is none.
 std::string nearest_word(std::string_view word, const std::vector<std::string>& known);
 
-// Which of the known keys (section.name) is meant by one that is unknown. The last part counts first, also
-// under the names that other frameworks have for it: `learning_rate` means `client.lr`.
+// Returns the known setting (section.name) that the unknown `key` most likely means. The name counts before
+// the section, and other frameworks' names are recognised: `learning_rate` means `client.lr`.
 std::string nearest_key(std::string_view key, const std::vector<std::string>& known);
 
 }  // namespace gossamer

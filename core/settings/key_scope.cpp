@@ -10,8 +10,8 @@
 namespace gossamer {
 namespace {
 
-// The settings of commit 1699ff9, and sections with their dot, that are local. They are older than
-// OptionSpec::local(), so programs that link the library may declare them without it. The list is closed.
+// Returns whether a setting, or its section (listed with a dot), is local even without OptionSpec::local(),
+// which older programs that link the library do not call. The list is closed.
 bool is_older_local(const OptionSpec& spec) {
   constexpr auto kNames = std::to_array<std::string_view>({"client.id",
                                                            "client.listen",

@@ -6,7 +6,7 @@
 
 namespace gossamer {
 
-// Whether clients send full gradients, and the server searches along a direction made of them.
+// Returns whether clients send full gradients, from which the server computes a direction to search along.
 inline bool has_line_search(const Options& options) {
   if (options.schema().find("algorithm.name") == nullptr) return false;
   const std::string& name = options.text("algorithm.name");

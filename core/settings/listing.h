@@ -7,7 +7,7 @@
 
 namespace gossamer {
 
-// `gossamer list --json`: one object with "keys" (the fields of each OptionSpec) and "registries".
+// Returns the output of `gossamer list --json`: an object with "keys" (each OptionSpec) and "registries".
 std::string list_as_json(const OptionSchema& schema, const std::vector<MethodGroup>& groups);
 
 }  // namespace gossamer

@@ -9,8 +9,8 @@
 
 namespace gossamer {
 
-// Entries with an `info` each: the library's own, then those that a program adds to them. Immutable once it
-// has been read, so that threads share it without a lock.
+// A table of methods, each with an `info`: the built-in ones, then those that a program adds. It is immutable
+// after the first read(), so threads share it without a lock.
 template <class Entry>
 class MethodTable {
  public:

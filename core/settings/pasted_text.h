@@ -4,8 +4,8 @@
 
 namespace gossamer {
 
-// plain_text() for keys, numbers and names of settings, which are copied from mail and web pages: characters
-// without width are dropped, and typographic blanks become plain ones.
+// Like plain_text(), for keys, numbers and setting names pasted from mail or web pages: also drops zero-width
+// characters, and turns typographic spaces into plain ones.
 std::string pasted_text(std::string bytes);
 
 }  // namespace gossamer

@@ -4,7 +4,7 @@
 
 namespace gossamer {
 
-// Whether clients are devices with only some layers of the model (split.cut).
+// Returns whether clients hold only some layers of the model (split.cut).
 inline bool is_split_learning(const Options& options) {
   return options.schema().find("split.cut") != nullptr && !options.text("split.cut").empty();
 }

@@ -7,18 +7,18 @@
 
 namespace gossamer {
 
-// Where Linux shows its control groups: containers and jobs are bounded by them.
+// The mount point of Linux's control groups, which limit containers and jobs.
 inline constexpr std::string_view kControlGroups = "/sys/fs/cgroup";
-// The content of /proc/self/cgroup.
+// Returns the content of /proc/self/cgroup.
 std::string own_control_groups();
 
 struct ControlGroup {
   std::filesystem::path folder;
-  bool unified = false;  // of the second version, whose files have other names
+  bool unified = false;  // true for cgroup v2, whose files have other names
 };
 
-// The groups of `membership` that a controller ("cpu") has under `root`. What binds one also binds the groups
-// in it, so those around it are here too. In a container its own group may be the root.
+// Returns the groups that `membership` lists for a controller ("cpu") under `root`, and their ancestors,
+// whose limits apply too. In a container the process's own group may be the root.
 std::vector<ControlGroup> control_groups(const std::filesystem::path& root, std::string_view membership,
                                          const std::string& controller);
 

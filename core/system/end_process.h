@@ -10,7 +10,7 @@
 
 namespace gossamer {
 
-// Flushes standard output and returns `code`. If a write has failed, says so and returns 3 in place of 0.
+// Flushes standard output and returns `code`. If a write failed and `code` is 0, reports that and returns 3.
 inline int with_output_written(int code) {
   errno = 0;
   std::cout.flush();
@@ -21,8 +21,8 @@ inline int with_output_written(int code) {
   return 3;
 }
 
-// Ends this process once its output has left. Destructors of static objects are passed over: libtorch's take
-// apart its tables of operators, which costs more than a short run and helps leak detectors only.
+// Flushes the output and ends the process. Skips static destructors: libtorch's dismantle its operator
+// tables, which takes longer than a short run and only helps leak detectors.
 [[noreturn]] inline void end_process(int code) {
   code = with_output_written(code);
 #ifdef GOSSAMER_SANITIZED

@@ -8,8 +8,8 @@
 
 namespace gossamer {
 
-// Bytes of a file at an address. The system reads them on demand and drops them if memory is short, so they
-// count in ulimit -v alone; writable ones also in ulimit -d. Throws FileError, which begins with `name`.
+// A memory-mapped file. The system reads pages on demand and drops them if memory is short, so they count
+// only in ulimit -v; writable ones also in ulimit -d. Throws FileError, whose message begins with `name`.
 class FileMapping {
  public:
   enum class Access : std::uint8_t { read, private_copy };
@@ -17,7 +17,7 @@ class FileMapping {
     std::uint64_t offset, size;
   };
 
-  // A whole file, for reading.
+  // Maps a whole file for reading.
   explicit FileMapping(const std::string& name);
   FileMapping(const std::string& name, int descriptor, Range range, Access access);
   ~FileMapping();

@@ -11,7 +11,7 @@
 
 namespace gossamer {
 
-// A record lock of POSIX: NFS passes it to its server, and child processes do not inherit it.
+// Uses a POSIX record lock: NFS passes it to its server, and child processes do not inherit it.
 std::shared_ptr<const Descriptor> lock_folder(const std::filesystem::path& folder,
                                               std::chrono::milliseconds patience) {
   const std::filesystem::path path = folder / kLockFile;

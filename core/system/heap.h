@@ -13,7 +13,7 @@ struct HeapUse {
   std::size_t mapped_blocks = 0;
 };
 
-// Before version 2.33, glibc counts modulo 4 GiB. Other C libraries give zeros.
+// Returns glibc's heap statistics (modulo 4 GiB before version 2.33). Other C libraries give zeros.
 inline HeapUse heap_use() {
 #ifdef __GLIBC__
 #if __GLIBC_PREREQ(2, 33)

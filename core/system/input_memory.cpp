@@ -20,8 +20,8 @@ struct HeldMemory {
   std::uint64_t mapped = 0, anonymous = 0, data = 0;
 };
 
-// Pages of files do not count as resident, since the system can drop them. Nor does memory count that the
-// allocator keeps for the next request.
+// Returns the memory that this process holds. File pages do not count as resident, since the system can drop
+// them. Nor does free memory that the allocator keeps.
 HeldMemory held_memory() {
   std::uint64_t mapped = 0, resident = 0, of_files = 0, unused = 0, data = 0;
   std::ifstream("/proc/self/statm") >> mapped >> resident >> of_files >> unused >> unused >> data;

@@ -43,7 +43,7 @@ std::optional<Launch> find_launch() {
     const char *rank, *copies;
     bool apply;
   };
-  // srun may start the others, so it comes last. With --pty it starts a shell for a person.
+  // srun comes last, since it may start the other launchers. With --pty it starts an interactive shell.
   const bool is_interactive = std::getenv("SLURM_PTY_PORT") != nullptr;
   const std::array<Variables, 4> launchers{{
       {"OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE", true},
@@ -59,7 +59,7 @@ std::optional<Launch> find_launch() {
 }
 
 int copies_on_this_host() {
-  // srun may start the others, so it comes last.
+  // srun comes last, since it may start the other launchers.
   for (const char* name : {"OMPI_COMM_WORLD_LOCAL_SIZE", "LOCAL_WORLD_SIZE", "MPI_LOCALNRANKS"}) {
     if (const int copies = number_from_environment(name); copies > 0) return copies;
   }

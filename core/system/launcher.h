@@ -9,18 +9,18 @@ namespace gossamer {
 struct Launch {
   int rank = 0;
   int copies = 1;
-  std::string variable;  // of the environment, which has `copies`
+  std::string variable;  // the environment variable that gave `copies`
 
-  // Whether a script or program lies between the launcher and this process.
+  // Returns whether a script or program lies between the launcher and this process.
   bool is_indirect() const;
-  // For messages.
+  // Returns "a launcher has started N copies (VARIABLE)".
   std::string describe() const;
 };
 
-// Not set without a launcher.
+// Reads the launcher's environment variables. Returns nothing if there is no launcher.
 std::optional<Launch> find_launch();
 
-// How many of the copies run on this host; 1 if no launcher tells.
+// Returns how many launched processes run on this host; 1 if no launcher says.
 int copies_on_this_host();
 
 }  // namespace gossamer

@@ -23,7 +23,7 @@ std::uint64_t usable_memory(std::uint64_t machine, const std::filesystem::path& 
   for (const auto& [folder, unified] : control_groups(groups, membership, "memory")) {
     std::ifstream file(folder / (unified ? "memory.max" : "memory.limit_in_bytes"));
     std::uint64_t bound = 0;
-    if (file >> bound && bound > 0) least = std::min(least, bound);  // "max" is no number
+    if (file >> bound && bound > 0) least = std::min(least, bound);  // "max" (no limit) fails to parse
   }
   return least;
 }
@@ -40,7 +40,7 @@ double peak_rss_mb() {
 }
 
 std::optional<double> resident_mb() {
-  // In pages: the whole address space, then what is resident of it.
+  // statm begins with the size of the address space and the resident size, both in pages.
   std::ifstream statm("/proc/self/statm");
   std::int64_t size = 0, resident = 0;
   if (!(statm >> size >> resident)) return std::nullopt;

@@ -6,10 +6,10 @@
 
 namespace gossamer {
 
-// The bytes of memory that this process can have: those of the machine, or fewer by its container or job.
+// Returns the bytes of memory available to this process: the machine's, or its container's or job's limit.
 std::uint64_t usable_memory();
 
-// The least of `machine` and the bounds of the control groups (control_groups.h).
+// Returns the minimum of `machine` and the memory limits of the control groups (control_groups.h).
 std::uint64_t usable_memory(std::uint64_t machine, const std::filesystem::path& groups,
                             std::string_view membership);
 

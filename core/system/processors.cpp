@@ -14,11 +14,11 @@
 namespace gossamer {
 namespace {
 
-// Microseconds per period, in one file or in two; infinite without a bound.
+// Returns a control group's CPU quota divided by its period, from one file or two; infinite if unlimited.
 double quota_in(const std::filesystem::path& file, const std::filesystem::path& of_period = {}) {
   std::ifstream in(file);
   double quota = 0, period = 0;
-  if (!(in >> quota) || quota <= 0) return INFINITY;  // max, or -1
+  if (!(in >> quota) || quota <= 0) return INFINITY;  // "max" or -1: no limit
   std::ifstream other(of_period);
   if (!((of_period.empty() ? in : other) >> period) || period <= 0) return INFINITY;
   return quota / period;
@@ -33,7 +33,7 @@ std::vector<std::uint64_t> usable_processors() {
     std::vector<std::uint64_t> mask(bytes / sizeof(std::uint64_t));
     if (sched_getaffinity(0, bytes, reinterpret_cast<cpu_set_t*>(mask.data())) == 0) return mask;
     if (errno == EINVAL && bytes < (std::size_t{1} << 20U)) continue;
-    // A sandbox may not tell: then all that are online.
+    // A sandbox may hide the affinity. Then assume all online CPUs.
     std::ranges::fill(mask, 0);
     const auto online = static_cast<std::size_t>(std::max(1L, sysconf(_SC_NPROCESSORS_ONLN)));
     for (std::size_t i = 0; i < std::min(online, 64 * mask.size()); ++i)

@@ -8,20 +8,20 @@
 
 namespace gossamer {
 
-// The processors that this process may run on, a bit each: those of its job, container or taskset, not the
-// machine's. As long on every process of a machine.
+// Returns the CPU affinity mask of this process, as set by its job, container or taskset. The mask has the
+// same length for all processes of a machine.
 std::vector<std::uint64_t> usable_processors();
 
-// How many there are; at least 1.
+// Returns the number of CPUs in an affinity mask; at least 1.
 int count_processors(const std::vector<std::uint64_t>& processors) noexcept;
 
-// How many processors' worth of time a control group leaves this process (docker --cpus, Kubernetes
-// limits), rounded up; nothing without a bound.
+// Returns the control group's CPU quota (docker --cpus, Kubernetes limits), rounded up to whole CPUs; nothing
+// if there is no limit.
 std::optional<int> processor_quota();
-// How many threads can run at once: one per usable processor, within that quota.
+// Returns how many threads can run at once: one per usable CPU, at most processor_quota().
 int usable_threads();
 
-// The quota by the content of the folder /sys/fs/cgroup and of /proc/self/cgroup.
+// Returns the CPU quota, given the folder /sys/fs/cgroup and the content of /proc/self/cgroup.
 std::optional<int> processor_quota(const std::filesystem::path& groups, std::string_view membership);
 
 }  // namespace gossamer

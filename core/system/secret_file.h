@@ -9,8 +9,8 @@
 
 namespace gossamer {
 
-// Throws FileError if everybody may read the file. Kubernetes and Docker mount secrets so, but read-only and
-// for one container.
+// Throws FileError if the file is world-readable, unless its mount is read-only, as are the secrets that
+// Kubernetes and Docker mount for one container.
 inline void check_secret_file(const std::filesystem::path& file) {
   struct stat status {};
   struct statvfs mount {};

@@ -9,7 +9,7 @@
 namespace gossamer {
 namespace {
 
-// On the bits, since compilers vectorise no choice between floats, and a branch would be taken at random.
+// Returns flag ? kept : other by bit masks: compilers vectorise no such choice, and branches mispredict.
 inline float chosen_by_flag(std::uint8_t flag, float kept, float other) {
   const std::uint32_t bits = 0U - flag;
   return std::bit_cast<float>((std::bit_cast<std::uint32_t>(kept) & bits) |

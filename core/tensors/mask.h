@@ -9,7 +9,7 @@
 
 namespace gossamer {
 
-// Which floats of a model training may change: one flag, 0 or 1, per float of its layout. Immutable.
+// Marks the floats of a model that training may change: one flag, 0 or 1, per float of its layout. Immutable.
 class Mask {
  public:
   using Flags = std::vector<std::uint8_t>;
@@ -18,13 +18,13 @@ class Mask {
   const Flags& flags() const noexcept { return flags_; }
   std::size_t kept() const noexcept { return kept_; }
 
-  // `values` is the part of a vector that begins at `offset`.
+  // Zeroes the values whose flag is 0. `values` is the part of a vector that begins at `offset`.
   void clear_outside(std::span<float> values, std::size_t offset = 0) const noexcept;
-  // The others take whole vectors.
+  // Copies the values whose flag is 0 from `from`. Takes whole vectors, as do pack() and unpack().
   void restore_outside(std::span<float> values, std::span<const float> from) const noexcept;
-  // The kept values, side by side.
+  // Returns only the values whose flag is 1, in order.
   FloatBuffer pack(std::span<const float> values) const;
-  // The reverse, with zeros outside the mask.
+  // Reverses pack(), with zeros outside the mask.
   void unpack(std::span<const float> packed, std::span<float> values) const noexcept;
 
  private:

@@ -34,7 +34,7 @@ void subtract_received(const TensorSpec& tensor, std::span<const std::byte> elem
   std::ranges::transform(values, model, difference.begin(), std::minus());
 }
 
-// Aggregators and stages go on with all bits, and a secure sum tells models apart by their last ones.
+// Aggregators and pipeline stages need all bits, and a secure sum tells models apart by their lowest bits.
 bool has_narrow_models(const Options& options, std::span<const TensorSpec> tensors) {
   const auto has_16_bits = [](const TensorSpec& tensor) {
     return tensor.size > 0 && narrow_type(tensor) != TensorType::f32;
@@ -90,7 +90,7 @@ SharedBytes NarrowForm::of(SharedFloats model) const {
   return SharedBytes::of(std::move(bytes));
 }
 
-// `offset` and the length are even, but may divide a float32.
+// Writes the encoded bytes from `offset` on. The offset and the length are even, but may split a float32.
 void NarrowForm::write(std::span<const float> model, std::size_t offset, std::span<std::byte> into) const {
   for (auto next = std::ranges::upper_bound(stretches_, offset, {}, &Stretch::offset) - 1; !into.empty();
        ++next) {
@@ -107,7 +107,7 @@ void NarrowForm::write(std::span<const float> model, std::size_t offset, std::sp
   }
 }
 
-// use(type, elements, the place of the first, their number)
+// Calls use(type, elements, index of the first element, count) for each part of the range.
 template <class Use>
 void NarrowForm::for_each_part(const SharedBytes& payload, std::size_t begin, std::size_t size,
                                const Use& use) const {

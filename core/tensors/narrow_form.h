@@ -8,34 +8,34 @@
 
 namespace gossamer {
 
-// Whether a server sends its models in the NarrowForm. That loses nothing if the receiver rounds them anyway.
+// Returns whether a server sends models in the NarrowForm. That loses nothing if the receiver rounds anyway.
 bool has_narrow_models(const Options& options, std::span<const TensorSpec> tensors);
-// Whether clients may answer in it. The difference of two 16-bit numbers needs more bits, so a narrow update
-// has the trained values of 16-bit tensors, and the server subtracts. Other tensors have their differences.
+// Returns whether clients may send updates in the NarrowForm. These hold 16-bit tensors as trained values,
+// which the server subtracts, since a difference needs more bits. Other tensors are sent as differences.
 bool has_narrow_updates(const Options& options, std::span<const TensorSpec> tensors);
 
 // A flat vector in which bfloat16 and float16 tensors keep their 16 bits, and buffers and all others have
 // float32. Immutable.
 class NarrowForm {
  public:
-  // `tensors` all travel, in this order.
+  // `tensors` lists exactly the tensors that are sent, in their order.
   explicit NarrowForm(std::span<const TensorSpec> tensors);
 
   std::size_t floats() const noexcept { return floats_; }
   std::size_t bytes() const noexcept { return bytes_; }
-  // A long model with an owner is rounded piece by piece when it is read, and takes no memory.
+  // Returns the model in this form. A long model with an owner is rounded as it is read, without a copy.
   SharedBytes of(SharedFloats model) const;
   bool is_model(const SharedBytes& payload) const { return is_within(payload, Magnitude::finite); }
   bool is_update(const SharedBytes& payload) const { return is_within(payload, Magnitude::moderate); }
 
-  // Both require a valid payload, and write the floats from `begin` on.
+  // Decode the floats from index `begin` on into `values`. Both require a valid payload.
   void read_model(const SharedBytes& payload, std::size_t begin, std::span<float> values) const;
   void read_update(const SharedBytes& payload, std::span<const float> model, std::size_t begin,
                    std::span<float> values) const;
 
  private:
   class Rounded;
-  // Neighbouring floats of one type.
+  // A run of consecutive elements of one type.
   struct Stretch {
     TensorType type;
     std::size_t begin, size;
@@ -50,11 +50,11 @@ class NarrowForm {
   std::size_t floats_ = 0, bytes_ = 0;
 };
 
-// The type of a tensor's elements in a NarrowForm.
+// Returns the type of a tensor's elements in a NarrowForm.
 TensorType narrow_type(const TensorSpec& tensor) noexcept;
 
-// A client's update of these elements of a tensor, as subtract_rounded() makes it. But a 16-bit buffer is
-// compared with the model as it is: the remainder of a large variance would make a small one negative.
+// Computes difference = elements - model like subtract_rounded(), but does not round the model for a 16-bit
+// buffer: the rounding error of a large variance would make a small one negative.
 void subtract_received(const TensorSpec& tensor, std::span<const std::byte> elements,
                        std::span<const float> model, std::span<float> difference);
 

@@ -14,11 +14,11 @@ namespace gossamer {
 namespace {
 
 constexpr std::size_t kHeaderLengthBytes = sizeof(std::uint64_t);
-constexpr std::uint64_t kLongestTensorHeader = 100'000'000;  // as the format says
-constexpr std::uint64_t kParsedBytesPerByte = 80;            // of JSON, at worst
+constexpr std::uint64_t kLongestTensorHeader = 100'000'000;  // the format's own limit
+constexpr std::uint64_t kParsedBytesPerByte = 80;            // memory per byte of parsed JSON, at worst
 constexpr const char* kMetadataEntry = "__metadata__";
 
-// 0 for an unknown type.
+// Returns the size of an element of this safetensors type; 0 for an unknown type.
 std::uint64_t stored_element_bytes(std::string_view type) {
   if (type == "BOOL" || type == "U8" || type == "I8" || type.starts_with("F8_")) return 1;
   if (type == "U16" || type == "I16" || type == "F16" || type == "BF16") return 2;
@@ -57,7 +57,7 @@ StoredTensor stored_tensor(const std::string& file, const std::string& name, con
 }  // namespace
 
 bool begins_like_safetensors(std::string_view bytes) noexcept {
-  // A length of 4 GB or more is rather a text.
+  // A header length of 4 GB or more suggests a text file.
   return bytes.size() > kHeaderLengthBytes && bytes.substr(4, 5) == std::string_view("\0\0\0\0{", 5) &&
          !bytes.starts_with("PK\x03\x04");
 }

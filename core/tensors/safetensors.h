@@ -25,16 +25,16 @@ struct Safetensors {
   std::map<std::string, std::string> metadata;
 };
 
-// Judges by the first nine bytes.
+// Returns whether the first nine bytes look like the start of a safetensors file.
 bool begins_like_safetensors(std::string_view bytes) noexcept;
 
-// The tensors are views into `bytes`, and each has as many as its type and shape need. Throws FileError,
-// which begins with `file`.
+// Parses a safetensors file. The tensors are views into `bytes`, with the lengths that their types and shapes
+// need. Throws FileError, whose message begins with `file`.
 Safetensors parse_safetensors(const std::string& file, std::string_view bytes);
 
-// The bytes before the first tensor. Requires texts in UTF-8.
+// Returns the file's bytes before the first tensor. Requires names and metadata in UTF-8.
 std::string safetensors_header(const Safetensors& content);
-// Replaces the file as a whole. Throws RunError.
+// Writes a safetensors file, replacing any earlier one as a whole. Throws RunError.
 void write_safetensors(const std::filesystem::path& path, const Safetensors& content);
 
 }  // namespace gossamer

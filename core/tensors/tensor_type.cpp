@@ -18,7 +18,7 @@ constexpr std::array<std::string_view, kTensorTypes> kTensorTypeNames{
     "F32", "BF16", "F16", "F64", "I8", "I16", "I32", "I64", "U8", "U16", "U32", "U64", "BOOL"};
 constexpr double kLargestExactInteger = 0x1p24 - 1;
 
-// Each of these has an Element, its value_of() without loss, and the element nearest() to a float.
+// Each ...Elements struct has an Element type, a lossless value_of(), and the element nearest() to a float.
 
 template <class T>
 struct PlainElements {
@@ -39,7 +39,7 @@ struct IntegerElements {
   }
 };
 
-// Without a branch, so that loops over 16-bit floats use the processor's vectors.
+// Returns is_first ? first : second without a branch, so that loops over 16-bit floats are vectorised.
 [[gnu::always_inline]] inline std::int32_t either(bool is_first, std::int32_t first, std::int32_t second) {
   return second ^ ((first ^ second) & -static_cast<std::int32_t>(is_first));
 }
@@ -114,7 +114,7 @@ GOSSAMER_MULTIVERSION void subtract_from_elements(const std::byte* elements, con
   }
 }
 
-// Without their signs, floats have the order of their bits.
+// Returns the bits of the largest magnitude. Without their signs, floats are ordered like their bits.
 template <class Bits>
 GOSSAMER_MULTIVERSION Bits largest_bits(const std::byte* elements, std::size_t count) {
   constexpr Bits kUnsigned = std::numeric_limits<Bits>::max();

@@ -9,37 +9,37 @@
 
 namespace gossamer {
 
-// The type of a tensor in its owner's framework. The engine holds every tensor as float32 and converts at its
-// edge. The numbers travel.
+// The element type of a tensor in the user's framework. The engine holds every tensor as float32 and converts
+// at its interface. The numbers are sent on the wire.
 enum class TensorType : std::uint8_t { f32, bf16, f16, f64, i8, i16, i32, i64, u8, u16, u32, u64, boolean };
 inline constexpr std::uint8_t kTensorTypes = 13;
 
-// As in safetensors: "F32", "BF16", "I64", "BOOL".
+// Returns the type's name as in safetensors: "F32", "BF16", "I64", "BOOL".
 std::string_view name_of(TensorType type) noexcept;
 std::optional<TensorType> tensor_type_named(std::string_view name) noexcept;
 std::size_t element_bytes(TensorType type) noexcept;
 // Booleans count as integers.
 constexpr bool is_integer(TensorType type) noexcept { return type >= TensorType::i8; }
 
-// In the next two, `elements` are little-endian and need not be aligned. They throw std::invalid_argument
-// unless there is one element per float.
+// In to_floats() and from_floats(), `elements` are little-endian and need not be aligned. Both throw
+// std::invalid_argument unless there is one element per float.
 
-// Exact, except that f64 is rounded to 24 bits. Returns why the elements are refused, to follow the tensor's
-// name: "has the integer 16777216; ...". Integers are refused from 2^24 on, and so is a finite f64 beyond the
-// largest float. NaN and infinities pass.
+// Converts elements to floats exactly, except that f64 is rounded to 24 bits. Refuses integers from 2^24 on,
+// and a finite f64 beyond the largest float; NaN and infinities pass. Returns the reason for a refusal,
+// worded to follow the tensor's name: "has the integer 16777216; ...".
 [[nodiscard]] std::optional<std::string> to_floats(TensorType type, std::span<const std::byte> elements,
                                                    std::span<float> values);
 // Rounds to the nearest, ties to even. A finite value beyond the range of the type becomes the end of that
 // range; integers stay below 2^24, so that to_floats() accepts them. NaN becomes the integer 0.
 void from_floats(TensorType type, std::span<const float> values, std::span<std::byte> elements);
 
-// from_floats() and back, in place: the values that a loop receives. Its update is its result minus these, or
-// else the rounding would return as an update.
+// Rounds the values in place to `type`, as a training loop receives them. Its update must be its result minus
+// the rounded values, or the rounding error would come back as an update.
 void round_to(TensorType type, std::span<float> values) noexcept;
 
-// The difference of a `moderate` number, below 2^103, and any finite float is finite.
+// A bound on values. A `moderate` one is below 2^103, so its difference to any finite float is finite.
 enum class Magnitude : std::uint8_t { finite, moderate };
-// False also if to_floats() refuses the elements.
+// Returns whether all elements are within `bound`; false also if to_floats() refuses them.
 bool are_all(Magnitude bound, TensorType type, std::span<const std::byte> elements);
 
 // difference = elements - round_to(model). Requires elements that to_floats() accepts. `difference` may be

@@ -6,7 +6,7 @@
 namespace gossamer {
 namespace {
 
-// A runtime multiplies scales, and divides by the product.
+// Keeps a scale away from 0, since an inference runtime multiplies scales and divides by the product.
 float usable_scale(float scale) noexcept { return scale > 0 ? std::max(scale, 1e-12F) : 1; }
 
 }  // namespace

@@ -12,7 +12,7 @@
 // integer-arithmetic-only inference", CVPR 2018.
 namespace gossamer {
 
-// The extremes of a layer's values, and of 0.
+// The minimum and maximum of a layer's values, widened to include 0.
 struct ValueRange {
   float low = 0, high = 0;
 
@@ -30,25 +30,25 @@ struct Grid {
   float scale = 1;
   int zero_point = 0;
 
-  // Ties go to the even integer, as in ONNX.
+  // Returns the level nearest to `value`. Ties go to the even integer, as in ONNX.
   int quantize(float value) const noexcept;
 };
 
-// 256 levels over the range, shifted so that 0 is one of them. Requires a sane range.
+// Returns 256 levels over the range, shifted so that 0 is one of them. Requires a sane range.
 Grid grid_of(const ValueRange& range) noexcept;
 
-// Weights are integers from -kMostWeight to kMostWeight, with one scale per output channel. Processors
-// without VNNI add two products in 16 bits, which larger weights would saturate.
+// Weights are integers from -kMostWeight to kMostWeight, with one scale per output channel. CPUs without VNNI
+// add two products in 16 bits, which larger weights would saturate.
 inline constexpr int kMostWeight = 64;
 float weight_scale(float largest_magnitude) noexcept;
 
-// A run's ranges travel as consecutive companions of its model, one per value of the network. All are empty
-// before a calibration.
+// The name prefix of the consecutive companion tensors that carry a model's ranges, one per value of the
+// network. All ranges are empty before calibration.
 inline constexpr std::string_view kRangePrefix = "range of ";
 inline constexpr std::size_t kMostRanges = 512;
 TensorSpec range_tensor(const std::string& value);
 std::span<const TensorSpec> range_tensors(const ParameterLayout& layout) noexcept;
-// By the values' names. Empty unless all are sane and some are not empty.
+// Returns the ranges by the names of their values. Returns none if any is invalid or all are empty.
 std::map<std::string, ValueRange> ranges_by_name(const ParameterLayout& layout,
                                                  std::span<const float> values);
 

@@ -6,8 +6,8 @@
 
 namespace gossamer {
 
-// To be asked before a file's text is parsed: the JSON library copies and prints values recursively, so a
-// deep one would overflow the stack.
+// Returns whether JSON text is nested too deeply to parse safely: the JSON library copies and prints values
+// recursively, and would overflow the stack.
 inline bool is_nested_too_deeply(std::string_view json) noexcept {
   constexpr int kDeepest = 64;
   int depth = 0;

@@ -53,7 +53,7 @@ std::string from_utf16(std::string_view bytes, bool big_endian) {
   return text;
 }
 
-// Lines may end with a carriage return alone.
+// Converts carriage returns to newlines if the text has no newline.
 std::string_view with_newlines(std::string_view text, std::string& converted) {
   if (text.find('\n') != std::string_view::npos || text.find('\r') == std::string_view::npos) return text;
   std::string lines(text);
@@ -62,7 +62,7 @@ std::string_view with_newlines(std::string_view text, std::string& converted) {
   return converted;
 }
 
-// For each mark that follows its letter: letters without it, each before the one with it.
+// A combining accent, with pairs of letters: each base letter, followed by its accented form.
 struct Accent {
   std::uint32_t mark;
   std::u16string_view letters;
@@ -82,7 +82,7 @@ constexpr std::array kAccents{
     Accent{0x328, u"AĄEĘIĮUŲaąeęiįuų"},
 };
 
-// Of a letter of one or two bytes; 0 for others.
+// Returns the code point of the text's last character if it has one or two bytes; otherwise 0.
 std::uint32_t last_letter(std::string_view text) {
   const auto byte = [&](std::size_t back) { return static_cast<unsigned char>(text[text.size() - back]); };
   if (!text.empty() && byte(1) < 0x80) return byte(1);
@@ -91,7 +91,7 @@ std::uint32_t last_letter(std::string_view text) {
 }
 
 std::string_view with_whole_letters(std::string_view text, std::string& converted) {
-  constexpr char kFirst = '\xCC';  // of the marks from U+0300 to U+033F
+  constexpr char kFirst = '\xCC';  // the first byte of the accents U+0300 to U+033F
   if (text.find(kFirst) == std::string_view::npos) return text;
   std::string whole;
   whole.reserve(text.size());
@@ -116,7 +116,7 @@ std::string_view with_whole_letters(std::string_view text, std::string& converte
   return converted;
 }
 
-// Web pages and word processors have blanks at which no line may break.
+// Replaces no-break spaces, as from web pages and word processors, with plain spaces.
 std::string_view with_plain_blanks(std::string_view text, std::string& converted) {
   constexpr std::string_view kNoBreak = "\xC2\xA0";
   std::size_t found = text.find(kNoBreak);
@@ -132,8 +132,8 @@ std::string_view with_plain_blanks(std::string_view text, std::string& converted
   return converted;
 }
 
-// Keyboards for Chinese, Japanese and Korean have letters and digits as wide as their characters. A wide
-// comma stays: it separates no fields.
+// Converts the full-width letters and digits of Chinese, Japanese and Korean keyboards to ASCII. A full-width
+// comma stays, since it separates no fields.
 std::string_view with_narrow_letters(std::string_view text, std::string& converted) {
   constexpr std::string_view kFirst = "\xEF\xBC", kSecond = "\xEF\xBD";
   if (text.find(kFirst) == std::string_view::npos && text.find(kSecond) == std::string_view::npos)
@@ -159,7 +159,7 @@ std::string_view with_narrow_letters(std::string_view text, std::string& convert
   return converted;
 }
 
-// Each of several files that were joined may begin with a byte order mark.
+// Removes byte order marks inside the text, as left by concatenating files.
 std::string_view without_inner_marks(std::string_view text, std::string& converted) {
   constexpr std::string_view kMark = "\xEF\xBB\xBF";
   if (text.find(kMark) == std::string_view::npos) return text;
@@ -197,7 +197,7 @@ bool is_utf8(std::string_view text) noexcept {
     for (std::size_t i = 1; i < length; ++i) {
       if ((static_cast<unsigned char>(text[at + i]) & 0xC0U) != 0x80) return false;
     }
-    // Too long a form, half a pair of UTF-16, or beyond the last character.
+    // Reject overlong forms, UTF-16 surrogates, and code points beyond U+10FFFF.
     const int second = length > 2 ? static_cast<unsigned char>(text[at + 1]) : 0;
     if ((first == 0xE0 && second < 0xA0) || (first == 0xED && second > 0x9F) ||
         (first == 0xF0 && second < 0x90) || (first == 0xF4 && second > 0x8F))

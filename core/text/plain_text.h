@@ -5,18 +5,17 @@
 
 namespace gossamer {
 
-// The text of a file as people save it, in UTF-8 without a byte order mark, its lines
-// ending with a newline. UTF-16 is known by its mark; what
-// stands for no character becomes U+FFFD. All blanks are plain ones, and letters and digits narrow ones.
-// Letters have their accents in them, as everywhere but in files from macOS.
+// Normalises a text file to UTF-8 with newlines and no byte order mark. Detects UTF-16 by its mark, and turns
+// invalid code units into U+FFFD. No-break spaces become plain ones, and full-width letters and digits ASCII.
+// Combining accents, as in files from macOS, are composed with their letters.
 std::string plain_text(std::string bytes);
-// The same without a copy of what is UTF-8 already: a view of `bytes`, or else of `converted`.
+// Like plain_text(), but copies only if the text changes. Returns a view of `bytes` or of `converted`.
 std::string_view plain_view(std::string_view bytes, std::string& converted);
 
-// Only the encoding and the ends of lines are changed: all letters stay as they were typed.
+// Converts only the encoding and the line endings; all characters stay as they were typed.
 std::string decoded_text(std::string_view bytes);
 
-// False for a text in an older code page, in which letters beyond those of English are other bytes.
+// Returns whether the text is valid UTF-8. Non-ASCII text in a legacy code page is not.
 bool is_utf8(std::string_view text) noexcept;
 
 }  // namespace gossamer

@@ -5,7 +5,7 @@
 namespace gossamer {
 namespace {
 
-// Returns 0 if the text does not begin with a letter in UTF-8.
+// Returns the length in bytes of the text's first UTF-8 character, or 0 if it is invalid.
 std::size_t first_letter_length(std::string_view text) {
   constexpr std::size_t kLongestLetter = 4;
   for (std::size_t length = 1; length <= kLongestLetter && length <= text.size(); ++length) {
@@ -40,7 +40,7 @@ std::string printable(std::string_view text) {
   std::string shown;
   shown.reserve(text.size());
   while (!text.empty()) {
-    // The further bytes of a control character begin no letter, so they follow the same way.
+    // A control character's later bytes are invalid UTF-8 on their own, so they are escaped too.
     const std::size_t length = control_length(text) > 0 ? 0 : first_letter_length(text);
     if (length == 0) {
       shown += visible_byte(static_cast<unsigned char>(text.front()));

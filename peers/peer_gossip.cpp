@@ -5,8 +5,8 @@
 
 namespace gossamer {
 
-// A run begins with one model, which is everybody's copy. A checkpoint's copies are known to their peers
-// alone, who send them to their neighbours.
+// Initialises the neighbours' public copies. A new run has one model, which is every peer's copy. After a
+// checkpoint each peer knows only its own copy, and sends it to its neighbours.
 void PeerProtocol::hold_copies(ClientId client, Round round) {
   const Compressed copy = copies_->whole(client);
   for (const MixingWeight& entry : plan_->row(static_cast<Rank>(client), std::max<Round>(round, 1))) {
@@ -18,7 +18,7 @@ void PeerProtocol::hold_copies(ClientId client, Round round) {
   }
 }
 
-// With all neighbours of the round, who are sent the same.
+// Sends the same message, the peer's model or its difference, to all neighbours of the round.
 void PeerProtocol::share_model(ClientId client) {
   Peer& peer = peers_.at(client);
   const Round round = peer.completed + 1;
@@ -31,7 +31,7 @@ void PeerProtocol::share_model(ClientId client) {
   }
 }
 
-// Gaia: after a round of the centre's own.
+// Applies a Gaia centre's update, and sends its significant changes to all other centres.
 void PeerProtocol::publish(ClientId client, FloatBuffer update) {
   Peer& peer = peers_.at(client);
   const Compressed content = peer.centre->publish(std::move(update), peer.model);
@@ -43,8 +43,8 @@ void PeerProtocol::publish(ClientId client, FloatBuffer update) {
   use_models(client);
 }
 
-// Once the peer waits for models and has those of all neighbours who are left: it learns from them in this
-// round, or mixes them after its step.
+// Uses the neighbours' models once all that are not lost have arrived: the peer learns from them in this
+// round (codistillation), or mixes them after its step.
 void PeerProtocol::use_models(ClientId client) {
   Peer& peer = peers_.at(client);
   if (!peer.waits_for_models) return;
@@ -75,7 +75,7 @@ void PeerProtocol::mix(ClientId client, const std::map<ClientId, Compressed>& ar
   const auto self = static_cast<Rank>(client);
   const std::size_t malformed = copies_ ? approach_copies(peer, self, arrived)
                                         : peer.model.mix(peer.row, self, peer.own.values, arrived, *down_);
-  // A weighted sum of equal values differs from them by rounding.
+  // Restore the frozen values, which the weighted sum changes by rounding.
   peer.model.set(trained_floats_, peer.own.values.subspan(trained_floats_, frozen_floats_));
   if (malformed > 0)
     actions_.emplace_back(Warn{"client " + std::to_string(client) + ": left out " +
@@ -85,7 +85,7 @@ void PeerProtocol::mix(ClientId client, const std::map<ClientId, Compressed>& ar
   complete(client);
 }
 
-// Returns how many differences were malformed.
+// Adds the differences to the public copies and mixes those. Returns how many were malformed.
 std::size_t PeerProtocol::approach_copies(Peer& peer, Rank self,
                                           const std::map<ClientId, Compressed>& arrived) {
   const Round round = peer.completed + 1;
@@ -108,8 +108,8 @@ PeerModel PeerProtocol::private_model(const Peer& peer) {
   return model;
 }
 
-// Private models drift apart by what their messages leave out, and a deep network's updates then fit only the
-// model that they came from. So that part waits in the residual. Statistics travel whole, and have none.
+// Continues from the shared model, and moves the difference to the residual: private models drift apart, and
+// a deep network's update fits only the model it came from. Statistics are sent whole, and have no residual.
 void PeerProtocol::train_from(Peer& peer, FloatBuffer shared) const {
   for (std::size_t i = 0; i < trained_floats_; ++i) peer.residual[i] = peer.model.values()[i] - shared[i];
   peer.model = PeerModel(std::move(shared), peer.model.weight());
@@ -133,7 +133,7 @@ void PeerProtocol::note_statistics(Peer& peer) const {
   peer.statistics.assign(now.begin(), now.end());
 }
 
-// Without common rounds: after a round of the peer's own.
+// Sends the model to one partner after a round of asynchronous gossip.
 void PeerProtocol::talk(ClientId client, bool line_is_free) {
   Peer& peer = peers_.at(client);
   const Round round = peer.completed + 1;
@@ -142,7 +142,7 @@ void PeerProtocol::talk(ClientId client, bool line_is_free) {
   if (learns_ && round + 1 < first_lesson_) return complete(client);
   const auto other = plan_->partner(static_cast<Rank>(client), round,
                                     [this](Rank candidate) { return !lost_.contains(candidate); });
-  // Nobody answers the others: if training is faster than the link, models would pile up in front of it.
+  // One-way messages need a free link: if training is faster than the link, models would pile up.
   if (!other || !(asks || line_is_free)) return complete(client);
   const double weight = method == GossipMethod::go_sgd ? peer.model.halve_weight() : 0;
   const Compressed content =
@@ -160,7 +160,7 @@ void PeerProtocol::take(FrameType type, PeerShare share) {
   if (!plan_ || found == peers_.end()) return;
   Peer& peer = found->second;
   if (!peer.is_here) {
-    // Its neighbours have begun already: their frames and the recorder's come in any order.
+    // Keep the message for later: neighbours' frames may arrive before the recorder's model.
     const Round ahead = std::max(kRoundsAhead, peer.centre ? peer.centre->max_lead() : 0);
     if (std::ssize(early_) < (ahead + 1) * population_ * std::ssize(peers_))
       early_.emplace_back(type, std::move(share));
@@ -228,7 +228,7 @@ void PeerProtocol::take_answer(const PeerShare& share) {
   complete(share.to);
 }
 
-// `to` is `from` if all neighbours get the same.
+// Compresses a gossip message. `to` is `from` if all neighbours get the same one.
 Compressed PeerProtocol::encoded(SharedFloats values, ClientId from, ClientId to, Round round) const {
   Rng rng = message_rng(seed_, from, to, round);
   FloatBuffer state(down_->state_floats(), 0.0F);

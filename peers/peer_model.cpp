@@ -120,8 +120,8 @@ Result<std::monostate> PeerModel::absorb(const Compressed& theirs, double weight
 }
 
 FloatBuffer& PeerModel::change() {
-  // Whoever held it before may have read it on another thread: to take a share, unlike to look at the count,
-  // comes after that.
+  // Copying the pointer, unlike use_count() alone, synchronises with an earlier holder's reads on another
+  // thread.
   const std::shared_ptr<FloatBuffer> ours = values_;
   if (ours.use_count() > 2) values_ = std::make_shared<FloatBuffer>(*ours);
   return *values_;

@@ -14,12 +14,12 @@ namespace gossamer {
 
 class PublicCopies;
 
-// The random bits of what one peer sends to another; to all its neighbours, if `to` is `from`.
+// Returns the random generator for a message between two peers; for all neighbours if `to` is `from`.
 Rng message_rng(std::uint64_t seed, ClientId from, ClientId to, Round round);
 
 // A peer's own model, and the arithmetic by which updates and other peers' models change it: the same in
-// simulation, under MPI and over ZeroMQ. What share() gave out stays as it was. Not thread-safe. Where
-// content is malformed nothing has changed.
+// simulation, under MPI and over ZeroMQ. Values returned by share() never change. Malformed content leaves
+// the model unchanged. Not thread-safe.
 class PeerModel {
  public:
   explicit PeerModel(FloatBuffer values = {}, double weight = 1);
@@ -28,40 +28,40 @@ class PeerModel {
   SharedFloats share() const { return {values_, *values_}; }
   double weight() const noexcept { return weight_; }  // GoSGD's omega
 
-  // x = x + u
+  // Adds an update to the model.
   void add(std::span<const float> update);
-  // Replaces the last floats.
+  // Replaces the model's last floats.
   void set_last(std::span<const float> last);
   void set(std::size_t offset, std::span<const float> part);
 
-  // A common sum. fill() writes weight * u and then the weight itself into a vector, which is one float
-  // longer; once these have been summed over the peers, add_mean() adds the quotient.
+  // Averaging by all-reduce: fill() writes weight * update and then the weight into `vector`, which is one
+  // float longer. After the peers have summed it, add_mean() adds the quotient to the model.
   static void fill(std::span<const float> update, double weight, std::span<float> vector);
   void add_mean(std::span<const float> sums);
 
-  // D-PSGD and pairwise averaging in lockstep: x = sum_j W_ij x_j, in the order of the row. `own` stands for
-  // x_i; who is missing, or has sent something malformed, counts as x_i too, so that W stays doubly
-  // stochastic among those who are left. Returns how many were malformed.
+  // Mixes models for D-PSGD and lockstep pairwise averaging: x = sum_j W_ij x_j, in the order of the row.
+  // `own` is x_i. A missing or malformed model counts as x_i too, so that W stays doubly stochastic among the
+  // remaining peers. Returns the number of malformed models.
   std::size_t mix(std::span<const MixingWeight> row, Rank self, std::span<const float> own,
                   const std::map<ClientId, Compressed>& arrived, const Compressor& down);
 
-  // The same of models whose differences travel: x = own + step * sum_j W_ij (copy_j - copy_i), of the copies
-  // after `round`; who has none is left out. Returns how many were.
+  // Mixes models whose differences are sent: x = own + step * sum_j W_ij (copy_j - copy_i), with the copies
+  // after `round`. Skips neighbours without a copy, and returns their number.
   std::size_t approach(std::span<const MixingWeight> row, Rank self, std::span<const float> own,
                        const PublicCopies& copies, Round round, double step);
 
-  // Pairwise averaging, asynchronous: who is asked takes half the difference, (x_j - x_i) / 2, as it will
-  // arrive, and who asked then gives it. Their sum is conserved whatever else happened to either in between.
+  // Asynchronous pairwise averaging. The asked peer computes (x_j - x_i) / 2, and take() adds it as
+  // compressed; the asker's give() subtracts it. The models' sum is conserved whatever happens in between.
   Result<SharedFloats> half_difference(const Compressed& theirs, const Compressor& down) const;
   Result<std::monostate> take(const Compressed& difference, const Compressor& down);
   Result<std::monostate> give(const Compressed& difference, const Compressor& down);
 
-  // GoSGD: the half of the weight that leaves with the model; and what comes in, as a weighted mean.
+  // GoSGD: halve_weight() returns the weight to send with the model; absorb() averages in a received model.
   double halve_weight() noexcept { return weight_ /= 2; }
   Result<std::monostate> absorb(const Compressed& theirs, double weight, const Compressor& down);
 
  private:
-  FloatBuffer& change();  // a copy, if somebody else holds the values
+  FloatBuffer& change();  // returns the values for writing, copied first if they are shared
 
   std::shared_ptr<FloatBuffer> values_;
   double weight_;

@@ -160,11 +160,11 @@ PeerProtocol::Actions PeerProtocol::trained(ClientId client, PrivateUpdate updat
     return take_actions();
   }
   peer.info = update.info;
-  // The mixes tell how long it has trained.
+  // A private peer hides its number of mixes, which reveals how long it has trained.
   peer.training.staleness = overlaps_ ? 1 : is_private_ ? 0 : peer.mixes;
   if (pace_.backups() > 0) {
     actions_.emplace_back(Tell{encode_signal(FrameType::ready, run_id_, client, peer.completed + 1)});
-    // Without a step its zeros would only shorten the mean. A private peer does not tell.
+    // A peer that took no step would only shrink the mean. A private peer must not reveal that.
     if (!is_private_ && peer.info.samples == 0) peer.info.weight = 0;
   }
   attempt(client, [&] {
@@ -232,7 +232,7 @@ void PeerProtocol::search_on(ClientId client, ExchangeBytes exchanged) {
 
 bool PeerProtocol::has_ended_search() const { return search_ && search_->report().end != SearchEnd::none; }
 
-// The vector: the weighted update and the weight; of a compressed mean, the update and 1.
+// Starts the all-reduce of the weighted update and the weight; for a compressed mean, of the update and 1.
 void PeerProtocol::begin_sum(ClientId client, std::span<const float> update) {
   Peer& peer = peers_.at(client);
   const double weight = uniform_weights_ && peer.info.weight > 0 ? 1 : peer.info.weight;
@@ -298,7 +298,7 @@ void PeerProtocol::leave(ClientId client, const std::string& reason) {
       Leave{client, "round " + std::to_string(found->second.completed + 1) + ": " + reason});
   gone_.push_back(peers_.extract(found));
   ready_.erase(client);
-  begin_rounds();  // others of this process may have waited for it
+  begin_rounds();  // other peers of this process may have waited for this one
 }
 
 void PeerProtocol::begin(ClientId client, const Frame& model) {
@@ -354,7 +354,7 @@ Result<std::monostate> PeerProtocol::restore(ClientId client, const Frame& model
   return restored;
 }
 
-// What the exchange of a peer keeps.
+// Returns the state of a peer's exchange: its residual or its public copy.
 std::vector<std::span<const float>> PeerProtocol::kept_by(ClientId client) const {
   const Peer& peer = peers_.at(client);
   if (peer.mean) return {peer.mean->left_out()};
@@ -373,7 +373,7 @@ void PeerProtocol::show(ClientId client) {
     FloatBuffer all(shown.values.begin(), shown.values.end());
     for (const auto part : kept) all.insert(all.end(), part.begin(), part.end());
     for (const FloatBuffer& part : peer.state) all.insert(all.end(), part.begin(), part.end());
-    if (peer.state.empty()) all.insert(all.end(), optimizer_floats_, 0.0F);  // it has not trained yet
+    if (peer.state.empty()) all.insert(all.end(), optimizer_floats_, 0.0F);  // no optimizer state yet
     if (keeps_search) search_->append_state(all);
     shown = SharedFloats::of(std::move(all));
   }
@@ -390,7 +390,7 @@ void PeerProtocol::go_on(ClientId client) {
   begin_rounds();
 }
 
-// A sum and a round of training may be under way at once.
+// Starts the next all-reduce or round of a peer that trains ahead. One of each may run at once.
 void PeerProtocol::go_ahead(ClientId client) {
   attempt(client, [&] {
     Peer& peer = peers_.at(client);
@@ -408,7 +408,7 @@ void PeerProtocol::go_ahead(ClientId client) {
   });
 }
 
-// In lockstep all peers of a process together: its copies are of one round.
+// Begins the ready peers' rounds. In lockstep all local peers begin together, as they share public copies.
 void PeerProtocol::begin_rounds() {
   if (lockstep_ && ready_.size() < peers_.size()) return;
   for (const ClientId client : std::exchange(ready_, {})) {

@@ -28,40 +28,40 @@ namespace gossamer {
 
 class PeerSearch;
 
-// The rules of a peer: when it trains, what it exchanges with others, how that changes its model, and what
-// the recorder hears of it. A state machine for all peers of one process: events go in, actions come out. Its
+// The rules of a peer: when it trains, what it exchanges with others, how that changes its model, and what it
+// reports to the recorder. A state machine for all peers of one process: events go in, actions come out. Its
 // drivers are PeerProcess, over a network, and PeerSimulation, in virtual time. Deterministic; no I/O, no
 // clock. Not thread-safe.
 class PeerProtocol {
  public:
-  // The peer trains this model; trained() or failed() follows.
+  // Asks the driver to train this model for a peer, and then to call trained() or failed().
   struct Train {
     ClientId client;
     Round round;
     SharedFloats model;
-    std::vector<FloatBuffer>* state;        // of its trainer; null if that is stateless
-    std::vector<Compressed> teachers{};     // the neighbours' models that it learns from
+    std::vector<FloatBuffer>* state;        // the trainer's state; null if the trainer is stateless
+    std::vector<Compressed> teachers{};     // the neighbours' models, for codistillation
     std::function<bool(double)> is_late{};  // for the driver to set: TrainTask::is_late
     Round model_round = 0;                  // TrainTask::model_round
   };
-  // From one peer to another, which may live in the same process: arrived() there.
+  // Asks the driver to deliver a message to another peer's arrived(), possibly in the same process.
   struct Send {
     FrameType type;
     PeerShare share;
   };
-  // The sum of this vector over all peers; summed() follows. The collective may use the vector until then.
+  // Asks the driver to all-reduce this vector, and then to call summed(). The vector stays valid until then.
   struct Sum {
     ClientId client;
     std::span<float> vector;
     CompressedMean* mean;  // exchanges the messages of compressed updates; null if floats are summed
-    // With repeatable_mean(), instead: the vector is the update and 1, and summed() expects the mean there.
+    // The weight if repeatable_mean() replaces `mean`. `vector` has the update and 1, and gets the mean.
     float weight = 0;
     MessageContext context{};
   };
   struct Tell {
     Frame frame;  // for the recorder
   };
-  // The peer cannot go on. It is no longer part of this object.
+  // Reports that a peer cannot continue, and was removed from this object.
   struct Leave {
     ClientId client;
     std::string reason;
@@ -72,80 +72,80 @@ class PeerProtocol {
   using Action = std::variant<Train, Send, Sum, Tell, Leave, Warn>;
   using Actions = std::vector<Action>;
 
-  // For these clients. `exchanges_gradients`: peers sum while they train (AlgorithmTraits).
+  // Runs the peers `clients`. `exchanges_gradients`: they all-reduce while they train (AlgorithmTraits).
   PeerProtocol(const Options& options, const ParameterLayout& layout, std::span<const ClientId> clients,
                bool exchanges_gradients);
 
-  // Events. A frame of the recorder: a model, a grant, a show, a cancel, a loss or a rejection. Others are
-  // ignored.
+  // Handles a frame from the recorder: a model, a grant, a show, a cancel, a loss or a rejection. Ignores
+  // other frames.
   Actions heard(const Frame& frame);
   Actions lost(ClientId client);
-  // `exchanged`: while it trained. `line_is_free`: its last model has left; GoSGD sends no other before.
+  // Takes a peer's update. `exchanged`: bytes during training. GoSGD sends a model only if `line_is_free`.
   Actions trained(ClientId client, PrivateUpdate update, ExchangeBytes exchanged = {},
                   bool line_is_free = true);
-  // Before trained(): it was late, and has left out steps.
+  // Notes that a peer skipped steps as a straggler. Call before trained().
   void stopped_early(ClientId client);
   Actions failed(ClientId client, const std::string& reason);
-  // The same, unless it has only overflowed at a trial point of a line search.
+  // Removes a peer whose training failed, unless it only overflowed at a trial point of a line search.
   Actions failed(ClientId client, const Fault& fault);
   Actions summed(ClientId client, ExchangeBytes exchanged);
   Actions arrived(FrameType type, PeerShare share);
 
-  // Whether all rounds that were granted are complete.
+  // Returns whether all granted rounds are complete.
   bool is_idle() const;
-  // Without common rounds: whether the last models have been shown. Peers then only answer others.
+  // Returns whether asynchronous peers have sent the recorder their last models, and now only answer others.
   bool is_done() const noexcept { return is_done_; }
   bool has_completed_run() const;
   bool is_lost(ClientId client) const { return lost_.contains(client); }
-  // With backup workers: whether the others wait for this round, which is to end before its next step.
+  // Returns whether the peer is a straggler among backup workers, and must take no more steps this round.
   bool is_late(ClientId client, Round round) const { return round <= peers_.at(client).cancelled; }
   const PeerModel& model_of(ClientId client) const { return peers_.at(client).model; }
 
-  // For topology.min_peers, with which a model from the recorder also replaces a peer's own, and the options
-  // and the layout must outlive this object. The trainer's state, and the mean if updates are compressed.
+  // Return the trainer's state, and the mean if updates are compressed, for topology.min_peers. With that
+  // setting the recorder's model also replaces a peer's, and options and layout must outlive this object.
   std::vector<FloatBuffer>& state_of(ClientId client) { return peers_.at(client).state; }
   RepeatableMean* repeatable_mean(ClientId client) const { return peers_.at(client).repeatable_mean.get(); }
 
  private:
   struct Peer {
     PeerModel model;
-    std::vector<FloatBuffer> state;                   // of its trainer
-    std::unique_ptr<CompressedMean> mean;             // if compressed updates are summed
-    std::unique_ptr<RepeatableMean> repeatable_mean;  // instead, if the peers change
+    std::vector<FloatBuffer> state;                   // the trainer's state
+    std::unique_ptr<CompressedMean> mean;             // set if compressed updates are summed
+    std::unique_ptr<RepeatableMean> repeatable_mean;  // replaces `mean` if the group can change
     std::optional<GaiaCentre> centre;
-    std::optional<StaleRounds> stale;  // if it trains ahead of its sums
-    // With these: the trainer's state after each round whose sum is open, and last the one that it works on.
+    std::optional<StaleRounds> stale;  // set if the peer trains ahead of its all-reduces
+    // With `stale`: the trainer's state after each round that is not yet summed, and last its working state.
     std::deque<std::vector<FloatBuffer>> later_states;
-    std::optional<EdgeReferences> references;  // if it gossips differences without common rounds
-    Compressed asked;                          // with these: what it has sent to waits_for
-    // If it trains from what it shares with its neighbours: its private model less that one. Otherwise empty.
+    std::optional<EdgeReferences> references;  // set for asynchronous gossip of differences
+    Compressed asked;                          // with `references`: the message sent to waits_for
+    // The peer's private model minus the shared model, if it trains from the shared one. Otherwise empty.
     FloatBuffer residual;
     FloatBuffer sums;
     Round completed = 0;
     Round granted = 0;
     Round cancelled = 0;
     Round recorded = 0;             // the recorder's version, as far as its grants tell
-    std::set<Round> shown;          // rounds at whose end its state is asked for
-    bool is_here = false;           // has a model
-    bool is_at_work = false;        // if it trains ahead: at a sum
-    UpdateInfo info;                // of the round under way, once trained
-    ExchangeBytes bytes;            // of gossip or a line search, since the last report
-    std::vector<MixingWeight> row;  // lockstep gossip: of the round under way
+    std::set<Round> shown;          // rounds after which the recorder wants the peer's state
+    bool is_here = false;           // the peer has received a model
+    bool is_at_work = false;        // in a round; if the peer trains ahead, in an all-reduce
+    UpdateInfo info;                // describes the current round's update, once trained
+    ExchangeBytes bytes;            // traffic of gossip or a line search since the last report
+    std::vector<MixingWeight> row;  // lockstep gossip: the current round's mixing weights
     SharedFloats own;               // the model that its neighbours are sent
-    bool waits_for_models = false;  // lockstep gossip: of its neighbours
-    FloatBuffer update;             // with overlap: not yet part of the model
+    bool waits_for_models = false;  // lockstep gossip: the neighbours' models are awaited
+    FloatBuffer update;             // with overlap: the update that is not yet added to the model
     std::map<Round, std::map<ClientId, Compressed>> arrived;
-    std::optional<ClientId> waits_for;        // asynchronous pairwise gossip: for the answer
+    std::optional<ClientId> waits_for;        // asynchronous pairwise gossip: the peer whose answer is due
     std::map<ClientId, Compressed> teachers;  // asynchronous codistillation: the newest models
-    // Asynchronous gossip: the batch-norm statistics that the update or the answer under way is a difference
-    // to. Added to others, which neighbours have mixed in since, it could make a variance negative.
+    // Asynchronous gossip: the batch-norm statistics that the pending update or answer is a difference to.
+    // Adding it to newer statistics, mixed with the neighbours', could make a variance negative.
     FloatBuffer statistics;
-    std::uint32_t mixes = 0;  // asynchronous gossip: since its training began
-    PeerNote training;        // for the next report
+    std::uint32_t mixes = 0;  // asynchronous gossip: messages mixed in since training began
+    PeerNote training;        // staleness and skipped steps, for the next report
   };
 
   Actions take_actions() { return std::exchange(actions_, {}); }
-  // If the peer's numbers cannot be compressed, since they are not finite, it leaves.
+  // Runs `step`, and removes the peer if its values are not finite and so cannot be compressed.
   void attempt(ClientId client, const std::function<void()>& step);
   void leave(ClientId client, const std::string& reason);
   void begin(ClientId client, const Frame& model);
@@ -162,7 +162,7 @@ class PeerProtocol {
   std::vector<std::span<const float>> kept_by(ClientId client) const;
   void show(ClientId client);
 
-  // peer_gossip.cpp
+  // Gossip, in peer_gossip.cpp.
   void hold_copies(ClientId client, Round round);
   void share_model(ClientId client);
   void publish(ClientId client, FloatBuffer update);
@@ -189,29 +189,29 @@ class PeerProtocol {
   const std::int64_t population_;
   const Round rounds_;
   const PeerPace pace_;
-  const bool lockstep_;  // all take part in one exchange per round
+  const bool lockstep_;  // all peers take part in one exchange per round
   const bool uniform_weights_, exchanges_gradients_, keeps_state_, survives_, is_private_;
-  const bool follows_recorder_;  // in its schedule, since its own rounds say nothing of the run's
+  const bool follows_recorder_;  // the learning rate schedule follows the recorder's round, not the peer's
   std::unique_ptr<Topology> topology_;
-  std::unique_ptr<GossipPlan> plan_;    // null: peers sum
-  const bool overlaps_;                 // gossip, with training
+  std::unique_ptr<GossipPlan> plan_;    // null if peers all-reduce
+  const bool overlaps_;                 // gossip overlaps with training
   const bool learns_;                   // codistillation: models are not mixed
-  const Round first_lesson_;            // of it
-  std::size_t statistics_ = 0;          // floats at the end of the model; 0 if no update is stale
-  std::unique_ptr<Compressor> down_;    // of gossip
-  std::optional<PublicCopies> copies_;  // if gossip sends differences in lockstep
-  bool has_references_ = false;         // if it does so otherwise
-  std::shared_ptr<PeerSearch> search_;  // of lbfgs and conjugate_gradient
+  const Round first_lesson_;            // the first round of codistillation
+  std::size_t statistics_ = 0;          // batch-norm floats at the model's end; 0 if no update is stale
+  std::unique_ptr<Compressor> down_;    // compresses gossip messages
+  std::optional<PublicCopies> copies_;  // set if gossip sends differences in lockstep
+  bool has_references_ = false;         // gossip sends differences asynchronously
+  std::shared_ptr<PeerSearch> search_;  // the line search of lbfgs and conjugate_gradient
   std::map<ClientId, Peer> peers_;
-  std::vector<std::map<ClientId, Peer>::node_type> gone_;  // a collective may still use their vectors
-  std::set<ClientId> ready_;                               // to begin a round
+  std::vector<std::map<ClientId, Peer>::node_type> gone_;  // removed peers, whose vectors may be in use
+  std::set<ClientId> ready_;                               // peers that are ready to begin a round
   std::set<ClientId> lost_;
-  std::deque<std::pair<FrameType, PeerShare>> early_;  // for peers that have no model yet
+  std::deque<std::pair<FrameType, PeerShare>> early_;  // messages for peers that have no model yet
   bool is_done_ = false;
   Actions actions_;
 };
 
-// The bytes of a share, as bytes_up and bytes_down count them.
+// Returns a message's size with its frame header, as bytes_up and bytes_down count it.
 inline std::size_t wire_bytes(const Compressed& content) noexcept {
   return kFrameHeaderBytes + content.payload.size();
 }

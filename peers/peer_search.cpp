@@ -19,8 +19,8 @@ PeerSearch::PeerSearch(const Options& options, std::size_t parameters)
   std::iota(everybody_.begin(), everybody_.end(), 0);
 }
 
-// The weighted update, the weighted loss, and the weight. A trial's loss is a difference to that at the
-// model, or the rounding of a long sum of floats would hide a small gain.
+// The vector has the weighted update, the weighted loss, and the weight. A trial point's loss is relative to
+// the current model's, or the rounding of a long sum of floats would hide a small gain.
 FloatBuffer PeerSearch::term_of(const UpdateInfo& info, std::span<const float> update) {
   const double weight = uniform_weights_ && info.weight > 0 ? 1 : info.weight;
   double& at_model = losses_[info.client];

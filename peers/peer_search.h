@@ -18,23 +18,23 @@ class PeerSearch {
  public:
   PeerSearch(const Options& options, std::size_t parameters);
 
-  // A peer's vector for the all-reduce, from its update at the model or, if the search is open, at point().
+  // Returns a peer's all-reduce vector, from its update at the current model or, if is_open(), at point().
   FloatBuffer term_of(const UpdateInfo& info, std::span<const float> update);
-  // The same if its numbers at point() are not finite.
+  // Returns the all-reduce vector of a peer whose values at point() are not finite.
   FloatBuffer overflow() const;
-  // The peers of a process pass on each sum, the lowest first. Throws RunError if that at the model is not
-  // finite.
+  // Takes an all-reduce's result, once per local peer, the lowest id first. Throws RunError if the result at
+  // the current model is not finite.
   void summed(ClientId client, std::span<const float> sums, std::span<const float> model);
 
-  // As in LineSearch.
+  // These three forward to LineSearch.
   bool is_open() const noexcept { return search_.is_open(); }
   SharedFloats point() const { return {search_.point(), search_.point()->values}; }
   SearchReport report() const { return {exchanges_, search_.gradient_max(), search_.end()}; }
 
-  // The state travels behind a model as the bytes of a checkpoint, which are no finite floats.
+  // Appends the search's state to a model, as checkpoint bytes that need not be finite floats.
   void append_state(FloatBuffer& model) const;
   Result<std::monostate> restore(std::span<const float> state);
-  // The state is large and the same everywhere. So one peer shows it, which evaluations do not ask.
+  // Returns the one peer that reports the search's large, shared state: one that evaluations do not ask.
   static ClientId keeper_among(std::int64_t population) noexcept { return population > 1 ? 1 : 0; }
 
  private:
@@ -42,9 +42,9 @@ class PeerSearch {
   std::size_t parameters_;
   bool uniform_weights_;
   std::vector<ClientId> everybody_;
-  std::map<ClientId, double> losses_;  // at the model
-  double pooled_loss_ = 0;             // likewise
-  std::int64_t exchanges_ = 0;         // of the round
+  std::map<ClientId, double> losses_;  // each client's loss at the current model
+  double pooled_loss_ = 0;             // the loss of all clients together at the current model
+  std::int64_t exchanges_ = 0;         // all-reduces in this round
 };
 
 }  // namespace gossamer

@@ -24,17 +24,17 @@ class StaleRounds {
   StaleRounds(Round lag, std::size_t statistics, Round round, SharedFloats model);
 
   Round trained() const noexcept { return trained_; }
-  // The all-reduces before this round that its first model lacks.
+  // Returns how many earlier all-reduces are missing from the model that this round begins with.
   Round staleness_of(Round round) const noexcept;
-  // Whether no round is being trained, and the model for the next one is there.
+  // Returns whether no round is being trained, and the next round's model is available.
   bool may_train() const { return !is_training_ && models_.contains(base()); }
   // Returns the model that the next round begins with.
   SharedFloats begin_round();
   void end_round(const UpdateInfo& info, FloatBuffer update);
 
-  // The update for the next all-reduce. Requires a round that is trained and not summed.
+  // Returns the update for the next all-reduce. Requires a round that is trained and not summed.
   Unsummed unsummed() const;
-  // The model after that all-reduce.
+  // Takes the model that results from the all-reduce of unsummed().
   void summed(SharedFloats model);
 
  private:
@@ -43,8 +43,8 @@ class StaleRounds {
   Round lag_, first_, trained_;
   std::size_t parameters_;  // the floats before the statistics
   bool is_training_ = false;
-  std::map<Round, SharedFloats> models_;  // from base() on
-  std::map<Round, Unsummed> updates_;     // likewise, with the values of the statistics
+  std::map<Round, SharedFloats> models_;  // the summed models from round base() on
+  std::map<Round, Unsummed> updates_;     // the updates from round base() on, with the statistics as values
 };
 
 }  // namespace gossamer

@@ -10,13 +10,13 @@
 namespace gossamer {
 namespace {
 
-// A fragment that has trained on during its sum keeps this share of its own values.
+// The share of its own values that a fragment keeps if training continued during its all-reduce.
 constexpr float kOwnShare = 0.5F;
-// The last input of a step has a float per rank, one per declared tensor for overflows, and these two.
+// Positions of two flags that end a step's last input, after a float per rank and one per declared tensor.
 constexpr std::size_t kVoidFromEnd = 2, kVetoFromEnd = 1;
 
-// A backward pass reaches the last tensors first. Tiny ones, such as those of norms, are often declared out
-// of that order; they go into the last bucket, where they hold back no other.
+// Returns each tensor's bucket, filled from the last tensor as in a backward pass. Tiny tensors, such as
+// those of norms, are often declared out of order; they go into the last bucket, and so delay no other.
 std::vector<std::int32_t> buckets_by_bytes(std::span<const std::size_t> floats, std::size_t bucket_bytes) {
   std::vector<std::int32_t> buckets(floats.size(), -1);
   std::int32_t bucket = 0;
@@ -34,7 +34,7 @@ std::vector<std::int32_t> buckets_by_bytes(std::span<const std::size_t> floats, 
   return buckets;
 }
 
-// The largest tensor first, each to the smallest fragment.
+// Returns each tensor's fragment: the largest tensor first, each into the smallest fragment so far.
 std::vector<std::int32_t> equal_fragments(std::span<const std::size_t> floats, std::size_t fragments) {
   const auto usable = static_cast<std::size_t>(std::ranges::count_if(floats, [](auto n) { return n > 0; }));
   if (fragments > std::max<std::size_t>(usable, 1))
@@ -153,8 +153,8 @@ std::vector<LoopBuckets::Input> LoopBuckets::end(std::span<const std::byte> byte
   return inputs;
 }
 
-// A skipped step must leave no trace in the residuals. But a tensor that keeps overflowing may be one that no
-// optimizer clears or looks at, and must not freeze the residuals of the others.
+// Returns whether an overflow is likely to skip the step, which must then not change the residuals. A tensor
+// that keeps overflowing is ignored: perhaps no optimizer reads it, and it would freeze all residuals.
 bool LoopBuckets::is_likely_skipped() const {
   if (!has_finite_) return std::ranges::any_of(overflows_, std::identity{});
   return !std::ranges::equal(overflows_, known_overflows_, std::less_equal{});
@@ -186,7 +186,7 @@ void LoopBuckets::apply(Sums sums, Data model, Data gradients) {
   added_.clear();
 }
 
-// Each replica's state follows its length. The last has the loop's bytes.
+// Packs each replica's state behind its length. The last replica's state has the loop's bytes.
 FloatBuffer LoopBuckets::pack(Data model, std::span<const std::byte> of_loop) const {
   FloatBuffer state;
   for (const LoopReplica& replica : replicas_) {

@@ -8,35 +8,35 @@
 
 namespace gossamer {
 
-// A peer's model as a LoopReplica per bucket, and the inputs of its steps. A step has all buckets of
-// gradients, or with local steps one fragment of the model. Faults of the caller throw LoopError.
+// A peer's model, split into one LoopReplica per bucket, which builds each step's all-reduce inputs. A step
+// has all gradient buckets, or with local steps one model fragment. Invalid calls throw LoopError.
 class LoopBuckets {
  public:
   using Data = LoopReplica::Data;
   using Input = ElasticAllReduce::Input;
-  using Sums = std::span<const std::span<const float>>;  // one per input of a step
+  using Sums = std::span<const std::span<const float>>;  // one sum per input of a step
 
-  // Equal for all buckets of a step.
+  // This peer's weight and other values for a step, equal for all its buckets.
   struct Share {
     float weight = 1;
-    float scale = 1;  // the loss, and so each gradient, was multiplied by it
+    float scale = 1;  // the loss scale, by which each gradient was multiplied
     double loss = 0;
     bool is_overlapped = false;  // local steps go on until the sum is applied
   };
   struct Summary {
     std::vector<std::uint8_t> has_gradient;  // per declared tensor
     std::vector<std::uint8_t> ranks;         // 0: absent, 1: with the weight 0, 2: with more
-    std::span<const std::byte> bytes;        // those that the lowest member passed to end()
+    std::span<const std::byte> bytes;        // the bytes that the lowest member passed to end()
     bool is_void = false;
   };
 
-  // Without `bucket_bytes` there is one bucket, which may have buffers and refuses values that are not
-  // finite. Throws ConfigError if there are more fragments than tensors.
+  // Splits the model. Without `bucket_bytes` there is one bucket, which may have buffers and refuses
+  // non-finite values. Throws ConfigError if there are more fragments than tensors.
   LoopBuckets(const Options& options, bool is_local, const LoopReplica::Model& model,
               std::optional<std::size_t> bucket_bytes);
 
   bool is_whole() const noexcept { return is_whole_; }
-  // Per declared tensor; -1 for a frozen one.
+  // Returns the bucket of each declared tensor; -1 for a frozen tensor.
   const std::vector<std::int32_t>& bucket_of() const noexcept { return bucket_of_; }
   std::vector<const ParameterLayout*> layouts() const;
   std::string terms() const;
@@ -44,15 +44,15 @@ class LoopBuckets {
     return replicas_[0].checksum_of_parameters(model);
   }
 
-  // Unless is_whole(), the input reads the gradients later, on any thread.
+  // Returns a bucket's all-reduce input. Unless is_whole(), it reads the gradients later, on any thread.
   Input add(std::size_t bucket, Data model, Data gradients, const Share& share);
-  // The last inputs of the step. If it is void at any peer, residuals stay as they were.
+  // Returns the step's last inputs. If any peer marks the step void, all residuals stay unchanged.
   std::vector<Input> end(std::span<const std::byte> bytes, bool is_void);
   Summary summary(Sums sums) const;
-  // Ends the step. A void one changes nothing.
+  // Applies the sums to the model or the gradients, and ends the step. A void step changes nothing.
   void apply(Sums sums, Data model, Data gradients);
 
-  // As LoopReplica's. adopt() drops the step.
+  // Save and load the state like LoopReplica's functions of the same names. adopt() drops the current step.
   FloatBuffer pack(Data model, std::span<const std::byte> of_loop) const;
   std::span<const std::byte> loop_bytes_in(std::span<const float> state) const;
   void adopt(std::span<const float> state, Data model);
@@ -67,11 +67,11 @@ class LoopBuckets {
   const std::size_t self_, population_;
   std::vector<std::int32_t> bucket_of_;
   std::deque<LoopReplica> replicas_;
-  std::vector<std::size_t> added_;  // in this step
+  std::vector<std::size_t> added_;  // the buckets added in this step
   Share share_;
-  // Within a step only the inputs use these three.
+  // Whether this step has a finite gradient. Within a step, only the inputs use this and the next two.
   bool has_finite_ = false;
-  // 0 or 1 per declared tensor: here and now; at any peer since the last step without an overflow.
+  // Overflow flags per declared tensor: at this peer in this step; at any peer since the last clean step.
   std::vector<float> overflows_, known_overflows_;
   FloatBuffer bytes_;
   std::size_t byte_count_ = 0;

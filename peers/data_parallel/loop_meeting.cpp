@@ -18,7 +18,7 @@ using FloatSeconds = std::chrono::duration<double>;
 
 constexpr FloatSeconds kSilentWait{10}, kSilentStep{30};
 
-// "peer 1", or "peers 1, 2".
+// Returns "peer 1", or "peers 1, 2".
 std::string named(const std::set<ClientId>& peers) {
   std::string text;
   for (const ClientId peer : peers) text += (text.empty() ? " " : ", ") + std::to_string(peer);
@@ -30,7 +30,7 @@ const ParameterLayout& layout_of_hellos() {
   return layout;
 }
 
-// "NAME = VALUE here, VALUE at peer K", for the first name that differs. The protocol fixes "NAME = ".
+// Returns "NAME = VALUE here, VALUE at peer K" for the first term that differs. The protocol fixes "NAME = ".
 std::string first_difference(std::string_view here, std::string_view there, ClientId other) {
   constexpr std::string_view kSign = " = ", kMissing = "missing";
   std::vector<std::string_view> names;
@@ -59,7 +59,7 @@ std::string first_difference(std::string_view here, std::string_view there, Clie
 
 Hello loop_hello(const Options& plain) { return {agreed_digest(plain), layout_of_hellos().fingerprint()}; }
 
-// Each step has a vote, so no rate of frames is a flood.
+// The flood guard is off: each step sends a vote, so any rate of frames is legitimate.
 LoopMeeting::LoopMeeting(const Options& plain, Transport& transport, std::chrono::duration<double> patience)
     : transport_(transport),
       connections_(plain, layout_of_hellos(), transport,
@@ -75,7 +75,7 @@ void LoopMeeting::take(Result<Message> received, Clock::time_point now) {
                  [&](const Connections::Lost& lost) {
                    for (const ClientId client : lost.clients) host_.dismiss(client, lost.reason);
                  },
-                 // The leader would wait for the dropped frame for ever.
+                 // Disconnect the senders, or the leader would wait for the dropped frame forever.
                  [&](const Connections::Garbled& garbled) {
                    for (const ClientId client : garbled.clients) {
                      if (const auto rank = connections_.rank_of(client)) transport_.disconnect(*rank);
@@ -119,7 +119,7 @@ void LoopMeeting::check(const membership::Answer& answer) {
 
 void LoopMeeting::introduce(const membership::Introduction& own) {
   const ClientId client = own.from;
-  // A peer that has trained counts for more than those that have only come first.
+  // If terms differ, a peer that has trained wins over peers that merely connected first.
   while (!peers_.empty() && peers_.begin()->second.introduction.terms != own.terms) {
     const auto& [other, peer] = *peers_.begin();
     const std::string& theirs = peer.introduction.terms;
@@ -132,7 +132,7 @@ void LoopMeeting::introduce(const membership::Introduction& own) {
   host_.add(client);
 }
 
-// Before the last vote reaches the leader, so that a sum with an odd peer does not count.
+// Compares the votes' terms before the leader gets the last vote, so that a mismatched sum does not count.
 void LoopMeeting::compare(const membership::Vote& vote) {
   if (!peers_.contains(vote.from) || vote.number != group_.number ||
       std::ranges::count(group_.members, vote.from) == 0)
@@ -168,7 +168,7 @@ void LoopMeeting::forget(ClientId client, const std::string& reason, bool is_los
   if (peers_.empty() || group_.members.empty()) host_.stop_leader();
 }
 
-// A peer that was started again must not begin anew while members of a running group are on their way.
+// Starts the leader if enough peers are here. Restarted peers first wait for the members of a running group.
 void LoopMeeting::begin_if_complete() {
   if (peers_.empty()) return;
   const membership::Introduction& group = peers_.begin()->second.introduction;
@@ -246,7 +246,7 @@ void LoopMeeting::find_stuck_peers() {
                       "; raise that if a loop may take so long");
 }
 
-// Before the leader's first membership, each peer that has trained.
+// Before the leader's first membership, every peer that has trained counts as a member.
 bool LoopMeeting::is_member(const Peer& peer) const {
   return peer.introduction.is_running &&
          (group_.members.empty() || std::ranges::count(group_.members, peer.introduction.from) > 0);
@@ -266,7 +266,7 @@ void LoopMeeting::enter(const membership::Membership& formed) {
   }
 }
 
-// The group is gone. Those who are here are met as by a new meeting point.
+// The group is gone, so treat the connected peers as a new rendezvous would.
 void LoopMeeting::lose_state() {
   log_warning("no peer that is here holds the group's newest model; those that are left may start again");
   host_.stop_leader();

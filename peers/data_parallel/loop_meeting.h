@@ -9,33 +9,33 @@
 
 namespace gossamer {
 
-// `plain`: options at their defaults. Peers compare their terms instead, which can name a difference.
+// Returns a loop peer's Hello. `plain` has default options; peers compare terms, which can name a difference.
 Hello loop_hello(const Options& plain);
 
-// The meeting point of peers whose training loops are their own (docs/internals/memberships.md). It keeps
-// those with equal terms, and expels those that are stuck. It stores nothing and has no clock. One thread.
+// The rendezvous of peers with their own training loops (docs/internals/memberships.md). It admits peers with
+// equal terms, and expels stuck ones. It stores nothing and has no clock. One thread.
 class LoopMeeting : private MembershipHost::Owner {
  public:
   using Clock = Transport::Clock;
-  // The time that the members of an earlier meeting point have to come, after the first of them.
+  // How long the members of an earlier rendezvous have to connect, after the first of them.
   static constexpr std::chrono::seconds kGrace{1};
 
-  // Both references outlive it. Peers that are too few for `patience` are sent away.
+  // Both references must outlive this object. Dismisses peers that have been too few for `patience`.
   LoopMeeting(const Options& plain, Transport& transport, std::chrono::duration<double> patience);
 
-  // Takes every result of Transport::receive(), time-outs too.
+  // Handles a result of Transport::receive(). Must get every result, timeouts too.
   void take(Result<Message> received, Clock::time_point now);
-  // Whether a peer is here that has begun to train.
+  // Returns whether any connected peer has begun to train.
   bool is_needed() const;
 
  private:
   struct Peer {
     membership::Introduction introduction;
     Clock::time_point since;
-    std::optional<Clock::time_point> waits_since{};  // its loop is blocked
-    std::optional<Clock::time_point> slow_since{};   // a member waits for its loop
-    bool knows_why = false;                          // it waits
-    bool is_named = false;                           // as slow
+    std::optional<Clock::time_point> waits_since{};  // set while the peer's loop is blocked
+    std::optional<Clock::time_point> slow_since{};   // set while a member waits for this peer's loop
+    bool knows_why = false;                          // the peer was told why it waits
+    bool is_named = false;                           // the peer was reported as a straggler
   };
 
   void introduce(const membership::Introduction& own);
@@ -58,7 +58,7 @@ class LoopMeeting : private MembershipHost::Owner {
 
   Transport& transport_;
   Connections connections_;
-  MembershipHost host_{*this, connections_, 0};  // it leads once the peers that may hold a state have come
+  MembershipHost host_{*this, connections_, 0};  // leads once all peers that may hold a state have joined
   const std::chrono::duration<double> patience_;
   Clock::time_point now_;
   std::map<ClientId, Peer> peers_;

@@ -16,7 +16,7 @@
 namespace gossamer {
 namespace {
 
-// Tensors pass in pieces that stay in the cache, and so through memory once.
+// Tensors are processed in pieces that stay in the cache, so each is read from memory once.
 constexpr std::size_t kPieceFloats = std::size_t{1} << 12U;
 
 // The first fields of a packed state.
@@ -24,7 +24,7 @@ struct PackedSizes {
   std::uint64_t moment_floats, loop_bytes;
 };
 
-// With gradients a last buffer has a 1 for each parameter that has one. Buffers are never compressed.
+// Returns the all-reduce's layout. For gradients it ends with a never-compressed flag per parameter tensor.
 ParameterLayout layout_of_sums(std::vector<TensorSpec> specs, bool is_local) {
   const std::int64_t parameters = std::ranges::count(specs, TensorRole::parameter, &TensorSpec::role);
   if (!is_local)
@@ -76,7 +76,7 @@ LoopReplica::LoopReplica(const Options& options, bool is_local, const Model& mod
   if (!model.frozen_checksum.empty())
     terms_ += "the checksum of the frozen tensors = " + model.frozen_checksum + '\n';
 
-  // Only a step shows an optimizer's moments. Each has a float per parameter, or one for all.
+  // Find the sizes of the optimizer's moments by a trial step. Each has a float per parameter, or one in all.
   const auto probe = server_optimizers().make(options);
   std::array<float, 2> values{}, change{};
   probe->step(values, change);
@@ -103,7 +103,7 @@ std::span<const float> LoopReplica::input(Data model, Data gradients, float weig
   return input_;
 }
 
-// Zeros without `data`. A value that equals its anchor has not changed, even if it is infinite as in a mask.
+// Reads a tensor into input_; zeros without `data`. A value equal to its anchor gives 0, even if infinite.
 void LoopReplica::read(const Tensor& tensor, Data data, std::span<const float> anchor, float factor) {
   const TensorSpec& spec = tensor.spec;
   const std::span<float> all = std::span(input_).subspan(spec.offset, spec.size);
@@ -171,13 +171,13 @@ std::vector<std::uint8_t> LoopReplica::gradients_in(std::span<const float> sum) 
 void LoopReplica::apply(std::span<const float> sum, Data model, Data gradients, float scale, float own_share,
                         std::span<const float> overflows) {
   const std::vector<std::uint8_t> has_gradient = gradients_in(sum);
-  for (const Tensor& tensor : by_change_) bytes_of(tensor, model);  // before anything is changed
+  for (const Tensor& tensor : by_change_) bytes_of(tensor, model);  // validates before anything is changed
   const float factor = !is_plain_ ? scale : sum.back() > 0 ? 1 / sum.back() : 0;
   const auto times = [](float by) { return [by](float value) { return value * by; }; };
   std::array<float, kPieceFloats> piece;
   for (const Tensor& tensor : by_gradient_) {
     if (has_gradient[tensor.index] == 0) continue;
-    // Compressors cannot carry an overflow, so it is put back here.
+    // Compressors cannot carry an overflow, so restore it here as NaN.
     const auto scaled = times(overflows[tensor.index] > 0 ? std::numeric_limits<float>::quiet_NaN() : factor);
     const TensorSpec& spec = tensor.spec;
     const std::span<std::byte> bytes = bytes_of(tensor, gradients);

@@ -12,7 +12,7 @@
 
 namespace gossamer {
 
-// A fault of the training loop that calls.
+// An error in a call from the user's training loop.
 struct LoopError : std::runtime_error {
   enum class Cause : std::uint8_t { call, tensor, value };
 
@@ -20,16 +20,16 @@ struct LoopError : std::runtime_error {
   Cause cause;
 };
 
-// A peer's copy of the model as its sums see it. The vector of a sum has the parameters' gradients, or with
-// local steps their changes, and then the buffers' changes. Changes count from the anchor: the values after
-// the last sum, which are equal at all members. Faults of the caller throw LoopError.
+// Converts between a peer's model and its all-reduce vector. The vector has the parameters' gradients, or
+// with local steps their changes, and then the buffers' changes. Changes count from the anchor: the values
+// after the last all-reduce, which are equal at all members. Invalid calls throw LoopError.
 class LoopReplica {
  public:
   using Data = void* const*;  // a pointer per declared tensor
   struct Model {
-    std::vector<TensorSpec> tensors;               // without frozen ones, by role and name
-    std::string frozen_checksum;                   // empty without any
-    std::map<std::string, std::size_t> indices{};  // in `data`, by name
+    std::vector<TensorSpec> tensors;               // without frozen tensors, sorted by role and name
+    std::string frozen_checksum;                   // empty if no tensor is frozen
+    std::map<std::string, std::size_t> indices{};  // each tensor's index in `data`, by name
     std::vector<void*> data{};
   };
 
@@ -37,34 +37,34 @@ class LoopReplica {
   LoopReplica(const Options& options, bool is_local, const Model& model);
 
   const ParameterLayout& layout() const noexcept { return layout_; }
-  // Names, types, shapes, and the checksum of the frozen values.
+  // Returns the text that peers compare: names, types, shapes, and the checksum of the frozen values.
   const std::string& terms() const noexcept { return terms_; }
-  // Whether sums are plain. Their vector is multiplied by its weight, which follows it.
+  // Returns whether the all-reduce is uncompressed. Its vector is then weighted, and ends with the weight.
   bool is_plain() const noexcept { return is_plain_; }
 
-  // The vector stays until the next call. If a value is not finite, the model returns to the anchor.
+  // Returns the all-reduce vector, valid until the next call. NaN or Inf resets the model to the anchor.
   std::span<const float> input(Data model, Data gradients, float weight);
-  // The same vector without a copy, for a replica of parameters alone. It accepts any value, and may run on
-  // another thread. Unless sums are plain, gradients are divided by `scale`, and one that is not finite
-  // becomes zeros, with a 1 in `overflows` (per declared tensor). Returns whether any other gradient counts.
+  // Writes input()'s vector into `vector`, for a replica without buffers. Accepts any value, and may run on
+  // another thread. Unless is_plain(), divides gradients by `scale`, and zeroes a non-finite one, with a 1 in
+  // `overflows` (per declared tensor). Returns whether any other gradient counts.
   bool read_gradients(Data gradients, float weight, float scale, std::span<float> vector,
                       std::span<float> overflows) const;
   std::size_t input_floats() const noexcept { return input_.size(); }
   std::uint64_t checksum_of_parameters(Data model) const;
-  // Per declared tensor.
+  // Returns a flag per declared tensor: whether the sum has a gradient for it.
   std::vector<std::uint8_t> gradients_in(std::span<const float> sum) const;
-  // Unless sums are plain, gradients are multiplied by `scale`. The model keeps `own_share` of its values.
+  // Applies a sum. Unless is_plain(), multiplies gradients by `scale`. The model keeps `own_share` of itself.
   void apply(std::span<const float> sum, Data model, Data gradients, float scale, float own_share,
              std::span<const float> overflows);
 
-  // The state for a newcomer, with the loop's own bytes at its end.
+  // Returns the state for a newcomer, with the loop's own bytes at its end.
   FloatBuffer pack(Data model, std::span<const std::byte> of_loop) const;
-  // Throws RunError if a member's state has another length than pack() would give it.
+  // Returns the loop's bytes in a state from pack(). Throws RunError if the state has the wrong length.
   std::span<const std::byte> loop_bytes_in(std::span<const float> state) const;
-  // Requires a state that loop_bytes_in() accepts.
+  // Loads a state from pack() into the model. Requires a state that loop_bytes_in() accepts.
   void adopt(std::span<const float> state, Data model);
 
-  // The moments of server.optimizer, one after the other.
+  // Returns the moments of server.optimizer, concatenated.
   FloatBuffer moments() const;
   void restore(std::span<const float> moments);
   std::size_t moment_floats() const noexcept;
@@ -72,7 +72,7 @@ class LoopReplica {
  private:
   struct Tensor {
     const TensorSpec& spec;
-    std::size_t index;  // in the declaration
+    std::size_t index;  // the position among the declared tensors
   };
   struct Packed {
     std::span<const float> anchor, moments;
@@ -91,7 +91,7 @@ class LoopReplica {
   const ParameterLayout layout_;
   std::vector<Tensor> by_gradient_, by_change_;
   std::string terms_;
-  std::size_t parameter_bytes_ = 0;  // in by_gradient_
+  std::size_t parameter_bytes_ = 0;  // the size of the tensors in by_gradient_
   std::size_t first_anchored_ = 0;
   FloatBuffer anchor_, input_;
   std::unique_ptr<ServerOptimizer> optimizer_;

@@ -21,7 +21,7 @@ void MeetingThread::serve(const std::stop_token& stop, const Settings& settings)
       is_needed_ = meeting.is_needed();
     };
     while (!stop.stop_requested()) look();
-    // If the host's own peer has just left, the others must hear of it: they may be no majority otherwise.
+    // Serve a little longer: if the host's own peer has just left, the others need that news for a majority.
     const auto end = Transport::Clock::now() + kLastLooks;
     while (is_needed_ && Transport::Clock::now() < end) look();
   } catch (const std::exception& error) {

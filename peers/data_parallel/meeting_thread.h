@@ -13,7 +13,7 @@ namespace gossamer {
 class MeetingThread {
  public:
   struct Settings {
-    Options plain;  // as LoopMeeting's
+    Options plain;  // default options, for LoopMeeting
     std::chrono::duration<double> patience;
     ZmqServerSettings server;
   };
@@ -21,9 +21,9 @@ class MeetingThread {
   // Throws TransportError if the address cannot be bound.
   explicit MeetingThread(const Settings& settings);
 
-  // Whether a peer is there that has begun to train. Any thread.
+  // Returns whether any connected peer has begun to train. Thread-safe.
   bool is_needed() const noexcept { return is_needed_; }
-  // After a fault of this process, which it has logged. The address is free again.
+  // Returns whether the thread has ended with an error, which it has logged. The address is then free.
   bool has_failed() const noexcept { return has_failed_; }
 
  private:

@@ -14,7 +14,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr auto kBetweenTries = 100ms;  // to connect, and to host
+constexpr auto kBetweenTries = 100ms;  // between attempts to connect or to host
 constexpr auto kTurn = 2ms;
 
 std::unique_ptr<LinkSource> links_of_peer(const Options& options, const PeerSums::Settings& peer) {
@@ -74,7 +74,7 @@ PeerSums::PeerSums(const Options& options, const Layouts& layouts, Settings sett
   sums_.hold(own_state(settings_.first_step));
 }
 
-// No two first models count as equal, so all take that of the lowest id.
+// Returns a unique id for this peer's initial state, so that all peers adopt the lowest peer's model.
 membership::StateId PeerSums::own_state(Round step) const noexcept {
   return {step, handshake_.attempt() + static_cast<std::uint64_t>(self_) +
                     static_cast<std::uint64_t>(Clock::now().time_since_epoch().count())};
@@ -157,7 +157,7 @@ void PeerSums::try_to_host() {
     host_.emplace(settings_.meeting);
     log_info("peer " + std::to_string(self_) + " hosts the rendezvous at " + options_.text("server.connect"));
   } catch (const TransportError&) {
-    // The address is another machine's, or another process has it.
+    // The address belongs to another machine, or another process has bound it.
   }
 }
 
@@ -177,7 +177,7 @@ void PeerSums::hear(const Frame& frame) {
   const membership::Order order = membership::decode_order(frame).value();
   if (const auto* warning = std::get_if<membership::Warning>(&order))
     return log_warning(name + printable(warning->text));
-  others_copy_ &= std::holds_alternative<membership::Shrunk>(order);  // any other order follows the copying
+  others_copy_ &= std::holds_alternative<membership::Shrunk>(order);  // other orders follow the transfer
 }
 
 void PeerSums::tell(membership::Answer answer) {

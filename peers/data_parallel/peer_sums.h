@@ -14,8 +14,8 @@
 
 namespace gossamer {
 
-// ElasticAllReduce over ZeroMQ, with the connection to a LoopMeeting. While nobody answers there, the peer
-// tries to host it. One thread at a time.
+// An ElasticAllReduce over ZeroMQ, with its connection to the rendezvous (LoopMeeting). While no rendezvous
+// answers, this peer tries to host it. One thread at a time.
 class PeerSums {
  public:
   using Clock = Transport::Clock;
@@ -37,26 +37,26 @@ class PeerSums {
     std::function<bool()> keeps_waiting;
   };
 
-  // The options and the layouts outlive it. Throws ConfigError.
+  // The options and the layouts must outlive this object. Throws ConfigError.
   PeerSums(const Options& options, const Layouts& layouts, Settings settings, Caller caller);
 
-  // Both throw if the peer is refused or sent away, or if nobody answers for client.server_timeout_s.
-  // Takes the frames that have come. It keeps the last outcome valid.
+  // Handles the frames that have arrived, and keeps the last outcome valid. Like advance(), throws if the
+  // peer is refused or dismissed, or if nobody answers for client.server_timeout_s.
   void listen() { listen(Clock::now()); }
-  // Waits for milliseconds at most, unless it makes a link.
+  // Advances the all-reduce. Waits for milliseconds at most, unless it is connecting a link.
   ElasticAllReduce::Outcome advance();
 
   void add(Input input);
   void end_step(std::string terms);
-  // At rest: asks for the group's state.
+  // Discards this peer's state and asks for the group's. Requires is_at_rest().
   void drop_state() { sums_.drop_state(own_state(0)); }
   bool waits_for_input() const noexcept { return sums_.waits_for_input(); }
   bool is_at_rest() const noexcept { return sums_.is_at_rest(); }
-  // Whether the loop is blocked until an outcome. Any thread.
+  // Records whether the training loop is blocked on an outcome. Thread-safe.
   void set_waiting(bool waits) noexcept;
-  // Leaving ends the copying of a state, so it waits for that first, up to the timeout of heartbeats.
+  // Leaves the group. Since that would end a state transfer, waits for it up to the heartbeat timeout.
   void leave(const std::string& reason);
-  // Whether others train with the meeting point that this peer hosts.
+  // Returns whether other peers are training with the rendezvous that this peer hosts.
   bool hosts_others() const noexcept { return host_ && host_->is_needed(); }
 
  private:
@@ -85,9 +85,9 @@ class PeerSums {
   ElasticAllReduce sums_;
   std::string step_terms_;
   std::int64_t seniority_ = 0;
-  bool others_copy_ = false;  // the state, which this peer has
+  bool others_copy_ = false;  // other members are still copying the state that this peer has
   std::atomic<Clock::time_point> waits_since_ = Clock::time_point::max();
-  bool is_known_to_wait_ = false;  // on this connection
+  bool is_known_to_wait_ = false;  // whether the rendezvous was told, on this connection, that the loop waits
 };
 
 }  // namespace gossamer

@@ -35,7 +35,7 @@ PeerThread::News PeerThread::next(PeerSums::Clock::time_point deadline) {
   sums_.set_waiting(true);
   if (changed_.wait_until(lock, deadline, [&] { return news_.index() > 0 || error_; }))
     sums_.set_waiting(false);
-  if (news_.index() == 0 && error_) std::rethrow_exception(error_);  // a sum that counts comes first
+  if (news_.index() == 0 && error_) std::rethrow_exception(error_);  // pending news goes before the error
   if (std::holds_alternative<ElasticAllReduce::Adopted>(news_)) orders_ = {};
   return std::exchange(news_, {});
 }
@@ -75,7 +75,7 @@ void PeerThread::run() noexcept {
   try {
     sums_.leave(reason);
   } catch (const std::exception&) {
-    // The end of its connection tells the meeting point too.
+    // Ignore the error: the closed connection also tells the rendezvous.
   }
   std::unique_lock lock(mutex_);
   error_ = error;
@@ -101,7 +101,7 @@ void PeerThread::take_part() {
   }
 }
 
-// Returns whether there were any.
+// Passes the loop's queued requests to sums_. Returns whether there were any.
 bool PeerThread::take_orders(bool may_sleep) {
   std::unique_lock lock(mutex_);
   const auto has_orders = [&] { return !orders_.empty() && news_.index() == 0; };

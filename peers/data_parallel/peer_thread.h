@@ -10,29 +10,29 @@
 
 namespace gossamer {
 
-// PeerSums on a thread of its own, so that a peer finds a new meeting point, or hosts one, while its loop
-// computes. Sums move until it has joined, and from a step's first input to an outcome.
+// Runs PeerSums on its own thread, so that a peer finds or hosts a new rendezvous while its loop computes.
+// The all-reduce advances until the peer has joined, and from a step's first input to its outcome.
 class PeerThread {
  public:
   struct Joined {};
-  struct Asked {};  // for give()
+  struct Asked {};  // the thread needs the loop's state, through give()
   struct Left {};
-  // A Counted stays valid until add().
+  // An event for the training loop. A Counted stays valid until add().
   using News =
       std::variant<std::monostate, Joined, Asked, ElasticAllReduce::Adopted, ElasticAllReduce::Counted, Left>;
 
-  // As PeerSums.
+  // Takes the same arguments as PeerSums, with the same requirements.
   PeerThread(const Options& options, const PeerSums::Layouts& layouts, PeerSums::Settings settings);
   ~PeerThread();
 
-  // The first call begins to join. Throws the thread's exception, each time.
+  // Waits for the next event. The first call starts joining. Rethrows the thread's exception on every call.
   News next(PeerSums::Clock::time_point deadline);
-  // After an Adopted that next() has not returned yet, the rest of the step is dropped.
+  // Queues an input. If next() has yet to return an Adopted, the rest of the step is dropped.
   void add(PeerSums::Input input);
   void end_step(std::string terms);
   void drop_state();
   void give(FloatBuffer state);
-  // News that waits is dropped.
+  // Leaves the group, and drops any event that next() has not returned.
   void leave();
 
  private:
@@ -50,10 +50,10 @@ class PeerThread {
   std::mutex mutex_;
   std::condition_variable changed_;
   News news_;
-  // What the loop has asked for, and the thread has not taken yet.
+  // The loop's requests that the thread has not taken yet.
   struct Orders {
     std::vector<PeerSums::Input> inputs;
-    std::optional<std::string> terms;  // the step is complete
+    std::optional<std::string> terms;  // set once the step has all its inputs
     bool drops_state = false;
 
     bool empty() const noexcept { return inputs.empty() && !terms && !drops_state; }

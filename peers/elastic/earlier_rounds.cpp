@@ -11,7 +11,7 @@
 namespace gossamer {
 namespace {
 
-// RunKeeper asks for the model of a recorded round only if that round is the best so far.
+// Hands RunKeeper the stored best model, the only model that it asks for when rounds are recorded again.
 class BestModel final : public VersionedModel {
  public:
   explicit BestModel(std::shared_ptr<const Parameters> model) : model_(std::move(model)) {}
@@ -42,7 +42,7 @@ EarlierRounds::EarlierRounds(const RunFolder& folder, bool resumes)
     best_round_ = reader.pod<Round>("round");
     const auto model = reader.floats("model");
     best_.assign(model.begin(), model.end());
-    // A copy that exists is from a process that died before its peers had come.
+    // Keep an existing copy: it is from a process that died before its peers had connected.
     if (!std::filesystem::exists(metrics_file_)) write_atomically(metrics_file_, read_text(folder.metrics()));
     rounds_ = read_metrics(metrics_file_);
     has_best_file_ = true;
@@ -78,7 +78,7 @@ void EarlierRounds::drop() {
 }
 
 void EarlierRounds::follow(const RunKeeper& keeper, const VersionedModel& subject) {
-  // A round of an earlier process is in the file or in the checkpoint.
+  // If the best round is an earlier process's, its model is already in the file or the checkpoint.
   if (keeper.best_round() > best_round_ && keeper.best_round() == subject.version())
     write_best(subject.version(), subject.model()->values);
 }

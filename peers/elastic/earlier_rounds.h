@@ -8,26 +8,25 @@
 
 namespace gossamer {
 
-// The rounds between a run's last checkpoint and the death of its meeting point. The peers still have the
-// model, so a resumed run can go on behind them. It needs their metrics, which RunKeeper::resume() cuts off,
-// and the best model among them. Two files beside the checkpoints keep both. Throws RunError if it cannot
-// write them.
+// The rounds between a run's last checkpoint and the crash of its rendezvous. The peers still have the model,
+// so a resumed run can continue after these rounds. It needs their metrics, which RunKeeper::resume() cuts
+// off, and their best model. Two files beside the checkpoints keep both. Throws RunError if a write fails.
 class EarlierRounds {
  public:
-  // Before RunKeeper::resume().
+  // Loads the two files if the run resumes, or else removes them. Must run before RunKeeper::resume().
   EarlierRounds(const RunFolder& folder, bool resumes);
 
-  // Whether peers that have completed this round can go on from it.
+  // Returns whether the run can continue with peers that have completed this round.
   bool lead_to(Round round, Round checkpoint) const;
-  // Requires lead_to(). Records the rounds before this one again, and returns the version that the run then
-  // has. The round itself is left to the peers, since the earlier process may have died while it recorded it.
+  // Records the rounds before `round` again, and returns the run's new version. Leaves `round` itself to the
+  // peers, since the earlier process may have died while recording it. Requires lead_to().
   Round record_again(Round round, const VersionedModel& checkpoint, RunKeeper& keeper);
-  // Instead, if the run goes on from its checkpoint.
+  // Discards the earlier rounds, if the run continues from its checkpoint instead.
   void drop();
 
-  // After each commit, and before the next sum counts.
+  // Saves the model if it is the best so far. Call after each commit, before the next all-reduce counts.
   void follow(const RunKeeper& keeper, const VersionedModel& subject);
-  // The peers have ended.
+  // Removes the two files, once the peers have ended.
   void end() const;
 
  private:

@@ -15,7 +15,7 @@ Rank rank_in(const LinkGroup& group, ClientId client) {
   return static_cast<Rank>(std::ranges::find(group.members, client) - group.members.begin());
 }
 
-// So the same peers add in the same order, whoever has sent the state.
+// Sorts the members by id, so that they add in the same order whichever of them sent the state.
 LinkGroup in_order_of_ids(const LinkGroup& group) {
   LinkGroup ordered{group.number, group.members, {}};
   std::ranges::sort(ordered.members);
@@ -24,8 +24,8 @@ LinkGroup in_order_of_ids(const LinkGroup& group) {
   return ordered;
 }
 
-// Lets collectives take turns on one link. Their pauses may last until `until`. Rank `first` is their rank 0,
-// which the connections of a ring allow.
+// Lets collectives take turns on one link. Their pauses may last until `until`. Ranks are rotated so that
+// `first` is rank 0, which the connections of a ring allow.
 class BorrowedLink final : public Link {
  public:
   BorrowedLink(Link& link, const Clock::time_point& until, Rank first = 0)
@@ -105,7 +105,7 @@ ElasticAllReduce::Outcome ElasticAllReduce::progress(Link::Clock::time_point unt
   until_ = until;
   switch (member_.duty()) {
     case Duty::wait:
-      // Whoever lacks the sum reports a fault. This peer may still get its verdict.
+      // Ignore link faults: any peer that lacks the sum reports one, and this peer may still get its verdict.
       if (link_) static_cast<void>(link_->pause(-1, 0, Link::Clock::time_point::min()));
       break;
     case Duty::listen:
@@ -159,7 +159,7 @@ void ElasticAllReduce::broke(Rank rank) {
       rank_in(group(), ranked_.members[static_cast<std::size_t>(rotated(rank, first_rank_, size))]));
 }
 
-// Two gathers in which the first member's share is everything: the state's length, and the state.
+// Broadcasts the first member's state by two gathers: first its length, then the state.
 ElasticAllReduce::Outcome ElasticAllReduce::copy() {
   std::uint64_t floats = 0;
   if (under_way_ == UnderWay::nothing) {
@@ -196,7 +196,7 @@ ElasticAllReduce::Outcome ElasticAllReduce::copy() {
 
 void ElasticAllReduce::sum() {
   if (std::exchange(under_way_, UnderWay::step) == UnderWay::nothing) attempt_ = {};
-  // A mean has the link to itself, since only its sender knows the length of a message.
+  // A compressed mean has the link to itself, since only the sender knows the length of a message.
   while (attempt_.begun < inputs_.size() && attempt_.mean == nullptr &&
          (!inputs_[attempt_.begun].weight || attempt_.complete == attempt_.begun))
     begin_input();
@@ -229,7 +229,7 @@ void ElasticAllReduce::begin_input() {
   }
 }
 
-// Both return the number of complete inputs.
+// advance_sums() and advance_mean() return the number of complete inputs.
 std::size_t ElasticAllReduce::advance_sums() {
   const auto sums = all_reduce_->progress();
   if (!sums) {

@@ -67,14 +67,14 @@ void Leader::forget(ClientId client) {
   here_.erase(client);
   ready_.erase(client);
   const bool was_member = members_.erase(client) > 0;
-  if (awaited_.erase(client) > 0 || was_member) {  // which explains the failures
+  if (awaited_.erase(client) > 0 || was_member) {  // the loss explains the earlier failures
     failures_ = 0;
     blamed_.clear();
   }
   if (was_member) dissolve();
 }
 
-// Either end of a broken link may be at fault, so the peer that all failures have in common is blamed most.
+// Blames both ends of a broken link, so that the peer common to all failures collects the most blame.
 void Leader::blame(ClientId witness, std::optional<ClientId> suspect) {
   constexpr int kOfWitness = 3, kOfSuspect = 4;
   ++failures_;
@@ -162,7 +162,7 @@ bool Leader::has_majority(const Quorum& quorum) {
   return missing_.empty();
 }
 
-// They would wait in vain for a majority, and the host of the leader for them.
+// Expels former members of a group that has ended. They, and the leader's host, would wait forever.
 void Leader::expel_stale() {
   for (const auto& [client, ready] : std::map(ready_)) {
     if (ready.number == 0) continue;
@@ -171,7 +171,7 @@ void Leader::expel_stale() {
   }
 }
 
-// A peer without the state goes first: the others have summed without it.
+// Expels the most blamed peer. A peer without the state goes first: the others have summed without it.
 void Leader::expel_worst() {
   const auto guilt = [&](const auto& entry) {
     const auto found = ready_.find(entry.first);
@@ -186,8 +186,8 @@ void Leader::expel_worst() {
                                          " times in a row; can the peers reach each other's client.listen?"});
 }
 
-// Memberships without a verdict may have higher numbers than those of a later leader, so steps come first.
-// Only the server's peers may have gone back to a checkpoint.
+// Returns the Ready with the newest state. Steps count first, since memberships without a verdict may have
+// higher numbers than a later leader's. Only the server's peers may have gone back to a checkpoint.
 const Ready* Leader::newest() const {
   const Ready* found = nullptr;
   const auto age = [this](const Ready& ready) {
@@ -201,8 +201,8 @@ const Ready* Leader::newest() const {
   return found;
 }
 
-// The verdict of an earlier leader may have reached some members only, and they may be absent. So a sum
-// counts if all present members are in doubt about it. If one is not, there was no verdict.
+// Returns the state to continue from. An earlier leader's verdict may have reached only absent members, so a
+// sum counts if all present members are in doubt about it. If one is not, there was no verdict.
 std::optional<StateId> Leader::state_after(const Ready* newest) const {
   if (newest == nullptr) return std::nullopt;
   const auto agrees = [&](const auto& entry) {

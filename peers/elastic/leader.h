@@ -13,24 +13,24 @@ namespace gossamer::membership {
 // Which memberships need a Quorum. A group is founded again by the first membership of a new leader.
 enum class Majority : std::uint8_t { never, to_found, always };
 
-// The meeting point's side of an elastic all-reduce: it numbers memberships, and decides whether a sum
-// counts. It stores nothing, so a new one can take over from the members' answers. Messages to and from one
-// peer must keep their order. Deterministic; no I/O, no clock. Not thread-safe.
+// The rendezvous's side of an elastic all-reduce: it numbers memberships, and decides whether a sum counts.
+// It stores nothing, so a new leader can take over from the members' answers. Messages to and from one peer
+// must keep their order. Deterministic; no I/O, no clock. Not thread-safe.
 class Leader {
  public:
-  // After so many memberships in a row that broke although nobody was lost, one peer is expelled.
+  // The number of memberships in a row that may break with no peer lost, before one peer is expelled.
   static constexpr int kAttempts = 3;
 
   struct Send {
     ClientId to;
     Order order;
   };
-  // The peer is forgotten, as by lost(). The driver tells it.
+  // Asks the driver to tell a peer that it is expelled. The leader has forgotten it, as by lost().
   struct Expel {
     ClientId client;
     std::string reason;
   };
-  // No peer that is here holds the state. The leader goes on if one comes.
+  // Reports that no connected peer holds the state. The leader continues if such a peer connects.
   struct StateIsLost {};
   using Action = std::variant<Send, Expel, StateIsLost>;
   using Actions = std::vector<Action>;
@@ -39,24 +39,24 @@ class Leader {
   // hold the state. No membership has fewer than `min_members`; until then the leader waits.
   Leader(std::size_t min_members, std::set<ClientId> awaited, Majority majority = Majority::never);
 
-  // Before the first membership, if the driver hands out the first state: no peer's own can replace it.
+  // Fixes the first state, handed out by the driver, so no peer's replaces it. Call before any membership.
   void begin_with(const StateId& state) noexcept {
     state_ = state;
     has_state_ = true;
   }
 
-  // A peer has a new connection. lost() comes between two such calls.
+  // Registers a peer's new connection. Call lost() before the same peer connects again.
   Actions came(ClientId client);
   Actions lost(ClientId client);
-  // Instead of lost(), if it has said so: the group is smaller from now on.
+  // Like lost(), for a peer that announced its departure: later majorities no longer count it.
   Actions left(ClientId client);
   Actions heard(const Answer& answer);
-  // Verdicts on later steps wait, so that members keep the state before them. At first none waits.
+  // Holds back verdicts on steps after `step`, so that members keep their state. Initially none is held back.
   Actions allow(Round step);
 
-  // The absent peers for lack of which there is no majority.
+  // Returns the absent peers without which there is no majority.
   Quorum::Ids missing() const { return ready_.size() == here_.size() ? missing_ : Quorum::Ids{}; }
-  // Whether the next verdict or membership depends on a peer that is here.
+  // Returns whether the next verdict or membership depends on this connected peer.
   bool needs(ClientId client) const {
     return members_.empty() ? !ready_.contains(client) : members_.contains(client);
   }
@@ -82,15 +82,15 @@ class Leader {
   Quorum quorum_;
   Quorum::Ids missing_;
   std::set<ClientId> here_;
-  std::set<ClientId> awaited_;  // before the next membership
+  std::set<ClientId> awaited_;  // peers that the next membership waits for
   std::map<ClientId, Ready> ready_;
   std::set<ClientId> members_;  // empty between memberships
   std::uint64_t number_ = 0;
-  bool has_state_ = false;  // from then on state_ is the only valid one
+  bool has_state_ = false;  // once true, state_ is the only valid state
   StateId state_;
   std::map<ClientId, std::uint64_t> votes_;
   Round allowed_ = std::numeric_limits<Round>::max();
-  int failures_ = 0;  // since the last verdict or loss
+  int failures_ = 0;  // broken memberships since the last verdict or lost peer
   std::map<ClientId, int> blamed_;
   Actions actions_;
 };

@@ -36,7 +36,7 @@ void Member::heard(const Order& order) {
     if (!quorum_.memberships.empty()) quorum_.memberships = {Quorum::Ids(members.begin(), members.end())};
   } else if (const auto* shrunk = std::get_if<Shrunk>(&order)) {
     if (state_ == shrunk->state) quorum_ = shrunk->quorum;
-  } else if (std::holds_alternative<Call>(order) && phase_ != Phase::ready) {  // or it crossed the answer
+  } else if (std::holds_alternative<Call>(order) && phase_ != Phase::ready) {  // else it crossed our Ready
     phase_ = Phase::called;
   }
 }

@@ -9,21 +9,21 @@ namespace gossamer::membership {
 class Member {
  public:
   enum class Duty : std::uint8_t {
-    wait,     // for the leader
+    wait,     // wait for the leader
     listen,   // drop the link and take a new address: listening()
-    connect,  // to the membership(): connected() or broke()
-    copy,     // the first member's state: copied() or broke()
-    sum,      // the next step's input, once there is one: summed() or broke()
-    apply,    // the sum that it has voted for: applied()
+    connect,  // connect to the membership(): connected() or broke()
+    copy,     // copy the first member's state: copied() or broke()
+    sum,      // all-reduce the next step's input, once there is one: summed() or broke()
+    apply,    // apply the sum that this member voted for: applied()
   };
 
   explicit Member(ClientId self) : self_(self) {}
 
-  // The state with which the peer begins. Without one it is a newcomer. Not within a membership.
+  // Sets the peer's initial state; a peer without one is a newcomer. Must not be called within a membership.
   void hold(const StateId& state) noexcept;
-  // Orders that do not fit are ignored.
+  // Handles an order of the leader. Ignores orders that do not fit the current phase.
   void heard(const Order& order);
-  // The connection to the leader is new, and the leader may be too.
+  // Notes a new connection to the leader, which may itself be new.
   void reconnected() noexcept;
 
   Duty duty() const noexcept;
@@ -36,7 +36,7 @@ class Member {
   void copied();
   Vote summed(std::uint64_t checksum) noexcept;
   void applied() noexcept { has_verdict_ = false; }
-  // `rank`: in the membership, as a link's Fault::peer.
+  // Reports that the link failed at `rank`, a rank in the membership as in a link's Fault::peer.
   void broke(Rank rank);
 
  private:
@@ -49,8 +49,8 @@ class Member {
   bool has_verdict_ = false;
   Membership membership_;
   std::optional<StateId> state_;
-  std::optional<StateId> voted_for_;  // until a verdict or the next membership
-  bool is_in_doubt_ = false;          // that vote's verdict may have been lost with a connection
+  std::optional<StateId> voted_for_;  // the state voted for, until a verdict or the next membership
+  bool is_in_doubt_ = false;          // the last vote's verdict may have been lost with a connection
   std::uint64_t number_of_state_ = 0;
   Quorum quorum_;
   std::optional<ClientId> suspect_;

@@ -11,7 +11,7 @@
 namespace gossamer::membership {
 namespace {
 
-// Steps and numbers are counted on from those that arrive.
+// Returns whether a received membership number and step leave room to count on without overflow.
 bool are_counts(std::uint64_t number, Round step) {
   constexpr std::uint64_t kLargestCount = std::uint64_t{1} << 62U;
   return number < kLargestCount && static_cast<std::uint64_t>(step) < kLargestCount;

@@ -14,12 +14,11 @@
 // They are control messages (comms/messages/control_message.h); `from` is the frame's client.
 namespace gossamer::membership {
 
-// topology.min_peers; 0 if a sum needs every peer.
+// Returns topology.min_peers; 0 if an all-reduce needs every peer.
 std::int64_t min_peers(const Options& options);
 bool is_address(const std::string& text);
 
-// Of peers with their own training loops. "Terms" are lines of "NAME = VALUE" that must be equal at all
-// peers.
+// Limits for peers with their own loops. "Terms" are lines of "NAME = VALUE" that must be equal at all peers.
 inline constexpr std::int64_t kMostLoopPeers = 65'536;
 inline constexpr std::uint64_t kMostTermsBytes = std::uint64_t{16} << 20U;
 inline constexpr std::uint64_t kMostMessageBytes = kMostTermsBytes + 64;
@@ -30,59 +29,59 @@ struct StateId {
   std::uint64_t hash = 0;
 
   bool operator==(const StateId&) const = default;
-  // After a sum with this checksum.
+  // Returns the id of the state after a sum with this checksum.
   StateId next(std::uint64_t checksum) const noexcept {
     return {step + 1, hash * 0x9E3779B97F4A7C15 + checksum};
   }
   void serialize(auto& archive) { archive(step, hash); }
 };
 
-// The peer has no link, and listens at a new address.
+// A peer's message that it has dropped its link, and listens at a new address.
 struct Ready {
   ClientId from = 0;
   std::string address;
   std::optional<StateId> state{};     // not set: a newcomer
-  std::uint64_t number = 0;           // of the last membership that had this state
-  std::optional<ClientId> suspect{};  // set if its link broke
+  std::uint64_t number = 0;           // the number of the last membership that had this state
+  std::optional<ClientId> suspect{};  // the peer that it blames, if its link broke
   std::optional<StateId> in_doubt{};  // the next state, if its connection broke between vote and verdict
-  Quorum quorum{};                    // as it was with this state
+  Quorum quorum{};                    // the quorum that applied with `state`
 
   void serialize(auto& archive) { archive(address, state, number, suspect, in_doubt, quorum); }
 };
-// The member holds the complete sum of a step.
+// A member's message that it holds the complete sum of a step.
 struct Vote {
   ClientId from = 0;
   std::uint64_t number = 0;
   Round step = 0;
   std::uint64_t checksum = 0;
-  std::int64_t seniority = 0;  // with its own loop: the sums that it has taken part in
-  std::string terms{};         // and those of this step
+  std::int64_t seniority = 0;  // the number of sums that a peer with its own loop has taken part in
+  std::string terms{};         // such a peer's terms for this step
 
   void serialize(auto& archive) { archive(number, step, checksum, seniority, terms); }
 };
-// The answer to a LoopMeeting's welcome, which has no configuration of the group but this.
+// A peer's answer to a LoopMeeting's welcome, and the rendezvous's only source of the group's settings.
 struct Introduction {
   ClientId from = 0;
   std::int64_t population = 0;     // data.clients
   std::int64_t min_peers = 0;      // 1 or more
-  std::int64_t start_clients = 0;  // 0: all
-  bool is_running = false;         // it has been a member, maybe at an earlier meeting point
-  std::string terms;               // they cover the four numbers
-  bool needs_majority = false;     // for each membership, and not only for a new leader's first
+  std::int64_t start_clients = 0;  // peers needed to start; 0: all
+  bool is_running = false;         // the peer has been a member, maybe at an earlier rendezvous
+  std::string terms;               // text that all peers must agree on; includes the four numeric fields
+  bool needs_majority = false;     // every membership needs a majority, not only a new leader's first
   double stuck_timeout_s = 0;      // 0: never
 
   void serialize(auto& archive) {
     archive(population, min_peers, start_clients, is_running, terms, needs_majority, stuck_timeout_s);
   }
 };
-// To a LoopMeeting: the peer's loop has been blocked for a second, or is not any more.
+// Tells a LoopMeeting that the peer's loop has been blocked for a second, or is no longer blocked.
 struct Waiting {
   ClientId from = 0;
   bool waits = false;
 
   void serialize(auto& archive) { archive(waits); }
 };
-// To a LoopMeeting: the member's part in copying the state is over. From it: that of all members is.
+// Ends a state transfer: a member's own part if sent to a LoopMeeting, or all members' if sent by it.
 struct Copied {
   ClientId from = 0;
   std::uint64_t number = 0;
@@ -95,33 +94,33 @@ using Answer = std::variant<Ready, Vote, Introduction, Waiting, Copied>;
 struct Call {
   void serialize(auto& /*archive*/) {}
 };
-// The first member holds the state. The others follow by their ids.
+// Announces a new group. Its first member holds the state; the others follow in the order of their ids.
 struct Membership {
   LinkGroup group;
   StateId state;
   bool copies = false;  // a member lacks the state, so the first one sends it
-  Quorum quorum{};      // until its first verdict
+  Quorum quorum{};      // the quorum that applies until this membership's first verdict
 
   void serialize(auto& archive) {
     archive(group.number, group.members, group.addresses, state, copies, quorum);
   }
 };
-// The sum counts, and leads to this state.
+// The leader's decision that a sum counts, and leads to this state.
 struct Verdict {
   std::uint64_t number = 0;
   StateId state;
-  bool is_last = false;  // a newcomer waits: also a Call
+  bool is_last = false;  // also acts as a Call, since a newcomer waits
 
   void serialize(auto& archive) { archive(number, state, is_last); }
 };
-// A member has left. Only for peers with this state: an older one must not become a majority.
+// The quorum after a member has left. Only peers with `state` take it, so an older state wins no majority.
 struct Shrunk {
   StateId state;
   Quorum quorum;
 
   void serialize(auto& archive) { archive(state, quorum); }
 };
-// For the peer's log.
+// A warning for the peer's log.
 struct Warning {
   std::string text;
 
@@ -131,7 +130,7 @@ using Order = std::variant<Call, Membership, Verdict, Shrunk, Warning, Copied>;
 
 Frame encode(std::uint64_t run_id, const Answer& answer);
 Frame encode(std::uint64_t run_id, ClientId to, const Order& order);
-// Both trust nothing: `malformed`.
+// Decode untrusted frames. Both return `malformed` for an invalid one.
 Result<Answer> decode_answer(const Frame& frame);
 Result<Order> decode_order(const Frame& frame);
 

@@ -41,7 +41,7 @@ void MembershipHost::hear(const Frame& frame) {
 void MembershipHost::start_leader(std::int64_t min_members, std::optional<membership::StateId> first,
                                   membership::Majority majority) {
   std::set<ClientId> here;
-  std::vector<membership::Ready> answers;  // to an earlier leader; they are not given twice
+  std::vector<membership::Ready> answers;  // sent to an earlier leader; peers do not repeat them
   for (const auto& [client, ready] : peers_) {
     here.insert(client);
     if (ready) answers.push_back(*ready);

@@ -10,23 +10,23 @@
 namespace gossamer {
 
 // Runs a membership::Leader over Connections: it admits and dismisses peers, carries their messages, and
-// notes while no membership can form. No clock. One thread.
+// tracks how long no membership can form. No clock. One thread.
 class MembershipHost {
  public:
   using Clock = Transport::Clock;
 
-  // What a meeting point adds. Its functions may call the host.
+  // The callbacks that a rendezvous implements. They may call the MembershipHost.
   class Owner {
    public:
     virtual ~Owner() = default;
     virtual void tell(ClientId client, const Frame& frame) = 0;
-    // Before the leader hears it, which it does if the peer has been added by then.
+    // Inspects an answer. The leader gets the answer afterwards, if the peer has been added by then.
     virtual void check(const membership::Answer& /*answer*/) {}
-    // Tells the peer, and calls dismiss().
+    // Tells the peer that it is expelled, and calls dismiss().
     virtual void expel(ClientId client, const std::string& reason) = 0;
-    // The first step of dismiss().
+    // Drops the owner's records of a peer, as the first step of dismiss().
     virtual void forget(ClientId client, const std::string& reason, bool is_loss) = 0;
-    // After its members were told.
+    // Notes a new membership, after its members were told.
     virtual void enter(const membership::Membership& formed) = 0;
     virtual void lose_state() {}
   };
@@ -35,15 +35,15 @@ class MembershipHost {
     bool is_logged = false;
   };
 
-  // Both references outlive it.
+  // Both references must outlive this object.
   MembershipHost(Owner& owner, Connections& connections, std::uint64_t run_id)
       : owner_(owner), connections_(connections), run_id_(run_id) {}
 
-  // Returns whether the connection is new. It is then welcomed, and its peer awaits add().
+  // Welcomes a new connection, whose peer then awaits add(). Returns false if the connection is not new.
   bool admit(const Connections::Applicant& applicant);
   void add(ClientId client);
   void dismiss(ClientId client, const std::string& reason, bool is_loss = true);
-  // Ignores all but leaves and answers.
+  // Handles a leave frame or a membership answer, and ignores all other frames.
   void hear(const Frame& frame);
 
   // Starts a leader, which waits for all added peers. `first`: as Leader::begin_with().
@@ -56,7 +56,7 @@ class MembershipHost {
 
   bool has(ClientId client) const { return peers_.contains(client); }
   std::int64_t peers() const noexcept { return std::ssize(peers_); }
-  // Set while peers wait for a leader, for more peers, for a majority, or for one that holds the state.
+  // Returns the current wait, if peers lack a leader, enough peers, a majority, or a holder of the state.
   std::optional<Wait>& wait(Clock::time_point now);
 
  private:
@@ -65,7 +65,7 @@ class MembershipHost {
   Owner& owner_;
   Connections& connections_;
   const std::uint64_t run_id_;
-  std::map<ClientId, std::optional<membership::Ready>> peers_;  // set until the peer is in a membership
+  std::map<ClientId, std::optional<membership::Ready>> peers_;  // each peer's Ready, until it is a member
   std::optional<membership::Leader> leader_;
   std::int64_t min_members_ = 0;
   bool state_is_lost_ = false;

@@ -6,19 +6,19 @@
 
 namespace gossamer::membership {
 
-// The memberships of which the next one needs a majority: more than half of the ids, or half with the lowest.
-// Two such sets always share a peer. Without memberships any peers suffice.
+// Earlier memberships, of each of which the next needs a majority: more than half of the ids, or half with
+// the lowest id. Two majorities always share a peer. Without memberships any peers suffice.
 struct Quorum {
   using Ids = std::set<ClientId>;
 
   std::set<Ids> memberships;
 
   bool operator==(const Quorum&) const = default;
-  // For a peer that has left.
+  // Removes a peer that has left from all memberships.
   void remove(ClientId peer);
-  // Whether all members of a membership have left.
+  // Returns whether all members of some membership have left.
   bool has_ended() const { return memberships.contains({}); }
-  // Returns the absent members of each membership that has any, and no majority among `voters`.
+  // Returns the members that are not `present`, from each membership in which `voters` lack a majority.
   Ids missing(const Ids& voters, const Ids& present) const;
   void serialize(auto& archive) { archive(memberships); }
 };

@@ -8,23 +8,23 @@
 
 namespace gossamer {
 
-// One peer's compressed means in groups that change. Each attempt begins with the residual of the last mean
-// that counted. If means are gathered or are sums of floats, the residual is of the peer's own inputs and
-// outlives any change of the group. In a reduce-scatter or in stripes it belongs to a place in the group, and
-// is dropped if that changes.
+// One peer's compressed means in a group that changes. Each attempt begins with the residual of the last mean
+// that counted. If means are gathered or are sums of floats, the residual comes from the peer's own inputs
+// and survives any change of the group. In a reduce-scatter or in stripes it belongs to a rank and a group
+// size, and is dropped if those change.
 class RepeatableMean {
  public:
-  // The references outlive it. `self` of `population` is the peer's place if nobody is missing. Throws like
-  // form_of_compressed_mean() for that group; smaller ones gather if they cannot take the chosen form.
+  // The references must outlive this object. `self` is the peer's rank in the whole `population`. Throws like
+  // form_of_compressed_mean() for that group; smaller groups gather if the chosen form is impossible.
   RepeatableMean(const Options& options, const ParameterLayout& layout, const Topology& topology, Rank self,
                  int population);
 
-  // Valid until the next call.
+  // Returns the mean for a new attempt at this rank and group size, valid until the next call.
   CompressedMean& attempt(Rank self, int world_size);
-  // The last attempt counts.
+  // Keeps the residual of the last attempt, which has counted.
   void commit();
 
-  // For checkpoints: the residual for the peer's place in the whole group. Empty means zeros.
+  // Returns the residual for the peer's rank in the whole group, for checkpoints. Empty means zeros.
   std::span<const float> residual() const noexcept;
   Result<std::monostate> restore(std::span<const float> residual);
 
@@ -45,9 +45,9 @@ class RepeatableMean {
   const ParameterLayout& layout_;
   const Topology& topology_;
   const Place home_;
-  Place place_, counted_at_;  // mean_'s, and residual_'s
+  Place place_, counted_at_;  // the places that mean_ and residual_ belong to
   std::unique_ptr<CompressedMean> mean_;
-  bool is_spent_ = false;  // mean_ has another residual than residual_
+  bool is_spent_ = false;  // mean_'s residual differs from residual_
   FloatBuffer residual_;
 };
 

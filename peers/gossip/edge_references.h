@@ -18,22 +18,22 @@ namespace gossamer {
 // one peer's references, one per neighbour. Not thread-safe.
 class EdgeReferences {
  public:
-  // `first`: every reference before its first exchange. The last `statistics` floats travel as values, since
-  // a difference to a reference that the other end has moved could make a variance negative.
+  // Starts every reference at `first`. The last `statistics` floats are sent as values, since a difference to
+  // a reference that the other end has moved could make a variance negative.
   EdgeReferences(std::span<const float> first, std::size_t statistics);
 
   std::span<const float> of(ClientId other) const;
-  // x - h
+  // Returns x - h: the model minus the reference shared with `other`.
   SharedFloats difference(ClientId other, const PeerModel& model) const;
-  // If a message is malformed, nothing has changed.
+  // Applies both ends' messages to the model and the reference. A malformed message changes nothing.
   Result<std::monostate> exchange(ClientId other, const Compressed& own, const Compressed& theirs,
                                   const Compressor& method, PeerModel& model);
-  // Writes the mean reference of the last two neighbours that it has exchanged with, without the statistics.
-  // On a dense graph, the other references are many rounds old. Requires an exchange.
+  // Writes the mean reference, without the statistics, of the last two neighbours that this peer exchanged
+  // with. On a dense graph, the other references are many rounds old. Requires an earlier exchange.
   void write_latest(std::span<float> mean, const std::set<ClientId>& lost) const;
 
  private:
-  FloatBuffer first_;  // without the statistics, like the others
+  FloatBuffer first_;  // the initial reference; no reference holds the statistics
   std::map<ClientId, FloatBuffer> moved_;
   std::optional<ClientId> latest_, previous_;
 };

@@ -27,7 +27,7 @@ class GaiaCentre {
 
   // Sets all clocks to `round`. `residual` is a checkpoint's, or empty; another length is `malformed`.
   Result<std::monostate> begin(Round round, std::span<const float> residual);
-  // The changes that the other centres lack.
+  // Returns the accumulated changes that the other centres have not been sent.
   std::span<const float> residual() const noexcept { return residual_; }
   Round max_lead() const noexcept { return max_lead_; }
 
@@ -36,7 +36,7 @@ class GaiaCentre {
   // Applies another centre's message, in any order of rounds. Invalid values leave the model unchanged, but
   // still advance the sender's clock, so that nobody waits for them.
   Result<std::monostate> take(const PeerShare& share, PeerModel& model);
-  // The mirror clock: returns whether this centre leads none but the lost by more than max_lead() rounds.
+  // Returns whether this centre leads no other centre, lost ones aside, by more than max_lead() rounds.
   bool may_begin_round(const std::set<ClientId>& lost) const;
 
  private:
@@ -51,7 +51,7 @@ class GaiaCentre {
   double significance_;
   Round max_lead_;
   std::unique_ptr<Compressor> codec_;
-  FloatBuffer residual_;             // of the trained floats
+  FloatBuffer residual_;             // unsent changes of the trained floats
   std::vector<MirrorClock> clocks_;  // by centre
 };
 

@@ -16,42 +16,42 @@
 
 namespace gossamer {
 
-// Gossip of differences: what everybody knows of the peers' models. A peer sends its neighbours what its
-// model has moved away from the public copy of it, compressed, and they and it add what that decodes to to
-// their copies, which so stay the same everywhere. What a message leaves out is in the next one. Koloskova,
-// Stich, Jaggi: Decentralized stochastic optimization and gossip algorithms with compressed communication,
-// ICML 2019 (CHOCO-SGD). One process's copies: of its own peers and of their neighbours. Not thread-safe.
+// The public copies of peers' models, for gossip of differences. A peer sends its neighbours the compressed
+// difference between its model and its public copy. It and they add the decoded difference to their copies,
+// which so stay equal everywhere. The compression error goes into the next message. Koloskova, Stich, Jaggi:
+// Decentralized stochastic optimization and gossip algorithms with compressed communication, ICML 2019
+// (CHOCO-SGD). One process holds the copies of its own peers and of their neighbours. Not thread-safe.
 class PublicCopies {
  public:
   // Requires sends_differences(options).
   PublicCopies(const Options& options, const ParameterLayout& layout);
 
-  // Of a peer that lives here, after `round`: what kept() returned, one part behind the other, or nothing, as
-  // a run begins with a model that all know. Otherwise `malformed`.
+  // Sets a local peer's copy after `round`. `kept` is kept()'s parts concatenated, or empty at the start of a
+  // run, when all peers know `model`. Anything else is `malformed`.
   Result<std::monostate> begin(ClientId own, std::span<const float> model, std::span<const float> kept,
                                Round round);
-  // The copy of a peer that lives here, and what the method keeps.
+  // Returns a local peer's copy and its compressor's state.
   std::vector<std::span<const float>> kept(ClientId own) const;
 
-  // The message of a peer that lives here for `round`; its copy becomes that round's.
+  // Returns a local peer's message for `round`, and advances its copy to that round.
   Compressed next(ClientId own, const SharedFloats& model, Round round);
-  // Another's message of `round`. If the copy is of that round already nothing happens; if it is not of
-  // the round before, or the content is malformed, a fault, and there is no copy of this peer any more.
+  // Adds another peer's message to its copy, unless the copy is already at `round`. Returns a fault and drops
+  // the copy if it is not from the previous round, or if the content is malformed.
   Result<std::monostate> add(ClientId other, const Compressed& content, Round round);
-  // Another's whole copy after `round`, as floats; if one of that round or a later one is here, nothing
-  // happens. If it is malformed there is no copy any more.
+  // Stores another peer's whole copy after `round`, unless a copy of that round or a later one is here.
+  // Malformed content drops the copy.
   Result<std::monostate> hold(ClientId other, const Compressed& whole, Round round);
 
-  // A peer's copy after `round`; empty if there is none of that round.
+  // Returns a peer's copy after `round`; empty if there is no copy of that round.
   std::span<const float> after(Round round, ClientId client) const;
-  // A copy as it is now, for neighbours who have none.
+  // Returns a local peer's current copy in full, for neighbours that lack it.
   Compressed whole(ClientId own) const;
 
  private:
   struct Copy {
     FloatBuffer values;
     Round round = 0;
-    FloatBuffer state;  // the method's, of a peer that lives here
+    FloatBuffer state;  // the compressor's state, for a local peer
   };
 
   std::uint64_t seed_;

@@ -22,7 +22,7 @@
 namespace gossamer {
 namespace {
 
-// Whether the topology passes as many chunks around as there are peers.
+// Returns whether the topology's all-reduce has one chunk per peer.
 bool passes_chunks(const Topology& topology, int world_size) {
   return world_size > 1 && topology.all_reduce_routes(0, world_size).back().chunks == world_size;
 }
@@ -73,7 +73,7 @@ CompressedMeanCost cost_in(MeanForm form, const Options& options, const Paramete
   return payload_mean_cost(options, layout, topology, world_size, form);
 }
 
-// The rule of auto.
+// Returns the form that compression.all_reduce = auto chooses.
 MeanForm form_by_bytes(const Options& options, const ParameterLayout& layout, const Topology& topology,
                        int world_size) {
   if (!can_take(MeanForm::reduce_scatter, options, topology, layout, world_size)) return MeanForm::gather;
@@ -86,8 +86,8 @@ MeanForm form_by_bytes(const Options& options, const ParameterLayout& layout, co
                                                                                   : MeanForm::gather;
 }
 
-// A sum of sparse vectors is dense, so compressing it again drops most of what the peers have chosen: once in
-// stripes, and at every hop of a reduce-scatter. Such messages are gathered while that saves enough.
+// Returns the form for compression.all_reduce = fitted. Gathers sparse messages while that saves enough:
+// their sum is dense, so recompressing it (once in stripes, per hop in a ring) drops most chosen values.
 MeanForm fitted_form(const Options& options, const ParameterLayout& layout, const Topology& topology,
                      int world_size) {
   constexpr double kMostShareBesideStripes = 0.125, kMostShareBesideHops = 0.5;
@@ -109,7 +109,7 @@ MeanForm fitted_form(const Options& options, const ParameterLayout& layout, cons
   return world_size == 1 || bytes(form) < plain ? form : MeanForm::plain;
 }
 
-// None: auto or fitted.
+// Returns the form of this name; nothing for auto and fitted.
 std::optional<MeanForm> form_named(const std::string& name) {
   for (const MeanForm form : {MeanForm::gather, MeanForm::reduce_scatter, MeanForm::shared_scaler,
                               MeanForm::stripes, MeanForm::shared_factors}) {
@@ -209,7 +209,7 @@ Routes routes_of_compressed_mean(const Topology& topology, Rank self, int world_
   Routes routes = form == MeanForm::reduce_scatter ? topology.all_reduce_routes(self, world_size).back()
                                                    : topology.gather_routes(self, world_size);
   if (form != MeanForm::shared_scaler) return routes;
-  // First what the units follow from, of all ranks.
+  // The all-reduce follows the stages that gather all ranks' weights and bounds.
   std::ranges::move(topology.all_reduce_routes(self, world_size).back().stages,
                     std::back_inserter(routes.stages));
   return routes;

@@ -10,39 +10,38 @@
 
 namespace gossamer {
 
-// How updates are averaged that travel compressed among peers (compression.all_reduce).
+// The ways in which peers average their compressed updates (compression.all_reduce).
 enum class MeanForm {
-  gather,  // every rank compresses its update once; all get all, and add them in the order of the ranks
-  reduce_scatter,  // along a ring: each chunk's mean so far is compressed again at every hop, and once
-                   // complete
-  shared_scaler,   // TernGrad: sums of whole numbers, in units that all have agreed on
+  gather,          // an all-gather: each rank compresses its update once, and all add them in rank order
+  reduce_scatter,  // a ring: a chunk's partial mean is recompressed at every hop, and when complete
+  shared_scaler,   // TernGrad: integer sums, in units that all ranks have agreed on
   stripes,         // each rank owns a stripe: it gets all ranks' messages for it, and compresses their sum
   shared_factors,  // PowerSGD: two sums of floats, one for each factor
-  plain,           // a sum of floats, after any momentum correction
+  plain,           // an uncompressed sum of floats, after any momentum correction
 };
 const char* name_of(MeanForm form) noexcept;
 
-// One peer's part of the weighted mean of updates that travel as compression.up says; every rank ends with
-// the same bits. Arithmetic only; a MessageExchange, or exchange_in_process(), moves the bytes.
+// One peer's part in the weighted mean of updates compressed by compression.up; every rank ends with the same
+// bits. Arithmetic only; a MessageExchange, or exchange_in_process(), moves the bytes.
 class CompressedMean : public MessageHandler {
  public:
   virtual const Routes& routes() const noexcept = 0;
-  // The vector belongs to the mean until finish(), and takes part in it with the weight, which is not
-  // negative; the context's round names its random bits. Throws RunError where a value is NaN or infinite,
-  // with the name of its tensor, if not later when it is sent.
+  // Starts a mean with this rank's vector, borrowed until finish(), and its non-negative weight. The
+  // context's round seeds the random bits. A NaN or infinity throws RunError with the tensor's name, here or
+  // later when it is sent.
   virtual void begin(std::span<float> vector, float weight, MessageContext context) = 0;
-  // When all messages have been taken: the vector is the mean; zeros where all weights are.
+  // Writes the mean into the vector (zeros if all weights are 0). Requires that all messages were taken.
   virtual Result<std::monostate> finish() = 0;
 
-  // What compression has left out so far, which the next mean takes up; and back again: nothing, as a run
-  // begins, or as much as another such mean has left out. Otherwise `malformed`.
+  // Get and set the residual, which the next mean takes up. restore() accepts an empty span, as at the start
+  // of a run, or a residual of the same length; anything else is `malformed`.
   std::span<const float> left_out() const noexcept { return leftovers_; }
   virtual Result<std::monostate> restore(std::span<const float> left_out);
-  // The parts of the vector to which left_out() belongs.
+  // Returns the parts of the vector to which the residual, left_out(), belongs.
   virtual std::vector<StatePiece> pieces() const { return {}; }
 
  protected:
-  // So many floats are left over from one mean to the next, zeros before the first.
+  // Allocates a residual of `floats` zeros, which carries over from one mean to the next.
   void keep_leftovers(std::size_t floats) { leftovers_.assign(floats, 0.0F); }
   std::span<float> leftovers() noexcept { return leftovers_; }
 
@@ -50,40 +49,40 @@ class CompressedMean : public MessageHandler {
   FloatBuffer leftovers_;
 };
 
-// The form that compression.all_reduce names, or that its rule chooses (docs/compression.md).
-// Throws ConfigError where that is impossible.
+// Returns the form that compression.all_reduce names or chooses (docs/compression.md). Throws ConfigError if
+// that form is impossible.
 MeanForm form_of_compressed_mean(const Options& options, const ParameterLayout& layout,
                                  const Topology& topology, int world_size);
 
-// The same, but gather in place of a form that so many ranks cannot take.
+// Like form_of_compressed_mean(), but returns gather if the form is impossible with `world_size` ranks.
 MeanForm possible_form_of_compressed_mean(const Options& options, const ParameterLayout& layout,
                                           const Topology& topology, int world_size);
 
-// Of vectors of this layout. Throws std::logic_error where the topology is no all-reduce, ConfigError like
-// form_of_compressed_mean().
+// Creates a compressed mean for vectors of this layout. Throws std::logic_error if the topology is not an
+// all-reduce, and ConfigError like form_of_compressed_mean().
 std::unique_ptr<CompressedMean> make_compressed_mean(const Options& options, const ParameterLayout& layout,
                                                      const Topology& topology, Rank self, int world_size);
 std::unique_ptr<CompressedMean> make_compressed_mean(const Options& options, const ParameterLayout& layout,
                                                      const Topology& topology, Rank self, int world_size,
                                                      MeanForm form);
 
-// The form that a mean takes, and what all ranks together send in one, with prefixes. Throws like
-// form_of_compressed_mean().
+// The form of a compressed mean, and the bytes that all ranks together send in it, prefixes included.
+// cost_of_compressed_mean() throws like form_of_compressed_mean().
 struct CompressedMeanCost {
   MeanForm form = MeanForm::gather;
   std::size_t bytes = 0;
-  bool known = true;  // otherwise at most so many
+  bool known = true;  // false if `bytes` is only an upper bound
 };
 CompressedMeanCost cost_of_compressed_mean(const Options& options, const ParameterLayout& layout,
                                            const Topology& topology, int world_size);
 
-// The same in this form, with an estimate for messages whose length depends on their values.
+// Returns the bytes that all ranks send in a mean of this form, estimating data-dependent lengths.
 std::size_t expected_bytes_of_mean(const Options& options, const ParameterLayout& layout,
                                    const Topology& topology, int world_size, MeanForm form);
 RoutedMessages messages_of_mean(const Options& options, const ParameterLayout& layout,
                                 const Topology& topology, int world_size, MeanForm form);
 
-// Along which its messages go; for stripes, as if each rank owned one.
+// Returns the routes of a mean's messages. For stripes, assumes that each rank owns one.
 Routes routes_of_compressed_mean(const Topology& topology, Rank self, int world_size, MeanForm form);
 
 }  // namespace gossamer

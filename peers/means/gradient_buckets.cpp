@@ -13,7 +13,7 @@
 namespace gossamer {
 namespace {
 
-// At a high density, masking would reset each velocity within a few steps, and so remove the momentum.
+// Returns whether to apply momentum factor masking. At a high density it would remove the momentum.
 bool masks_velocity(const Options& options) {
   constexpr double kLeastUnmaskedDensity = 0.01;
   const std::string& choice = options.text("compression.factor_masking");
@@ -114,7 +114,7 @@ class BucketMeans final : public GradientMeans {
     return found != buckets_.end() && found->plan.offset <= offset ? &*found : nullptr;
   }
 
-  // A value that was sent has no residual.
+  // Zeroes the velocity of the values that were sent, which are those with a zero residual.
   static void mask(const CompressedMean& mean, std::span<float> velocity) {
     for (const StatePiece& piece : mean.pieces()) {
       const std::span<const float> residual = mean.left_out().subspan(piece.state_begin, piece.state_size);
@@ -145,7 +145,7 @@ std::vector<GradientBucket> gradient_buckets(const Options& options, const Param
                                              std::size_t floats_per_rank,
                                              const std::function<bool(const TensorSpec&)>& has_factors) {
   std::vector<GradientBucket> buckets;
-  std::vector<TensorSpec> open;  // the last tensor first
+  std::vector<TensorSpec> open;  // the bucket being filled, last tensor first
   std::size_t floats = 0;
   const auto close = [&] {
     if (std::exchange(floats, 0) == 0) return;

@@ -10,20 +10,20 @@
 
 namespace gossamer {
 
-// Consecutive parameters whose gradients take one compressed mean. A last buffer has a float per tensor,
-// which is above 0 if it has a gradient.
+// Consecutive parameters whose gradients share one compressed mean. The layout ends with a buffer of one
+// float per tensor, which is above 0 if the tensor has a gradient.
 struct GradientBucket {
-  std::size_t offset;  // among the parameters
+  std::size_t offset;  // the bucket's start among the model's parameters
   ParameterLayout layout;
   MeanForm form;
 };
 
-// The options of the compressors: they have no momentum of their own while client.momentum is corrected.
+// Returns the compressors' options, without momentum of their own if client.momentum is corrected.
 Options gradient_compressor_options(Options options);
 
-// In the order of their offsets. A bucket has about `floats_per_rank` for each rank, so that stripes and
-// chunks keep their length among many. Tensors that travel as factors are in none, nor are those that would
-// travel as plain values anyway.
+// Returns the buckets, sorted by offset. Each has about `floats_per_rank` per rank, so that stripes and
+// chunks do not shrink as the group grows. Omits tensors that are sent as factors, and those that would be
+// sent uncompressed anyway.
 std::vector<GradientBucket> gradient_buckets(const Options& options, const ParameterLayout& layout,
                                              const Topology& topology, int world_size,
                                              std::size_t floats_per_rank,

@@ -13,17 +13,17 @@
 namespace gossamer {
 namespace {
 
-// Before the payload of each message: the weight of what is in it.
+// The size of the weight that precedes each message's payload.
 constexpr std::size_t kWeightBytes = sizeof(float);
 
-// With every float sent by its index, too: two bits a float at most (compression/sparse_indices.h).
+// Returns the longest message: all floats, plus two bits each for indices (compression/sparse_indices.h).
 std::size_t most_message_bytes(std::size_t floats) {
   constexpr std::size_t kSlack = 65'536;
   return kWeightBytes + floats * sizeof(float) + floats / 4 + kSlack;
 }
 
-// A mean so far may be compressed again where what is left out of it is all that is kept: momentum belongs to
-// one peer's updates.
+// Returns whether a partial mean may be recompressed, which requires that the compressor keeps at most a
+// residual: momentum belongs to one peer's updates.
 bool can_recompress(const Compressor& compressor) {
   return compressor.state_floats() == 0 || compressor.traits().telescopes || compressor.traits().fades;
 }
@@ -77,7 +77,7 @@ PayloadMean::PayloadMean(const Options& options, const ParameterLayout& layout, 
   routes_ = form == MeanForm::stripes ? routes_of_stripes(layout, chunks_.size(), self, world_size)
                                       : routes_of_compressed_mean(topology, self, world_size, form);
   if (form != MeanForm::gather) reducing_stages_ = routes_.stages.size() / 2;
-  // Uncompressed chunks may have made a stored run gather. One more float tells its residual from ours.
+  // A stored run may have gathered because of uncompressed chunks. An extra float marks our residual format.
   keep_leftovers(state_floats + (migration_->is_needed() ? 1 : 0));
 }
 

@@ -12,15 +12,15 @@ namespace gossamer {
 
 class StateMigration;
 
-// A mean of what compressors make of updates, gathered or, along the routes, compressed again at every hop.
-// What compression leaves out of a chunk stays with the rank that compressed it, for the next mean.
+// A mean of compressed updates, which are either gathered, or recompressed at every hop of the routes. A
+// chunk's residual stays with the rank that compressed it, for the next mean.
 class PayloadMean final : public CompressedMean {
  public:
   PayloadMean(const Options& options, const ParameterLayout& layout, const Topology& topology, Rank self,
               int world_size, bool reduce_scatter)
       : PayloadMean(options, layout, topology, self, world_size,
                     reduce_scatter ? MeanForm::reduce_scatter : MeanForm::gather) {}
-  // gather, reduce_scatter or stripes.
+  // `form` must be gather, reduce_scatter or stripes.
   PayloadMean(const Options& options, const ParameterLayout& layout, const Topology& topology, Rank self,
               int world_size, MeanForm form);
 
@@ -36,10 +36,10 @@ class PayloadMean final : public CompressedMean {
  private:
   struct Chunk {
     std::unique_ptr<Compressor> compressor;
-    std::size_t begin = 0, size = 0;  // of the vector
-    std::size_t state = 0;            // where its part of what is left over begins
-    float weight = 0;                 // of the mean so far
-    bool was_gathered = false;        // its residual is of this rank's update, not of a mean so far
+    std::size_t begin = 0, size = 0;  // the chunk's range in the vector
+    std::size_t state = 0;            // the offset of the chunk's residual in leftovers()
+    float weight = 0;                 // the weight of the chunk's partial mean
+    bool was_gathered = false;        // the residual comes from this rank's update, not from a partial mean
   };
   struct Content {
     float weight = 0;
@@ -54,10 +54,10 @@ class PayloadMean final : public CompressedMean {
 
   Rank self_;
   std::uint64_t seed_;
-  std::vector<Chunk> chunks_;  // gather: one
+  std::vector<Chunk> chunks_;  // a single chunk if the form is gather
   Routes routes_;
-  std::size_t reducing_stages_ = 0;  // before them a chunk is a mean so far
-  // A complete stripe travels as a sum, so that its owner's residual counts as much as the others'.
+  std::size_t reducing_stages_ = 0;  // the first stages, in which chunks are partial means
+  // The factor that sends a complete stripe as a sum, so that its owner's residual counts like the others'.
   float summands_ = 1;
   std::size_t most_bytes_ = 0;
   std::shared_ptr<StateMigration> migration_;
@@ -69,9 +69,9 @@ class PayloadMean final : public CompressedMean {
   std::vector<SharedBytes> messages_;  // gather: by rank; reduce_scatter: of complete chunks
 };
 
-// Whether means so far may be compressed again, and the layout cut into as many chunks.
+// Returns whether partial means may be recompressed, and the layout can be cut into `chunks` chunks.
 bool can_recompress_chunks(const Options& options, const ParameterLayout& layout, int chunks);
-// Of gather, reduce_scatter or stripes.
+// Returns the cost of a PayloadMean. `form` must be gather, reduce_scatter or stripes.
 CompressedMeanCost payload_mean_cost(const Options& options, const ParameterLayout& layout,
                                      const Topology& topology, int world_size, MeanForm form);
 

@@ -16,10 +16,10 @@
 namespace gossamer {
 namespace {
 
-// Before a chunk: of how many ranks its sums are.
+// The prefix of a chunk: how many ranks are summed in it.
 using Summands = std::uint32_t;
 
-// The tensors that travel in ternary numbers, or those that do not.
+// Returns the tensors that are sent as ternary numbers, or if not `ternary` all others.
 std::vector<TensorSpec> tensors_of(const Options& options, const ParameterLayout& layout, bool ternary) {
   const TensorWays ways(options);
   std::vector<TensorSpec> tensors;
@@ -58,7 +58,7 @@ CompressedMeanCost shared_scaler_cost(const Options& options, const ParameterLay
   const auto peers = static_cast<std::size_t>(world_size);
   CompressedMeanCost cost{MeanForm::shared_scaler, 0, true};
   cost.bytes = peers * (peers - 1) * (kMessagePrefixBytes + statistic_bytes(ternary.size()));
-  // Of how many ranks each rank's chunks are, stage by stage.
+  // For each rank and chunk, how many ranks are summed in it; updated stage by stage.
   std::vector<std::vector<Summands>> summands(peers, std::vector<Summands>(peers, 1));
   std::vector<Routes> routes;
   routes.reserve(peers);
@@ -164,7 +164,7 @@ Result<std::monostate> SharedScalerMean::take(std::size_t stage, const Receive& 
 }
 
 Result<std::monostate> SharedScalerMean::finish() {
-  if (!has_drawn_) draw();  // of one rank
+  if (!has_drawn_) draw();  // a single rank has no messages
   const std::int16_t* number = numbers_.data();
   for (std::size_t t = 0; t < ternary_.size(); ++t) {
     for (float& x : vector_.subspan(ternary_[t].offset, ternary_[t].size))
@@ -203,7 +203,7 @@ void SharedScalerMean::draw() {
   std::span<std::int16_t> numbers = numbers_;
   for (std::size_t t = 0; t < ternary_.size(); ++t) {
     const TensorSpec& tensor = ternary_[t];
-    // So small a tensor counts as zeros.
+    // A tensor with so tiny a unit counts as zeros.
     const float share = units_[t] > 0x1p-100F ? share_of(own) / units_[t] : 0;
     draw_ternary(vector_.subspan(tensor.offset, tensor.size), own[1 + t], share, key_ + t,
                  numbers.first(tensor.size));

@@ -10,10 +10,10 @@
 namespace gossamer {
 
 // TernGrad's mean with a scaler that all workers share (Wen, Xu, Yan, Wu, Wang, Chen, Li: "TernGrad: ternary
-// gradients to reduce communication in distributed deep learning", NIPS 2017): all ranks tell each other
-// their weights and, of each tensor, where they clip it. Each then draws, of its share of the mean, -1, 0 or
-// 1 times the largest of these, and the chunks of the numbers' sums go around the ring, exactly, by as many
-// bits as sums of so many ranks may need. What travels as it is goes with them in floats.
+// gradients to reduce communication in distributed deep learning", NIPS 2017). All ranks exchange their
+// weights and each tensor's clipping bound. Each rank then quantises its share of the mean at random to -1, 0
+// or 1 times the largest weighted bound. A ring sums these integers exactly, in as many bits as each partial
+// sum needs. Uncompressed tensors go along as floats.
 class SharedScalerMean final : public CompressedMean {
  public:
   SharedScalerMean(const Options& options, const ParameterLayout& layout, const Topology& topology, Rank self,
@@ -27,7 +27,7 @@ class SharedScalerMean final : public CompressedMean {
   Result<std::monostate> finish() override;
 
  private:
-  // The numbers and the floats of a chunk, in their vectors.
+  // A chunk's ranges of numbers_ and floats_.
   struct Chunk {
     std::span<std::int16_t> numbers;
     std::span<float> floats;
@@ -35,7 +35,7 @@ class SharedScalerMean final : public CompressedMean {
 
   bool is_about_scalers(std::size_t stage) const noexcept { return stage < gather_stages_; }
   Chunk chunk(int number) noexcept;
-  // When all ranks' weights and bounds are there: the unit of each tensor, and its numbers.
+  // Computes each tensor's unit and draws its ternary numbers. Requires all ranks' weights and bounds.
   void draw();
   SharedBytes encode(int number);
   Result<std::monostate> take_statistic(std::size_t rank, const SharedBytes& message);
@@ -45,20 +45,20 @@ class SharedScalerMean final : public CompressedMean {
   double clip_;
   std::vector<TensorSpec> ternary_, dense_;
   Routes routes_;
-  std::size_t gather_stages_;  // before those in which sums go around
+  std::size_t gather_stages_;  // the first stages, which gather weights and bounds
 
   std::span<float> vector_;
-  std::uint64_t key_ = 0;                       // of the first tensor's draws
-  std::vector<std::vector<float>> statistics_;  // by rank: its weight, and of each ternary tensor its bound
+  std::uint64_t key_ = 0;                       // the seed of the first tensor's random draws
+  std::vector<std::vector<float>> statistics_;  // by rank: its weight, then each ternary tensor's bound
   bool has_drawn_ = false;
-  std::vector<float> units_;             // of each ternary tensor
-  std::vector<std::int16_t> numbers_;    // of all ternary tensors, one behind the other
-  FloatBuffer floats_;                   // of all others
-  std::vector<std::uint32_t> summands_;  // by chunk: how many ranks' are in it
-  std::vector<SharedBytes> complete_;    // by chunk
+  std::vector<float> units_;             // per ternary tensor: the value of the integer 1
+  std::vector<std::int16_t> numbers_;    // the integers of all ternary tensors, concatenated
+  FloatBuffer floats_;                   // the values of all uncompressed tensors
+  std::vector<std::uint32_t> summands_;  // by chunk: how many ranks are summed in it
+  std::vector<SharedBytes> complete_;    // by chunk: the message with its complete sum
 };
 
-// Whether the layout's updates are drawn without a residual, by as many ranks.
+// Returns whether a SharedScalerMean is possible: terngrad without a residual, and not too many ranks.
 bool can_share_scalers(const Options& options, const ParameterLayout& layout, int world_size);
 CompressedMeanCost shared_scaler_cost(const Options& options, const ParameterLayout& layout,
                                       const Topology& topology, int world_size);

@@ -13,7 +13,7 @@ namespace gossamer {
 namespace {
 
 constexpr std::size_t kLeastStripeFloats = 2048;
-// A tensor is cut into units of at least so many floats, or rows if the method compresses matrices.
+// The smallest unit into which a tensor is cut: in floats, or in rows if the method compresses matrices.
 constexpr std::size_t kUnitFloats = 512, kUnitRows = 32;
 
 bool compresses_matrices(const Options& options) {
@@ -26,7 +26,7 @@ bool compresses_matrices(const Options& options) {
 std::vector<ParameterLayout> cut_into_stripes(const Options& options, const ParameterLayout& layout,
                                               int world_size) {
   const bool by_rows = compresses_matrices(options);
-  std::size_t total = 1, before = 0;  // of the floats that travel
+  std::size_t total = 1, before = 0;  // both count only floats that are sent
   for (const TensorSpec& tensor : layout.tensors()) total += tensor.travels() ? tensor.size : 0;
   std::vector<std::vector<TensorSpec>> stripes(
       std::clamp<std::size_t>(total / kLeastStripeFloats, 1, static_cast<std::size_t>(world_size)));

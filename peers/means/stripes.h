@@ -11,12 +11,12 @@
 // by the owner of its stripe, whatever the number of peers.
 namespace gossamer {
 
-// Consecutive parts of about equal length, at most one per rank. A small layout has fewer, since the scales
-// of a short or narrow stripe would outweigh its values.
+// Cuts a layout into consecutive stripes of about equal length, at most one per rank. A small layout has
+// fewer, since the scales of a short or narrow stripe would outweigh its values.
 std::vector<ParameterLayout> cut_into_stripes(const Options& options, const ParameterLayout& layout,
                                               int world_size);
 
-// The owners depend on the layout, so that small buckets do not all burden the same ranks.
+// Returns the routes to and from the stripes' owners. Owners vary by layout, to spread small buckets' load.
 Routes routes_of_stripes(const ParameterLayout& layout, std::size_t stripes, Rank self, int world_size);
 
 }  // namespace gossamer

@@ -19,14 +19,14 @@
 namespace gossamer {
 namespace {
 
-// The first sum has the weight, plain tensors and each P. The second has each Q.
+// The layout of PowerSGD's two sums: the first has the weight, plain tensors and each P, the second each Q.
 struct SumPlan {
   struct Tensor {
     TensorSpec spec;
     std::optional<PowerSgdShape> matrix;
     std::size_t in_first = 0, in_second = 0;
   };
-  std::vector<Tensor> tensors;  // those that travel
+  std::vector<Tensor> tensors;  // the tensors that are sent
   std::array<std::size_t, 2> floats{1, 0};
 
   SumPlan(const Options& options, const ParameterLayout& layout, MeanForm form) {
@@ -53,7 +53,7 @@ void multiply_by(std::span<float> values, float factor) {
   for (float& value : values) value *= factor;
 }
 
-// Leaves nothing out, but has the momentum correction of compression.up. Null without one.
+// Returns a lossless compressor with the momentum correction of compression.up; null if there is none.
 std::unique_ptr<Compressor> make_momentum_only(Options options, const ParameterLayout& layout) {
   options.set("compression.min_size", std::to_string(kMostModelValues + 1));
   auto compressor = up_compressors().make(options, layout);
@@ -96,7 +96,7 @@ class SummedMean final : public CompressedMean {
     return all;
   }
 
-  // Without weight nothing counts, and the residuals wait for the next mean.
+  // With weight 0 this rank contributes nothing, and its residuals wait for the next mean.
   void begin(std::span<float> vector, float weight, MessageContext context) override {
     vector_ = vector;
     weight_ = weight;
@@ -158,11 +158,11 @@ class SummedMean final : public CompressedMean {
   }
 
  private:
-  // Its state is that of a sender with factors of its own: the residual, if any, and then Q.
+  // A factored tensor. Its state is laid out like a PowerSGD compressor's: the residual, if any, and then Q.
   struct Matrix {
     const SumPlan::Tensor& tensor;
     PowerSgdShape shape;
-    std::size_t state, residual;  // an offset, and a length
+    std::size_t state, residual;  // the state's offset, and the residual's length
     FloatBuffer factors;
 
     std::size_t q_floats() const noexcept { return shape.rank * shape.columns; }
@@ -186,7 +186,7 @@ class SummedMean final : public CompressedMean {
     return std::span(sum).subspan(range.begin, range.size);
   }
 
-  // A residual loses this rank's own projection, so it holds nothing that other ranks' residuals must cancel.
+  // Subtracts this rank's own projection from each residual, which so holds nothing that others must cancel.
   void begin_second_sum() {
     if (std::exchange(is_in_second_sum_, true)) return;
     for (Matrix& matrix : matrices_) {

@@ -5,10 +5,10 @@
 
 #include "peers/means/compressed_mean.h"
 
-// Means that are sums of floats along the topology's routes. `form` is plain, or shared_factors: PowerSGD as
+// Means computed as float sums along the topology's routes. `form` is plain, or shared_factors: PowerSGD as
 // in its paper (Vogels, Karimireddy, Jaggi, NeurIPS 2019), which sums P = M Q together with all tensors that
-// are no matrices, and then Q = M^T P. Each mean leaves all ranks with the same Q. A rank that begins with
-// another one, such as a newcomer, only turns that step's P a little.
+// are not matrices, and then Q = M^T P. Each mean leaves all ranks with the same Q. A rank that begins with
+// another Q, such as a newcomer, only perturbs that step's P a little.
 namespace gossamer {
 
 bool can_share_factors(const Options& options);
@@ -17,7 +17,7 @@ std::unique_ptr<CompressedMean> make_summed_mean(const Options& options, const P
                                                  const Topology& topology, Rank self, int world_size,
                                                  MeanForm form);
 Routes routes_of_summed_mean(const Topology& topology, Rank self, int world_size, MeanForm form);
-// What all ranks together send in one mean.
+// Returns the bytes that all ranks together send in one mean.
 std::size_t summed_mean_bytes(const Options& options, const ParameterLayout& layout, const Topology& topology,
                               int world_size, MeanForm form);
 

@@ -19,10 +19,10 @@ namespace gossamer {
 namespace {
 
 constexpr std::chrono::milliseconds kExchangeLook{
-    2};  // how often a trainer looks up: its neighbours may wait
-constexpr std::chrono::microseconds kIdleCollective{100};  // between looks at a collective that does not move
-constexpr int kBusyTurns = 50;                             // before these
-constexpr int kTurnsBetweenLooks = 16;                     // in the middle of a step, at the network
+    2};  // how often a trainer polls the network, since its neighbours may wait
+constexpr std::chrono::microseconds kIdleCollective{100};  // the pause between polls of an idle collective
+constexpr int kBusyTurns = 50;                             // polls before the pauses begin
+constexpr int kTurnsBetweenLooks = 16;  // polls of a step's collective per poll of the network
 constexpr int kBusyStepTurns = 1 << 14;
 
 }  // namespace
@@ -69,7 +69,7 @@ std::string PeerProcess::run(PeerPlace place) {
     } else {
       // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): it outlives its place in the queue
       const PeerProtocol::Train work = *next;
-      if (!sums_ || !exchanges_gradients_) work_.erase(next);  // otherwise when it counts
+      if (!sums_ || !exchanges_gradients_) work_.erase(next);  // otherwise erased when the round counts
       const auto start = Clock::now();
       train(work);
       last_training_ = Clock::now() - start;
@@ -80,8 +80,8 @@ std::string PeerProcess::run(PeerPlace place) {
   return *end_;
 }
 
-// A recorder in this process rests during training, so a round that is still open would be recorded late.
-// After short training that matters less than the wait for all reports.
+// Returns whether the round may begin. A recorder in this process pauses during training, and would record an
+// open round late. After short training, that matters less than the wait for all reports.
 bool PeerProcess::may_begin(Round round) const {
   constexpr std::chrono::milliseconds kShortTraining{50};
   return !lockstep_ || !place_.recorded_round || last_training_ < kShortTraining ||
@@ -117,7 +117,7 @@ void PeerProcess::report_times(Notes& notes) {
 // A peer that cannot go on says so to the others before its process ends.
 void PeerProcess::perform(const PeerProtocol::Leave& farewell) {
   const Frame frame = encode_text(FrameType::leave, run_id_, farewell.client, farewell.reason);
-  if (place_.record) place_.record(frame);  // which may throw, with the words that all others hear
+  if (place_.record) place_.record(frame);  // may throw, with the message that all other peers get
   place_.network->tell(frame);
   static_cast<void>(place_.network->flush(Clock::now() + kFlushTime));
   throw RunError("client " + std::to_string(farewell.client) + ": " + farewell.reason);
@@ -133,7 +133,7 @@ void PeerProcess::begin_exchange(AllReduce& all_reduce) {
   exchange_.emplace(all_reduce, *topology_, std::move(settings), [this](int turns) { wait_for_step(turns); });
 }
 
-// Between two steps of training. Returns whether the work is called off.
+// Polls the collective and the network between training steps. Returns whether the work is cancelled.
 bool PeerProcess::look_up() {
   if (sum_) advance_sum();
   if (Clock::now() - last_look_ < kExchangeLook) return false;
@@ -142,7 +142,7 @@ bool PeerProcess::look_up() {
   return is_called_off() || protocol_->is_done() || is_trial_void();
 }
 
-// Until so long after the beginning of the training. Returns whether the work is called off.
+// Waits until `seconds` after `began`, to emulate a device. Returns whether the work is cancelled.
 bool PeerProcess::wait_for_device(Clock::time_point began, Seconds seconds) {
   using Duration = std::chrono::duration<double>;
   const auto left = [&]() -> Duration { return Duration(seconds) - (Clock::now() - began); };
@@ -189,7 +189,7 @@ void PeerProcess::train(const PeerProtocol::Train& work) {
   }
   training_ = false;
   device_s_ += paced;
-  last_heard_ = Clock::now();  // the recorder was not asked to speak meanwhile
+  last_heard_ = Clock::now();  // time spent training does not count as the recorder's silence
   if (!*update) return perform(protocol_->failed(work.client, update->fault()));
   if (const std::array own{work.client}; ledger_) {
     if (!ledger_->allows(own))
@@ -205,7 +205,7 @@ void PeerProcess::train(const PeerProtocol::Train& work) {
   perform(protocol_->trained(work.client, std::move(*update).value(), exchanged, line_is_free));
 }
 
-// While a step waits for other peers.
+// Polls the network now and then while a step waits for other peers. Throws if the work is cancelled.
 void PeerProcess::wait_for_step(int turns) {
   if (turns % kTurnsBetweenLooks != kTurnsBetweenLooks - 1) return;
   pump(Clock::now() + (turns < kBusyStepTurns ? std::chrono::microseconds{0} : kIdleCollective));
@@ -224,7 +224,7 @@ void PeerProcess::perform(const PeerProtocol::Sum& sum) {
   sum_turns_ = 0;
 }
 
-// Never waits for a peer that is there. Returns whether the sum is over, complete or not.
+// Advances the all-reduce without waiting for live peers. Returns whether it has ended, complete or not.
 bool PeerProcess::advance_sum() {
   const Stopwatch::During exchanging(&stopwatch_, &TimeSpent::exchange_s);
   const PeerProtocol::Sum sum = *std::exchange(sum_, std::nullopt);
@@ -257,7 +257,7 @@ void PeerProcess::begin(const PeerProtocol::Sum& sum) {
   }
 }
 
-// Whether it is complete.
+// Advances the sum or the compressed mean, and returns whether it is complete.
 Result<bool> PeerProcess::advance(const PeerProtocol::Sum& sum) {
   if (sum.mean) return place_.messages->progress();
   const auto complete = place_.all_reduce->progress();
@@ -273,12 +273,12 @@ ExchangeBytes PeerProcess::end(const PeerProtocol::Sum& sum) {
 }
 
 void PeerProcess::give_up(const Fault& fault) {
-  if (fault.kind == FaultKind::malformed) {  // which nobody else knows
+  if (fault.kind == FaultKind::malformed) {  // only this peer knows of the fault
     return perform(PeerProtocol::Leave{
         place_.clients.front(),
         "invalid data from client " + std::to_string(fault.peer) + " (" + fault.reason + ")"});
   }
-  // Others may have heard before us who is lost, and left: the recorder knows.
+  // Wait for the recorder's reason: other peers may have heard of the real loss first, and left.
   const auto end = Clock::now() + place_.word_of_a_loss;
   while (!is_called_off() && Clock::now() < end) pump(Clock::now() + kExchangePoll);
   if (is_called_off()) return;
@@ -339,7 +339,7 @@ void PeerProcess::handle(const Frame& frame) {
         perform(protocol_->arrived(frame.header.type, std::move(share).value()));
       }
       return;
-    case FrameType::ready:  // which makes the recorder evaluate nothing, and cannot wait
+    case FrameType::ready:  // urgent, and triggers no evaluation
       if (place_.record) place_.record(frame);
       return;
     case FrameType::report:
@@ -348,7 +348,7 @@ void PeerProcess::handle(const Frame& frame) {
       if (sums_ && frame.header.type == FrameType::report) owed_report_ = frame.header.round;
       if (!place_.record) return;
       if (training_) {
-        set_aside_.push_back(frame);  // who records may evaluate, on this process's replica
+        set_aside_.push_back(frame);  // the recorder may evaluate, which needs this process's replica
       } else {
         place_.record(frame);
       }

@@ -20,56 +20,55 @@
 
 namespace gossamer {
 
-// The callbacks of a process that holds peers.
+// The peers of one process, with their links and the process's callbacks.
 struct PeerPlace {
   PeerNetwork* network = nullptr;
-  std::vector<ClientId> clients;  // the peers that live here, ascending
-  // Between processes of one peer each: the first sums updates, the second carries compressed ones. Neither
-  // is set if they gossip.
+  std::vector<ClientId> clients;  // the peers in this process, ascending
+  // Collectives between processes of one peer each: all_reduce sums plain updates, and messages carries
+  // compressed ones. Neither is set if peers gossip.
   std::unique_ptr<AllReduce> all_reduce;
   std::unique_ptr<MessageExchange> messages;
-  // Set if the recorder is in this process: takes the frames that are for it.
+  // Takes the frames for the recorder. Set only if the recorder is in this process.
   std::function<void(const Frame&)> record;
-  std::function<bool()> stop_requested;    // asked between frames; empty: never
-  std::chrono::duration<double> patience;  // without a word from the recorder
-  // A peer that misses another waits so long for the recorder's reason, and then speaks for itself.
+  std::function<bool()> stop_requested;    // polled between frames; may be empty
+  std::chrono::duration<double> patience;  // how long the recorder may stay silent
+  // How long a peer that has lost another waits for the recorder's reason, before it reports its own.
   std::chrono::milliseconds word_of_a_loss{5'000};
-  // With topology.min_peers, instead of all_reduce: the links of one peer's memberships.
+  // The links of one peer's memberships. Replaces all_reduce with topology.min_peers.
   std::unique_ptr<LinkSource> links{};
-  // With these, after the loss of the server: as register_peer(); false if the peer is to end.
+  // Registers an elastic peer again after the server is lost, like register_peer(). Returns false to end it.
   std::function<bool(ClientId, std::optional<Round> completed)> register_again{};
-  // With `record`: the last round that the recorder has closed.
+  // Returns the last round that the recorder has closed. Set together with `record`.
   std::function<Round()> recorded_round{};
   // Other work of this process; called whenever it looks for frames, also within a step.
   std::function<void()> between_frames{};
-  // With devices.emulated: how long a round of training has to last.
+  // Returns how long a client's round of training has to last, with devices.emulated.
   std::function<Seconds(ClientId, Round)> device_seconds{};
 };
 
-// Sets all_reduce or messages, over this link.
+// Sets place.all_reduce or place.messages to a collective over this link.
 void sum_over(std::unique_ptr<Link> link, const Options& options, const Topology& topology, PeerPlace& place);
 
-// The driver of a PeerProtocol over a real network: frames become events, and actions become frames, sums and
-// training. The recorder (a PeerRecorder somewhere) keeps the run. One thread.
+// The driver of a PeerProtocol over a real network: frames become events, and actions become frames,
+// all-reduces and training. A PeerRecorder, in this process or another, records the run. One thread.
 class PeerProcess {
  public:
-  // `options` and `data` outlive it.
+  // `options` and `data` must outlive this object.
   PeerProcess(const Options& options, const FederatedData& data);
 
-  // To the end of the run; returns its reason as the recorder says it, or "signal". Throws RunEnded if the
-  // recorder says that the run failed, RunError if a peer of this process cannot go on, or the run without
-  // one that was lost.
+  // Runs to the end, and returns the recorder's reason, or "signal". Throws RunEnded if the recorder reports
+  // a failed run, and RunError if a local peer cannot continue, or the run needs a peer that was lost.
   std::string run(PeerPlace place);
 
-  // The replica, for evaluation between rounds.
+  // Returns this process's model replica, for evaluation between rounds.
   Model& model() noexcept { return client_.model(); }
 
  private:
   using Clock = PeerNetwork::Clock;
 
-  // Nobody waits for this process any more.
+  // Returns whether the run has ended and nobody waits for this process any more.
   bool is_called_off() const { return end_.has_value() && (failed_ || stopped_ || !lockstep_ || sums_); }
-  // Rounds that were granted are completed, so that nobody is left alone in an exchange.
+  // Returns whether the process may exit. It first completes granted rounds, so no peer waits in vain.
   bool is_over() const { return is_called_off() || (end_.has_value() && protocol_->is_idle()); }
 
   void perform(PeerProtocol::Actions actions);
@@ -90,11 +89,11 @@ class PeerProcess {
   void begin(const PeerProtocol::Sum& sum);
   Result<bool> advance(const PeerProtocol::Sum& sum);
   ExchangeBytes end(const PeerProtocol::Sum& sum);
-  // A collective is broken. Throws, unless the recorder says why the run is over.
+  // Handles a broken collective. Throws, unless the recorder says why the run is over.
   void give_up(const Fault& fault);
   void wait_for_step(int turns);
 
-  // peer_process_members.cpp
+  // Elastic membership, in peer_process_members.cpp.
   ClientId self() const { return place_.clients.front(); }
   void begin_surviving();
   bool tend_sums();
@@ -118,21 +117,21 @@ class PeerProcess {
   const bool lockstep_, exchanges_gradients_;
   Client client_;
   std::unique_ptr<Topology> topology_;
-  std::optional<PrivacyLedger> ledger_;  // with privacy.target_epsilon; since this process began
+  std::optional<PrivacyLedger> ledger_;  // spent since this process began, with privacy.target_epsilon
   Stopwatch stopwatch_{options_};
 
-  // Before the collective, which may read their vectors until it is destroyed.
+  // Declared before the collective, which may read their vectors until it is destroyed.
   std::optional<PeerProtocol> protocol_;
   std::optional<GradientExchange> exchange_;
   PeerPlace place_;
-  std::optional<PeerProtocol::Sum> sum_;  // under way
-  int sum_turns_ = 0;                     // calls of advance_sum() for it
-  std::optional<ElasticAllReduce> sums_;  // over place_.links
-  std::span<float> summed_;               // its input, and the place of the sum
+  std::optional<PeerProtocol::Sum> sum_;  // the running all-reduce
+  int sum_turns_ = 0;                     // calls of advance_sum() for sum_
+  std::optional<ElasticAllReduce> sums_;  // the elastic all-reduce over place_.links
+  std::span<float> summed_;               // the input of sums_, which receives the result
   TrainingState trial_state_;
-  std::optional<PrivateUpdate> common_update_;  // with common steps, until the round's verdict
-  std::uint64_t exchange_link_ = 0;             // which of sums_' links exchange_ is for
-  bool is_work_outdated_ = false;               // the model was replaced during it
+  std::optional<PrivateUpdate> common_update_;  // the update from synchronous steps, until the verdict
+  std::uint64_t exchange_link_ = 0;             // the sums_->links_made() that exchange_ was built for
+  bool is_work_outdated_ = false;               // the model was replaced during the current training
   std::optional<Frame> last_report_;
   std::optional<Round> owed_report_;
   std::deque<PeerProtocol::Train> work_;
@@ -140,10 +139,10 @@ class PeerProcess {
   bool failed_ = false;
   bool stopped_ = false;
   bool training_ = false;
-  std::deque<Frame> set_aside_;  // for the recorder, while this process trains
+  std::deque<Frame> set_aside_;  // frames for the recorder that arrived during training
   Clock::time_point last_heard_, last_look_;
   Clock::duration last_training_ = Clock::duration::max();
-  Seconds device_s_ = 0;  // of an emulated device's training since the last report
+  Seconds device_s_ = 0;  // emulated training time since the last report
 };
 
 }  // namespace gossamer

@@ -13,7 +13,7 @@ StepPlan::StepPlan(const Options& options, const Model& model, const Topology& t
       settings_(exchange_settings(options)) {
   if (!has_means_) return;
   const ParameterLayout& layout = *model.layout();
-  // A smaller group gathers if it cannot take a given form, but the whole one must be able to.
+  // Check the form for the whole group. A smaller group falls back to gather.
   form_of_compressed_mean(options_, layout, topology, static_cast<int>(options.integer("data.clients")));
   const auto has_factors = [&, is_stack = !model.stack().empty()](const TensorSpec& tensor) {
     return is_stack && settings_.factors.way_of(tensor) != DenseWay::gradient;

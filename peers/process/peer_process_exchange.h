@@ -8,15 +8,15 @@
 
 namespace gossamer {
 
-// How the gradients of a model travel among so many peers of sync_sgd: as floats, as factors or compressed.
+// Decides how a model's gradients are sent among sync_sgd peers: as floats, as factors or compressed.
 class StepPlan {
  public:
-  // The references outlive it. Throws ConfigError if compression.all_reduce is impossible for this model.
+  // The references must outlive it. Throws ConfigError if compression.all_reduce is impossible for the model.
   StepPlan(const Options& options, const Model& model, const Topology& topology, int world_size);
 
-  // With compressors and residuals of their own.
+  // Returns a rank's exchange settings, with new compressors and residuals.
   ExchangeSettings settings_of(Rank self) const;
-  // What travels in a step: these floats, and these means.
+  // Return a step's traffic: its uncompressed floats, and the messages of its compressed means.
   StepFloats floats() const;
   std::vector<RoutedMessages> means() const;
 

@@ -14,7 +14,7 @@
 namespace gossamer {
 namespace {
 
-// The longest wait on one connection while the other may bring something.
+// The longest wait on the link or on the recorder's connection, while the other one may have data.
 constexpr std::chrono::milliseconds kTurnOfSums{5};
 
 }  // namespace
@@ -40,8 +40,8 @@ void PeerProcess::begin_surviving() {
   sums_.emplace(*topology_, *place_.links, std::move(callbacks));
 }
 
-// Returns false if the peer is free to train. So it answers a call between two rounds of work, and nobody
-// waits on a link for a peer that trains.
+// Advances the elastic all-reduce. Returns false if the peer is free to train. So a peer answers the leader's
+// Call between rounds, and nobody waits on a link for a peer that trains.
 bool PeerProcess::tend_sums() {
   repeat_report();
   if (sums_->is_at_rest()) return false;
@@ -63,8 +63,8 @@ bool PeerProcess::tend_sums() {
   return true;
 }
 
-// A round changes the trainer's state only when it counts. Until then newcomers and checkpoints get that of
-// the round before, and a round of common steps can begin again.
+// Returns a copy of the trainer's state, which replaces the original only when the round counts. Until then
+// newcomers and checkpoints get the original, and a round of synchronous steps can be repeated.
 TrainingState* PeerProcess::begin_trial(const PeerProtocol::Train& work) {
   is_work_outdated_ = false;
   if (exchanges_gradients_ && std::exchange(exchange_link_, sums_->links_made()) != sums_->links_made())
@@ -95,7 +95,8 @@ void PeerProcess::apply(const ElasticAllReduce::Counted& counted) {
   perform(protocol_->summed(self(), counted.bytes));
 }
 
-// Another peer's optimizer state serves this one too, but its residual would be sent twice.
+// Restarts from a received model. Adopts another peer's optimizer state, but not its residual, which would be
+// sent twice.
 void PeerProcess::begin_anew(const Frame& model) {
   work_.clear();
   is_work_outdated_ = true;
@@ -112,7 +113,7 @@ void PeerProcess::begin_anew(const Frame& model) {
   if (state.size() >= zeros.size()) std::ranges::move(zeros, state.begin());
 }
 
-// Returns whether the frame needs nothing more.
+// Handles the frames that concern the membership. Returns whether the frame needs no further handling.
 bool PeerProcess::take_order(const Frame& frame) {
   if (frame.header.type == FrameType::model) {
     sums_->hold({frame.header.round, 0});
@@ -124,7 +125,7 @@ bool PeerProcess::take_order(const Frame& frame) {
   return true;
 }
 
-// The recorder asks a peer that has reported for its model, so that must be the members' by now.
+// Sends an owed report once the peer has the members' model, which the recorder may then ask for.
 void PeerProcess::repeat_report() {
   if (!owed_report_ || !sums_->is_up_to_date()) return;
   const Round round = *std::exchange(owed_report_, std::nullopt);

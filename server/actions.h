@@ -16,18 +16,18 @@ namespace gossamer {
 
 // The coordinator does no I/O. It returns these actions, and its driver carries them out in order.
 struct SendModel {
-  Round round;                    // of work: the run's in lockstep, otherwise these clients' own
+  Round round;                    // the run's round in lockstep; otherwise these clients' own round
   std::vector<ClientId> clients;  // ascending
-  Compressed model;               // encoded once, for all of them
+  Compressed model;               // encoded once for all these clients
   std::optional<Seconds> deadline;
   Seconds since = 0;   // when this work began
-  bool again = false;  // the same work on the same model as before, for one who may have lost it
+  bool again = false;  // repeats earlier work on the same model, for a client that may have lost it
   WorkTerms terms{};
-  std::vector<Compressed> more{};  // the ranges of a server's further shards, where they are in this process
+  std::vector<Compressed> more{};  // the model ranges of the other shards, if those are in this process
   // If the model is sent as a difference, this identifies the base model of each shard. Otherwise it is
   // empty.
   std::vector<std::uint64_t> bases{};
-  // The bytes of a mask that these clients have had before a restart. They are not counted again.
+  // The bytes of a pruning mask that these clients got before a restart. They are not counted again.
   std::size_t repeated_bytes = 0;
 
   std::uint64_t base() const noexcept { return bases.empty() ? 0 : bases.front(); }
@@ -37,13 +37,13 @@ struct Abandon {
   Round round;
   std::vector<ClientId> clients;  // ascending
 };
-// A round is over. The driver completes the metrics (bytes, time, evaluation), records them and answers with
+// Ends a round. The driver completes the metrics (bytes, time, evaluation), records them and answers with
 // committed().
 struct Commit {
   RoundMetrics metrics;
-  bool last = false;   // the run ends with it, and it is evaluated whatever run.eval_every says
-  double weight = 0;   // of the updates that went into the round, together
-  std::string note{};  // for people; mostly empty
+  bool last = false;   // the run's last round, which is evaluated regardless of run.eval_every
+  double weight = 0;   // the total weight of the round's updates
+  std::string note{};  // a remark for the log; mostly empty
   std::string warning{};
 };
 struct Finish {
@@ -60,7 +60,7 @@ std::string describe(const Refuse& refusal, const Children& children);
 // Sends an aggregator's combined update to its parent in the tree.
 struct Report {
   CompressedUpdate update;
-  std::string note{};  // for people, of its secure sums; mostly empty
+  std::string note{};  // a remark on its secure sums, for the log; mostly empty
 };
 // Asks a driver with a virtual clock to deliver Deadline{token} at this time.
 struct Wake {
@@ -71,7 +71,7 @@ struct Wake {
 // standard deviations.
 struct Scaled {
   std::vector<float> scale;
-  std::string warning{};  // for people; mostly empty
+  std::string warning{};  // for the log; mostly empty
 };
 using Action = std::variant<SendModel, Abandon, Commit, Finish, Refuse, Report, Wake, Scaled>;
 using Actions = std::vector<Action>;

@@ -13,8 +13,8 @@ namespace gossamer {
 // The inputs of a coordinator. Its driver passes each event to handle(), with the current time.
 struct Joined {
   ClientId client;
-  Round busy_with = 0;     // the earlier round that it is still at, if any
-  bool has_scale = false;  // data.standardize = shared: it got the scale before the checkpoint
+  Round busy_with = 0;     // the earlier round that the client is still training, if any
+  bool has_scale = false;  // the client got the scale of data.standardize = shared before the checkpoint
 };
 // Starts training with the clients that have joined. Once all have joined, training starts without it.
 struct Begin {};
@@ -25,7 +25,7 @@ struct Left {
 struct Arrived {
   CompressedUpdate update;
 };
-// The client gave up this round of work, and stays.
+// A client has given up this round's work, and stays in the run.
 struct Dropped {
   ClientId client;
   Round round;
@@ -34,16 +34,16 @@ struct Dropped {
 struct Deadline {
   Round token;
 };
-// sync.pull = on_request: the client wants the model. It says so when it has joined, and whenever it has
-// trained on after an update.
+// A client's request for the model, with sync.pull = on_request. It is sent after joining, and whenever the
+// client has continued training after an update.
 struct Ready {
   ClientId client;
 };
 // The driver has recorded the commit.
 struct Committed {
-  std::optional<double> accuracy;  // if the version was evaluated
+  std::optional<double> accuracy;  // set if the model was evaluated
 };
-// privacy.placement = central: the key of the noise and the cohort that the next event may draw.
+// The random key for the noise and the cohort that the next event may draw (privacy.placement = central).
 struct Keyed {
   NoiseKey key;
 };

@@ -92,7 +92,7 @@ void ServerCoordinator::rebase(std::shared_ptr<const Parameters> model, Round) {
 
 Actions ServerCoordinator::finish(bool success, std::string reason) {
   finished_ = true;
-  // A model that nobody has trained is no success.
+  // A run in which no update counted is a failure.
   if (success && !counted_ && !last_refusal_.empty())
     return {Finish{false, "no update counted: " + last_refusal_}};
   if (success && !counted_ && rounds_ > 0 && version_ >= rounds_ && (!has_secret_cohorts_ || missed_ > 0))
@@ -153,7 +153,7 @@ void ServerCoordinator::count_update(const UpdateInfo& info, Round staleness) {
 
 void ServerCoordinator::count_sum(const UpdateInfo& info, std::int64_t updates, double weight) {
   count_update(info, 0);
-  metrics_.site_named.clear();  // the sum is no site's
+  metrics_.site_named.clear();  // the sum belongs to no single site
   metrics_.clients = updates_ = updates;
   weight_sum_ = weight;
 }

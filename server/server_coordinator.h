@@ -54,7 +54,7 @@ class ServerCoordinator : public Coordinator {
   virtual std::vector<HeldWork> held_work() const { return {}; }
 
   const Progress& progress() const noexcept override { return progress_; }
-  // Rounds completed so far.
+  // Returns the number of rounds completed so far.
   Round version() const noexcept override { return version_; }
   const std::shared_ptr<const Parameters>& model() const noexcept override { return server_.model(); }
   const Children& children() const noexcept override { return members_.children(); }
@@ -84,7 +84,7 @@ class ServerCoordinator : public Coordinator {
   // Opens the metrics of the round after this version.
   void open_round();
   void count_update(const UpdateInfo& info, Round staleness);
-  // All updates of a secure sum; `info` is that of one client with all their data.
+  // Counts all updates of a secure sum. `info` describes them as one client with all their data.
   void count_sum(const UpdateInfo& info, std::int64_t updates, double weight);
   // Remembers the reason, to report it if the run ends without any counted update.
   void note_lost_round(const std::string& reason);
@@ -103,38 +103,38 @@ class ServerCoordinator : public Coordinator {
   std::set<ClientId> stalled_;
   Progress progress_;
   RoundMetrics metrics_;
-  std::int64_t updates_ = 0;  // that count in the round
+  std::int64_t updates_ = 0;  // the number of updates that count in the round
 
  private:
   Actions hear(const Committed& event, Seconds now);
   std::string why_none_counted() const;
 
   const double target_accuracy_;
-  Round first_result_ = 0;  // earlier models are not pruned in full, and reach no target
-  const bool conceals_;     // clients say nothing of their losses
+  Round first_result_ = 0;  // models before this round are not fully pruned, and reach no target
+  const bool conceals_;     // clients do not report their losses
   const MetricReductions reductions_;
   double loss_sum_ = 0;
   double weight_sum_ = 0;
   double staleness_sum_ = 0;
   bool finished_ = false;
   Actions refusals_;
-  bool counted_ = false;  // any update at all
+  bool counted_ = false;  // whether any update has counted so far
   Round lost_sums_ = 0;   // rounds whose secure sum was given up
   std::string last_refusal_;
-  const bool has_secret_cohorts_;  // whether anybody was drawn must not show
+  const bool has_secret_cohorts_;  // it must not show whether any client was drawn
   const std::string why_clients_decline_;
-  std::int64_t declined_ = 0, missed_ = 0;  // requests that clients gave up, and all without an update
+  std::int64_t declined_ = 0, missed_ = 0;  // requests that clients gave up; all requests without an update
 };
 
 // Returns the coordinator that implements `sync.mode`.
 std::unique_ptr<ServerCoordinator> make_server_coordinator(const Options& options,
                                                            std::shared_ptr<const Parameters> initial,
                                                            Children children = {});
-// Phases need a mode in lockstep (check_round_phase()).
+// Returns a coordinator with these phases, which need a lockstep mode (check_round_phase()).
 std::unique_ptr<ServerCoordinator> make_server_coordinator(const Options& options,
                                                            std::shared_ptr<const Parameters> initial,
                                                            Children children, RoundPhases phases);
-// The same for an aggregator, whose `sums` follow the run's options and not its own. Null: plain sums.
+// Returns an aggregator's coordinator. `sums` follow the run's options and not its own; null: plain sums.
 std::unique_ptr<ServerCoordinator> make_server_coordinator(const Options& options,
                                                            std::shared_ptr<const Parameters> initial,
                                                            Children children, RoundPhases phases,

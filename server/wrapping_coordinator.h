@@ -7,7 +7,7 @@
 
 namespace gossamer {
 
-// A coordinator around another one that trains: it hears each event first, and is that one otherwise.
+// A coordinator that wraps the one that trains: it sees each event first, and forwards all other calls.
 class WrappingCoordinator : public Coordinator {
  public:
   const Progress& progress() const noexcept override { return trains_->progress(); }

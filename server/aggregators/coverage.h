@@ -7,7 +7,7 @@
 
 namespace gossamer {
 
-// The weight that has sent each value in a round with partial updates.
+// Tracks, per model value, the total weight of the updates that contain it, in a round with partial updates.
 class Coverage {
  public:
   void add_whole(double weight) noexcept { whole_ += weight; }

@@ -9,11 +9,11 @@
 namespace gossamer {
 namespace {
 
-constexpr std::size_t kPart = 2048;  // floats: a hundred updates' parts stay in the second cache
+constexpr std::size_t kPart = 2048;  // floats per part, so that 100 updates' parts fit the L2 cache
 constexpr std::size_t kLanes = 32;
 static_assert(kRangeFloats % kPart == 0);
 
-// For at most kPart floats. Each lane has a sum of its own, so that all machines get the same bits.
+// Returns the squared distance of up to kPart floats. Fixed lanes give the same bits on all machines.
 GOSSAMER_MULTIVERSION
 double block_distance(const float* a, const float* b, std::size_t size) {
   std::array<float, kLanes> sums{};

@@ -6,14 +6,14 @@
 
 namespace gossamer {
 
-// Squared Euclidean distances; infinite where they are no floats any more. `sum` and `distances` are those
-// of the ranges before.
+// Return squared Euclidean distances; infinite if they overflow float32. `sum` and `distances` carry over the
+// results of earlier ranges.
 double squared_distance(std::span<const float> a, std::span<const float> b, double sum = 0);
-// The distance of each update to each other, row by row.
+// Returns the squared distances between all pairs of updates, as a row-major matrix.
 std::vector<double> squared_distances(RoundUpdates updates, std::vector<double> distances = {});
-// The distance, not squared, of each update to a point.
+// Returns the distance, not squared, of each update to a point.
 std::vector<double> distances_to(std::span<const float> point, RoundUpdates updates);
-// The middle one of at least one distance; the lower one of two.
+// Returns the median of at least one distance; for an even count, the lower middle one.
 double median_distance(std::vector<double> distances);
 
 }  // namespace gossamer

@@ -25,14 +25,14 @@ class GeometricMedian final : public RangedRounds {
     std::vector<double> weights(update_count());
     for (std::int64_t done = 0; done < iterations_; ++done) {
       const std::vector<double> distances = distances_from(result);
-      // An update at the start would hold the steps there, so in the first one the nearer half counts alike.
+      // An update at the starting point would pin the iteration, so step one weighs the nearer half equally.
       const double least = done == 0 ? std::max(kSmoothing, median_distance(distances)) : kSmoothing;
       double sum = 0;
       for (std::size_t k = 0; k < update_count(); ++k) {
         weights[k] = 1 / std::max(least, distances[k]);
         sum += weights[k];
       }
-      if (sum == 0) return;  // all are infinitely far away
+      if (sum == 0) return;  // all updates are infinitely far away
       std::ranges::fill(result, 0.0F);
       for_each_range([&](std::size_t first, RoundUpdates ranges) {
         for (std::size_t k = 0; k < ranges.size(); ++k) {

@@ -35,7 +35,7 @@ class Krum final : public RangedRounds {
     for (float& value : result) value /= static_cast<float>(order.size());
   }
 
-  // count - f - more, and at least one, where fewer updates came than the guarantee needs.
+  // Returns count - f - more, or 1 if fewer updates came than the guarantee needs.
   std::size_t less_bad(std::size_t count, std::size_t more) const {
     return count > bad_ + more ? count - bad_ - more : 1;
   }
@@ -50,7 +50,7 @@ class Krum final : public RangedRounds {
     const std::size_t near = std::min(less_bad(count, 2), count - 1);
     for (std::size_t k = 0; k < count; ++k) {
       const std::span<double> row = std::span(distances).subspan(k * count, count);
-      std::swap(row[k], row.back());  // the one to itself
+      std::swap(row[k], row.back());  // drops the update's distance to itself
       const std::span<double> others = row.first(count - 1);
       std::ranges::sort(others);
       scores[k] = std::accumulate(others.begin(), others.begin() + static_cast<std::ptrdiff_t>(near), 0.0);

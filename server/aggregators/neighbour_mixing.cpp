@@ -49,7 +49,7 @@ class NeighbourMixing final : public RangedRounds {
       const auto mix = [this, near](std::size_t first, std::span<float> mixed) {
         mean_of_some(read_range(first, mixed.size()), near, mixed);
       };
-      if (are_all_in_memory()) {  // mixed once, however often the inner aggregator reads it
+      if (are_all_in_memory()) {  // mix once, however often the inner aggregator reads
         mix(0, result);
         inner_->accumulate(result, 1);
       } else {

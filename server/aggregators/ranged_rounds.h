@@ -6,12 +6,12 @@
 
 namespace gossamer {
 
-// The updates of a round, or the same range of each, decoded: as many floats each.
+// A round's decoded updates, or the same range of each. All have the same length.
 using RoundUpdates = std::span<const std::span<const float>>;
 
-// An aggregator that compares a round's updates with each other, and reads them range by range. Those that
-// come as ranges stay where they are; the others are decoded into memory that stays from round to round. Each
-// counts once; a weight below 1, which a stale one has, shortens it.
+// An aggregator that compares a round's updates with each other, and reads them range by range. Updates given
+// as UpdateRanges are not copied; others are decoded into memory that is reused between rounds. Each update
+// counts once; a weight below 1, as for a stale update, scales it down.
 class RangedRounds : public Aggregator {
  public:
   void begin(std::size_t size) final;
@@ -27,24 +27,24 @@ class RangedRounds : public Aggregator {
   void for_each_range(const std::function<void(std::size_t, RoundUpdates)>& use,
                       std::size_t width = kRangeFloats);
   bool are_all_in_memory() const noexcept;
-  // The same range of each update, valid until another one is read.
+  // Returns the same range of each update, valid until another range is read.
   RoundUpdates read_range(std::size_t first, std::size_t floats);
-  // The distance, not squared, of each update to a point.
+  // Returns the distance, not squared, of each update to a point.
   std::vector<double> distances_from(std::span<const float> point);
 
  private:
   struct Kept {
-    FloatBuffer values;   // all, or the last range
-    UpdateRanges ranges;  // if it has a function
+    FloatBuffer values;   // the whole update, or the range that was read last
+    UpdateRanges ranges;  // the update's source, if ranges.read is set
     double weight = 1;
   };
-  // At least one update; writes the whole result.
+  // Combines the round's updates, of which there is at least one, and writes all of `result`.
   virtual void combine_ranges(std::span<float> result) = 0;
   Kept& next(std::size_t floats);
 
   std::size_t size_ = 0;
   std::size_t count_ = 0;
-  std::vector<Kept> kept_;                    // of which the first `count_` are this round's
+  std::vector<Kept> kept_;                    // the first `count_` are this round's updates
   std::vector<std::span<const float>> last_;  // the range that was read last
   std::size_t last_first_ = 0;
 };

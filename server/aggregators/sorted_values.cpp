@@ -10,9 +10,9 @@
 namespace gossamer {
 namespace {
 
-constexpr std::size_t kBlock = 512;  // floats: a hundred rows of it fit into the second cache
+constexpr std::size_t kBlock = 512;  // floats per row, so that 100 rows fit the L2 cache
 
-// `rows` rows of kBlock floats, one behind the other.
+// Sorts each column of `room`, a row-major matrix with `rows` rows of kBlock floats.
 GOSSAMER_MULTIVERSION
 void sort_rows(float* room, std::size_t rows) {
   if (rows < 2) return;

@@ -8,19 +8,19 @@
 
 namespace gossamer {
 
-// Sums over whole blocks of a range have the bits of sums over the whole vector.
+// The floats per range. Summing range by range gives the same bits as summing the whole vector.
 inline constexpr std::size_t kRangeFloats = kPieceBytes / sizeof(float);
 
-// Takes bytes out of memory if there are too many, and returns them as a ByteSource. A driver provides it.
+// A driver's function that moves bytes to disk if too many are in memory, and returns them as a ByteSource.
 using Spill = std::function<SharedBytes(SharedBytes)>;
 
 // A valid update that is decoded range by range, so that it is never in memory as a whole.
 struct UpdateRanges {
   std::size_t size = 0;
-  // Writes the floats from `begin` on. Throws RunError if a disk fails.
+  // Decodes the floats from index `begin` on into `values`. Throws RunError if a disk fails.
   std::function<void(std::size_t begin, std::span<float> values)> read;
 
-  // use(begin, values), in order.
+  // Calls use(begin, values) for each range, in order.
   template <class Use>
   void for_each(const Use& use) const {
     FloatBuffer room;

@@ -7,7 +7,7 @@
 
 namespace gossamer {
 
-// Draws evenly, then chooses by what each client's last update said of it, which checkpoints keep.
+// A sampler that draws uniformly, then chooses by each client's last participation, which checkpoints keep.
 class ListeningSampler : public CohortSampler {
  public:
   ListeningSampler();
@@ -22,13 +22,13 @@ class ListeningSampler : public CohortSampler {
   void restore(const CheckpointReader& reader) final;
 
  protected:
-  // Null for a client of which nothing is known.
+  // Returns the client's last participation; null if none is known.
   const Participation* last_of(ClientId client) const {
     const auto found = last_.find(client);
     return found == last_.end() ? nullptr : &found->second;
   }
   const std::map<ClientId, Participation>& heard() const noexcept { return last_; }
-  // Keeps the `size` clients with the largest keys, ascending by their number.
+  // Keeps in `drawn` the `size` clients with the largest key_of(), sorted by id.
   template <class Key>
   static void keep_largest(std::vector<ClientId>& drawn, std::int64_t size, const Key& key_of) {
     std::vector<std::pair<double, ClientId>> ranked;

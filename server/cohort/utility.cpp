@@ -15,7 +15,7 @@ class UtilitySampler final : public ListeningSampler {
  public:
   UtilitySampler(double explores, double penalty) : explores_(explores), penalty_(penalty) {}
 
-  // All of them.
+  // Considers all clients.
   std::int64_t drawn_for(std::int64_t) const override { return INT64_MAX; }
 
   void choose(std::vector<ClientId>& drawn, std::int64_t size, std::uint64_t seed, Round round) override {
@@ -30,8 +30,8 @@ class UtilitySampler final : public ListeningSampler {
     const std::int64_t explored = std::min(std::max(wanted, size - std::ssize(known)), std::ssize(others));
     keep_largest(others, explored, [&](ClientId) { return rng.uniform(); });
     const Seconds usual = usual_seconds();
-    // Each with a chance in proportion to its utility (Efraimidis, Spirakis: "Weighted random sampling with a
-    // reservoir", 2006).
+    // Draw clients with a chance in proportion to their utility (Efraimidis, Spirakis: "Weighted random
+    // sampling with a reservoir", 2006).
     keep_largest(known, size - explored, [&](ClientId client) {
       return std::log(rng.uniform()) / utility_of(*last_of(client), usual);
     });
@@ -40,7 +40,7 @@ class UtilitySampler final : public ListeningSampler {
   }
 
  private:
-  // The median of what clients took.
+  // Returns the median time that clients took for their last round.
   Seconds usual_seconds() const {
     std::vector<Seconds> seconds;
     for (const auto& [client, part] : heard()) seconds.push_back(part.seconds);

@@ -11,27 +11,27 @@
 
 namespace gossamer {
 
-// Holds a client's update back at shard 0 until every holder of every range has its part. So an order to add
-// it can be carried out by whoever is left. Keeps one update per client at most. No I/O and no clock.
+// Holds a client's update back at shard 0 until every holder of every range has its part, so that any
+// surviving holder can add it. Keeps at most one update per client. No I/O and no clock.
 class CopyGate {
  public:
   explicit CopyGate(CopyPlan plan) : plan_(plan) {}
 
-  // Every order, with its number.
+  // Tracks the clients' work. Must be given every order, with its number.
   void follow(const ShardOrder& order, std::uint64_t number);
-  // The client's last serving; 0 if its work is over.
+  // Returns the number of the order that last served the client a model; 0 if its work is over.
   std::uint64_t serving_of(ClientId client) const;
 
   // Takes a message of an admitted client. Returns false if it is not held back.
   bool hold(const Message& message);
   void note(std::size_t shard, const CopyNotice& notice);
-  // The shard's parts are gone with it, and nobody waits for its notices.
+  // Forgets a lost shard: its parts are gone, and no update waits for its notices.
   void forget_shard(std::size_t shard);
-  // The client's connection to shard 0 is gone.
+  // Drops the held messages of a client whose connection to shard 0 is gone.
   void forget_client(ClientId client) { held_.erase(client); }
 
-  // The next message that may pass. An update has lost its content if a part is invalid, or if the holders of
-  // a range have different ones, so that the coordinator refuses it.
+  // Returns the next message that may pass. Empties an update's content, so that the coordinator refuses it,
+  // if a part is invalid or if the holders of a range have different parts.
   std::optional<Message> next(ShardSet holders);
 
  private:
@@ -52,7 +52,7 @@ class CopyGate {
   CopyPlan plan_;
   std::map<ClientId, Work> work_;
   std::map<ClientId, Held> held_;
-  std::set<ClientId> changed_;  // since next() last looked at them
+  std::set<ClientId> changed_;  // clients with news since next() last checked them
 };
 
 }  // namespace gossamer

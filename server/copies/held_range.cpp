@@ -12,7 +12,7 @@
 namespace gossamer {
 namespace {
 
-// Work in a snapshot. The payload of its part is a section of its own, if it has one.
+// A client's pending work in a snapshot. The payload of its part, if any, is a separate section.
 struct SavedServing {
   ClientId client;
   Round round;
@@ -37,7 +37,7 @@ HeldRange::HeldRange(const Options& options, std::size_t range, std::shared_ptr<
       initial_(std::move(initial)),
       answers_(std::move(answers)) {}
 
-// Clients do not send their parts again, and the other holder may not have them yet.
+// Keeps the received parts: clients do not resend them, and the other holder may not have them yet.
 void HeldRange::reset() {
   for (auto& [client, work] : std::exchange(work_, {})) {
     if (work.part) waiting_.try_emplace(client, std::move(*work.part));
@@ -142,7 +142,7 @@ void HeldRange::load() {
           make_frame(header, SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end()))), range_, saved.serving);
     }
   } catch (const FileError& error) {
-    throw RunError(error.what());  // it is no file of the user's
+    throw RunError(error.what());  // a snapshot is not one of the user's files
   }
 }
 

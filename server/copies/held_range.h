@@ -11,24 +11,24 @@
 
 namespace gossamer {
 
-// A range of the model at one of its two holders. Both carry out the same orders on the same parts, and so
-// have the same bits. A part may come before the order that it answers, or before the range itself; it waits
-// then. No I/O and no clock. Functions throw RunError if shard 0 and this range do not fit together.
+// A range of the model at one of its two holders. Both apply the same orders to the same parts of updates,
+// and so have the same bits. A part that arrives before its order, or before the range itself, waits. No I/O
+// and no clock. Functions throw RunError if shard 0 and this range do not fit together.
 class HeldRange {
  public:
   struct Answers {
-    // Both holders make each model; the one that serves the range sends it.
+    // Called with each model. Both holders compute it; only the one that serves the range sends it.
     std::function<void(const Frame& model, bool is_repeated)> serve;
     std::function<void(const CopyNotice&)> notify;
   };
 
-  // `options` outlives it. `initial`: the range of the first model.
+  // `options` must outlive this object. `initial` is this range of the first model.
   HeldRange(const Options& options, std::size_t range, std::shared_ptr<const Parameters> initial,
             Answers answers);
 
   std::size_t number() const noexcept { return range_; }
 
-  // A new state: reset(); then nothing, or the sections of a checkpoint, or the pieces of a snapshot;
+  // Load a state: reset(), then optionally restore() checkpoint sections or append() a snapshot, then
   // start().
   void reset();
   void restore(ShardSection section);
@@ -37,15 +37,15 @@ class HeldRange {
   }
   void start();
 
-  // The others require start(), but for take() and serve_again().
+  // Applies an order. The functions from here on require start(), except take() and serve_again().
   void carry_out(const ShardOrder& order, std::uint64_t number);
   void show(const ShardOrder& order, const std::function<void(ShardSection)>& answer);
-  // With its parts. Requires the same as Shard::save().
+  // Serialises the range with its pending parts of updates. Has the requirements of Shard::save().
   ByteBuffer snapshot();
 
-  // An `update` frame for this range. The first one for a serving stays, so that the notice stays true.
+  // Takes this range's part of an update. Keeps the first part per serving, so that its notice stays true.
   void take(const Frame& part);
-  // The model once more, for one client or for all, as far as their parts are missing.
+  // Resend the model to one client or to all, if their parts of an update are still missing.
   void serve_again(ClientId client);
   void serve_all_again();
 
@@ -65,10 +65,10 @@ class HeldRange {
   std::size_t range_;
   std::shared_ptr<const Parameters> initial_;
   Answers answers_;
-  std::optional<Shard> shard_;  // from the first reset() on
+  std::optional<Shard> shard_;  // set from the first reset() on
   std::map<ClientId, Work> work_;
-  std::map<ClientId, Frame> waiting_;  // each client's last part that fits no work yet
-  ByteBuffer snapshot_;                // as far as it has come
+  std::map<ClientId, Frame> waiting_;  // each client's last part that matches no work yet
+  ByteBuffer snapshot_;                // the pieces received so far
   Frame model_;
 };
 

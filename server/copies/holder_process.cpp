@@ -12,7 +12,7 @@ HolderProcess::HolderProcess(const Options& options, const Parameters& initial, 
                              Transport& transport)
     : ShardRole(options, *initial.layout, shard, transport),
       plan_(static_cast<std::size_t>(options.integer("server.shards"))),
-      // Every connection takes a whole model, and 64 KiB.
+      // Every connection accepts frames as long as a whole model, and at least 64 KiB.
       piece_bytes_(std::max<std::size_t>(initial.values.size() * sizeof(float), 1U << 16U)) {
   const ShardPlan ranges(*initial.layout, options.integer("server.shards"));
   const HeldRange::Answers answers{[this](const Frame& model, bool again) { send_model(model, again); },
@@ -33,7 +33,7 @@ void HolderProcess::obey(const Frame& frame) {
   const FrameType type = frame.header.type;
   if (!is_registered()) return;  // a late frame of a lost connection
   if (type == FrameType::copies) return carry_out(understood(decode_copies_as<CopyCommand>(frame)));
-  // Without copies shard 0 may send these before it refuses the registration.
+  // A shard 0 without replicas may send these frames before it refuses the registration.
   if (type == FrameType::order || (type == FrameType::section && frame.header.shard == 0))
     throw ConfigError("server.replicas = 1: shard 0 has server.replicas = 0; start both with the same");
   if (type != FrameType::section && type != FrameType::state) return;
@@ -70,7 +70,7 @@ void HolderProcess::carry_out(const CopyCommand& command) {
   tell(encode_copies(run_id_, CopyDone{}));
 }
 
-// The other holder may not have sent all models before it was lost.
+// Takes the new holders. Resends the models of ranges that it takes over: the lost holder may not have.
 void HolderProcess::follow(ShardSet holders) {
   const ShardSet before = std::exchange(holders_, holders);
   for (HeldRange& range : ranges_) {
@@ -96,7 +96,7 @@ void HolderProcess::send_snapshot(HeldRange& range) {
   }
 }
 
-// It may have missed a model, and sends its last parts again.
+// Serves a reconnected client again: it may have missed a model, and it resends its last parts.
 void HolderProcess::link(ClientId client) {
   for (HeldRange& range : ranges_) {
     connections_.ask(client, 1);
@@ -119,7 +119,7 @@ void HolderProcess::send_model(const Frame& model, bool is_repeated) {
   connections_.send(client, model);
 }
 
-// After a new registration shard 0 has the clients served again, or copies the ranges anew.
+// Drops the notice while unregistered: shard 0 then has the clients served again, or copies the ranges anew.
 void HolderProcess::notify(CopyNotice notice) {
   if (!is_registered()) return;
   notice.traffic = std::exchange(traffic_, {});

@@ -10,11 +10,11 @@
 
 namespace gossamer {
 
-// A further shard with server.replicas = 1: it holds its own range and the copy of another. It keeps both if
-// shard 0 is lost, and registers again. One thread.
+// A shard other than shard 0, with server.replicas = 1: it holds its own range and a replica of another. It
+// keeps both if shard 0 is lost, and registers again. One thread.
 class HolderProcess final : public ShardRole {
  public:
-  // `options`, `transport` and the model's layout outlive it. Throws ConfigError if the model is too small.
+  // `options`, `transport` and the layout must outlive it. Throws ConfigError if the model is too small.
   HolderProcess(const Options& options, const Parameters& initial, std::size_t shard, Transport& transport);
   HolderProcess(const HolderProcess&) = delete;
   HolderProcess& operator=(const HolderProcess&) = delete;
@@ -35,13 +35,13 @@ class HolderProcess final : public ShardRole {
   void notify(CopyNotice notice);
   bool serves(std::size_t range) const { return plan_.server_of(range, holders_) == number_; }
   HeldRange* find(std::size_t range);
-  // Throws RunError if it is not held here.
+  // Returns a range that this shard holds; throws RunError for any other.
   HeldRange& range_at(std::size_t range);
 
   CopyPlan plan_;
-  std::size_t piece_bytes_;  // snapshots travel in pieces
+  std::size_t piece_bytes_;  // the size of the pieces in which snapshots are sent
   std::vector<HeldRange> ranges_;
-  std::uint64_t position_ = 0;  // the number of the next order; 0: the ranges are not here
+  std::uint64_t position_ = 0;  // the number of the next order; 0: the ranges are not loaded
   bool is_loading_ = false;
   ShardSet holders_ = 0;
   ShardTraffic traffic_;

@@ -21,7 +21,7 @@ struct RecordHead {
   }
 };
 
-// Returns false if the record is invalid, or does not follow the ones before.
+// Appends a record's orders to `past`. Returns false if it is invalid, or does not follow the earlier ones.
 bool read_record(const std::string& record, bool is_first, OrderLog::Past& past) {
   std::span<const std::byte> rest = std::as_bytes(std::span(record));
   if (rest.size() < sizeof(RecordHead)) return false;
@@ -84,14 +84,14 @@ void OrderLog::handled(ShardSet holders) {
   if (++replayed_ == covered_) drop_recorded();
 }
 
-// The replay of a roll call sends whole models, also if the commit that it stands for has sent differences.
+// Treats serving a difference as serving a model: a replayed roll call sends whole models in either case.
 OrderLog::Key OrderLog::key_of(const ShardOrder& order) {
   const bool is_difference = order.kind == ShardOrder::Kind::serve_difference;
   return {is_difference ? ShardOrder::Kind::serve : order.kind, order.client, order.round};
 }
 
-// The run may have been resumed with another end. With a later one the replay has given out more work, whose
-// orders stay. With an earlier one the other ranges may be of a later version than range 0.
+// Drops the orders that the replay has repeated. If the run resumes with a later end, the replay has given
+// out more work, whose orders stay. With an earlier end, other ranges may be newer than range 0.
 void OrderLog::drop_recorded() {
   using Kind = ShardOrder::Kind;
   std::multiset<Key> recorded = std::exchange(recorded_, {});

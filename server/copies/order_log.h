@@ -18,33 +18,33 @@ namespace gossamer {
 // orders as on the wire.
 class OrderLog {
  public:
-  // The records of an earlier process.
+  // The orders that an earlier process has journaled.
   struct Past {
     std::uint64_t first = 0;  // the number of the first order
     std::vector<ShardOrder> orders{};
-    ShardSet holders = 0;  // at the end
+    ShardSet holders = 0;  // the holders after the last order
 
     std::uint64_t end() const noexcept { return first + orders.size(); }
   };
 
-  // Before the replay. Not set if the journal has no records; throws FileError if they are invalid.
+  // Reads the journal's records, if it has any. Call before the replay. Throws FileError if they are invalid.
   std::optional<Past> open(Journal& journal);
-  // The shards have kept their ranges. Orders that the replay makes once more are dropped.
+  // Continues with shards that have kept their ranges. Drops the orders that the replay repeats.
   void go_on(const Past& past);
-  // The shards begin at the checkpoint, and the journal's events are void if they have records. Returns the
-  // number of the first order: a random one, so that no shard of another history has it.
+  // Restarts the shards at the checkpoint, and discards the journal's events if they have records. Returns
+  // the number of the first order, which is random so that no shard of another history matches it.
   std::uint64_t begin_anew();
 
-  // Returns its number.
+  // Queues an order, and returns its number.
   std::uint64_t add(const ShardOrder& order);
-  // After each event. Throws FileError if the replay ends with fewer commits than the shards have had.
+  // Marks the end of an event. Throws FileError if the replay ends with fewer commits than the shards have.
   void handled(ShardSet holders);
   bool is_replaying() const noexcept { return replayed_ < events_; }
-  // Between events.
+  // Writes the new orders and the holders to the journal. Call only between events.
   void write(ShardSet holders);
 
   const std::vector<ShardOrder>& unsent() const noexcept { return unsent_; }
-  // Between events. Returns them once they are on disk.
+  // Returns the unsent orders once they are on disk. Call only between events.
   std::vector<ShardOrder> take_unsent(ShardSet holders);
 
  private:
@@ -55,11 +55,11 @@ class OrderLog {
 
   Journal* journal_ = nullptr;
   bool has_records_ = false;
-  std::int64_t events_ = 0, covered_ = 0, replayed_ = 0;  // as Journal::Orders; the last: so far
+  std::int64_t events_ = 0, covered_ = 0, replayed_ = 0;  // as in Journal::Orders; events replayed so far
   std::uint64_t first_ = 0;                               // the number of the first unsent order
   std::vector<ShardOrder> unsent_;
-  std::size_t written_ = 0;      // unsent orders in the journal
-  std::multiset<Key> recorded_;  // the past's orders, until the replay has made them again
+  std::size_t written_ = 0;      // how many unsent orders are already in the journal
+  std::multiset<Key> recorded_;  // journaled orders that the replay has not repeated yet
 };
 
 }  // namespace gossamer

@@ -1,4 +1,4 @@
-// ReplicatedShards: the start, and shards that are lost or come again.
+// ReplicatedShards: the start, and shards that are lost or rejoin.
 #include <utility>
 
 #include "core/error.h"
@@ -43,7 +43,7 @@ std::string ReplicatedShards::run(Journal& journal, RunKeeper& keeper,
   }
 }
 
-// Returns false at a stop.
+// Waits for the shards and brings them up to date. Returns false if a stop is requested.
 bool ReplicatedShards::gather(Journal& journal, const std::function<bool()>& stop_requested) {
   const std::optional<OrderLog::Past> past = log_.open(journal);
   const ShardSet wanted = past ? past->holders & plan_.all() : plan_.all();
@@ -62,7 +62,7 @@ bool ReplicatedShards::gather(Journal& journal, const std::function<bool()>& sto
     }
     const std::size_t before = set_aside_.size();
     listen(now + kDriverPoll);
-    // The driver would refuse it, but only begins once that shard is here.
+    // Refuse a misconfigured shard here: the driver would, but only starts once that shard has joined.
     if (set_aside_.size() > before && set_aside_.back() &&
         registry_.refuses_stranger(set_aside_.back().value()))
       set_aside_.pop_back();
@@ -82,7 +82,7 @@ bool ReplicatedShards::gather(Journal& journal, const std::function<bool()>& sto
   return true;
 }
 
-// A shard that had been given up may lack parts, whatever its position.
+// Returns the shards that can continue from the journal. One that was given up may lack parts, so it cannot.
 ShardSet ReplicatedShards::up_to_date(const OrderLog::Past& past) const {
   ShardSet shards = 0;
   for (const std::size_t shard : members_of(past.holders & registry_.present())) {
@@ -132,7 +132,7 @@ void ReplicatedShards::lose(const ShardRegistry::Lost& lost) {
   log_warning(name_of_shard(lost.shard) + " is lost (" + lost.reason +
               "); the run goes on with the replicas of its ranges, until it is started again");
   holders_ = rest;
-  announced_ = 0;  // also if it is back at once, since its address may be another
+  announced_ = 0;  // announce even if the shard is back at once: its address may differ
 }
 
 void ReplicatedShards::take_in_newcomers() {
@@ -141,7 +141,7 @@ void ReplicatedShards::take_in_newcomers() {
   }
 }
 
-// The run stands still meanwhile. The pieces pass through this process, since shards have no other links.
+// Copies ranges to a new shard while the run pauses. Pieces pass through here: shards have no other links.
 void ReplicatedShards::copy_to(std::size_t shard) {
   const Rank rank = registry_.rank_of(shard);
   const auto is_here = [&] { return registry_.rank_of(shard) == rank; };

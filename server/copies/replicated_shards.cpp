@@ -1,4 +1,4 @@
-// The way of orders, updates and answers. Shards that come and go are in replicated_holders.cpp.
+// ReplicatedShards: orders, updates and answers. Shards that come and go are in replicated_holders.cpp.
 #include "server/copies/replicated_shards.h"
 
 #include <algorithm>
@@ -10,9 +10,9 @@
 namespace gossamer {
 namespace {
 
-// Each sending waits for the disk, so orders that no client waits for are collected.
+// Each send waits for the disk, so orders that no client waits for are batched.
 constexpr std::size_t kOrdersPerSync = 16;
-constexpr std::size_t kSectionsOfState = 16;  // at most, in the answer to show_state
+constexpr std::size_t kSectionsOfState = 16;  // the most sections in an answer to show_state
 
 }  // namespace
 
@@ -35,7 +35,7 @@ void ReplicatedShards::tell(const std::vector<ShardOrder>& orders) {
     const bool adds = order.kind == Kind::add || order.kind == Kind::add_stale;
     const bool commits = order.kind == Kind::commit || order.kind == Kind::commit_over;
     is_urgent_ = is_urgent_ || !adds;
-    // A snapshot has no sum, and in lockstep no round's broadcast.
+    // A snapshot holds neither a partial sum nor, in lockstep, the round's broadcast.
     can_copy_ = is_lockstep_ ? order.kind == Kind::begin : commits || (can_copy_ && !adds);
   }
 }
@@ -46,7 +46,7 @@ void ReplicatedShards::restore(std::size_t range, std::vector<ShardSection> sect
     checkpoint_[range].push_back(for_range(encode_section(run_id_, std::move(section)), range));
 }
 
-// All holders answer, so none is behind a checkpoint.
+// Waits for all holders to answer, so that none is behind a checkpoint.
 std::vector<std::vector<ShardSection>> ReplicatedShards::show(std::vector<ShardOrder> orders) {
   send_orders();
   for (;;) {
@@ -85,7 +85,7 @@ Result<Message> ReplicatedShards::receive(Clock::time_point deadline) {
   }
 }
 
-// The driver drops a frame in another's name.
+// Returns whether the gate holds the message. Frames with another client's id pass, for the driver to drop.
 bool ReplicatedShards::is_held_back(const Result<Message>& received) {
   if (!received) {
     if (received.fault().kind != FaultKind::disconnected) return false;
@@ -129,7 +129,7 @@ void ReplicatedShards::hear(std::size_t shard, const Frame& frame, const OnFrame
   }
 }
 
-// Between events only. In lockstep a newcomer gets its ranges right after the `begin` of a round.
+// Sends the journaled orders; only between events. In lockstep a new shard gets its ranges after `begin`.
 void ReplicatedShards::send_orders() {
   const std::vector<ShardOrder> orders = log_.take_unsent(holders_);
   is_urgent_ = false;
@@ -143,12 +143,12 @@ void ReplicatedShards::send_orders() {
   position_ = send_from(holders_, position_, rest);
   if (can_copy_) take_in_newcomers();
   if (std::exchange(announced_, holders_) == holders_) return;
-  log_.write(holders_);  // before an update passes that a lost shard does not have
+  log_.write(holders_);  // before an update passes that a lost shard lacks
   send_to(holders_, {CopyCommand::Kind::carry_out, position_, holders_});
   for (const auto& [client, rank] : clients_) send_roster(client, rank);
 }
 
-// Returns the position after these orders.
+// Sends orders, numbered from `position`, to the shards. Returns the position after them.
 std::uint64_t ReplicatedShards::send_from(ShardSet shards, std::uint64_t position,
                                           std::span<const ShardOrder> orders) {
   for (const auto some : per_frame(orders)) {
@@ -165,7 +165,7 @@ void ReplicatedShards::send_to(ShardSet shards, const CopyCommand& command) {
   }
 }
 
-// Waits until each of them is ready, or lost.
+// Sends a command, and waits until each of the shards is ready or lost.
 void ReplicatedShards::ask(ShardSet shards, const CopyCommand& command, const OnFrame& on_answer) {
   send_to(shards, command);
   for (awaited_ = shards; awaited_ != 0;) listen(Clock::now() + kDriverPoll, on_answer);

@@ -17,25 +17,25 @@
 
 namespace gossamer {
 
-// The further shards with server.replicas = 1, as shard 0 sees them (docs/internals/copies.md). To the
-// coordinator it is a port to shards that are never lost. To the driver it is the transport of a single
-// server: it keeps the shards' frames to itself, and passes an update on once all holders have its parts.
-// receive() and show() throw RunError if both holders of a range are lost. One thread.
+// Shard 0's view of the other shards with server.replicas = 1 (docs/internals/copies.md). To the coordinator
+// it is a port to shards that are never lost. To the driver it is the transport of a single server: it
+// handles the shards' frames itself, and passes an update on once all holders have its parts. receive() and
+// show() throw RunError if both holders of a range are lost. One thread.
 class ReplicatedShards final : public ShardPort, public ForwardingTransport {
  public:
   struct Waits {
-    // After a restart, for further shards once each range has a holder.
+    // How long a restarted shard 0 waits for more shards once each range has a holder.
     std::chrono::duration<double> latecomers;
     std::chrono::duration<double> farewell;
   };
 
-  // All references outlive it. Its end tells the shards how the run has ended; after a signal with
-  // server.end_clients = false they wait instead.
+  // All references must outlive it. The destructor tells the shards how the run has ended; after a signal
+  // with server.end_clients = false they keep waiting instead.
   ReplicatedShards(const Options& options, const ParameterLayout& layout, Transport& transport, Waits waits);
 
-  // After the coordinator's restore(). Waits for the shards; if they have not kept their ranges, gives them
-  // those of the checkpoint and empties the journal. Then calls `drive`, which replays the journal, and
-  // returns its result. Journal and keeper outlive the last show().
+  // Waits for the shards; if they have lost their ranges, sends them the checkpoint's and empties the
+  // journal. Then calls `drive`, which replays the journal, and returns its result. Call after the
+  // coordinator's restore(). `journal` and `keeper` must outlive the last show().
   std::string run(Journal& journal, RunKeeper& keeper, const std::function<bool()>& stop_requested,
                   const std::function<std::string()>& drive);
 
@@ -44,7 +44,7 @@ class ReplicatedShards final : public ShardPort, public ForwardingTransport {
   bool take(const CompressedUpdate&) override { return true; }
   std::vector<std::vector<ShardSection>> show(std::vector<ShardOrder> orders) override;
   void restore(std::size_t range, std::vector<ShardSection> sections) override;
-  // Also during the replay, whose earlier models the shards do not have any more.
+  // Returns whether ranges are unavailable, as during the replay, whose models the shards no longer have.
   bool is_broken() const noexcept override { return is_broken_ || holders_ == 0 || log_.is_replaying(); }
   void handled() override { log_.handled(holders_); }
 
@@ -55,7 +55,7 @@ class ReplicatedShards final : public ShardPort, public ForwardingTransport {
 
   Result<std::monostate> send_frame(Rank to, const Frame& frame) override;
 
-  // replicated_shards.cpp
+  // Orders, updates and answers, in replicated_shards.cpp.
   bool listen(Clock::time_point deadline, const OnFrame& on_answer = {});
   void hear(std::size_t shard, const Frame& frame, const OnFrame& on_answer);
   bool is_held_back(const Result<Message>& received);
@@ -65,7 +65,7 @@ class ReplicatedShards final : public ShardPort, public ForwardingTransport {
   void ask(ShardSet shards, const CopyCommand& command, const OnFrame& on_answer = {});
   void send_roster(ClientId client, Rank rank);
 
-  // replicated_holders.cpp
+  // The start, and lost or returning shards, in replicated_holders.cpp.
   bool gather(Journal& journal, const std::function<bool()>& stop_requested);
   ShardSet up_to_date(const OrderLog::Past& past) const;
   void go_on(const OrderLog::Past& past);
@@ -84,17 +84,17 @@ class ReplicatedShards final : public ShardPort, public ForwardingTransport {
   OrderLog log_;
   RunKeeper* keeper_ = nullptr;
 
-  ShardSet holders_ = 0;        // their ranges are up to date
+  ShardSet holders_ = 0;        // the shards whose ranges are up to date
   ShardSet announced_ = 0;      // the holders that shards and clients know of
-  ShardSet awaited_ = 0;        // have not answered a command yet
+  ShardSet awaited_ = 0;        // the shards that have not answered a command yet
   std::uint64_t position_ = 0;  // the number of the next order to be sent
   bool is_urgent_ = false;      // a client waits for an unsent order
-  bool can_copy_ = true;        // after the last order, Shard::save() has all of a range
+  bool can_copy_ = true;        // Shard::save() would capture a whole range after the last order
   bool is_broken_ = false;
-  std::map<std::size_t, std::string> losses_;             // the last reason of each shard
+  std::map<std::size_t, std::string> losses_;             // why each shard was last lost
   std::map<std::size_t, std::vector<Frame>> checkpoint_;  // sections by range, until gather()
-  std::map<ClientId, Rank> clients_;                      // that have been welcomed
-  std::deque<Result<Message>> set_aside_;                 // for the driver
+  std::map<ClientId, Rank> clients_;                      // the rank of each welcomed client
+  std::deque<Result<Message>> set_aside_;                 // messages that wait for the driver
 };
 
 }  // namespace gossamer

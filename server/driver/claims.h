@@ -7,18 +7,18 @@
 
 namespace gossamer {
 
-// Decides about a connection in the name of a client that has one already: it may be the same process after
-// its line broke, a restart that came before the loss was noticed, or a second process by mistake.
+// Decides whether a new connection may take the id of a connected client. It may be the same process after a
+// broken link, a restart before the loss was noticed, or a second process started by mistake.
 class Claims {
  public:
   struct Holder {
     Rank rank = 0;
-    std::uint64_t attempt = 0;  // of its hello
+    std::uint64_t attempt = 0;  // the attempt number in its hello
   };
   enum class Answer {
     takes_over,
-    waits,       // for the holder to say something, or to be lost; hellos are said again and again
-    is_refused,  // the holder lives
+    waits,       // until the holder is heard from or lost; the newcomer repeats its hello meanwhile
+    is_refused,  // the holder is alive
   };
 
   explicit Claims(const Transport& transport) : transport_(transport) {}
@@ -27,7 +27,7 @@ class Claims {
 
  private:
   const Transport& transport_;
-  std::map<Rank, Transport::Clock::time_point> since_;  // when who waits came
+  std::map<Rank, Transport::Clock::time_point> since_;  // when each waiting connection arrived
 };
 
 }  // namespace gossamer

@@ -12,11 +12,11 @@
 
 namespace gossamer {
 
-// Carries out the coordinator's actions that concern clients: as frames to those with a connection, and as
-// work for the local ones. One thread.
+// Carries out the coordinator's actions that concern clients: as frames to connected clients, and as work for
+// local ones. One thread.
 class ClientActions {
  public:
-  // All outlive it. `board` may be null.
+  // All arguments must outlive this object. `board` may be null.
   ClientActions(const Options& options, Connections& connections, JournaledRun& run, ShardRelay& relay,
                 LocalQueue& local, StatusBoard* board);
 
@@ -24,11 +24,11 @@ class ClientActions {
   void call_off(const Abandon& abandon);
   void refuse(const Refuse& refusal);
 
-  // By its hello the client still has its update of this round, so it need not get that model again.
+  // Notes that a client's hello says it still has this round's update, so it needs no model again.
   void note_held_update(ClientId client, Round round) { held_[client] = round; }
-  // Off while a client of the killed server gets its work again, which the replay has counted.
+  // Switches the counting of sent models. It is off while work is resent that the replay has counted.
   void count_models(bool counts) noexcept { counts_models_ = counts; }
-  // Lets go of the model that was sent last.
+  // Frees the model that was sent last.
   void release_model() { encoder_ = ModelEncoder(run_id_); }
 
  private:
@@ -39,7 +39,7 @@ class ClientActions {
   StatusBoard* board_;
   std::uint64_t run_id_;
   bool on_request_;  // clients send a ready after each update
-  bool tells_time_;  // emulated devices are away by the run's clock
+  bool tells_time_;  // emulated devices need the run's time to know when they are away
   ModelEncoder encoder_;
   std::map<ClientId, Round> held_;
   bool counts_models_ = true;

@@ -13,25 +13,25 @@
 
 namespace gossamer {
 
-// Turns what admitted clients say, and what happens to them, into events for the coordinator. On the way it
-// counts their bytes and reports to the log, the summary and the status board. One thread.
+// Turns admitted clients' frames, joins and losses into events for the coordinator. Also counts their bytes,
+// and reports to the log, the summary and the status board. One thread.
 class ClientEvents {
  public:
-  // All outlive it. `board` may be null.
+  // All arguments must outlive this object. `board` may be null.
   ClientEvents(const Options& options, Connections& connections, JournaledRun& run, ShardRelay& relay,
                StatusBoard* board);
 
-  // A new registration, before its join().
+  // Notes a client's new registration. Call before its join().
   void registered(ClientId client, const Hello& hello);
   std::vector<Event> join(ClientId client);
   std::vector<Event> take(const Frame& frame);
   std::vector<Event> take(const LocalQueue::Outcome& outcome);
 
-  // Each of these removes the client from the connections.
+  // Reports a lost client, and removes it from the connections, as give_up() and expel() also do.
   std::vector<Event> lose(ClientId client, const std::string& reason);
-  // A client of the killed server, whose time is over.
+  // Gives up on a client that has not reconnected in time after the server's restart.
   std::vector<Event> give_up(ClientId client);
-  // The client is told that it is out. Round 0: not known.
+  // Tells a client that it is expelled. `round` is 0 if it is not known.
   std::vector<Event> expel(ClientId client, Round round, const std::string& reason);
 
   void log_update_counts() const;

@@ -77,7 +77,7 @@ Connections::News Connections::check_hello(Message message) {
   return Applicant{client, hello.value(), std::move(message)};
 }
 
-// A client that asks again has its id already.
+// Returns a free id, or the rank's own id if it repeats its hello.
 ClientId Connections::id_for(Rank rank) const {
   if (const std::vector<ClientId> known = clients_of(rank); !known.empty()) return known.front();
   const ClientId first = rules_.children.first;
@@ -144,7 +144,7 @@ void Connections::wait_in_lobby(std::int64_t needed, const Lobby::IsHere& is_her
   const std::int64_t all = rules_.population;
   const auto line = lobby_.news(rules_.children, all, needed > 0 ? std::min(needed, all) : all, is_here,
                                 Lobby::Clock::now());
-  // Such sites do not tell why they stay away.
+  // Sites of a private or secure run do not tell the server why they stay away.
   const bool are_silent = !rules_.children.are_aggregators &&
                           (privacy_plan(options_).is_private() || has_secure_aggregation(options_));
   if (line) log_info(*line + (are_silent ? "; if a site cannot join, gossamer check there says why" : ""));

@@ -20,8 +20,8 @@
 
 namespace gossamer {
 
-// The clients of a listening process (root, aggregator, shard or meeting point) and the rank of each. It
-// checks hellos, gives out ids, hangs up on floods, and drops frames in another's name. One thread.
+// The clients of a listening process (root, aggregator, shard or rendezvous) and the rank of each. It checks
+// hellos, assigns ids, disconnects flooding ranks, and drops frames with another client's id. One thread.
 class Connections {
  public:
   struct Rules {
@@ -29,12 +29,12 @@ class Connections {
     std::int64_t population = 0;
     bool assigns_ids = true;
     bool guards_floods = true;                  // false under mpirun: a rank speaks for many clients
-    std::vector<FrameType> answers{};           // frames that need an ask()
-    std::optional<FrameType> once_per_round{};  // needs no ask(), and allows one answer
+    std::vector<FrameType> answers{};           // frame types that a client may send only after ask()
+    std::optional<FrameType> once_per_round{};  // a type that needs no ask(), and allows one answer
     StatusBoard* board = nullptr;               // counts dropped frames
   };
 
-  // A valid hello. The caller seats it, or refuses it.
+  // A client that has sent a valid hello. The caller admits it with seat(), or refuses it.
   struct Applicant {
     ClientId client;
     Hello hello;
@@ -54,17 +54,17 @@ class Connections {
   using News = std::variant<std::monostate, Applicant, Frame, Lost, Garbled>;
 
   enum class Seat : std::uint8_t {
-    none,  // refused, or waiting until the holder of the id is heard or lost
+    none,  // refused, or waiting until the id's current holder is heard from or lost
     same,  // a repeated hello: same connection, same attempt
     fresh,
   };
 
-  // All references outlive it.
+  // All references must outlive this object.
   Connections(const Options& options, const ParameterLayout& layout, Transport& transport, Rules rules);
 
-  // Takes any result of Transport::receive().
+  // Classifies any result of Transport::receive().
   News take(Result<Message> received);
-  // `contested`: a client that has this id on another connection may keep it (claims.h).
+  // Admits an applicant. If `contested`, another connection with the same id may keep it (claims.h).
   Seat seat(const Applicant& applicant, bool contested = true);
   void refuse(Rank rank, const std::string& reason, FailureCode code = {});
   void remove(ClientId client) { seats_.erase(client); }
@@ -72,20 +72,20 @@ class Connections {
   // Logs and counts a frame that is not used.
   void drop(const std::string& warning);
 
-  // Does nothing if the client is not here. A failure is reported by the transport's next receive().
+  // Sends a frame if the client is connected. The transport's next receive() reports a failure.
   void send(ClientId client, const Frame& frame);
-  // The client may send so many more answers.
+  // Allows the client to send `answers` more answers.
   void ask(ClientId client, std::int64_t answers) { flood_.ask(client, answers); }
 
   std::optional<Rank> rank_of(ClientId client) const;
   bool has(ClientId client) const { return seats_.contains(client); }
-  // Ascending.
+  // Returns the admitted clients in ascending order.
   std::vector<ClientId> clients() const;
   std::vector<ClientId> clients_of(Rank rank) const;
-  // The clients of a server that was killed. Their ids are not given out.
+  // Returns the clients that are expected back after the server's restart. Their ids stay reserved.
   Returning& returning() noexcept { return returning_; }
 
-  // Logs now and then who is missing. `needed`: how many have to be here; 0: all.
+  // Logs now and then which clients are missing. `needed`: how many must connect; 0: all.
   void wait_in_lobby(std::int64_t needed, const Lobby::IsHere& is_here);
 
  private:

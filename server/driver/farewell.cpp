@@ -12,8 +12,8 @@
 
 namespace gossamer {
 
-// Reads on until the clients have gone. A connection that is closed with bytes unread is reset, and then the
-// other side may lose what it has not read yet: the end of the run.
+// Keeps reading until the clients have gone. Closing a connection with unread bytes resets it, and the other
+// side may then lose its own unread data: the end of the run.
 std::uint64_t send_off(const Farewell& farewell, const Options& options, Transport& transport,
                        Connections& connections) {
   using Clock = Transport::Clock;
@@ -70,7 +70,7 @@ std::uint64_t send_off(const Farewell& farewell, const Options& options, Transpo
     }
     const Frame& frame = received.value().frame;
     bytes += frame.wire_bytes();
-    // One that comes, or comes back, is told too, unless it waits for the next run.
+    // Tell a client that connects or reconnects too, unless it waits for the next run.
     const auto hello = decode_hello(frame);
     if (!hello || hello.value().config_digest != agreed_digest(options)) continue;
     connections.returning().comes(frame.header.client, Clock::now());

@@ -12,20 +12,20 @@ namespace gossamer {
 
 struct Farewell {
   Finish end;
-  // How long clients are waited for, until they have gone; after a whole run, from the end of the last
-  // transfer. Not set if mpirun watches over them.
+  // How long to wait for clients to disconnect; after a complete run, counted from the end of the last
+  // transfer. Not set under mpirun.
   std::optional<std::chrono::duration<double>> patience;
-  // Whether the clients of a killed server are waited for too: the run may end before all are back.
+  // Whether to wait also for clients that have not reconnected since the server's restart.
   bool awaits_returning = false;
-  // Whether clients are only waited for until they have the news. A foreign loop reads it after its training.
+  // Whether to wait only until clients have received the end. A user's loop reads it after its training.
   bool is_brief = false;
   std::function<bool()> stop_requested = [] { return false; };
-  // How long clients are waited for whose link is lost before they have the end of the run.
+  // How long to wait for clients whose link is lost before they have received the end of the run.
   std::chrono::duration<double> for_lost{0};
 };
 
-// Tells every client that the run is over, also those who come while it waits. Returns the bytes that it has
-// read meanwhile.
+// Tells every client that the run is over, including clients that connect meanwhile. Returns the number of
+// bytes received meanwhile.
 std::uint64_t send_off(const Farewell& farewell, const Options& options, Transport& transport,
                        Connections& connections);
 

@@ -48,7 +48,7 @@ Actions JournaledRun::tell(Event event) {
   return actions;
 }
 
-// One key per event: if the journal loses its end, another sum gets other noise.
+// Draws a new noise key per event, so that another sum gets other noise if the journal loses its end.
 void JournaledRun::renew_key(Seconds at) {
   if (!journal_->ledger_origin()) return;
   const Keyed keyed{make_noise_key()};
@@ -58,7 +58,7 @@ void JournaledRun::renew_key(Seconds at) {
 
 bool JournaledRun::begin_work(const SendModel& send) {
   if (keeper_ != nullptr && !keeper_->spend(send)) return false;
-  // A client that is ahead of what the disk has could not be followed after a power failure.
+  // Sync first: after a power failure the server could not follow a client that is ahead of the journal.
   if (journal_ != nullptr) journal_->sync();
   if (!std::exchange(begun_, true) && keeper_ != nullptr) keeper_->work_begins();
   if (send.deadline) clock_.set_deadline(send.round, *send.deadline);
@@ -66,14 +66,14 @@ bool JournaledRun::begin_work(const SendModel& send) {
 }
 
 Actions JournaledRun::ask_second_server(const SendModel& question) {
-  // It answers one question per sum, so a replay has to come to the same one.
+  // Sync first: the second server answers one question per sum, so a replay must ask the same one.
   if (journal_ != nullptr) journal_->sync();
   return tell(keeper_->ask_second_server(question));
 }
 
 Actions JournaledRun::record(const Commit& commit) {
   clock_.clear_deadline();
-  // The accuracy of a noisy model is a release, so its key has to survive a power failure.
+  // The accuracy of a noisy model is a release, so the noise key has to survive a power failure.
   if (journal_ != nullptr && journal_->ledger_origin()) journal_->sync();
   const auto accuracy = keeper_->commit(commit, coordinator_);
   // Without an entry, a replay repeats this commit and ends here too.
@@ -81,7 +81,7 @@ Actions JournaledRun::record(const Commit& commit) {
   const Seconds at = now();  // the next round begins after the evaluation
   if (journal_ != nullptr) {
     renew_key(at);
-    // Shards would have to send their ranges for it, and a replay has none of them.
+    // With shards the model has no mark: they would have to send their ranges, and a replay has none.
     const std::uint64_t mark = journal_->has_whole_updates() ? mark_of(coordinator_.model()->values) : 0;
     journal_->committed(keeper_->last(), coordinator_.roll_call(), at, mark);
   }

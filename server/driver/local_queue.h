@@ -15,18 +15,18 @@
 
 namespace gossamer {
 
-// Clients that live in the coordinator's own process. Their frames take the same way through the codec.
+// Clients that live in the coordinator's own process. Their frames pass through the codec like remote ones.
 struct LocalClients {
   std::vector<ClientId> clients;
-  std::function<Result<Parcel>(const Parcel&)> answer;  // trains; empty if there are none
-  // sync.pull = on_request: trains on after the answer to this model; otherwise empty.
+  std::function<Result<Parcel>(const Parcel&)> answer;  // trains on a model; empty without local clients
+  // Continues training after the answer to this model, with sync.pull = on_request; otherwise empty.
   std::function<void(const FrameHeader&)> go_on;
-  // With devices.emulated: their waits, and what undoes a training whose update was called off.
+  // With devices.emulated: the devices' delays, and a function that undoes a cancelled round of training.
   std::shared_ptr<DeviceWaits> waits{};
   std::function<void(ClientId, Round)> take_back{};
 };
 
-// The work that waits for these clients. It is done one client at a time, so that frames are read in between.
+// The queue of local clients' work. It runs one client at a time, so that frames are read in between.
 class LocalQueue {
  public:
   struct Failure {
@@ -34,8 +34,8 @@ class LocalQueue {
     Round round;
     std::string reason;
   };
-  // An update, or a client that has trained on and wants the next model. An emulated device may drop out, and
-  // its work has no outcome yet.
+  // The result of work(): an update, a request for the next model, a failure, an emulated device's dropout,
+  // or nothing yet.
   using Outcome = std::variant<Parcel, Ready, Failure, Dropped, std::monostate>;
   using Clock = std::chrono::steady_clock;
 
@@ -44,15 +44,15 @@ class LocalQueue {
   const std::vector<ClientId>& clients() const noexcept { return local_.clients; }
   bool trains_on() const noexcept { return static_cast<bool>(local_.go_on); }
 
-  // One shard's range of a model. The work waits once it has all ranges. Ignored if nobody trains here.
+  // Takes one shard's range of a model, and queues the work once all are here. Ignored without clients.
   void add(std::size_t shard, const Frame& model);
   void call_off(ClientId client, Round round);
   bool has_models() const noexcept { return !models_.empty(); }
   bool has_work() const { return has_models() || !answered_.empty() || is_due(); }
-  // When an emulated device's next message is due, or `latest` if that is earlier.
+  // Returns when an emulated device's next message is due, or `latest` if that is earlier.
   Clock::time_point next_due(Clock::time_point latest) const;
   void set_run_time(Seconds seconds) const;
-  // Requires has_work(). Answers come before training that nobody waits for.
+  // Does one piece of work: answers before training that nobody waits for. Requires has_work().
   Outcome work();
 
  private:
@@ -66,7 +66,7 @@ class LocalQueue {
   LocalClients local_;
   ParcelAssembly ranges_;
   std::deque<Request> models_;
-  std::deque<FrameHeader> answered_;  // sync.pull = on_request
+  std::deque<FrameHeader> answered_;  // answered models, for go_on with sync.pull = on_request
 };
 
 }  // namespace gossamer

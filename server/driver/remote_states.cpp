@@ -31,7 +31,7 @@ void RemoteStates::welcome(ClientId client, Round version) {
 
 // Every rank is asked, also one that had no work.
 void RemoteStates::announce(Round version) {
-  // An earlier job may have left files of it, with other ranks.
+  // An earlier job with other ranks may have left files of this version.
   if (!origin_.folder.empty()) remove_checkpoint(origin_.folder, version);
   std::set<Rank> asked;
   for (const ClientId client : connections_.clients()) {

@@ -18,20 +18,20 @@ namespace gossamer {
 class RemoteStates {
  public:
   struct Origin {
-    Round version = 0;     // from which this process goes on
+    Round version = 0;     // the checkpoint that this process resumes from
     std::string folder{};  // empty if none is shared
-    // mpirun starts all ranks together, even if the run is under way before one of them is heard.
+    // True under mpirun, which starts all ranks together, even if one is first heard after the run began.
     bool started_together = false;
-    const ParentLink* parent = nullptr;  // an aggregator has version and folder from there
+    const ParentLink* parent = nullptr;  // an aggregator's source of version and folder
   };
 
-  // All outlive it. `shards` may be null.
+  // All references must outlive this object. `shards` may be null.
   RemoteStates(const Options& options, Transport& transport, RemoteShards* shards, Connections& connections,
                Origin origin);
 
-  // `version`: the coordinator's.
+  // Welcomes a client with the version to resume from. `version` is the coordinator's current one.
   void welcome(ClientId client, Round version);
-  // Sees all that is received during a wait, timeouts too, and returns whether to give up.
+  // A callback for everything received during a wait, timeouts too. Returns whether to give up.
   using Watch = std::function<bool(const Result<Message>&)>;
   // Has every rank save its clients' states, and waits until each has answered or is gone. Returns false if
   // it has given up.
@@ -40,7 +40,7 @@ class RemoteStates {
   bool is_due(Round round) const { return !origin_.folder.empty() && schedule_.due(round); }
   // Has every rank save or keep its clients' states of this version, and does not wait.
   void announce(Round version);
-  // What arrived while save() waited, in order, and then what arrives.
+  // Returns the next message: first those that arrived while save() waited, in order, then new ones.
   Result<Message> receive(Transport::Clock::time_point deadline);
 
  private:

@@ -6,15 +6,15 @@
 #include "core/options.h"
 #include "core/types.h"
 
-// A server does not wait for a client whose key its operator has taken away.
+// A server does not wait for a client whose key the operator has revoked.
 namespace gossamer {
 
-// `gossamer revoke` gives K.pub this name.
+// Returns the name to which `gossamer revoke` renames a client's public key file.
 inline std::filesystem::path revoked_key_file(const std::filesystem::path& clients, ClientId client) {
   return clients / (std::to_string(client) + ".revoked");
 }
 
-// `was_admitted`: if so, a missing key counts too; otherwise it may still come.
+// Returns whether the client's key is revoked. If `was_admitted`, a missing key file counts as revoked too.
 inline bool is_revoked(const Options& options, ClientId client, bool was_admitted) {
   if (options.schema().find("security.clients") == nullptr || options.text("security.clients").empty())
     return false;

@@ -9,7 +9,7 @@
 
 namespace gossamer {
 
-// A run's time by the wall clock, with the time of its earlier processes, and the one pending deadline.
+// A run's wall-clock time, including that of its earlier processes, and its one pending deadline.
 class RunClock {
  public:
   using Clock = std::chrono::steady_clock;
@@ -17,12 +17,12 @@ class RunClock {
   Seconds now() const {
     return paused_ ? offset_ : offset_ + std::chrono::duration<double>(Clock::now() - start_).count();
   }
-  // The time goes on from the latest `at` that was ever given.
+  // Restarts the clock from the largest `at` that was ever given.
   void restart(Seconds at = 0) {
     offset_ = std::max(offset_, at);
     start_ = Clock::now();
   }
-  // The time stands at that of restart() until resume().
+  // Holds the clock at the time of restart() until resume().
   void pause() noexcept { paused_ = true; }
   void resume() {
     if (std::exchange(paused_, false)) restart();
@@ -30,7 +30,7 @@ class RunClock {
 
   void set_deadline(Round round, Seconds at) { deadline_ = {round, at}; }
   void clear_deadline() noexcept { deadline_.reset(); }
-  // Moves a pending deadline to so long from now.
+  // Moves a pending deadline to `length` seconds from now.
   void renew_deadline(Seconds length) {
     if (deadline_) deadline_->second = now() + length;
   }
@@ -39,8 +39,8 @@ class RunClock {
     if (!deadline_ || now() < deadline_->second) return std::nullopt;
     return std::exchange(deadline_, std::nullopt)->first;
   }
-  // The end of a wait of `longest`, or the deadline if that is earlier. A deadline may lie beyond what a
-  // clock counts to.
+  // Returns the time after `longest`, or the deadline if that is earlier. The deadline alone might overflow
+  // the clock.
   Clock::time_point wake(std::chrono::duration<double> longest) const {
     if (deadline_) longest = std::min(longest, std::chrono::duration<double>(deadline_->second - now()));
     return Clock::now() + std::chrono::ceil<Clock::duration>(longest);

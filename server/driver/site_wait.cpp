@@ -33,7 +33,7 @@ std::vector<Event> SiteWait::hear(Event event, const Coordinator& coordinator, S
   } else if (const auto* joined = std::get_if<Joined>(&event)) {
     const ClientId client = joined->client;
     missing_.erase(client);
-    // It is asked again, and shards then drop their parts of its earlier answer.
+    // Drop the client's held events: it is asked again, and shards then drop its earlier answer's parts.
     std::erase_if(held_, [&](const Event& held) { return client_of(held) == client; });
     events.push_back(std::move(event));
     const bool has_enough = here(coordinator) + (coordinator.is_present(client) ? 0 : 1) >= min_size_;

@@ -10,18 +10,18 @@
 
 namespace gossamer {
 
-// cohort.wait_s: stands between a driver and its coordinator. If a client of cohort.wait_for is missing, it
-// holds back that loss and all answers, so that the run stands still. A client that
-// returns in time has only reconnected, as far as coordinator and journal know. No I/O and no clock.
+// Implements cohort.wait_s between a driver and its coordinator. If a client of cohort.wait_for is missing,
+// it holds back that loss and all answers, which pauses the run. To the coordinator and the journal, a client
+// that returns in time has only reconnected. No I/O and no clock.
 class SiteWait {
  public:
   // `can_return`: whether lost clients can be started again, which ranks of mpirun cannot.
   SiteWait(const Options& options, bool can_return);
 
-  // Returns the events that the coordinator of a run that has begun is to hear now, in order.
-  // `is_final`: a client that leaves has said so, or is expelled.
+  // Takes an event of a run that has begun, and returns those to pass to the coordinator now, in order.
+  // `is_final`: the leaving client has announced its departure, or is expelled.
   std::vector<Event> hear(Event event, const Coordinator& coordinator, Seconds now, bool is_final = false);
-  // The same without an event: all that were held back, once the time is over.
+  // Returns all held events once the wait has timed out; otherwise none.
   std::vector<Event> due(Seconds now);
 
   // Ends the wait if the run can go on without the missing clients.
@@ -32,9 +32,9 @@ class SiteWait {
   bool is_final_loss(FailureCode code) const noexcept {
     return code == FailureCode::flood || (only_for_links_ && code == FailureCode::closed);
   }
-  // A missing client is not going to return.
+  // Stops waiting for a missing client that will not return.
   std::vector<Event> give_up(ClientId client);
-  // For people, while is_on().
+  // Returns a log line about the wait. Requires is_on().
   std::string describe(const Children& children) const;
 
  private:
@@ -46,7 +46,7 @@ class SiteWait {
   std::int64_t min_size_;
   std::string wait_for_;
   Seconds until_ = 0;
-  std::map<ClientId, std::string> missing_;  // with the reasons; present for the coordinator
+  std::map<ClientId, std::string> missing_;  // with the reasons; the coordinator thinks them present
   std::vector<Event> held_;
 };
 

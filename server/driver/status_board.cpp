@@ -7,7 +7,7 @@
 namespace gossamer {
 namespace {
 
-// A long run keeps evenly spaced points.
+// Appends a point to a curve. A long curve is thinned to evenly spaced points.
 void add_point(std::vector<std::pair<Round, double>>& points, Round round, std::optional<double> value) {
   if (!value || !std::isfinite(*value)) return;
   constexpr Round kMost = 1000;
@@ -86,7 +86,7 @@ void StatusBoard::called_off(ClientId client, Seconds now) {
   const std::lock_guard lock(mutex_);
   Client& one = status_.clients[client];
   ++one.late;
-  if (now >= one.asked_at) one.state = State::slow;  // otherwise it is still away
+  if (now >= one.asked_at) one.state = State::slow;  // otherwise the device is still away
 }
 
 void StatusBoard::name_straggler(std::string name) {

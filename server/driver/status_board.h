@@ -15,10 +15,10 @@
 
 namespace gossamer {
 
-// What a running server shows of itself: written by the thread that drives the run, read by any other.
+// The live status of a running server: written by the thread that drives the run, read by any other.
 class StatusBoard {
  public:
-  // As a client states them; 0: not told.
+  // A client's resources as it states them; 0: not stated.
   struct Capabilities {
     double examples = 0, processors = 0;
     std::uint64_t memory_bytes = 0;
@@ -28,37 +28,37 @@ class StatusBoard {
     std::uint64_t bytes;
     std::int64_t samples;  // 0: no training, or a private run
   };
-  // Of a client that is here. slow: its last work was called off, or has taken twice the median or more.
+  // A connected client's state. slow: its last work was cancelled, or took twice the median or more.
   enum class State : std::uint8_t { fine, slow, dropped, away };
   struct Client {
     bool is_here = false;
-    std::int64_t updates = 0;  // taken in
+    std::int64_t updates = 0;  // the number of updates received
     std::int64_t refused = 0;
-    Round last_round = 0;  // that it has answered
+    Round last_round = 0;  // the last round that the client answered
     std::uint64_t bytes_up = 0;
-    std::string last_word;  // why it left, or why an update was refused
+    std::string last_word;  // why the client left, or why an update was refused
     Capabilities capabilities;
     Seconds asked_at = 0;
     double samples_per_s = 0;  // from the last model to its update, transfers included; 0: not known
     State state = State::fine;
-    std::int64_t dropouts = 0, late = 0;  // work that it gave up, and work that was called off
+    std::int64_t dropouts = 0, late = 0;  // rounds that the client gave up; rounds that were cancelled
     Seconds last_work_s = 0;
   };
   struct Status {
     std::int64_t population = 0;
-    Round rounds = 0;  // as configured
+    Round rounds = 0;  // run.rounds
     std::optional<RoundMetrics> last;
     std::uint64_t bytes_up = 0, bytes_down = 0;
     std::int64_t dropped_frames = 0;
-    std::vector<std::pair<Round, double>> accuracy;  // some of the evaluations, among them first and last
-    std::map<ClientId, Client> clients;              // that have ever been here
-    Measures measures{};                             // of the last evaluation
-    std::vector<std::pair<Round, double>> test_loss{}, train_loss{};  // like `accuracy`
-    TimeSpent seconds{};                                              // of all rounds
-    std::optional<double> epsilon{};                                  // with that of the open round
+    std::vector<std::pair<Round, double>> accuracy;  // a sample of the evaluations, with the first and last
+    std::map<ClientId, Client> clients;              // all clients that have ever connected
+    Measures measures{};                             // the last evaluation's metrics
+    std::vector<std::pair<Round, double>> test_loss{}, train_loss{};  // sampled like `accuracy`
+    TimeSpent seconds{};                                              // summed over all rounds
+    std::optional<double> epsilon{};                                  // including the open round
     std::string straggler{};                                          // "client 7"; mostly empty
     FollowedMetric metric{};
-    std::vector<std::pair<Round, double>> followed{};  // like `accuracy`
+    std::vector<std::pair<Round, double>> followed{};  // the values of `metric`, sampled like `accuracy`
   };
 
   StatusBoard(std::int64_t population, Round rounds) {
@@ -66,7 +66,7 @@ class StatusBoard {
     status_.rounds = rounds;
   }
 
-  // Both before the first round. `absence`: for how long an emulated device is away at a time of the run.
+  // Call both before the first round. `absence` returns how long an emulated device is away at a given time.
   void follow(FollowedMetric metric) { status_.metric = std::move(metric); }
   void expect_absence(std::function<Seconds(ClientId, Seconds)> absence) { absence_ = std::move(absence); }
 
@@ -88,7 +88,7 @@ class StatusBoard {
   mutable std::mutex mutex_;
   Status status_;
   std::function<Seconds(ClientId, Seconds)> absence_;
-  std::optional<std::chrono::steady_clock::time_point> origin_;  // of the run's clock
+  std::optional<std::chrono::steady_clock::time_point> origin_;  // when the run's clock was 0
 };
 
 }  // namespace gossamer

@@ -20,8 +20,8 @@
 
 namespace gossamer {
 
-// One update's part of the file. The file does not shrink during a run, since writing over its pages is much
-// faster than getting new ones.
+// One update's slot in the file. The file does not shrink during a run, since overwriting its pages is much
+// faster than allocating new ones.
 class UpdateStore::Slot final : public NormedSource {
  public:
   Slot(std::shared_ptr<UpdateStore> store, std::size_t index, const FrameHeader& header)
@@ -48,7 +48,7 @@ class UpdateStore::Slot final : public NormedSource {
     return normed_ == size_ && failure_.empty() ? std::optional(norm_.result()) : std::nullopt;
   }
 
-  // The transport's thread has to go on after a failure, to tell the clients.
+  // Writes a piece, and only records a failure: the transport's thread must go on, to tell the clients.
   void write(std::size_t offset, std::span<const std::byte> piece) {
     if (!failure_.empty()) return;
     if (store_->takes_norms_) add_to_norm(offset, piece);
@@ -68,7 +68,7 @@ class UpdateStore::Slot final : public NormedSource {
  private:
   std::uint64_t begin() const { return index_ * store_->slot_bytes(); }
 
-  // With the bits of a norm that is taken range by range.
+  // Adds a piece to the running norm, with the same bits as a norm computed range by range.
   void add_to_norm(std::size_t offset, std::span<const std::byte> piece) {
     if (offset != normed_ || offset % kPieceBytes != 0 || piece.size() % sizeof(float) != 0) return;
     std::array<float, 1024> aligned;
@@ -100,7 +100,7 @@ class UpdateStore::Slot final : public NormedSource {
   std::array<unsigned char, crypto_stream_chacha20_KEYBYTES> key_{};
   std::string failure_;
   RunningNorm norm_;
-  std::size_t normed_ = 0;  // bytes
+  std::size_t normed_ = 0;  // the bytes that norm_ covers
 };
 
 class UpdateStore::SlotPlace final : public PayloadPlace {
@@ -165,7 +165,7 @@ Spill UpdateStore::spill() {
   };
 }
 
-// Null if there is no room. The bytes count, and `owner` lives, as long as the result does.
+// Returns a handle that keeps `bytes` reserved and `owner` alive; null if there is no room.
 std::shared_ptr<const void> UpdateStore::reserve_memory(std::uint64_t bytes,
                                                         std::shared_ptr<const void> owner) {
   {

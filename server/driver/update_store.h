@@ -19,7 +19,7 @@ class UpdateStore : public std::enable_shared_from_this<UpdateStore> {
  public:
   struct Settings {
     std::uint64_t max_payload_bytes = 0;
-    bool encrypts = false;  // each update with a key that only this process's memory has
+    bool encrypts = false;  // encrypts each update with a key that exists only in this process's memory
     std::uint64_t memory_bytes = std::uint64_t{32} << 20U;
   };
   // Until use_folder() is called, the file goes into $TMPDIR, or else /var/tmp.
@@ -47,13 +47,13 @@ class UpdateStore : public std::enable_shared_from_this<UpdateStore> {
 
   const Settings settings_;
   const std::shared_ptr<SpareBuffer> spare_ = std::make_shared<SpareBuffer>();
-  std::atomic<bool> takes_norms_ = false;  // once one has been asked for
+  std::atomic<bool> takes_norms_ = false;  // true once any norm has been requested
   std::mutex mutex_;                       // guards what follows
   std::filesystem::path folder_;
   std::uint64_t in_memory_ = 0;
   std::optional<ScratchFile> file_;
-  bool has_tried_ = false;      // to make the file
-  std::vector<bool> is_taken_;  // by slot
+  bool has_tried_ = false;      // whether creating the file was attempted
+  std::vector<bool> is_taken_;  // whether each slot of the file is in use
 };
 
 }  // namespace gossamer

@@ -6,10 +6,10 @@
 
 namespace gossamer {
 
-// Bytes whose Euclidean norm as floats was taken while they arrived, which saves reading them for it.
+// A ByteSource of floats whose Euclidean norm was computed on arrival, which saves reading them again.
 class NormedSource : public ByteSource {
  public:
-  // Not set if it was not taken, or if the bytes cannot be read.
+  // Returns the norm; nothing if it was not computed, or if the bytes cannot be read.
   virtual std::optional<double> norm() const = 0;
 };
 

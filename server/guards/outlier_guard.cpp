@@ -34,11 +34,11 @@ void OutlierGuard::note(double norm, double steps) {
 
 bool OutlierGuard::is_safe(double norm) {
   if (expected_ < kFewest || norm <= factor_ * least_) return true;
-  // As if all that are missing came with a norm of 0. Not for each update anew, where there are many.
+  // Assume that all missing updates have norm 0. In a large round, recompute only now and then.
   const std::size_t missing = expected_ - std::min(expected_, norms_.size());
   const std::size_t middle = (expected_ - 1) / 2;
-  // Half of a large round is too much to keep. There the lower quarter of those that are here speaks for the
-  // rest.
+  // Holding half of a large round takes too much memory. There the lower quartile of the norms so far stands
+  // in for the median.
   const bool samples = expected_ >= kMany && norms_.size() >= kSample;
   if ((middle < missing && !samples) || norms_.size() < seen_ + 1 + seen_ / 8) return false;
   seen_ = norms_.size();

@@ -9,27 +9,27 @@
 
 namespace gossamer {
 
-// Tells updates that are far too large from the others of their round: by `factor` times the median of the
-// round's norms (the lower one of two). Below three updates nobody is far from the others.
+// Detects updates whose norm exceeds `factor` times the median norm of their round (the lower median for an
+// even count). With fewer than three updates there are no outliers.
 class OutlierGuard {
  public:
   explicit OutlierGuard(double factor) : factor_(factor) {}
 
-  // A round with updates of so many clients, at most.
+  // Begins a round with at most `expected` updates.
   void begin(std::size_t expected);
-  // Whether norms matter in this round.
+  // Returns whether this round has enough updates for their norms to be compared.
   bool compares() const noexcept { return expected_ >= kFewest; }
-  // An update came in.
+  // Records the norm of an update.
   void note(double norm) { note(norm, 1); }
-  // The same, with the local steps that its client claims.
+  // Records the norm of an update, with the local steps that its client claims.
   void note(double norm, double steps);
-  // Whether an update of this norm counts, whatever is still to come: so that it need not be kept until then.
-  // In rounds of kMany clients and more: unless most of the others turn out to be far smaller than the first.
+  // Returns whether an update of this norm counts whatever else arrives, so it need not be held back. With
+  // kMany clients or more this is an estimate, wrong only if most later norms are far below the first ones.
   bool is_safe(double norm);
-  // Whether one of this norm is refused, once nothing more is to come.
+  // Returns whether an update of this norm is refused. Call once all updates have arrived.
   bool is_outlier(double norm) const;
-  // How many times longer than others an update of so many steps may be: its steps over the round's median.
-  // At least 1, and at most the factor, since nobody can check the claim.
+  // Returns how many times longer than others an update of `steps` steps may be: `steps` over the round's
+  // median. At least 1, and at most the factor, since nobody can check the claim.
   double allowance(double steps) const;
   double median() const;
 
@@ -41,15 +41,14 @@ class OutlierGuard {
   std::vector<double> norms_;
   std::vector<double> steps_;
   mutable std::optional<double> median_steps_;
-  double least_ = 0;      // that the median can come to
-  std::size_t seen_ = 0;  // norms when that was found out
+  double least_ = 0;      // the lowest value that the median can still reach
+  std::size_t seen_ = 0;  // the number of norms when least_ was computed
   mutable std::optional<double> median_;
 };
 
-// server.outlier_factor; 0 where it is off, and in private runs: whom it refuses would tell of single
-// updates.
+// Returns server.outlier_factor (0: off), or 0 in private runs: a refusal would leak about single updates.
 double outlier_factor(const Options& options);
-// The size of a batch if clients with more examples make more steps in a round; otherwise 0.
+// Returns the batch size if clients with more examples take more steps per round; otherwise 0.
 std::int64_t examples_per_step(const Options& options);
 
 }  // namespace gossamer

@@ -50,11 +50,11 @@ enum class Kind : std::uint32_t {
 struct Head {
   Kind kind = Kind::begin;
   std::uint32_t text_bytes = 0;     // a reason, metrics, a key, orders, or the header of an update's frame
-  std::uint64_t payload_bytes = 0;  // of that frame, whose header has its checksum
+  std::uint64_t payload_bytes = 0;  // the payload of an update's frame, whose header has its checksum
   double now = 0;
   std::int64_t client = 0;  // committed: the mark of the model; ledger_origin: the origin
   std::int64_t round = 0;
-  std::uint64_t checksum = 0;  // of this, being 0, and the text
+  std::uint64_t checksum = 0;  // covers this head, with this field 0, and the text
 };
 static_assert(std::is_trivially_copyable_v<Head> && sizeof(Head) == 48);
 
@@ -72,7 +72,7 @@ std::uint64_t checksum_of(Head head, std::string_view text) {
   return gossamer::checksum_of(std::string(text_of(head)).append(text));
 }
 
-// Returns how many bytes it took.
+// Appends an entry, and returns its size in bytes.
 std::uint64_t write(AppendFile& file, Head head, std::string_view text, const SharedBytes& payload = {}) {
   head.text_bytes = static_cast<std::uint32_t>(text.size());
   head.payload_bytes = payload.size();
@@ -104,7 +104,7 @@ std::uint64_t write(AppendFile& file, const Event& event, Seconds now) {
   return signal(Kind::begin, 0);
 }
 
-// The text of the entry at `offset`, whose head is filled in. Not set if the entry is not whole.
+// Reads the entry at `offset` into `head`, and returns its text; nothing if the entry is incomplete.
 std::optional<ByteBuffer> read_entry_text(const InputFile& file, std::uint64_t offset, Head& head) {
   const std::uint64_t left = file.size() - offset;
   if (left < sizeof head) return std::nullopt;
@@ -117,7 +117,7 @@ std::optional<ByteBuffer> read_entry_text(const InputFile& file, std::uint64_t o
   return bytes;
 }
 
-// An update stays in the journal while it waits for the rest of its round.
+// An update's payload that is read from the journal on demand, while it waits for the rest of its round.
 class JournaledPayload final : public ByteSource {
  public:
   JournaledPayload(std::shared_ptr<const InputFile> file, std::uint64_t offset, const FrameHeader& header)
@@ -134,7 +134,7 @@ class JournaledPayload final : public ByteSource {
   std::uint64_t offset_, size_, sum_;
 };
 
-// The next event; not set if it cannot be what a journal has. Records of orders before it go to `records`.
+// Returns the next event, or nothing if it is invalid. Records of orders before it go to `records`.
 std::optional<Journal::Entry> read(const std::shared_ptr<const InputFile>& shared, std::uint64_t& offset,
                                    bool leaves_updates, std::vector<std::string>* records = nullptr) {
   const InputFile& file = *shared;
@@ -199,13 +199,13 @@ std::optional<Journal::Entry> read(const std::shared_ptr<const InputFile>& share
   return entry;
 }
 
-// The digest does not cover the number of shards, but the length of a first range depends on it.
+// Includes the number of shards, which the digest does not cover but the first range's length depends on.
 FileHead file_head(std::uint64_t run, std::int64_t shards, Round version = 0) {
   if (shards == 1) return {.run = run, .version = version};
   return {.format = kFormatWithOrders, .run = run + static_cast<std::uint64_t>(shards), .version = version};
 }
 
-// The round of its checkpoint; not set if the file is no journal of this run.
+// Returns the round of the journal's checkpoint; nothing if the file is not a journal of this run.
 std::optional<Round> checkpoint_of(const InputFile& file, const FileHead& wanted) {
   FileHead head;
   if (file.size() < sizeof head) return std::nullopt;
@@ -222,7 +222,7 @@ std::optional<std::uint64_t> ledger_origin_of(const InputFile& file) {
   return static_cast<std::uint64_t>(head.client);
 }
 
-// What clients sent is nobody else's business.
+// Creates a file that only its owner can read, since it holds the clients' updates.
 AppendFile private_file(const std::filesystem::path& path) {
   std::error_code error;
   std::filesystem::remove(path, error);
@@ -241,7 +241,7 @@ Journal::Journal(std::filesystem::path path, std::uint64_t run, Round version,
     old_ = std::make_shared<const InputFile>(path_);
     const auto checkpoint = checkpoint_of(*old_, file_head(run_, shards_));
     const auto origin = ledger_origin_of(*old_);
-    // An older one is left by a process that died right after a checkpoint.
+    // A journal of an older checkpoint is left by a process that died right after saving a new one.
     if (checkpoint && *checkpoint <= version && origin.has_value() == ledger_bytes.has_value()) {
       ledger_origin_ = origin;
       end_ = first_entry();
@@ -258,7 +258,7 @@ Journal::Journal(std::filesystem::path path, std::uint64_t run, Round version,
 
 std::uint64_t Journal::first_entry() const { return sizeof(FileHead) + (ledger_origin_ ? sizeof(Head) : 0); }
 
-// Without them the server would wait for all of data.clients, of which some may be gone for good.
+// Keeps an old journal's clients, or the server would wait for all of data.clients, even those gone for good.
 void Journal::carry_clients_over() {
   std::set<ClientId> clients;
   Seconds now = 0;
@@ -358,7 +358,7 @@ void Journal::end() {
   if (error) throw RunError("cannot delete " + path_.string() + ": " + error.message());
 }
 
-// Under a temporary name, so that there is a whole journal at any moment.
+// Starts a new file under a temporary name, so that a complete journal exists at every moment.
 void Journal::begin(Round version) {
   const std::filesystem::path temporary = temporary_path(path_);
   AppendFile file = private_file(temporary);

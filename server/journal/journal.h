@@ -16,60 +16,60 @@
 
 namespace gossamer {
 
-// What a coordinator has been told since its last checkpoint, written before it is told. With both, a server
-// that was killed goes on where it stood (replay.h). One file that only its owner can read; its format is in
-// docs/stored_data.md. Not thread-safe. Throws RunError, with path and reason, if it cannot be written.
+// A write-ahead log of a coordinator's events since its last checkpoint. With both, a killed server resumes
+// where it stopped (replay.h). One file that only its owner can read; its format is in docs/stored_data.md.
+// Not thread-safe. Throws RunError, with path and reason, if it cannot be written.
 class Journal {
  public:
   struct Entry {
     Event event;
     Seconds now;
-    std::uint64_t wire_bytes = 0;         // of an update
-    std::optional<RoundMetrics> metrics;  // of a Committed
+    std::uint64_t wire_bytes = 0;         // the size of an update's frame
+    std::optional<RoundMetrics> metrics;  // set for a Committed event
     std::uint64_t model_mark = 0;         // mark_of() the committed model; 0: not known
   };
 
-  // Goes on with the file at `path` if it belongs to the configuration `run` and to the checkpoint of
-  // `version` (0: there is no checkpoint yet), keeps only its clients if it belongs to an earlier checkpoint,
-  // and otherwise begins it anew. `ledger_bytes`: RunKeeper::ledger_bytes().
-  // `shards`: above 1, updates have their first range only, and the journal has records of orders.
+  // Continues the file at `path` if it belongs to the configuration `run` and to the checkpoint of `version`
+  // (0: no checkpoint yet). Keeps only its clients if it belongs to an earlier checkpoint, and otherwise
+  // starts a new file. `ledger_bytes` is RunKeeper::ledger_bytes(). With more than one of `shards`, updates
+  // have their first range only, and the journal has records of orders.
   Journal(std::filesystem::path path, std::uint64_t run, Round version,
           std::optional<std::uint64_t> ledger_bytes = std::nullopt, std::int64_t shards = 1);
 
-  // The records of an earlier process (order_log.h), which next() skips.
+  // An earlier process's records of shard orders (order_log.h), which next() skips.
   struct Orders {
     std::vector<std::string> records;
-    std::int64_t events = 0;   // that next() will return
-    std::int64_t covered = 0;  // the first ones, which lie before the last record
+    std::int64_t events = 0;   // the number of events that next() will return
+    std::int64_t covered = 0;  // how many of those events precede the last record
   };
-  // Both before next(). After discard() the journal is empty.
+  // orders() reads the records, and discard() empties the journal. Call both only before next().
   Orders orders() const;
   void discard();
   void add_orders(std::string_view record);
   bool has_whole_updates() const noexcept { return shards_ == 1; }
 
-  // privacy.placement = central: the ledger's length when the run last started without a journal. No round
-  // has been released twice since. Otherwise not set.
+  // Returns the privacy ledger's length when the run last started without a journal; no round has been
+  // released twice since. Set only with privacy.placement = central.
   std::optional<std::uint64_t> ledger_origin() const noexcept { return ledger_origin_; }
 
-  // The entries of an earlier process, one by one, to be read to the end before anything is added. One that
-  // is not whole is the end: its process died over it.
+  // Returns an earlier process's next entry. Read them all before adding any. An incomplete entry, left by a
+  // crash, ends the journal.
   std::optional<Entry> next();
-  // From now on next() leaves long updates in the file (core/byte_source.h).
+  // Makes next() leave long updates in the file instead of loading them (core/byte_source.h).
   void leave_updates_on_disk() noexcept { leaves_updates_ = true; }
 
   void add(const Event& event, Seconds now);
-  // A round is over. `roll`: Coordinator::roll_call().
+  // Records the end of a round. `roll` is Coordinator::roll_call().
   void committed(const RoundMetrics& metrics, std::vector<Event> roll, Seconds now,
                  std::uint64_t model_mark = 0);
-  // The same for the Committed that next() has just returned; writes nothing.
+  // Like committed(), for the Committed that next() has just returned; writes nothing.
   void passed(Round round, std::vector<Event> roll, Seconds now);
-  // There is a checkpoint of `version`, so what came before is forgotten. Before committed() of that round or
-  // any time after it.
+  // Drops the entries that the checkpoint of `version` covers. May be called before committed() of that
+  // round, or any time after it.
   void rest_on(Round version);
-  // Returns when all of it is on disk.
+  // Blocks until all entries are on disk.
   void sync() { file_->sync(); }
-  // The run is over, and nothing of it is to be done again. Deletes the file; only rest_on() may follow.
+  // Deletes the file, since the run is over and is not to be replayed. Only rest_on() may follow.
   void end();
 
  private:
@@ -81,23 +81,23 @@ class Journal {
   std::filesystem::path path_;
   std::uint64_t run_;
   std::int64_t shards_;
-  Round version_;  // of the checkpoint
+  Round version_;  // the checkpoint that the entries follow
   bool leaves_updates_ = false;
-  std::shared_ptr<const InputFile> old_;  // until it has been read
-  std::optional<AppendFile> file_;        // from then on
-  std::uint64_t end_ = 0;                 // of the entries that are whole
-  Round committed_ = 0;                   // the last round that committed() was told of
+  std::shared_ptr<const InputFile> old_;  // the earlier process's file, until it has been read
+  std::optional<AppendFile> file_;        // open once old_ has been read
+  std::uint64_t end_ = 0;                 // the offset after the last complete entry
+  Round committed_ = 0;                   // the last round passed to committed()
   std::vector<Event> roll_;
   Seconds roll_time_ = 0;
-  Round saved_ = 0;  // the last round that rest_on() was told of
+  Round saved_ = 0;  // the last round passed to rest_on()
   bool ended_ = false;
-  std::uint64_t tail_ = 0;  // where the entries after it begin
+  std::uint64_t tail_ = 0;  // the offset of the entries after round committed_
   std::optional<std::uint64_t> ledger_origin_;
-  std::optional<Keyed> key_;  // the last one
+  std::optional<Keyed> key_;  // the last Keyed event
 };
 
-// Whether a server with this configuration has one. The server of peers sees no updates, and shards without
-// copies end with shard 0.
+// Returns whether a server with this configuration keeps a journal. The server of peers sees no updates, and
+// shards without replicas end with shard 0.
 bool keeps_journal(const Options& options);
 
 }  // namespace gossamer

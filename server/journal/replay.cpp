@@ -24,7 +24,7 @@ std::uint64_t wire_bytes(const SendModel& send) {
                   "; delete it to go on from the last checkpoint");
 }
 
-// Another processor or another version of the program may round otherwise.
+// Returns whether the replay gave the journaled model. Another CPU or program version may round differently.
 bool is_same_model(const Journal::Entry& entry, const Journal& journal, const Coordinator& coordinator,
                    const RunKeeper& keeper) {
   if (entry.model_mark == 0 || entry.model_mark == mark_of(coordinator.model()->values)) return true;
@@ -35,7 +35,7 @@ bool is_same_model(const Journal::Entry& entry, const Journal& journal, const Co
   return false;
 }
 
-// A coordinator begins by itself once everybody has joined.
+// Returns whether the event starts the run: a Begin, or the last client's Joined. Updates `lobby`.
 bool begins_run(const Event& event, const Coordinator& coordinator, std::set<ClientId>& lobby) {
   if (const auto* joined = std::get_if<Joined>(&event)) lobby.insert(joined->client);
   if (const auto* left = std::get_if<Left>(&event)) lobby.erase(left->client);
@@ -49,7 +49,7 @@ Replayed replay(Journal& journal, Coordinator& coordinator, RunKeeper& keeper) {
   std::optional<Round> open;  // a round whose record comes next
   std::set<ClientId> lobby;
   bool same_models = true;
-  std::optional<SendModel> unanswered;  // by the second server
+  std::optional<SendModel> unanswered;  // a question that the second server has not answered
   while (const auto entry = journal.next()) {
     result.now = entry->now;
     if (entry->metrics) {

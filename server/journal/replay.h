@@ -9,16 +9,16 @@
 
 namespace gossamer {
 
-// Where a coordinator stands after its journal.
+// The state of a run after its journal was replayed.
 struct Replayed {
-  Seconds now = 0;     // when it was last told something
+  Seconds now = 0;     // the time of the last event
   bool begun = false;  // a round is under way
   std::optional<std::pair<Round, Seconds>> deadline;
-  Actions left;  // what the driver has still to do
+  Actions left;  // actions that the driver has yet to carry out
 };
 
-// Tells a coordinator, which stands at its checkpoint, all that has happened since. Models are not sent
-// again: clients get theirs when they come back. Throws FileError if the journal does not fit.
+// Replays the journal's events to a coordinator restored from its checkpoint. Does not send models again:
+// clients get theirs when they reconnect. Throws FileError if the journal does not fit.
 Replayed replay(Journal& journal, Coordinator& coordinator, RunKeeper& keeper);
 
 }  // namespace gossamer

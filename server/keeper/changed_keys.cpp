@@ -18,7 +18,7 @@ struct ChangedKey {
   std::string key, now, before;
 };
 
-// Empty if the file cannot be read.
+// Returns the settings that differ from a stored config.ini; none if the file cannot be read.
 std::vector<ChangedKey> keys_changed_since(const Options& options, const std::filesystem::path& file) {
   std::vector<ChangedKey> changed;
   try {
@@ -33,7 +33,7 @@ std::vector<ChangedKey> keys_changed_since(const Options& options, const std::fi
         continue;
       }
       const OptionSpec& spec = *options.schema().find(entry.key);
-      // A file lacks the keys of other methods, and those that are newer than it.
+      // A stored file lacks the settings of other methods, and settings that are newer than it.
       if (!is_in_digest(spec) || (found == stored.end() && !options.changed(entry.key))) continue;
       earlier.set(entry.key, found == stored.end() ? spec.default_value : found->second);
       if (earlier.raw(entry.key) != entry.value)

@@ -7,8 +7,8 @@
 
 namespace gossamer {
 
-// The message for a run whose checkpoint has another digest than `options`. It names the keys that differ
-// from the folder's config.ini.
+// Returns the error for a checkpoint whose digest differs from that of `options`. It names the settings that
+// differ from the folder's config.ini.
 std::string refusal_to_resume(const Options& options, const RunFolder& folder);
 
 }  // namespace gossamer

@@ -11,7 +11,7 @@
 namespace gossamer {
 namespace {
 
-// Rounded up to two decimals.
+// Returns the epsilon of all planned repeats of the run, rounded up to two decimals.
 double epsilon_of_repeats(const Options& options, const PrivacyPlan& plan) {
   const MakeAccountant make = make_accountants(options);
   PrivacyEvent event = plan.event();
@@ -32,7 +32,7 @@ std::string limit_of_repeats(const Options& options, const PrivacyPlan& plan) {
   return line + "; all together are planned to spend " + shortest(epsilon_of_repeats(options, plan));
 }
 
-// Empty for an unknown name.
+// Returns the explanation of a name in privacy.not_covered; empty for an unknown name.
 std::string limit_named(const std::string& name, const Options& options, const PrivacyPlan& plan) {
   const auto chosen = [&](const std::string& key) { return key + " = " + options.raw(key) + ": "; };
   if (name == "categories")

@@ -78,7 +78,7 @@ void LineSearch::hear(const PooledLoss& there) {
   }
 }
 
-// No client accepts a model that is not finite.
+// Sets point_ to the next trial, shortening the step until it is finite: clients accept no other model.
 void LineSearch::propose() {
   const auto trial = std::make_shared<Parameters>(*model_);
   point_ = trial;
@@ -95,7 +95,7 @@ void LineSearch::propose() {
 }
 
 void LineSearch::move_to(const PooledLoss& there) {
-  // The step as rounded to floats is the one that has changed the gradient.
+  // Use the step as rounded to floats, since that step has changed the gradient.
   std::vector<double> step(parameters_), change(parameters_);
   for (std::size_t i = 0; i < parameters_; ++i) {
     step[i] = static_cast<double>(point_->values[i]) - static_cast<double>(model_->values[i]);
@@ -105,7 +105,7 @@ void LineSearch::move_to(const PooledLoss& there) {
   conclude(there);
 }
 
-// No step along the line is acceptable. The next round tries steepest descent, unless this one did.
+// Keeps the model if no step is acceptable. The next round tries steepest descent, unless this one did.
 void LineSearch::stay() {
   if (!directions_.remembers()) record_.end = SearchEnd::stalled;
   directions_.forget();
@@ -113,7 +113,7 @@ void LineSearch::stay() {
   conclude(origin_);
 }
 
-// `result`: at the round's new model.
+// Ends the round and checks for convergence. `result` is the pooled loss at the round's new model.
 void LineSearch::conclude(const PooledLoss& result) {
   steps_.reset();
   model_ = nullptr;
@@ -142,7 +142,7 @@ void LineSearch::restore(const CheckpointReader& reader) {
 }
 
 std::size_t LineSearch::most_saved_bytes(const Options& options, std::size_t parameters) {
-  constexpr std::size_t kSectionBytes = 256;  // for its name and padding, or all of the record
+  constexpr std::size_t kSectionBytes = 256;  // a section's name and padding, or the whole Record
   return kSectionBytes + 2 * directions_of(options).memory() * (parameters * sizeof(double) + kSectionBytes);
 }
 

@@ -27,11 +27,11 @@ struct PooledLoss {
   double gradient_max() const;
 };
 
-// When a run of lbfgs or conjugate_gradient is over, and what people are told of it.
+// The stopping rule of lbfgs and conjugate_gradient, and its messages for the user.
 struct SearchGoal {
   explicit SearchGoal(const Options& options);
 
-  // Empty unless the run ends with this round.
+  // Returns the message for the end of the run; empty unless the run ends with this round.
   std::string note(SearchEnd end, double gradient_max, std::int64_t clients, Round round) const;
   std::string account(const char* state, double gradient_max, std::int64_t clients) const;
 
@@ -41,42 +41,42 @@ struct SearchGoal {
   std::int64_t population;
 };
 
-// The rounds of lbfgs or conjugate_gradient, for a server and for peers: it names points, and its owner finds
-// the pooled loss there. The same losses give the same bits.
+// The rounds of lbfgs or conjugate_gradient, for a server and for peers. It proposes trial points, and its
+// owner supplies the pooled loss at each. The same losses give the same bits.
 class LineSearch {
  public:
   static constexpr std::int64_t kMostInterruptions = 10;
 
   LineSearch(const Options& options, std::size_t parameters);
 
-  // Begins a round. `origin`: at the model, of these clients.
+  // Begins a round. `origin` is the pooled loss of `clients` at `model`.
   void begin(std::shared_ptr<const Parameters> model, PooledLoss origin, std::span<const ClientId> clients);
-  // If true, point() is a trial and hear() follows. Otherwise it is the round's new model.
+  // Returns true if point() is a trial that awaits hear(), and false if it is the round's new model.
   bool is_open() const noexcept { return steps_.has_value(); }
   const std::shared_ptr<const Parameters>& point() const noexcept { return point_; }
-  // A loss that is not finite means that the step was too long, and needs no gradient.
+  // Takes the pooled loss at point(). A non-finite loss means too long a step, and needs no gradient.
   void hear(const PooledLoss& there);
   // Counts a round that is dropped. Returns whether that makes kMostInterruptions in a row.
   bool interrupt() { return ++record_.interruptions >= kMostInterruptions; }
 
   const SearchGoal& goal() const noexcept { return goal_; }
   SearchEnd end() const noexcept { return record_.end; }
-  // At the newest model.
+  // Returns the largest absolute gradient component at the newest model.
   double gradient_max() const noexcept { return gradient_max_; }
 
-  // The writer gets views. Inside a round it saves the state that the round began with.
+  // Saves the state as views, not copies. Inside a round, saves the state that the round began with.
   void save(CheckpointWriter& writer) const;
   // Throws FileError if the checkpoint does not fit.
   void restore(const CheckpointReader& reader);
-  // A bound on a checkpoint that has nothing else.
+  // Returns an upper bound on the size of a checkpoint that holds only this search.
   static std::size_t most_saved_bytes(const Options& options, std::size_t parameters);
 
  private:
   struct Record {
-    std::uint64_t clients = 0;  // a checksum of those to whom the next three belong
+    std::uint64_t clients = 0;  // a checksum of the clients that the next three fields refer to
     double least_loss = PooledLoss::kBeyondFloats, least_gradient = PooledLoss::kBeyondFloats;
-    std::int64_t idle_rounds = 0;    // since either was lowered
-    std::int64_t interruptions = 0;  // rounds in a row
+    std::int64_t idle_rounds = 0;    // rounds since least_loss or least_gradient was lowered
+    std::int64_t interruptions = 0;  // dropped rounds in a row
     SearchEnd end = SearchEnd::none;
   };
 
@@ -91,7 +91,7 @@ class LineSearch {
   Record record_;
   double gradient_max_ = 0;
 
-  // The open round.
+  // The state of the open round.
   std::shared_ptr<const Parameters> model_, point_;
   std::vector<ClientId> clients_;
   PooledLoss origin_;

@@ -51,7 +51,7 @@ SearchLine SearchDirections::line(std::span<const double> gradient) const {
   return descends ? line : steepest;
 }
 
-// The two-loop recursion.
+// The two-loop recursion of L-BFGS.
 void SearchDirections::apply_inverse_hessian(std::span<double> vector) const {
   std::vector<double> shares(pairs_.size());
   for (std::size_t i = pairs_.size(); i-- > 0;) {

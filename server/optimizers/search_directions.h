@@ -11,10 +11,10 @@ namespace gossamer {
 
 double inner_product(std::span<const double> a, std::span<const double> b) noexcept;
 
-// A direction of descent, and the terms of a StepSearch along it.
+// A descent direction, with the arguments for a StepSearch along it.
 struct SearchLine {
   std::vector<double> direction;
-  double slope = 0;  // the loss's along it: negative, unless the gradient is 0
+  double slope = 0;  // the loss's directional derivative: negative, unless the gradient is 0
   double first_step = 1;
   double flatness = 0;
 };
@@ -29,24 +29,24 @@ class SearchDirections {
   // coefficient is negative.
   static SearchDirections conjugate_gradient() { return {true, 1}; }
 
-  // Steepest descent if nothing is remembered, or if the method's direction does not descend.
+  // Returns the next direction: steepest descent if the memory is empty, or the method's does not descend.
   SearchLine line(std::span<const double> gradient) const;
-  // A step was taken, and has changed the gradient by `change`. One without positive curvature clears the
+  // Records a step and the resulting change of the gradient. A pair without positive curvature clears the
   // memory.
   void remember(std::vector<double> step, std::vector<double> change);
   void forget() noexcept { pairs_.clear(); }
   std::size_t memory() const noexcept { return memory_; }
   bool remembers() const noexcept { return !pairs_.empty(); }
 
-  // The writer gets views of the memory.
+  // Saves the memory as views, not copies.
   void save(CheckpointWriter& writer) const;
-  // Throws FileError unless the vectors have `size` elements.
+  // Loads the memory. Throws FileError unless the vectors have `size` elements.
   void restore(const CheckpointReader& reader, std::size_t size);
 
  private:
   struct Pair {
     std::vector<double> step, change;
-    double curvature;  // their inner product
+    double curvature;  // the inner product of step and change
   };
 
   SearchDirections(bool conjugate, std::size_t memory) : conjugate_(conjugate), memory_(memory) {}

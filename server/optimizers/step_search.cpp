@@ -9,12 +9,12 @@ namespace {
 constexpr double kLeastDecrease = 1e-4;  // as a share of the decrease that the first slope promises
 constexpr double kLossRounding = 1e-6;   // relative; some units in the last place of a float32
 
-// The step at which the line through both slopes is 0.
+// Returns the step at which the line through both slopes is 0.
 double secant_step(const LinePoint& a, const LinePoint& b) {
   return a.step - a.slope * (b.step - a.step) / (b.slope - a.slope);
 }
 
-// The minimum of the cubic through both losses and slopes; NaN if it has none. Requires a.step < b.step.
+// Returns the minimum of the cubic through both losses and slopes; NaN if none. Requires a.step < b.step.
 double cubic_step(const LinePoint& a, const LinePoint& b) {
   const double d1 = a.slope + b.slope - 3 * (b.loss - a.loss) / (b.step - a.step);
   const double d2 = std::sqrt(d1 * d1 - a.slope * b.slope);

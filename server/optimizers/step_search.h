@@ -18,13 +18,13 @@ class StepSearch {
   static constexpr int kMostTrials = 20;
   enum class Outcome { accepted, try_again, failed };
 
-  // Requires slope < 0 and first_step > 0. `flatness`: the share of the slope that may be left, 0 .. 1.
+  // Requires slope < 0 and first_step > 0. `flatness`, 0 .. 1, is the share of the slope that may remain.
   StepSearch(double loss, double slope, double first_step, double flatness);
 
-  // The step length to try.
+  // Returns the step length to try next.
   double step() const noexcept { return step_; }
-  // The result at step(). A loss that is not finite means that the step was too long. After kMostTrials the
-  // best step that lowered the loss is tried once more and accepted; without one the search has failed.
+  // Takes the loss and slope at step(). A non-finite loss means that the step was too long. After kMostTrials
+  // the best step that lowered the loss is tried once more and accepted; without one the search has failed.
   Outcome hear(double loss, double slope);
 
  private:
@@ -36,7 +36,7 @@ class StepSearch {
   double rounding_;  // a loss's rounding error
   double step_;
   int trials_ = 0;
-  // An acceptable step lies between them: the loss falls at low_, and rises or is too high at high_.
+  // The bracket around an acceptable step: the loss falls at low_, and rises or is too high at high_.
   LinePoint low_;
   std::optional<LinePoint> high_;
 };

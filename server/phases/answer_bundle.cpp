@@ -12,7 +12,7 @@ namespace {
 
 using BundledLength = std::uint32_t;
 
-// Takes it off the front of `rest`.
+// Reads one answer from the front of `rest`, and advances `rest`.
 Result<CompressedUpdate> read_bundled_answer(std::span<const std::byte>& rest) {
   BundledLength length = 0;
   if (rest.size() < sizeof length) return malformed("it is cut off");

@@ -43,7 +43,7 @@ Actions Briefing::hear(Event event, Seconds now) {
       waiting_.erase(left->client);
     }
     queue_.push_back(std::move(event));
-    // An event waits for recipients only. The journal that is replayed may have no answer of the others.
+    // Wait only for the held actions' recipients: a replayed journal may have no answer from other children.
     std::erase_if(waiting_, [&](ClientId child) { return !are_sent_to(held_, child); });
   }
   return !held_.empty() && waiting_.empty() ? release(now) : Actions{};
@@ -76,14 +76,14 @@ Actions Briefing::pass(Actions actions, Seconds now) {
   if (waiting_.empty()) {
     if (asked.empty()) return actions;
     held_since_ = now;
-    // At the start all are told at once, so that later rounds need not wait.
+    // At the start, brief all children at once, so that later rounds need not wait.
     for (std::size_t i = 0; briefed_ == 0 && i < states_.size(); ++i) {
       if (states_[i] == State::unbriefed) asked.insert(first_ + static_cast<ClientId>(i));
     }
   }
   Actions out;
   for (Action& action : actions) {
-    // The driver need not wait with its own part, and an Abandon must not call off the brief.
+    // Actions before the first SendModel pass at once; a later Abandon must not cancel the brief.
     (held_.empty() && !std::holds_alternative<SendModel>(action) ? out : held_).push_back(std::move(action));
   }
   waiting_.insert(asked.begin(), asked.end());
@@ -91,7 +91,7 @@ Actions Briefing::pass(Actions actions, Seconds now) {
   return out;
 }
 
-// The coordinator is about to hear that they have joined, and then sends their work again.
+// Removes the recipients whose Joined is queued: the coordinator will send their work again when it sees it.
 void Briefing::leave_out_returning(Actions& actions) {
   const auto returns = [&](ClientId child) {
     return states_[index_of(child)] == State::unbriefed &&
@@ -117,7 +117,7 @@ void Briefing::note(ClientId child, State state) {
   if (knows(child)) ++briefed_;
 }
 
-// A simulated client that drops out shares the brief with its server. An emulated one always answers a brief.
+// A simulated client's dropout counts too: it shares its server's brief. An emulated one always answers.
 bool Briefing::is_acknowledgement(const Event& event) const {
   if (const auto* dropped = std::get_if<Dropped>(&event))
     return dropped->round == round_ && waiting_.contains(dropped->client);
@@ -132,7 +132,7 @@ SendModel Briefing::question(std::vector<ClientId> children, Seconds now) const 
   return send;
 }
 
-// The work has not begun before now.
+// Returns the held actions, with their times shifted, since their work begins only now.
 Actions Briefing::release(Seconds now) {
   for (Action& action : held_) {
     auto* send = std::get_if<SendModel>(&action);

@@ -23,18 +23,18 @@ class Briefing {
  public:
   Briefing(ClientId first_child, std::int64_t children);
 
-  // Another brief than before is news to all children.
+  // Sets the brief. If it differs from the previous one, all children must acknowledge it again.
   void set(Brief brief);
   bool is_set() const noexcept { return brief_.has_value(); }
   bool knows(ClientId child) const { return states_[index_of(child)] == State::briefed; }
 
-  // Once per event, as it happens. Returns the actions that were held, if their wait is over.
+  // Queues an event as it happens. Returns the held actions if their wait is over.
   Actions hear(Event event, Seconds now);
-  // Not set while actions are held.
+  // Returns the next queued event; nothing while actions are held.
   std::optional<Event> next();
-  // Events that next() has given out before; they come first again.
+  // Puts events that next() has returned back at the front of the queue.
   void put_back(std::vector<Event> events);
-  // Returns the actions, or the questions that have to be answered first.
+  // Returns the actions, or holds them and returns the brief for the children that must acknowledge it first.
   Actions pass(Actions actions, Seconds now);
 
  private:
@@ -56,7 +56,7 @@ class Briefing {
   Actions held_;
   Seconds held_since_ = 0;
   Round round_ = 0;                                           // the held actions' round
-  std::set<ClientId> waiting_;                                // asked; empty unless actions are held
+  std::set<ClientId> waiting_;                                // children yet to acknowledge the brief
   std::optional<std::pair<Round, Seconds>> unsent_deadline_;  // goes with the next model of its round
 };
 

@@ -24,7 +24,7 @@ std::optional<SiteRanges> read_site_ranges(std::span<const std::byte> bytes, std
   return ranges;
 }
 
-// One site with a wild value would otherwise leave all others a few of the 256 levels.
+// Pools the sites' ranges, with a cap: one wild site would otherwise leave the others few of the 256 levels.
 ValueRange pooled_range(const std::vector<SiteRanges>& sites, std::size_t index) {
   constexpr float kMostTimesMedian = 4;
   constexpr std::size_t kFewestForMedian = 3;
@@ -58,7 +58,7 @@ class CalibrationPhase final : public RoundPhase {
 
   Moment moment() const override { return Moment::review; }
   Poll ask(RoundView& view) override {
-    // Training adapts to a grid, which therefore stays. Other ranges hold for one model.
+    // Quantization-aware training adapts to its ranges, so they stay. Other ranges hold for one model only.
     if (!is_aware_) std::ranges::fill(ranges_, 0.0F);
     write_into_model(view.server);
     if (!is_due(view)) return {};
@@ -104,7 +104,7 @@ class CalibrationPhase final : public RoundPhase {
     if (is_aware_) return view.round >= warmup_ && !is_calibrated();
     return view.last || (may_end_early_ && view.round % eval_every_ == 0);
   }
-  // After every round, since an update can change a companion.
+  // Writes the ranges into the model. Needed after every round, since an update can change a companion.
   void write_into_model(Server& server) const {
     if (std::ranges::equal(std::span(server.model()->values).subspan(offset_, ranges_.size()), ranges_))
       return;

@@ -72,7 +72,7 @@ std::string warning_of_units(const Answers& answers, std::size_t features, const
     std::ranges::stable_sort(sites, {}, &ColumnSpread::deviation);
     const auto constant = static_cast<std::size_t>(std::ranges::count(sites, 0, &ColumnSpread::deviation));
     if (constant == sites.size()) continue;
-    const ColumnSpread& median = sites[(constant + sites.size() - 1) / 2];  // among those that vary
+    const ColumnSpread& median = sites[(constant + sites.size() - 1) / 2];  // among the sites that vary
     const auto odd = std::ranges::find_if(
         sites, [&](const ColumnSpread& site) { return look_like_other_units(site, median); });
     if (odd != sites.end() && found.size() < kMostNamed)

@@ -7,15 +7,15 @@
 #include "core/options.h"
 #include "server/phases/round_phase.h"
 
-// Sites that measure a column in different units, as far as their sums for a shared scale tell.
+// Detects sites that measure a column in different units, from their sums for the shared scale.
 namespace gossamer {
 
-using NumericColumns = std::map<std::size_t, std::string>;  // names by feature
+using NumericColumns = std::map<std::size_t, std::string>;  // column names by feature index
 
-// Those of sites' own tables, among `features`, whose last may be the number to predict. None for other data.
+// Returns the numeric columns among `features` (the last may be the target). Empty unless sites own tables.
 NumericColumns numeric_columns(const Options& options, std::size_t features);
 
-// Empty if the sites' FeatureSums look alike.
+// Returns a warning about a column's units; empty if the sites' FeatureSums look alike.
 std::string warning_of_units(const Answers& answers, std::size_t features, const NumericColumns& columns);
 
 }  // namespace gossamer

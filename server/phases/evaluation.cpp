@@ -20,7 +20,7 @@
 namespace gossamer {
 namespace {
 
-// Sites choose their names, and all of them may have a data.csv.
+// Makes the sites' names unique: sites choose their own, and all of them may have a data.csv.
 void make_names_unique(std::vector<SiteMeasures>& sites) {
   std::multiset<std::string> given;
   for (const SiteMeasures& site : sites) given.insert(site.name);
@@ -96,9 +96,9 @@ class EvaluationPhase final : public RoundPhase {
   Verdict close_sum(const AnswerSum& sum, RoundView& view) override {
     RoundMetrics& metrics = view.metrics;
     record_evaluations({{sum.clients.front(), sum.pooled}}, clients_, metrics, view.actions, reductions_);
-    metrics.bytes_control -= sum.pooled.content.payload.size();  // it has not travelled
+    metrics.bytes_control -= sum.pooled.content.payload.size();  // the pooled answer was never sent
     metrics.absent_clients = clients_ - std::ssize(sum.clients);
-    // Only its weight shows that at least one client had no value of run.metric.
+    // Only the metric's weight shows whether any client had no value of run.metric.
     if (const auto* const own = followed_.named_in(metrics)) {
       const Notes& notes = sum.pooled.info.notes;
       auto whole = static_cast<double>(sum.clients.size());
@@ -123,7 +123,7 @@ class EvaluationPhase final : public RoundPhase {
     const Strategy::Plan plan = strategy->plan_evaluation(view.round, offered);
     left_out_ = std::ssize(offered) - std::ssize(plan);
     std::vector<Question> questions;
-    std::map<const void*, SharedBytes> payloads;  // one per distinct settings
+    std::map<const void*, SharedBytes> payloads;  // one payload per distinct set of settings
     for (const auto& [client, settings] : plan) {
       const auto [payload, is_new] = payloads.try_emplace(settings.owner.get());
       if (is_new) payload->second = with_settings(common.content.payload, settings);
@@ -134,7 +134,7 @@ class EvaluationPhase final : public RoundPhase {
   }
 
   std::vector<ClientId> drawn_from(std::vector<ClientId> present, Round round) const {
-    constexpr std::uint64_t kStream = ~std::uint64_t{0};  // not one of the training's cohorts
+    constexpr std::uint64_t kStream = ~std::uint64_t{0};  // distinct from the streams of training cohorts
     Rng rng(seed_, Purpose::cohort, kStream, static_cast<std::uint64_t>(round));
     const std::size_t size = std::min(present.size(), static_cast<std::size_t>(clients_));
     for (std::size_t i = 0; i < size; ++i) std::swap(present[i], present[i + rng.below(present.size() - i)]);
@@ -146,13 +146,13 @@ class EvaluationPhase final : public RoundPhase {
   const std::size_t classes_;
   const std::unique_ptr<Compressor> down_;
   const std::uint64_t seed_;
-  const std::int64_t clients_;  // that are to evaluate
+  const std::int64_t clients_;  // how many clients are to evaluate
   const bool asks_all_;
   const MetricReductions reductions_;
   const FollowedMetric followed_;
   const Round every_;
   const Seconds patience_s_;
-  std::int64_t left_out_ = 0;  // by the strategy, in this round
+  std::int64_t left_out_ = 0;  // clients that the strategy skips in this round
 };
 
 }  // namespace
@@ -195,7 +195,7 @@ void record_evaluations(const Answers& answers, std::int64_t clients, RoundMetri
   Evaluation all;
   metrics.absent_clients = clients;
   for (const auto& [client, answer] : answers) {
-    if (!answer.info.notes.get<AccuracyReport>()) continue;  // it has skipped the evaluation
+    if (!answer.info.notes.get<AccuracyReport>()) continue;  // the client skipped the evaluation
     metrics.bytes_control += answer.content.payload.size();
     const auto report =
         SiteReport::decode(answer.info.notes.get_or_default<AccuracyReport>(), answer.content.payload.bytes);

@@ -10,20 +10,20 @@
 
 namespace gossamer {
 
-// server.evaluate = clients: before a round is recorded, the clients that are here (or a fraction) evaluate
-// its model, each on its own test examples. `classes`: those that a secure sum counts.
+// Creates the phase of server.evaluate = clients: before a round is recorded, the connected clients (or a
+// fraction) evaluate its model on their own test examples. `classes`: how many a secure sum counts.
 std::unique_ptr<RoundPhase> make_evaluation_phase(const Options& options, const ParameterLayout& layout,
                                                   std::int64_t classes = 0);
-// The number of clients that it asks, if all are here.
+// Returns how many clients the evaluation phase asks if all are connected.
 std::int64_t evaluating_clients(const Options& options);
-// Throws ConfigError if the configuration has no such evaluation.
+// Throws ConfigError if the configuration does not allow evaluation by clients.
 void check_evaluation(const Options& options);
 
-// Writes the evaluations of so many clients into `metrics`. Adds a Refuse per invalid answer to `actions`.
+// Writes the answers of the `clients` that were asked into `metrics`. Adds a Refuse per invalid answer.
 void record_evaluations(const Answers& answers, std::int64_t clients, RoundMetrics& metrics, Actions& actions,
                         const MetricReductions& reductions = {});
 
-// For everybody: the server's model, as `down` encodes it.
+// Returns a question for all clients that carries the server's model, encoded by `down`.
 Question question_with_model(const Server& server, const Compressor& down, std::uint64_t seed);
 
 }  // namespace gossamer

@@ -15,7 +15,7 @@ struct LossSum {
   std::vector<double> gradient;
   double weight = 0;
 
-  // Requires a payload of plain floats, at least one per parameter.
+  // Adds an update with the weight `more`. Requires a payload of plain floats, at least one per parameter.
   void add(const CompressedUpdate& update, double more) {
     weight += more;
     loss += more * update.info.train_loss;
@@ -106,9 +106,9 @@ class LineSearchPhase final : public RoundPhase {
   void restore(const CheckpointReader& reader) override { search_.restore(reader); }
 
  private:
-  // Returns false if the model needs no step.
+  // Starts the round's line search. Returns false if the model needs no step.
   bool begin_search(RoundView& view) {
-    view.next_model = view.server.model();  // gradients are no step, whatever comes of the search
+    view.next_model = view.server.model();  // the gradients must never be applied as a step
     view.metrics.exchanges = 1;
     if (clients_.empty()) return false;
     search_.begin(view.next_model, origin_.take_mean(), clients_);
@@ -129,8 +129,8 @@ class LineSearchPhase final : public RoundPhase {
     return false;
   }
 
-  // Losses of different clients cannot be compared, so the search is dropped. The next round begins anew with
-  // those who are there.
+  // Drops the search, since losses over different clients cannot be compared. The next round starts again
+  // with the connected clients.
   Verdict interrupt(ClientId client, const std::string& fault, RoundView& view) {
     view.note = "client " + std::to_string(client) + ' ' + fault + " in the line search";
     return interrupt(view);
@@ -153,8 +153,8 @@ class LineSearchPhase final : public RoundPhase {
   const std::size_t parameters_;
   LineSearch search_;
 
-  // The open round.
-  std::vector<ClientId> clients_;  // whose updates count, ascending
+  // The state of the open round.
+  std::vector<ClientId> clients_;  // the clients whose updates count, ascending
   std::vector<double> weights_;
   LossSum origin_;
   bool has_begun_ = false;

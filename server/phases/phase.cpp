@@ -61,7 +61,7 @@ bool Phase::hear(const Event& event, Seconds now) {
   if (const auto* left = std::get_if<Left>(&event)) waiting_.erase(left->client);
   const auto* deadline = std::get_if<Deadline>(&event);
   if (deadline != nullptr && deadline->token == round_ && std::isfinite(until_)) {
-    late_ = late_ || now >= until_;  // that of an earlier phase of the round may come now
+    late_ = late_ || now >= until_;  // this may be an earlier phase's deadline in the same round
     return true;
   }
   return false;

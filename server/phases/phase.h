@@ -38,7 +38,7 @@ class Phase {
 
   struct Outcome {
     std::map<ClientId, CompressedUpdate> answers;
-    Actions actions;  // those who are late need not answer
+    Actions actions;  // tell late clients that they need not answer
   };
   Outcome close();
 

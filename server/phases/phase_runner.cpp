@@ -30,14 +30,14 @@ Actions PhaseRunner::pass(Actions actions, Seconds now) {
 }
 
 std::optional<Actions> PhaseRunner::intercept(const Event& event, Seconds now) {
-  if (std::holds_alternative<Keyed>(event)) return std::nullopt;  // for the event that follows
+  if (std::holds_alternative<Keyed>(event)) return std::nullopt;  // the key serves the next event
   if (poll_.is_open()) {
     Actions again = poll_.ask_again(event, now);
     if (!poll_.hear(event, now)) held_.push_back(event);
     return again;
   }
-  if (is_answer(event)) return Actions{};  // too late
-  // Between a Commit and its Committed, a client's coming and going must stay in order.
+  if (is_answer(event)) return Actions{};  // a late answer
+  // Between a Commit and its Committed, a client's Joined and Left events must stay in order.
   const auto is_earlier = [&](const Event& held) {
     return is_coming_or_going(held) && client_of(held) == client_of(event);
   };
@@ -124,7 +124,7 @@ Verdict PhaseRunner::close_poll(const Children& children, Actions& actions) {
   return verdict;
 }
 
-// The coordinator has not heard of those who left during an earlier poll, and nobody must wait for them.
+// Returns the members, less those that left during an earlier poll, unknown to the coordinator so far.
 std::vector<ClientId> PhaseRunner::still_here(const Members& members) const {
   std::set<ClientId> gone;
   for (const Event& event : held_) {

@@ -13,21 +13,21 @@
 namespace gossamer {
 
 // Runs the phases of a coordinator in lockstep: sends their questions, collects the answers, and holds back
-// the events that the coordinator is not to hear meanwhile. These follow when the training has begun, or
-// after the round's Committed. No I/O, no clock.
+// the events that the coordinator must not see meanwhile. Those follow when the training has begun, or after
+// the round's Committed. No I/O, no clock.
 class PhaseRunner {
  public:
   PhaseRunner(RoundPhases phases, const Members& members);
 
   bool empty() const noexcept { return phases_.empty(); }
 
-  // The coordinator's loop, as that of a Briefing.
+  // The coordinator's event loop. See hear(), next() and pass() of Briefing.
   Actions queue(Event event, Seconds now) { return briefing_.hear(std::move(event), now); }
   std::optional<Event> next() { return briefing_.next(); }
   Actions pass(Actions actions, Seconds now);
-  // Not set if the coordinator is to hear the event now.
+  // Consumes or holds an event. Returns nothing if the coordinator must handle it now.
   std::optional<Actions> intercept(const Event& event, Seconds now);
-  // Whether the open poll has all its answers, so that advance() is next.
+  // Returns whether the open poll has all its answers, so that advance() is next.
   bool is_due() const noexcept { return poll_.is_over(); }
 
   void open_round(RoundView view);
@@ -36,14 +36,14 @@ class PhaseRunner {
   void observe_sum(const AnswerSum& sum);
   void begin(Moment moment);
   Moment moment() const noexcept { return moment_; }
-  // Goes on with the phases of the moment, until one waits for answers (not set) or all are over.
+  // Runs the phases of the current moment. Returns their verdict, or nothing while one waits for answers.
   std::optional<Verdict> advance(const Members& members, Seconds now, Actions& actions);
   std::optional<std::string> ends_run() const;
 
-  // Adds the held events, and who has the brief.
+  // Adds to a roll call the held events, and which clients have the brief.
   void complete(std::vector<Event>& roll_call) const;
   std::vector<Event> take_held_events() { return std::exchange(held_, {}); }
-  // Only the held Joined and Left, and only if a phase needs_current_members().
+  // Takes only the held Joined and Left events, and only if a phase needs_current_members().
   std::vector<Event> take_comings_and_goings();
   void save(CheckpointWriter& writer) const;
   void restore(const CheckpointReader& reader);
@@ -57,8 +57,8 @@ class PhaseRunner {
   Briefing briefing_;
   std::optional<RoundView> view_;
   Moment moment_ = Moment::prepare;
-  std::size_t current_ = 0;  // in phases_
-  std::int64_t polls_ = 0;   // that the current phase has closed
+  std::size_t current_ = 0;  // an index into phases_
+  std::int64_t polls_ = 0;   // the number of polls that the current phase has closed
   Phase poll_;
   std::vector<Event> held_;
 };

@@ -8,30 +8,30 @@
 
 namespace gossamer {
 
-// An aggregator's part in the phases of its root: passes a question to all children that are here, and
-// bundles their answers. It knows no task. No I/O, no clock.
+// An aggregator's part in the phases of its root: passes a question to all connected children, and bundles
+// their answers. It does not interpret the task. No I/O, no clock.
 class QuestionRelay {
  public:
   struct Order {
-    Round round;  // the parent's
+    Round round;  // the parent's round
     WorkTerms terms;
     Compressed content;
-    Round round_below;  // as the children count
+    Round round_below;  // the same round in the children's numbering
   };
 
   explicit QuestionRelay(ClientId self) : self_(self) {}
 
-  // Replaces an earlier question: the parent waits for one at a time.
+  // Takes the parent's question, replacing any earlier one: the parent waits for one at a time.
   void take(Order order);
-  // The parent has gone on without the answer.
+  // Drops the question, since the parent has continued without the answer.
   void forget();
   bool is_asking() const noexcept { return poll_.is_open(); }
 
-  // Returns whether the event is used up. Adds a repeated question to `actions`.
+  // Returns whether the event was consumed. Adds a repeated question to `actions`.
   bool hear(const Event& event, Seconds now, Actions& actions);
-  // Whenever the children rest: asks them, or reports their answers with the bytes in `below`.
+  // Asks the children, or reports their answers with the bytes in `below`. Call whenever they are idle.
   Actions advance(const Members& children, SubtreeReport& below, Seconds now);
-  // The answer to a Brief, which the aggregator keeps for its children.
+  // Returns the acknowledgement of a Brief, which the aggregator keeps for its children.
   Report acknowledge(Round round, const WorkTerms& terms) const;
 
  private:

@@ -18,13 +18,13 @@
 namespace gossamer {
 namespace {
 
-// Empty if there is none, here and below.
+// Returns why the sync modes of `key` rule out phases. Like the functions below, returns "" if nothing does.
 std::string obstacle_in_modes(const Options& options, const std::string& key) {
   const std::string& modes = options.text(key);
   if (std::ranges::all_of(split(modes),
                           [](const std::string& mode) { return kind_of_sync(mode) == SyncKind::lockstep; }))
     return {};
-  // A preset is given, and is the default too.
+  // An algorithm's preset counts as given, but not as changed.
   if (key == "sync.mode" && options.given(key) && !options.changed(key))
     return "with algorithm.name = " + options.text("algorithm.name") +
            " no round begins and ends for all; use algorithm.name = fedavg";
@@ -66,7 +66,7 @@ bool has_round_phases(const Options& options) {
 
 std::uint64_t most_answer_bytes(const Options& options, std::size_t features, std::int64_t classes) {
   if (!has_round_phases(options)) return 0;
-  std::uint64_t most = 256;  // a few numbers
+  std::uint64_t most = 256;  // room for a few numbers
   if (has_scaling_phase(options)) most = std::max<std::uint64_t>(most, FeatureSums::most_bytes(features));
   if (has_evaluation_phase(options)) most = std::max<std::uint64_t>(most, SiteReport::most_bytes(classes));
   if (has_calibration(options)) most = std::max<std::uint64_t>(most, kMostRanges * sizeof(ValueRange));

@@ -12,37 +12,37 @@ namespace gossamer {
 
 // Facts about a run's data that its options do not hold.
 struct PhaseInputs {
-  std::size_t features = 0;    // that are scaled together; 0: the caller sees to data.standardize = shared
+  std::size_t features = 0;    // how many share a scale; 0: the caller handles data.standardize = shared
   std::vector<float> scale{};  // data.shared_scale
-  std::int64_t classes = 0;    // that a secure sum of evaluations counts
+  std::int64_t classes = 0;    // how many classes a secure sum of evaluations counts
 };
 
-// The phases of a run, for its server or the root of its tree.
+// Creates the phases of a run, for its server or the root of its tree.
 RoundPhases make_round_phases(const Options& options, const ParameterLayout& layout, PhaseInputs inputs = {});
-// Whether clients are sent anything but training.
+// Returns whether clients get any requests besides training.
 bool has_round_phases(const Options& options);
-// The longest answer on any link of the run; an aggregator's holds those of all clients below it.
+// Returns the longest answer on any link of the run; an aggregator's holds those of all clients below it.
 std::uint64_t most_answer_bytes(const Options& options, std::size_t features, std::int64_t classes);
-// Whether the task is that of a Brief, which an aggregator keeps for children that join later.
+// Returns whether the task is a Brief, which an aggregator keeps for children that join later.
 constexpr bool is_brief(std::int64_t task) noexcept { return task == WorkTerms::kScale; }
-// Whether the task is that of a prepare phase: it has the first of an aggregator's rounds, others the last.
+// Returns whether the task is a prepare phase's, which has an aggregator's first round and not its last.
 constexpr bool precedes_training(std::int64_t task) noexcept { return task == WorkTerms::kMeasure; }
-// Whether the run's rounds can have phases.
+// Returns whether the run's rounds can have phases.
 bool can_ask_clients(const Options& options);
 // Throws ConfigError, which begins with the setting `cause`, if the run's rounds cannot have phases.
 // `otherwise`, if not empty, is a further remedy.
 void check_round_phase(const Options& options, const std::string& cause, const std::string& otherwise = {});
 
-// The server's half of lbfgs and conjugate_gradient, a settle phase. The round's updates are negative
-// gradients. It makes a direction of their mean, and asks the same clients for loss and gradient at trial
-// points along it (WorkTerms::kTrial); an answer without floats means that these are not finite. It ends the
-// run as "converged", "converged_on_fewer_clients" or "stalled". Requires has_line_search().
+// Creates the server's half of lbfgs and conjugate_gradient, a settle phase. The round's updates are negative
+// gradients. It derives a direction from their mean, and asks the same clients for loss and gradient at trial
+// points (WorkTerms::kTrial); an answer without floats means that these are not finite. It ends the run as
+// "converged", "converged_on_fewer_clients" or "stalled". Requires has_line_search().
 std::unique_ptr<RoundPhase> make_line_search_phase(const Options& options, const ParameterLayout& layout);
 
-// Whether quantization.method asks for ranges.
+// Returns whether quantization.method needs calibrated value ranges.
 bool has_calibration(const Options& options);
-// Asks all clients for the extremes of the new model's values on their examples (WorkTerms::kCalibrate), and
-// writes the pooled ranges into the model's companions (core/tensors/value_range.h).
+// Creates a phase that asks all clients for the ranges of the new model's activations on their examples
+// (WorkTerms::kCalibrate), and pools them into the model's companions (core/tensors/value_range.h).
 std::unique_ptr<RoundPhase> make_calibration_phase(const Options& options, const ParameterLayout& layout);
 
 }  // namespace gossamer

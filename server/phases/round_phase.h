@@ -21,33 +21,33 @@ enum class Moment : std::uint8_t {
   prepare,  // the cohort is drawn, and has no model yet
   unmask,   // no further update comes; the sum may still be masked
   settle,   // the server holds the round's updates; skipped if they are too few
-  review,   // the new model is there, and is not recorded yet
+  review,   // the new model exists, and is not recorded yet
 };
 
 struct Question {
-  Compressed content;  // the task's own affair
-  // Ascending, and in one question of a poll at most. Not set: everybody. Those who are away are left out. In
-  // a tree these are the root's children, and each passes the question to all clients below it.
+  Compressed content;  // defined by the task
+  // The recipients, ascending, each in at most one question of a poll. Not set: all. Absent ones are skipped.
+  // In a tree these are the root's children, and each passes the question to all clients below it.
   std::optional<std::vector<ClientId>> clients{};
-  // The model in `content`, if a secure sum may ask for a neighbouring one in place of a repetition.
+  // The model in `content`, if a secure sum may perturb it slightly to avoid repeating a question.
   std::shared_ptr<const Parameters> point{};
 };
 
-// Questions that leave together. A client that returns is asked its own question again.
+// Questions that are sent together. A client that reconnects gets its own question again.
 struct Poll {
   std::int64_t task = WorkTerms::kTrain;  // names the client's handler
   std::vector<Question> questions{};
   Seconds patience_s = 0;   // 0: until all have answered or left
-  std::int64_t number = 0;  // that the answers repeat; 0: the count of the phase's earlier polls
-  // For a secure sum: the features, classes or floats of an answer, and whether a part of them is of no use.
+  std::int64_t number = 0;  // an id that the answers repeat; 0: the count of the phase's earlier polls
+  // For a secure sum: an answer's features, classes or floats, and whether every client must answer.
   std::size_t width = 0;
   bool needs_all = false;
 };
 
-// Always by the clients' own ids, also in a tree. Those who left, gave up or were late are missing.
+// A poll's answers by the clients' own ids, also in a tree. Clients that left, gave up or were late lack one.
 using Answers = std::map<ClientId, CompressedUpdate>;
 
-// The answers in a secure sum, as that of one client with all their data.
+// The secure sum of a poll's answers, in the form of an answer from one client with all their data.
 struct AnswerSum {
   std::vector<ClientId> clients;  // ascending
   CompressedUpdate pooled;
@@ -65,14 +65,14 @@ struct RoundView {
   Round round;
   Server& server;
   RoundMetrics& metrics;
-  std::vector<ClientId> cohort{};  // ascending
+  std::vector<ClientId> cohort{};  // the round's clients, ascending
   bool last = false;               // in a review: the run ends with this round
 
   // Set in a settle phase: the round's result, in place of the step of the server's optimizer.
   std::shared_ptr<const Parameters> next_model{};
-  std::string note{};  // for people
+  std::string note{};  // a remark for the log
   Actions actions{};   // for the driver, such as a Refuse of an invalid answer
-  // Those who are here now, ascending.
+  // Returns the connected clients, ascending.
   std::function<std::vector<ClientId>()> present{};
 
   void add_note(const std::string& more) { note += (note.empty() ? "" : "; ") + more; }
@@ -91,37 +91,37 @@ class RoundPhase {
   virtual ~RoundPhase() = default;
 
   virtual Moment moment() const = 0;
-  // Without a question the phase is over, and close() is not called.
+  // Returns the next poll. If it has no question, the phase is over and close() is not called.
   virtual Poll ask(RoundView& view) = 0;
-  // The answers come from peers, and may be invalid or missing altogether.
+  // Judges a poll's answers. They are untrusted, and may be invalid or missing altogether.
   virtual Verdict close(const Answers& answers, RoundView& view) = 0;
 
-  // With secure aggregation, in place of close(): the sum is there, or it is given up, with the reason in the
-  // round's note. `is_spent`: clients refuse the same question from now on.
+  // Replace close() with secure aggregation: close_sum() takes the sum; miss_sum() is called if it is given
+  // up, with the reason in the round's note. `is_spent`: clients will refuse the same question.
   virtual Verdict close_sum(const AnswerSum& /*sum*/, RoundView& /*view*/) { return Verdict::next; }
   virtual Verdict miss_sum(bool /*is_spent*/, RoundView& /*view*/) { return Verdict::next; }
 
-  // Whether its polls take up most of a round. If the members lagged behind those, the next cohort would
-  // begin with losses.
+  // Returns whether the phase's polls take up most of a round, so that the next cohort must first learn which
+  // clients have joined or left during them.
   virtual bool needs_current_members() const { return false; }
-  // A round begins; the earlier one may have ended without this phase.
+  // Called when a round begins. The previous round may have ended without this phase.
   virtual void open_round() {}
-  // An update counts in the round. Called in client order, before the settle phases.
+  // Called for each update that counts in the round, in client order, before the settle phases.
   virtual void observe(const CompressedUpdate& /*update*/) {}
-  // With secure aggregation, in its place: all updates that count.
+  // Replaces observe() with secure aggregation, with the sum of all updates that count.
   virtual void observe_sum(const AnswerSum& /*sum*/) {}
-  // At most one phase of a run has one, and it does not change once it is there.
+  // Returns the run's Brief. At most one phase has one, and it does not change once it is set.
   virtual std::optional<Brief> brief() const { return std::nullopt; }
-  // Why the run ends after the open round, if it does: the summary's stopped_by.
+  // Returns why the run ends after the open round, if it does, for the summary's stopped_by.
   virtual std::optional<std::string> ends_run() const { return std::nullopt; }
 
-  // May be called inside a round, and then saves the state that belongs to the server's model.
+  // Saves the phase's state. Inside a round, saves the state that belongs to the server's model.
   virtual void save(CheckpointWriter& /*writer*/) const {}
   // Throws FileError if the checkpoint does not fit.
   virtual void restore(const CheckpointReader& /*reader*/) {}
 };
 
-// Those of one moment run in this order.
+// A run's phases. Those of the same moment run in this order.
 using RoundPhases = std::vector<std::unique_ptr<RoundPhase>>;
 
 }  // namespace gossamer

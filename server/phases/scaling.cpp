@@ -58,8 +58,8 @@ class ScalingPhase final : public RoundPhase {
 
   const std::size_t features_;
   const NumericColumns columns_;
-  std::vector<float> scale_;  // empty: not settled
-  bool announced_ = false;    // to the driver
+  std::vector<float> scale_;  // empty until the scale is known
+  bool announced_ = false;    // the driver has been told the scale
   int misses_ = 0;
 };
 

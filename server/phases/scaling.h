@@ -10,20 +10,20 @@
 
 namespace gossamer {
 
-// A checkpoint's section with the means and deviations.
+// The name of the checkpoint section with the features' means and deviations.
 inline constexpr const char* kScaleSection = "feature_scale";
 
-// data.standardize = shared: before the first model leaves, all clients that are here send sums over their
-// features. The scale that follows from them is the run's Brief. `scale`: settled already, or empty.
+// Creates the phase of data.standardize = shared: before the first model is sent, all connected clients send
+// their feature sums. The resulting scale is the run's Brief. `scale`: a known scale, or empty.
 std::unique_ptr<RoundPhase> make_scaling_phase(std::size_t features, std::vector<float> scale,
                                                NumericColumns columns = {});
-// Throws ConfigError if clients cannot agree on a scale in such a run.
+// Throws ConfigError if the configuration does not let clients agree on a scale.
 void check_scaling(const Options& options);
 
-// The scale of all examples; empty if there is none. Adds a Refuse per invalid answer to `actions`.
+// Returns the scale of all clients' examples; empty if none. Adds a Refuse per invalid answer to `actions`.
 std::vector<float> pooled_scale(const Answers& answers, std::size_t features, Actions& actions);
 Brief brief_of_scale(const std::vector<float>& scale);
-// Throws FileError if it is not of so many features.
+// Returns the checkpoint's scale. Throws FileError unless it covers `features` features.
 std::vector<float> saved_scale(const CheckpointReader& reader, std::size_t features);
 inline constexpr const char* kNoFeatureSums =
     "no client has sent sums of its features, which data.standardize = shared needs";

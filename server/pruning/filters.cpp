@@ -25,8 +25,8 @@ struct FilterGroup {
 
 std::string module_of(const TensorSpec& tensor) { return tensor.name.substr(0, tensor.name.rfind('.')); }
 
-// Built-in models list each weight before its bias and norm, and these before the next layer. In a residual
-// net only the first convolution of a block has one reader.
+// Returns each layer's group. Built-in models list each weight before its bias and norm, and these before the
+// next layer. In a residual net only the first convolution of a block has a single reader.
 std::vector<FilterGroup> filter_groups(const Options& options, const ParameterLayout& layout) {
   const bool is_residual = options.text("model.name") == "resnet18";
   const std::vector<TensorSpec>& all = layout.tensors();
@@ -37,7 +37,7 @@ std::vector<FilterGroup> filter_groups(const Options& options, const ParameterLa
     const auto reader = std::find_if(behind, all.end(), [](const TensorSpec& tensor) {
       return tensor.role == TensorRole::parameter && tensor.shape.size() > 1;
     });
-    if (reader == all.end()) continue;  // the outputs stay
+    if (reader == all.end()) continue;  // the output layer is not pruned
     FilterGroup group{weight, {}, *reader};
     std::ranges::copy_if(all, std::back_inserter(group.vectors), [&](const TensorSpec& tensor) {
       return tensor.shape.size() == 1 && std::any_of(behind, reader, [&](const TensorSpec& own) {

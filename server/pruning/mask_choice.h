@@ -13,7 +13,7 @@ namespace gossamer {
 class MaskChoice {
  public:
   virtual ~MaskChoice() = default;
-  // Clears more of the flags, until this sparsity is reached in the model `values`. Sets none.
+  // Clears more flags until the model `values` reaches this sparsity. Never sets a flag.
   virtual void cut(std::span<const float> values, double sparsity, Mask::Flags& flags) const = 0;
 };
 
@@ -22,7 +22,7 @@ std::unique_ptr<MaskChoice> make_mask_choice(const Options& options, const Param
 std::unique_ptr<MaskChoice> make_magnitude_choice(const Options& options, const ParameterLayout& layout);
 std::unique_ptr<MaskChoice> make_filter_choice(const Options& options, const ParameterLayout& layout);
 
-// Clears the flags of the lowest scores, until `kept` are left. Among equal scores the later ones go first.
+// Clears the flags of the lowest scores until `kept` remain. Among equal scores the later ones go first.
 void keep_highest(std::span<const float> scores, std::size_t kept, std::span<std::uint8_t> flags);
 
 }  // namespace gossamer

@@ -18,7 +18,7 @@ namespace {
 constexpr const char* kMaskSection = "mask";
 constexpr const char* kToldSection = "mask receivers";
 
-// An algorithm's vector with one value per parameter, such as a control variate, loses the same values.
+// Prunes an algorithm's per-parameter companions, such as a control variate, like the parameters.
 void mirror_in_companions(const std::string& algorithm, const ParameterLayout& layout, Mask::Flags& flags) {
   for (const TensorSpec& tensor : layout.tensors()) {
     if (tensor.role == TensorRole::companion && tensor.name.starts_with(algorithm) &&
@@ -77,14 +77,14 @@ class Pruner final : public RoundTerms {
   }
 
  private:
-  // With the mask for those who lack it.
+  // Appends `send` to `actions`, split so that clients that lack the mask get it too.
   void address_one(SendModel send, Actions& actions) const {
     const Packing& packing = *server_.packing();
     const Compressed with_mask = packing.with_mask(send.model), with_id = packing.with_id(send.model);
     const std::vector<ClientId> clients = std::exchange(send.clients, {});
     SendModel first_time = send;
     first_time.model = with_mask;
-    // The others keep their order, whoever of them has lost the mask: on a shared line it decides the times.
+    // Keep the other clients' order, whichever has lost the mask: on a shared link it decides the times.
     std::vector<SendModel> others;
     for (const ClientId client : clients) {
       if (!told_.contains(client)) {
@@ -122,10 +122,10 @@ class Pruner final : public RoundTerms {
   Server& server_;
   const std::unique_ptr<MaskChoice> choice_;
   std::set<ClientId> holders_;
-  // Those who have had the mask in a closed round. Unlike holders_ they outlast a restart, so that the run's
-  // bytes_down does not depend on it.
+  // The clients that had the mask in a closed round. Unlike holders_ this set survives a restart, so that the
+  // run's bytes_down does not depend on restarts.
   std::set<ClientId> told_;
-  std::vector<ClientId> answered_;  // in the open round
+  std::vector<ClientId> answered_;  // the clients that have answered in the open round
 };
 
 }  // namespace

@@ -38,7 +38,7 @@ ShardRegistry::News ShardRegistry::take(const Result<Message>& received) {
     const auto shard = shard_at(received.fault().peer);
     const bool is_gone = received.fault().kind == FaultKind::disconnected;
     if (!shard || !(is_gone || has_copies_)) return Other{};
-    // After a dropped frame nobody knows what the shard has done.
+    // After a dropped frame the shard's state is unknown, so disconnect it.
     if (!is_gone) transport_.disconnect(received.fault().peer);
     return vacate(*shard, received.fault().reason);
   }
@@ -102,7 +102,7 @@ ShardRegistry::News ShardRegistry::enrol(std::size_t shard, const CopyRegistrati
                                  ? "it has another server.replicas than shard 0; start both with the same"
                                  : "its address is invalid";
   refuse("shard " + std::to_string(shard), rank_of(shard), reason);
-  // Without copies its loss ends the run, and it has to hear why before that.
+  // Without replicas the shard's loss ends the run, so keep it until it has heard the refusal.
   return has_copies_ ? vacate(shard, reason) : News{};
 }
 
@@ -145,7 +145,7 @@ std::vector<std::string> ShardRegistry::addresses(ShardSet shards) const {
   return all;
 }
 
-// Reads on until they have gone, as send_off() does with the clients.
+// Tells the shards the end, and reads on until they have gone, as send_off() does with the clients.
 void ShardRegistry::say_goodbye(const Finish& end) {
   using Clock = Transport::Clock;
   const Frame finish = encode_finish(run_id_, 0, end.reason, end.success);

@@ -16,8 +16,8 @@
 
 namespace gossamer {
 
-// The connections of shard 0 to the further shards: it admits them, notices their loss, and tells them the
-// end. With copies a lost shard may come again; without, nobody is admitted after a loss. One thread.
+// The connections of shard 0 to the other shards: it admits them, notices their loss, and tells them the end.
+// With replicas a lost shard may rejoin; without, no shard is admitted after a loss. One thread.
 class ShardRegistry {
  public:
   struct Heard {
@@ -28,40 +28,40 @@ class ShardRegistry {
     std::size_t shard;
     std::string reason;
   };
-  struct Joined {};  // a shard has said where clients find it
+  struct Joined {};  // a shard has sent its address for clients
   struct Other {};   // the message is not from a shard
   using News = std::variant<std::monostate, Other, Joined, Heard, Lost>;
 
-  // All references outlive it. `farewell`: as TransportDriverSettings::farewell.
+  // All references must outlive this object. `farewell` is as in TransportDriverSettings.
   ShardRegistry(const Options& options, const ParameterLayout& layout, Transport& transport, bool has_copies,
                 std::optional<std::chrono::duration<double>> farewell);
-  // Tells the shards that the run is over: as it has ended(), otherwise that it has failed.
+  // Tells the shards that the run is over: with the result given to ended(), or else as a failure.
   ~ShardRegistry();
   ShardRegistry(const ShardRegistry&) = delete;
   ShardRegistry& operator=(const ShardRegistry&) = delete;
 
-  // Takes any result of Transport::receive().
+  // Classifies any result of Transport::receive().
   News take(const Result<Message>& received);
-  // For a message that is Other: refuses a hello with another configuration, and returns whether it has. A
-  // shard's id counts from data.clients, so one with another value is not known as a shard.
+  // Refuses a hello with another configuration, and returns whether it did. Meant for messages classified as
+  // Other: shard ids start at data.clients, so a shard with another value is not recognised.
   bool refuses_stranger(const Message& message);
   void meet(std::size_t shard, const std::string& address, std::uint64_t position = 0);
   Lost vacate(std::size_t shard, std::string reason);
-  // A failure ends the connection, and take() reports the loss.
+  // Sends a frame to a shard. A failure ends the connection, and take() reports the loss.
   void send(std::size_t shard, const Frame& frame);
-  // Not set: the shards are told nothing, and wait for the next shard 0.
+  // Sets the result that the shards are told. Without one they are told nothing, and wait for a new shard 0.
   void ended(std::optional<Finish> end) { end_ = std::move(end); }
 
   bool is_id(ClientId id) const noexcept { return id > first_id_ && id < first_id_ + std::ssize(entries_); }
   std::optional<std::size_t> shard_at(Rank rank) const;
-  // Those that have joined.
+  // Returns the shards that have joined.
   ShardSet present() const noexcept { return present_; }
   bool is_closed() const noexcept { return is_closed_; }
-  // Negative unless it is admitted. With copies no rank is given twice, so it tells a process from the next.
+  // Returns a shard's rank; negative unless admitted. With replicas each new process gets a new rank.
   Rank rank_of(std::size_t shard) const { return entries_[shard].holder.rank; }
-  // By shard: the last address of each of these, and an empty one for the others.
+  // Returns the last address of each of `shards`, indexed by shard; the others are empty.
   std::vector<std::string> addresses(ShardSet shards = ~ShardSet{0}) const;
-  // As in its CopyRegistration.
+  // Returns the position in the order log that the shard gave in its CopyRegistration.
   std::uint64_t position_of(std::size_t shard) const { return entries_[shard].position; }
 
  private:
@@ -83,7 +83,7 @@ class ShardRegistry {
   const bool has_copies_;
   const std::optional<std::chrono::duration<double>> farewell_;
   const std::uint64_t run_id_;
-  const ClientId first_id_;  // shard 0's
+  const ClientId first_id_;  // the id of shard 0
   Claims claims_;
   std::vector<Entry> entries_;  // by shard; the first stays empty
   ShardSet present_ = 0;

@@ -31,7 +31,7 @@ std::optional<std::vector<Event>> ShardRelay::take(const Result<Message>& receiv
   return std::vector<Event>();
 }
 
-// What a shard says of the clients; or its range of a model, for a client of this process.
+// Handles a shard's frame: news about a client, or its range of a model for a client of this process.
 std::vector<Event> ShardRelay::take_from(std::size_t shard, const Frame& frame) {
   const FrameType type = frame.header.type;
   const ClientId client = frame.header.client;
@@ -56,7 +56,7 @@ std::vector<Event> ShardRelay::take_notice(std::size_t shard, const Frame& frame
 }
 
 std::vector<Event> ShardRelay::link(ClientId client) {
-  // With copies the transport hides the shards, but their clients do not ask for the first model either.
+  // With replicas the transport hides the shards, but their clients do not ask for the first model either.
   if (shards_ == nullptr)
     return options_.integer("server.shards") > 1 ? begin(client) : std::vector<Event>{Joined{client}};
   if (shards_->are_complete()) send_roster(client);
@@ -85,7 +85,7 @@ void ShardRelay::pass_on(const Parcel& update) {
     static_cast<void>(transport_.send(shards_->rank_of(s), update[s]));
 }
 
-// It has connections to all shards, and perhaps lost what it had.
+// Joins a client that is connected to all shards. It may have lost its earlier work.
 std::vector<Event> ShardRelay::begin(ClientId client) {
   gate_.forget(client);
   early_.erase(client);
@@ -106,7 +106,7 @@ void ShardRelay::send_roster(ClientId client) {
   connections_.send(client, encode_roster(run_id_, client, shards_->addresses()));
 }
 
-// All shards are here: clients are told where, and the local ones are registered there.
+// Sends clients the shards' addresses once all shards have joined, and registers local clients with them.
 void ShardRelay::introduce() {
   for (const ClientId client : connections_.clients()) send_roster(client);
   const std::int64_t count = options_.integer("server.shards");

@@ -18,21 +18,21 @@ namespace gossamer {
 // Functions return the events for the coordinator, in order. One thread.
 class ShardRelay {
  public:
-  // All outlive it. `shards` is null if there is only one.
+  // All arguments must outlive this object. `shards` is null if there is only one shard.
   ShardRelay(const Options& options, Transport& transport, RemoteShards* shards, Connections& connections,
              JournaledRun& run, LocalQueue& local);
 
-  // Not set if the message is not from a further shard. Throws RunError if one is lost.
+  // Handles another shard's message; returns nothing for any other. Throws RunError if a shard is lost.
   std::optional<std::vector<Event>> take(const Result<Message>& received);
 
-  // What happens at shard 0.
+  // Report that a client has connected to shard 0, disconnected, was sent a model, or has sent its part.
   std::vector<Event> link(ClientId client);
   void unlink(ClientId client);
   void served(ClientId client, Round round);
   std::vector<Event> part(CompressedUpdate update);
-  // Waits if parts of the client's update are still on their way.
+  // Passes on a client's request for a model, once all parts of its update have arrived.
   std::vector<Event> ready(ClientId client);
-  // Sends the further parts of a local client's update to their shards.
+  // Sends the other parts of a local client's update to their shards.
   void pass_on(const Parcel& update);
 
  private:
@@ -51,7 +51,7 @@ class ShardRelay {
   LocalQueue& local_;
   std::uint64_t run_id_;
   ShardGate gate_;
-  std::set<ClientId> early_;  // ready before their update is whole
+  std::set<ClientId> early_;  // clients that were ready before their update was complete
 };
 
 }  // namespace gossamer

@@ -19,12 +19,12 @@ StaleStatistics::StaleStatistics(const Options& options, const ParameterLayout& 
     size_ += tensor.size;
   }
   if (kind_of_sync(mode) != SyncKind::single_updates)
-    return;  // the others divide by their workers or their buffer
+    return;  // other modes divide by their workers or their buffer
   const float share = 1 / static_cast<float>(cohort_size(options));
   if (pulls_on_request(options)) {
     of_drift_ = share;  // an elastic update has its own factor, which is at most this share
   } else {
-    // They keep pace with the parameters.
+    // The statistics move at the same rate as the parameters.
     const bool is_plain = options.text("server.optimizer") == "sgd";
     of_update_ = of_drift_ = is_plain ? std::min(1.0F, static_cast<float>(options.real("server.lr"))) : share;
   }

@@ -8,18 +8,18 @@
 
 namespace gossamer {
 
-// Batch-norm statistics in an update of an older model. They are measurements, not steps: added to a model
+// Corrects the batch-norm statistics in a stale update. They are measurements, not steps: added to a model
 // that has moved since, their differences overshoot, and a variance becomes negative. So they are turned into
-// a move from the current values towards the client's, and stay a weighted mean of what clients measured.
+// a move from the current values towards the client's, and stay a weighted mean of clients' values.
 class StaleStatistics {
  public:
   StaleStatistics(const Options& options, const ParameterLayout& layout);
 
-  // False if the model has no statistics, or if the configuration keeps them a mean by itself.
+  // Returns false if the model has no statistics, or if the configuration already keeps them a mean.
   bool applies() const noexcept { return size_ > 0; }
-  // The statistics' part of a vector of the whole layout.
+  // Returns the statistics' part of a vector of the whole layout.
   std::span<float> in(std::span<float> update) const { return update.subspan(offset_, size_); }
-  // Returns that move, as long as in().
+  // Returns the statistics' move from `current` towards the client's values, with the length of in().
   FloatBuffer move_of(std::span<const float> update, std::span<const float> current,
                       std::span<const float> base) const;
 

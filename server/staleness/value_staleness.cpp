@@ -27,7 +27,7 @@ Result<std::monostate> ValueStaleness::pass_to(Server& server, const CompressedU
   if (!decoded) return decoded.fault();
   FloatBuffer values = std::move(decoded).value();
   const FloatBuffer& staleness = touches(base);
-  // Statistics are no steps, and keep their weight.
+  // Batch-norm statistics are not steps, and keep their weight.
   const std::size_t trained = base.layout->parameter_count();
   for (std::size_t i = 0; i < trained; ++i) {
     if (values[i] == 0) continue;

@@ -17,16 +17,16 @@ namespace gossamer {
 // range. Not thread-safe.
 class ValueStaleness {
  public:
-  // Counts for this version for as long as somebody else holds it.
+  // Starts counting changes since this version, for as long as another owner holds it.
   void watch(const std::shared_ptr<const Parameters>& base);
-  // A checkpoint's touches() of a watched version. Throws FileError if they do not fit.
+  // Restores a watched version's touches() from a checkpoint. Throws FileError if they do not fit.
   void restore(const Parameters& base, std::span<const float> touches);
-  // In place of Server::receive_stale(), for a watched `base`. A malformed update changes nothing.
+  // Replaces Server::receive_stale() for a watched `base`. A malformed update changes nothing.
   Result<std::monostate> pass_to(Server& server, const CompressedUpdate& update, double weight,
                                  const Parameters& base);
-  // The updates since the last commit() have become part of the model.
+  // Counts the updates since the last commit(), which are now part of the model.
   void commit();
-  // Per float of a watched version, the number of updates that have changed it since.
+  // Returns, per float of a watched version, the number of updates that have changed it since.
   const FloatBuffer& touches(const Parameters& base) const { return watched_.at(&base).touches; }
 
  private:
@@ -36,10 +36,10 @@ class ValueStaleness {
   };
 
   std::map<const Parameters*, Watched> watched_;
-  std::vector<std::size_t> pending_;  // the floats of each update since the last commit()
+  std::vector<std::size_t> pending_;  // the indices changed by each update since the last commit()
 };
 
-// Null unless the options ask for it.
+// Returns a ValueStaleness if the options ask for one; otherwise null.
 std::unique_ptr<ValueStaleness> make_value_staleness(const Options& options);
 
 }  // namespace gossamer

@@ -10,9 +10,9 @@ namespace gossamer {
 // A strategy's plan for the open round.
 class RoundPlan {
  public:
-  // Leaves in `cohort`, which is ascending, the clients that the strategy chooses.
+  // Asks the strategy for its plan, and keeps in the ascending `cohort` only the clients that it chooses.
   void make(Strategy& strategy, Round round, std::vector<ClientId>& cohort);
-  // Adds its clients' settings to each SendModel, and divides it if they differ.
+  // Adds its clients' settings to each SendModel, and splits it if they differ.
   void address(Actions& sends) const;
 
  private:

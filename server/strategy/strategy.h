@@ -20,8 +20,8 @@ class StrategyError : public RunError {
   using RunError::RunError;
 };
 
-// The user's own decisions at a server in lockstep (docs/strategies.md). To a coordinator they are functions
-// of their arguments and of the saved state, so that a journal replays. All throw StrategyError.
+// The user's own decisions at a server in lockstep (docs/strategies.md). They must depend only on their
+// arguments and the saved state, so that a journal replays. All functions throw StrategyError.
 class Strategy {
  public:
   struct Parts {
@@ -42,18 +42,18 @@ class Strategy {
   virtual ~Strategy() = default;
   virtual Parts parts() const noexcept = 0;
 
-  // The result has only some of `clients`, which are ascending.
+  // Chooses the clients that train in the round from `clients`, which are ascending, with their settings.
   virtual Plan plan(Round round, std::span<const ClientId> clients) = 0;
-  // Likewise for the clients' evaluation of the round.
+  // Chooses the clients that evaluate the round's model, like plan().
   virtual Plan plan_evaluation(Round /*round*/, std::span<const ClientId> /*clients*/) { return {}; }
   // Returns the round's update, in place of the aggregator's.
   virtual FloatBuffer aggregate(Round round, const Parameters& model, std::span<const Reply> replies,
                                 const ReadReply& read) = 0;
-  // In place of the optimizer: replaces the parameters in the round's update with those of the next model.
+  // Replaces the server optimizer: overwrites the parameters in `update` with those of the next model.
   // `totals` is not set in a private run.
   virtual void update(Round round, const Parameters& model, std::span<float> update,
                       std::optional<Totals> totals) = 0;
-  // Before a round is recorded. It fixes the state that save() writes until the next call.
+  // Called before a round is recorded. Fixes the state that save() writes until the next call.
   virtual void after_round(const RoundMetrics& metrics, const Parameters& model) = 0;
   virtual bool has_ended_run() const noexcept = 0;
 

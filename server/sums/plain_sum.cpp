@@ -35,7 +35,7 @@ class PlainSum final : public RoundSum {
     Held& held = held_[update.info.client];
     held.update = std::move(update);
     if (guard_ && guard_->compares()) {
-      // One that cannot be read is refused in its turn.
+      // An unreadable update is refused later, in its turn.
       held.norm = view_->server.norm_of(held.update).value_or(0);
       guard_->note(held.norm, steps_of(held.update.info));
     }
@@ -51,12 +51,12 @@ class PlainSum final : public RoundSum {
  private:
   struct Held {
     CompressedUpdate update;
-    double norm = 0;  // if the guard compares
+    double norm = 0;  // computed only if the guard compares norms
   };
 
   bool is_first_due() {
     if (held_.empty() || held_.begin()->first != view_->cohort[turn_]) return false;
-    // Whether it is far from the others may be known only when all are here.
+    // Whether the update is an outlier may be known only once all have arrived.
     return !guard_ || guard_->is_safe(held_.begin()->second.norm);
   }
 
@@ -70,7 +70,7 @@ class PlainSum final : public RoundSum {
     }
   }
 
-  // Returns why the update does not count, if it does not.
+  // Adds an update to the server, or returns why it does not count.
   std::optional<std::string> take_in(const Held& held) {
     if (auto reason = listener_->objection_to(held.update)) return reason;
     if (guard_ && guard_->is_outlier(held.norm) &&
@@ -90,12 +90,12 @@ class PlainSum final : public RoundSum {
   const std::int64_t examples_per_step_;
   std::optional<OutlierGuard> guard_;
 
-  // The open round.
+  // The state of the open round.
   RoundView* view_ = nullptr;
   Listener* listener_ = nullptr;
   bool has_equal_steps_ = true;
   std::map<ClientId, Held> held_;
-  std::size_t turn_ = 0;  // in the cohort: the updates of all before it have been added
+  std::size_t turn_ = 0;  // an index into the cohort; all earlier clients' updates have been added
 };
 
 }  // namespace

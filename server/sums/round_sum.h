@@ -40,18 +40,18 @@ class RoundSum {
   // Returns the requests for the cohort, after the prepare phases. `holders` are the clients that have the
   // previous model; it is cleared if a difference to that model cannot be sent.
   virtual ModelStream::Broadcast requests(const WorkTerms& terms, std::set<ClientId>& holders) = 0;
-  // At most once per client of the cohort. Returns whether the update shows that its client has the model.
+  // Adds an update, at most one per client. Returns whether it shows that its client has the model.
   virtual bool add(CompressedUpdate update) = 0;
-  // No further update comes. The sum is complete after the phases of Moment::unmask.
+  // Ends the round's updates. The sum is complete after the phases of Moment::unmask.
   virtual void close() {}
 
   // Saves the state that belongs to the model of `version`.
   virtual void save(CheckpointWriter&, Round /*version*/) const {}
-  // Throws FileError.
+  // Loads the state from save(). Throws FileError.
   virtual void restore(const CheckpointReader&) {}
 };
 
-// Adds in client order, and refuses outliers (server.outlier_factor).
+// Creates a sum that adds updates in client order, and refuses outliers (server.outlier_factor).
 std::unique_ptr<RoundSum> make_plain_sum(const Options& options, bool has_backups);
 
 }  // namespace gossamer

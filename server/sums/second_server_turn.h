@@ -22,9 +22,9 @@ inline bool is_for_second_server(const SendModel& send) noexcept {
 
 using SecondServerCall = std::function<Result<std::vector<std::byte>>(std::span<const std::byte> question)>;
 
-// A refusal is an answer too.
+// Sends the question through `call`, and returns the answer as an event. A refusal is an answer too.
 Arrived ask_second_server(const SendModel& question, const SecondServerCall& call);
-// Points into `answers`.
+// Returns the second server's answer, as a view into `answers`.
 Result<std::span<const std::byte>> answer_of_second_server(const Answers& answers);
 
 }  // namespace gossamer

@@ -20,7 +20,7 @@
 namespace gossamer {
 namespace {
 
-// A checkpoint of commit 1b86fe9 has "sum bounds", one for all parameters. Its next sum measures anew.
+// Older checkpoints have "sum bounds" instead, one for all parameters. Their next sum measures anew.
 constexpr const char* kBoundsSection = "tensor bounds";
 
 std::string note_of_miss(const MeanUpdate::Miss& miss, std::uint32_t bits) {
@@ -45,7 +45,7 @@ Verdict give_up_updates(RoundView& view, const std::string& reason) {
 
 }  // namespace
 
-// The polls of the updates' sum at one moment.
+// The phase that runs the polls of the updates' secure sum at one Moment.
 class SecureSums::Steps final : public RoundPhase {
  public:
   Steps(SecureSums& sums, Moment moment) : sums_(sums), moment_(moment) {}
@@ -74,7 +74,7 @@ SecureSums::SecureSums(const Options& options, const ParameterLayout& layout)
 
 RoundPhases SecureSums::around(RoundPhases phases) {
   for (auto& phase : phases) phase = make_summed_phase(std::move(phase), series_);
-  // The last of the prepare phases: a client takes part in one sum at a time.
+  // This must be the last prepare phase: a client takes part in one sum at a time.
   phases.push_back(std::make_unique<Steps>(*this, Moment::prepare));
   phases.push_back(std::make_unique<Steps>(*this, Moment::unmask));
   return phases;
@@ -124,7 +124,7 @@ void SecureSums::begin(RoundView& view) {
     exchange_ = series_.begin(std::move(terms).value());
     return;
   }
-  // A cohort may be small by chance. If no cohort can do, further rounds would only be used up.
+  // A cohort may be too small by chance. If no cohort could be large enough, fail instead of wasting rounds.
   std::vector<ClientId> present = view.present();
   const std::size_t here = present.size();
   present.resize(std::min(here, static_cast<std::size_t>(cohort_size_)));
@@ -161,7 +161,7 @@ ModelStream::Broadcast SecureSums::requests(const WorkTerms& terms, std::set<Cli
   ModelStream::Broadcast broadcast;
   int broadcasts = 0;
   const auto encode = [&](const std::shared_ptr<const Parameters>& model) {
-    if (++broadcasts > 1) holders.clear();  // the stream goes on by several steps
+    if (++broadcasts > 1) holders.clear();  // the model stream advances by several steps
     broadcast = server.broadcast(model, view_->round);
     return series_.digest_of(terms, broadcast.whole, encoding);
   };
@@ -204,7 +204,7 @@ Verdict SecureSums::read_mean(RoundView& view) {
   return Verdict::next;
 }
 
-// With a line search the sum is a gradient, which is for the phases and not for the Server.
+// Reads the sum as a line search's gradient, which goes to the phases and not to the Server.
 Verdict SecureSums::read_gradient(RoundView& view) {
   auto pooled = SummedAnswers(WorkTerms::kTrial, gradient_).pooled(exchange_->sum().totals);
   if (!pooled) return give_up_updates(view, pooled.fault().reason);

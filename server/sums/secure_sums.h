@@ -21,11 +21,11 @@ class SecureSums final : public RoundSum {
   // FileError.
   SecureSums(const Options& options, const ParameterLayout& layout);
 
-  // The phases become secure sums too.
+  // Adds the sum's own phases, and wraps `phases` so that their polls become secure sums too.
   RoundPhases around(RoundPhases phases) override;
   void use_key(const NoiseKey& key) override { key_ = key; }
   void open(RoundView& view, std::int64_t fewest, Listener& listener) override;
-  // The payloads are SumRequests.
+  // Returns the cohort's requests, whose payloads are SumRequests.
   ModelStream::Broadcast requests(const WorkTerms& terms, std::set<ClientId>& holders) override;
   bool add(CompressedUpdate update) override;
   void save(CheckpointWriter& writer, Round version) const override;
@@ -43,31 +43,31 @@ class SecureSums final : public RoundSum {
 
   SumSeries series_;
   const Options options_;
-  std::shared_ptr<const Packing> packing_;  // if set, the next two are for its kept values
+  std::shared_ptr<const Packing> packing_;  // if set, form_ and encoding_ cover only its kept values
   std::unique_ptr<SummedForm> form_;
   std::unique_ptr<RoundEncoding> encoding_;
   const SummedNotes notes_;
   const bool with_names_;
-  const bool has_noise_;        // fresh in each sum, so a digest may repeat
-  const std::size_t gradient_;  // the floats of one, with a line search; else 0
+  const bool has_noise_;        // each sum has fresh noise, so a digest may repeat
+  const std::size_t gradient_;  // a gradient's floats with a line search; else 0
   const std::int64_t cohort_size_;
   SumBounds bounds_;
   std::optional<NoiseKey> key_;
 
-  // The open round.
+  // The state of the open round.
   RoundView* view_ = nullptr;
   Listener* listener_ = nullptr;
   std::int64_t fewest_ = 0;
   SumRound sum_;
   std::unique_ptr<SumExchange> exchange_;
-  std::optional<Verdict> unbegun_;  // in place of the exchange
+  std::optional<Verdict> unbegun_;  // the verdict if the exchange could not begin
 };
 
-// Null without secure aggregation.
+// Creates the run's secure sums; null without secure aggregation.
 std::unique_ptr<SecureSums> make_secure_sums(const Options& options, const ParameterLayout& layout);
 
-// The longest payload of a run's secure sums; 0 without. `model_bytes`: the
-// longest model. `features` and `classes` as in PhaseInputs.
+// Returns the longest payload of a run's secure sums; 0 without any. `model_bytes` is the longest model;
+// `features` and `classes` are as in PhaseInputs.
 std::uint64_t most_sum_bytes(const Options& options, const ParameterLayout& layout, std::uint64_t model_bytes,
                              std::size_t features, std::int64_t classes);
 

@@ -76,7 +76,7 @@ class PairwiseExchange final : public SumExchange {
     if (server_.step() == Step::done) stage_ = Stage::done;
   }
 
-  // The question of `mask` is only acknowledged: its answer is that of the request.
+  // Returns why an answer is not a bare acknowledgement, which is all that the `mask` question expects.
   static std::optional<std::string> read_acknowledgement(const CompressedUpdate& answer) {
     if (answer.content.payload.size() == 0) return std::nullopt;
     return declined(answer).value_or("an answer in place of an acknowledgement");

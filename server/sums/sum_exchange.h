@@ -13,7 +13,7 @@
 
 namespace gossamer {
 
-// One secure sum as polls before and after the request whose answers it adds, the same for both schemes.
+// The protocol of one secure sum, for both schemes: polls before and after the request whose answers it adds.
 // No I/O, no clock and no randomness.
 class SumExchange {
  public:
@@ -29,22 +29,22 @@ class SumExchange {
 
   Stage stage() const noexcept { return stage_; }
   bool has_poll() const noexcept { return stage_ == Stage::keys || stage_ == Stage::unmasking; }
-  // Those who are still in the sum, ascending. After close_vectors() the survivors.
+  // Returns the clients that are still in the sum, ascending; after close_vectors(), the survivors.
   const std::vector<ClientId>& clients() const noexcept { return clients_; }
-  // Whether anybody may have helped to unmask it, and so refuses its digest from now on.
+  // Returns whether any party may have helped to unmask the sum, and so refuses its digest from now on.
   bool has_spent_digest() const noexcept { return has_spent_digest_; }
-  // Why it is given up.
+  // Returns why the sum was given up.
   const std::string& failure() const noexcept { return failure_; }
-  // Whether a party has refused it for having answered this round, or a later one, before.
+  // Returns whether a party has refused the sum because it already answered this round or a later one.
   bool is_repeated() const noexcept { return is_repeated_; }
-  // Requires Stage::done.
+  // Returns the unmasked sum. Requires Stage::done.
   virtual const secure_sum::Residues& sum() const = 0;
 
   Poll ask();
-  // Adds a Refuse per invalid or declining answer to `actions`.
+  // Takes the answers to ask(). Adds a Refuse per invalid or declining answer to `actions`.
   virtual void close(const Answers& answers, Actions& actions) = 0;
 
-  // Returns SumRequest::invitation.
+  // Prepares for masked vectors under this digest. Returns SumRequest::invitation.
   virtual SharedBytes expect(const secure_sum::Digest& digest) = 0;
   // Adds a masked vector, or returns why it does not count.
   std::optional<std::string> take(const CompressedUpdate& answer);
@@ -56,14 +56,14 @@ class SumExchange {
 
   virtual Poll poll() const = 0;
   virtual std::optional<Fault> add(ClientId client, secure_sum::ByteSpan answer) = 0;
-  // Called with enough survivors.
+  // Called by close_vectors() if there are enough survivors.
   virtual void end_vectors() = 0;
-  // add() for an answer that may decline. Both return why it does not count.
+  // read() is add() for an answer that may decline. Both functions return why the answer does not count.
   std::optional<std::string> read(const CompressedUpdate& answer);
   static std::optional<std::string> declined(const CompressedUpdate& answer);
   void note_refusal(FailureCode code) noexcept { is_repeated_ |= code == FailureCode::answered_before; }
   void give_up(std::string reason);
-  // Gives the sum up unless clients() are enough. Returns whether they are.
+  // Returns whether there are enough clients(), and gives the sum up if not.
   bool require_clients(const char* step, std::size_t least = 0);
 
   Stage stage_;

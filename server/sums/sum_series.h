@@ -14,8 +14,7 @@
 
 namespace gossamer {
 
-// The part that all secure sums of one coordinator share: settings, and numbers and digests that never
-// repeat.
+// The state that all secure sums of one coordinator share: settings, and ids and digests that never repeat.
 class SumSeries {
  public:
   // Requires secure aggregation. Reads the roster, and throws FileError.
@@ -26,19 +25,18 @@ class SumSeries {
   const UsedDigests& digests() const noexcept { return digests_; }
   void open_round(Round round);
 
-  // The terms of the round's next sum, with at most `most_lost` lost clients. Fails if the cohort is too
-  // small.
+  // Returns the next sum's terms, with at most `most_lost` lost clients. Fails if the cohort is too small.
   Result<secure_sum::Context> next_terms(std::vector<ClientId> cohort, secure_sum::Shape shape,
                                          std::uint32_t most_lost = secure_sum::kMostClients) const;
   std::unique_ptr<SumExchange> begin(secure_sum::Context terms);
   // Gives a poll its number and its deadline.
   Poll stamp(Poll poll);
 
-  // The content of the run's Brief, which the digests of later sums cover.
+  // Sets the content of the run's Brief, which the digests of later sums cover.
   void use_scale(SharedBytes scale) noexcept { scale_ = std::move(scale); }
   secure_sum::Digest digest_of(const WorkTerms& terms, const Compressed& content,
                                secure_sum::ByteSpan encoding = {}) const;
-  // For UsedDigests::add_fresh().
+  // Returns the next sum's salt for UsedDigests::add_fresh().
   std::uint64_t salt() const noexcept { return static_cast<std::uint64_t>(next_.round + next_.number); }
 
  private:
@@ -49,14 +47,14 @@ class SumSeries {
   SharedBytes scale_;
   Seconds patience_s_;
   secure_sum::SumId next_;
-  std::int64_t polls_ = 0;  // in this round
+  std::int64_t polls_ = 0;  // the number of polls in this round
   UsedDigests digests_;
 };
 
-// The phase with a secure sum around each of its polls, which have one question each. It hears close_sum() in
-// place of close(). `series` outlives it.
+// Wraps a phase so that each of its polls, which have one question each, is a secure sum. The phase gets
+// close_sum() in place of close(). `series` must outlive the result.
 std::unique_ptr<RoundPhase> make_summed_phase(std::unique_ptr<RoundPhase> phase, SumSeries& series);
-// Asks nobody, so that a phase's close() gives its verdict at once.
+// Returns a poll without recipients, so that a phase's close() gives its verdict at once.
 inline Poll poll_of_nobody() { return {WorkTerms::kSum, {Question{{}, std::vector<ClientId>()}}}; }
 // Counts a sum that is given up in the round's metrics, and adds the reason to its note.
 void note_given_up(RoundView& view, const std::string& subject, const std::string& reason);

@@ -68,7 +68,7 @@ class SummedPhase final : public RoundPhase {
   void restore(const CheckpointReader& reader) override { phase_->restore(reader); }
 
  private:
-  // Returns false if the phase is over.
+  // Starts a secure sum for the wrapped phase's next poll. Returns false if the phase is over.
   bool begin(RoundView& view) {
     poll_ = phase_->ask(view);
     if (poll_.questions.empty()) return false;
@@ -81,7 +81,7 @@ class SummedPhase final : public RoundPhase {
       });
     } else {
       digest_ = series_.digest_of(terms, question.content);
-      if (series_.digests().has(digest_)) return false;  // it has been answered
+      if (series_.digests().has(digest_)) return false;  // the question was answered before
     }
     is_spent_ = false;
     std::vector<ClientId> cohort = question.clients ? *question.clients : view.present();
@@ -107,13 +107,13 @@ class SummedPhase final : public RoundPhase {
   const std::unique_ptr<RoundPhase> phase_;
   SumSeries& series_;
 
-  // The open sum.
+  // The state of the open sum.
   Poll poll_;
   std::size_t cohort_size_ = 0;
   secure_sum::Digest digest_{};
   bool is_spent_ = false;
   std::unique_ptr<SumExchange> exchange_;
-  std::string refusal_;  // in place of the exchange
+  std::string refusal_;  // why the exchange could not begin
 };
 
 }  // namespace

@@ -10,7 +10,7 @@ namespace {
 constexpr const char* kDigestsSection = "sum digests";
 constexpr std::size_t kKeptDigests = 256;  // clients keep 64
 
-// `number` chooses a parameter that travels, and moves it towards zero by 1 to 256 `units` of its last place.
+// Copies the model, and moves one sent parameter (chosen by `number`) towards zero by 1 to 256 `units` ulps.
 UsedDigests::Model nudged(const Parameters& model, std::uint64_t number, float units) {
   std::vector<const TensorSpec*> tensors;
   for (const TensorSpec& tensor : model.layout->tensors()) {

@@ -12,16 +12,16 @@
 
 namespace gossamer {
 
-// The digests of a run's latest sums. Clients refuse a second sum under one digest, so a server whose model
-// has stayed as it was has to send another one.
+// The digests of a run's latest secure sums. Clients refuse a second sum under one digest, so a server whose
+// model has not changed has to send a slightly different one.
 class UsedDigests {
  public:
   using Model = std::shared_ptr<const Parameters>;
 
-  // Forgets all but the latest.
+  // Begins a round, and forgets all but the latest digests.
   void open_round(Round round);
   void add(const secure_sum::Digest& digest);
-  // A digest that is found counts as used again, since a client may remember it for longer.
+  // Returns whether the digest was used, and if so renews it, since a client may remember it for longer.
   bool has(const secure_sum::Digest& digest);
 
   // Calls `encode` with the model, and then with copies in which one float differs in its last bits, until it
@@ -29,9 +29,9 @@ class UsedDigests {
   secure_sum::Digest add_fresh(const Model& model, std::uint64_t salt,
                                const std::function<secure_sum::Digest(const Model&)>& encode);
 
-  // Without the sums of rounds after `version`.
+  // Saves the digests, except those of rounds after `version`.
   void save(CheckpointWriter& writer, Round version) const;
-  // Throws FileError.
+  // Loads the digests from save(). Throws FileError.
   void restore(const CheckpointReader& reader);
 
  private:

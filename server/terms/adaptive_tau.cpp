@@ -6,9 +6,9 @@
 namespace gossamer {
 namespace {
 
-// A loss that says that a client's training went out of bounds.
+// The loss that stands for a client's diverged training.
 constexpr double kDiverged = 1e300;
-// The search goes no further than so many times the tau before.
+// The largest factor by which tau may grow from one round to the next.
 constexpr std::int64_t kLeap = 10;
 
 struct Saved {
@@ -62,7 +62,7 @@ AdaptiveTau::Verdict AdaptiveTau::observe(const std::vector<Reported>& reports, 
     loss += n * report.loss;
     rho += n * report.rho;
     beta += n * report.beta;
-    step_s = std::max(step_s, report.step_s);  // a round takes as long as its slowest
+    step_s = std::max(step_s, report.step_s);  // a round takes as long as its slowest client
     for (std::size_t i = 0; i < mean.size(); ++i) mean[i] += n * report.gradient[i];
   }
   if (weight <= 0) {
@@ -98,7 +98,7 @@ AdaptiveTau::Verdict AdaptiveTau::observe(const std::vector<Reported>& reports, 
   return verdict;
 }
 
-// The next round and the last measurement must fit into what is left.
+// Chooses the next tau, so that the next round and the final measurement fit the remaining budget.
 void AdaptiveTau::choose(const TauEstimates& estimates, Seconds now) {
   if (estimates.rho > 0 && estimates.beta > 0) {
     steps_ = best_tau(estimates, settings_.lr, settings_.phi, settings_.budget_s,

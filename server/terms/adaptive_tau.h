@@ -13,21 +13,21 @@ namespace gossamer {
 // resource constrained edge computing systems", JSAC 2019: how many local steps (tau) a round has, so that a
 // budget of time buys the smallest loss. Pure: no I/O, no clock.
 
-// The gap that opens between federated and centralised descent in tau steps of rate lr (the paper's h).
+// Returns the gap between federated and centralised descent after tau steps of rate lr (the paper's h).
 double tau_gap(double tau, double lr, double beta, double delta);
 
 struct TauEstimates {
   double rho = 0, beta = 0, delta = 0;
-  double step_s = 0;      // c: of a local step
-  double exchange_s = 0;  // b: of what a round takes besides
+  double step_s = 0;      // the paper's c: seconds per local step
+  double exchange_s = 0;  // the paper's b: a round's other seconds
 };
 
-// The tau in 1 .. most that minimises the paper's bound on the loss, (1 + sqrt(1 + 4 T^2 phi rho lr h / tau))
-// / (2 T lr phi) + rho h, with T = (budget - c - b) tau / (c tau + b) steps in all.
+// Returns the tau in 1 .. most that minimises the paper's bound on the loss, (1 + sqrt(1 + 4 T^2 phi rho lr h
+// / tau)) / (2 T lr phi) + rho h, with T = (budget - c - b) tau / (c tau + b) steps in all.
 std::int64_t best_tau(const TauEstimates& estimates, double lr, double phi, Seconds budget,
                       std::int64_t most);
 
-// The loop over the rounds of one run. Before each round ask next(); after it, say what was reported.
+// Chooses each round's local steps. Read plan() and steps() before a round, and call observe() after it.
 class AdaptiveTau {
  public:
   struct Settings {
@@ -40,17 +40,16 @@ class AdaptiveTau {
     double weight;
     TauReport report;
   };
-  // What the next round is for: to train, or, last of all, only to measure the model that training ended
-  // with.
+  // The next round's purpose: to train, or at the very end only to measure the final model's loss.
   enum class Plan { train, measure, end };
-  // The model that was sent in a round: better than all before; or so bad that the best one is gone back to.
+  // The quality of the model sent in a round: the best so far, worse, or so bad that the best is restored.
   enum class Verdict { best, worse, diverged };
 
   explicit AdaptiveTau(Settings settings) : settings_(settings) {}
 
   Plan plan() const noexcept { return plan_; }
   std::int64_t steps() const noexcept { return plan_ == Plan::train ? steps_ : 1; }
-  // A round is over at `now`; it began at `since`.
+  // Takes the reports of a round that ran from `since` to `now`, and judges the model that was sent.
   Verdict observe(const std::vector<Reported>& reports, Seconds since, Seconds now);
 
   void save(CheckpointWriter& writer) const;
@@ -63,8 +62,8 @@ class AdaptiveTau {
   Plan plan_ = Plan::train;
   std::int64_t steps_ = 1;
   double best_loss_ = 0;
-  bool measured_ = false;  // best_loss_ is one
-  double step_sum_ = 0;    // over the rounds
+  bool measured_ = false;  // best_loss_ is set
+  double step_sum_ = 0;    // step_s, summed over the rounds
   double exchange_sum_ = 0;
   std::int64_t rounds_ = 0;
 };

@@ -1,4 +1,4 @@
-// compression.up = auto: updates travel by the method that MethodChoice says.
+// compression.up = auto: clients compress their updates by the method that MethodChoice picks.
 #include "compression/choice.h"
 #include "server/terms/method_choice.h"
 #include "server/terms/round_terms.h"
@@ -41,7 +41,7 @@ class MethodTerms final : public RoundTerms {
 
  private:
   MethodChoice choice_;
-  double delivered_ = 0;  // by the updates of the round, together
+  double delivered_ = 0;  // the delivered shares of the round's updates, summed
 };
 
 }  // namespace

@@ -25,7 +25,7 @@ class EffectiveSteps final : public RoundTerms {
   }
 
  private:
-  double examples_ = 0;  // of the round
+  double examples_ = 0;  // N: the examples of the round
   double weighted_steps_ = 0;
 };
 

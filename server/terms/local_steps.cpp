@@ -1,4 +1,4 @@
-// sync.local_steps = adaptive: as many steps as AdaptiveTau says, and the best model that was measured.
+// sync.local_steps = adaptive: AdaptiveTau sets each round's steps, and the best measured model is kept.
 #include "server/terms/adaptive_tau.h"
 #include "server/terms/round_terms.h"
 
@@ -43,8 +43,8 @@ class LocalStepsTerms final : public RoundTerms {
 
  private:
   AdaptiveTau control_;
-  std::vector<AdaptiveTau::Reported> reports_;  // of the round
-  std::shared_ptr<const Parameters> best_;      // of those that were measured
+  std::vector<AdaptiveTau::Reported> reports_;  // the open round's reports
+  std::shared_ptr<const Parameters> best_;      // the model with the lowest measured loss
 };
 
 }  // namespace

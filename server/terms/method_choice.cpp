@@ -10,14 +10,14 @@
 namespace gossamer {
 namespace {
 
-// What a method is taken to deliver at least: one that delivers nothing costs too much, not infinitely much.
+// The floor on a method's delivered share, so that delivering nothing has a high but finite cost.
 constexpr double kLeast = 1e-6;
 
-// Who is tried again in the laps after the first: who costs no more than so many times what the best does.
+// The most that a method may cost, relative to the best, to be tried again in the second and third lap.
 constexpr std::array kClose{1.3, 1.15};
-constexpr std::size_t kMostRounds = MethodChoice::kMost * (1 + kClose.size());  // of a method
+constexpr std::size_t kMostRounds = MethodChoice::kMost * (1 + kClose.size());  // timed rounds per method
 
-// By how much more a method must cost to be left, and its slowdown grow to be watched on.
+// The factor by which a method must cost more to be dropped, or its slowdown must grow to stay watched.
 constexpr double kMore = 1.02;
 
 struct SavedChoice {
@@ -59,7 +59,7 @@ void MethodChoice::observe(std::optional<double> delivered, Seconds duration) {
   if (std::exchange(first_, false)) return;
   if (watched_) return watch(delivered);
   rounds_[method_].push_back(duration);
-  // What is left over grows from round to round: the last one says most.
+  // The residual grows from round to round, so the last value is the most telling.
   if (delivered) delivered_ = delivered;
   if (++done_ == settings_.rounds) end_trial();
 }
@@ -103,7 +103,7 @@ void MethodChoice::end_lap() {
                rounds_[m].size() + static_cast<std::size_t>(settings_.rounds) <= kMostRounds;
   watched_ = std::ranges::count(runs_, true) < 2;
   for (std::size_t m = 0; m < estimates_.size() && !watched_; ++m) {
-    if (runs_[m]) method_ = m;  // the one with the shortest messages first
+    if (runs_[m]) method_ = m;  // start with the method that sends least
   }
 }
 
@@ -114,8 +114,8 @@ void MethodChoice::watch(std::optional<double> delivered) {
     ++seen_;
   }
   if (++done_ < settings_.rounds) return;
-  // In its first rounds a method leaves less than later, also if it was tried before: others have sent what
-  // it had left then.
+  // A method's first rounds leave a smaller residual than later ones, even if it was tried before: other
+  // methods have since sent its old residual.
   const double now = seen_ > 0 ? sum_ / static_cast<double>(seen_) : here.slowdown;
   here.slowdown = std::max(here.slowdown, now);
   const bool grows = before_ == 0 || now > kMore * before_;

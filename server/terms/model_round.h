@@ -6,13 +6,13 @@
 
 namespace gossamer {
 
-// Whether client.lr changes from round to round. A program without clients may lack their keys.
+// Returns whether client.lr changes between rounds. A program without clients may lack their settings.
 inline bool has_rate_schedule(const Options& options) {
   return options.schema().find("client.lr_schedule") != nullptr &&
          (options.text("client.lr_schedule") != "constant" || options.integer("client.warmup_rounds") > 0);
 }
 
-// Whether a client's work depends on the round of the run (WorkTerms::model_round).
+// Returns whether a client's work depends on the round of the run (WorkTerms::model_round).
 inline bool needs_model_round(const Options& options) {
   return has_rate_schedule(options) ||
          (compresses_with(options, UpdateMethod::qsgd) && has_qsgd_schedule(options)) ||

@@ -16,17 +16,17 @@
 
 namespace gossamer {
 
-// A round in lockstep that is over, and what becomes of it.
+// A finished lockstep round, whose outcome RoundTerms::close() may change.
 struct RoundEnd {
-  std::shared_ptr<const Parameters> sent;  // the model that it began with
+  std::shared_ptr<const Parameters> sent;  // the model that the round began with
   Seconds since, now;
-  std::int64_t updates;  // that count
+  std::int64_t updates;  // the number of updates that count
 
-  // In place of what the updates say: this model, or, if that is null, the one before.
+  // If true, the updates are ignored: the next model is `goes_back_to`, or unchanged if that is null.
   bool discards_updates = false;
   std::shared_ptr<const Parameters> goes_back_to{};
-  bool last = false;   // of the run
-  std::string note{};  // for people; mostly empty
+  bool last = false;   // the run ends with this round
+  std::string note{};  // a remark for the log; mostly empty
   // Divides the weighted sum of the updates in place of the sum of their weights.
   std::optional<double> denominator{};
 };
@@ -37,32 +37,32 @@ class RoundTerms {
  public:
   virtual ~RoundTerms() = default;
 
-  // Why the run ends in place of another round, if it does.
+  // Returns why the run ends instead of starting another round, if it does.
   virtual std::optional<std::string> ends_run() const { return std::nullopt; }
-  // The choice for the round that begins, as clients are told and as the metrics show it.
+  // Writes the choice for the new round into the clients' terms and the round's metrics.
   virtual void propose(WorkTerms&, RoundMetrics&) const {}
-  // Adds to the round's SendModels what their clients lack, and may divide them.
+  // Adds to the round's SendModels any data that their clients lack, and may split them.
   virtual void address(Actions&) const {}
-  // The client has answered the round's model, so it has what came with that.
+  // Notes that the client has answered the round's model, and so has the data that address() added.
   virtual void note_answer(ClientId) {}
-  // The client may have lost it.
+  // Notes that the client may have lost the data that address() added.
   virtual void forget(ClientId) {}
-  // Why an update does not keep to the terms, if it does not.
+  // Returns why an update violates the terms, if it does.
   virtual std::optional<std::string> refuse(const CompressedUpdate&) const { return std::nullopt; }
-  // An update counts.
+  // Called for each update that counts.
   virtual void observe(const CompressedUpdate&) {}
   virtual void close(RoundEnd&) {}
-  // After the round's updates have changed the model.
+  // Called after the round's updates have changed the model.
   virtual void revise_model(RoundMetrics&) {}
 
   virtual void save(CheckpointWriter&) const {}
-  // Before Server::restore(), so `model` only has the right layout. Throws FileError on what does not fit.
+  // Runs before Server::restore(), so only `model`'s layout is valid. Throws FileError on an invalid state.
   virtual void restore(const CheckpointReader&, const Parameters& /*model*/) {}
 };
 
-// Those that this configuration has. `server` outlives them.
+// Creates the RoundTerms that this configuration needs. `server` must outlive them.
 std::vector<std::unique_ptr<RoundTerms>> make_round_terms(const Options& options, const Server& server);
-// The same and the pruner, which changes `server`. Throws ConfigError if there is nothing to prune.
+// Like make_round_terms(), plus the pruner, which changes `server`. Throws ConfigError if it cannot prune.
 std::vector<std::unique_ptr<RoundTerms>> make_round_terms_with_pruning(const Options& options,
                                                                        Server& server);
 

@@ -11,7 +11,7 @@ namespace gossamer {
 std::size_t control_length(std::string_view text) noexcept;
 
 // Escapes untrusted text for one line of a terminal: control characters and bytes that are not UTF-8 become
-// escapes such as \t or \xNN. A second call changes nothing.
+// \n, \r, \t or \xNN. A second call changes nothing.
 std::string printable(std::string_view text);
 
 }  // namespace gossamer

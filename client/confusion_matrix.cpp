@@ -22,7 +22,7 @@ std::string four_digits(const std::optional<double>& value) {
   return text;
 }
 
-// Columns aligned to the right, as wide as their longest cell.
+// Formats rows as right-aligned columns, each as wide as its longest cell.
 std::string aligned(const std::vector<std::vector<std::string>>& rows) {
   std::vector<std::size_t> widths;
   for (const auto& row : rows) {

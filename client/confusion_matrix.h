@@ -9,15 +9,15 @@
 
 namespace gossamer {
 
-// How often examples of one class were taken for another.
+// Counts of examples by true class and predicted class.
 class ConfusionMatrix {
  public:
   // Requires classes > 0.
   explicit ConfusionMatrix(std::int64_t classes)
       : classes_(classes), counts_(static_cast<std::size_t>(classes * classes)) {}
 
-  // A batch: [n, classes] floats and [n] class indices. The largest logit is the prediction, of equal ones
-  // the first. Requires labels that are classes.
+  // Counts a batch: [n, classes] logits and [n] labels. The largest logit is the prediction; the first wins a
+  // tie. Requires valid class indices.
   void add(const at::Tensor& logits, const at::Tensor& labels);
 
   std::int64_t classes() const noexcept { return classes_; }
@@ -26,7 +26,7 @@ class ConfusionMatrix {
   }
   std::int64_t examples(std::int64_t label) const;
   std::int64_t predictions(std::int64_t predicted) const;
-  // The right share of the class's examples, and of the predictions of this class; not set without any.
+  // Return a class's recall and precision; not set if it has no examples, or no predictions, respectively.
   std::optional<double> recall(std::int64_t label) const;
   std::optional<double> precision(std::int64_t label) const;
 
@@ -35,7 +35,7 @@ class ConfusionMatrix {
   std::vector<std::int64_t> counts_;  // row: label, column: prediction
 };
 
-// A table of the classes, their means, and the matrix. Without names classes have their numbers.
+// Returns a table of per-class metrics, their means, and the matrix. Without `names`, classes are numbered.
 std::string to_text(const ConfusionMatrix& matrix, const std::vector<std::string>& names = {});
 
 }  // namespace gossamer

@@ -11,20 +11,19 @@
 
 namespace gossamer {
 
-// The part of the clients' methods that a configuration needs: names, keys and rules. It links neither
-// libtorch nor a reader of data. Each folder has its descriptions.cpp, and its registry.cpp adds the
-// factories.
+// The names, settings and rules of the clients' methods, for checking a configuration without linking
+// libtorch or a data reader. Each folder has a descriptions.cpp; its registry.cpp adds the factories.
 
 MethodGroup dataset_descriptions();
 MethodGroup model_descriptions();
 MethodGroup algorithm_descriptions();
 MethodGroup attack_descriptions();
 
-// An algorithm without its trainer.
+// The description of an algorithm, without its trainer.
 struct AlgorithmRules {
   MethodInfo info;
   AlgorithmTraits traits{};
-  // Sets the keys that it implies. Throws ConfigError if the user gave one of them another value.
+  // Applies the settings that the algorithm implies. Throws ConfigError if the user set one differently.
   void (*preset)(Options&) = [](Options&) {};
   // Clients only train from the model and return the difference, as any training loop can.
   bool plain_training = false;
@@ -35,32 +34,32 @@ struct AlgorithmRules {
 };
 
 const std::vector<AlgorithmRules>& algorithm_rules();
-// Throws ConfigError for an unknown name.
+// Returns the rules of the named algorithm. Throws ConfigError for an unknown name.
 const AlgorithmRules& rules_of_algorithm(const std::string& name);
 // The rules of algorithm.name.
 const AlgorithmRules& rules_of_algorithm(const Options& options);
 
-// Whether bad clients of this attack train for each other (Attack::estimates()).
+// Returns whether each attacker of this attack trains for all attackers (Attack::estimates()).
 bool attack_estimates(const std::string& name);
 
 struct WantedGpu {
   std::int64_t number = 0;
-  bool is_named = false;  // cuda:N; otherwise the number is the process's, and wraps around the GPUs
+  bool is_named = false;  // given as cuda:N; otherwise `number` is the process's, modulo the GPU count
 };
 
-// `run.device`; not set for the processor. Throws ConfigError unless it is cpu, cuda or cuda:N.
+// Parses `run.device`; not set for the CPU. Throws ConfigError unless it is cpu, cuda or cuda:N.
 std::optional<WantedGpu> wanted_gpu(const Options& options);
 
-// The index of the wanted GPU among so many visible ones. Throws RunError if it is not there.
+// Returns the index of the wanted GPU among `visible` GPUs. Throws RunError if it does not exist.
 int choose_gpu(const Options& options, int visible);
 
-// run.device.
+// Declares the setting run.device.
 void add_device_option(OptionSchema& schema);
 // The choices of model.loss: cross_entropy (of logits), nll (of log-probabilities), mse (against one-hot
 // labels, mean over labels and classes), squared_error (against numbers), binary_cross_entropy (of one
 // logit).
 std::vector<std::string> loss_names();
-// attack.name, the keys of its methods, and attack.clients.
+// Declares attack.name, the settings of each attack, and attack.clients.
 void add_attack_options(OptionSchema& schema);
 
 }  // namespace gossamer

@@ -14,7 +14,7 @@ std::optional<std::int64_t> gpu_number_in(std::string_view text) {
   return number >= 0 ? number : std::nullopt;
 }
 
-// A script that Slurm starts has SLURM_LOCALID = 0 and passes it on to all that it starts, so it comes last.
+// Returns this process's local rank. SLURM_LOCALID comes last: all that a Slurm script starts inherit its 0.
 std::int64_t number_on_this_host(const Options& options) {
   const auto variable = [](const char* name) {
     const char* const text = std::getenv(name);

@@ -18,18 +18,18 @@
 namespace gossamer {
 namespace {
 
-// Clearly more than the start of a thread takes.
+// The work that justifies another thread: clearly more than starting it takes.
 constexpr std::chrono::microseconds kWorthAThread(250);
-// For its stack, its arena of the allocator and a large photo, with as much again for training.
+// Memory per reader thread: its stack, its malloc arena and a large photo, and as much again for training.
 constexpr std::uint64_t kBytesPerReader = 500'000'000;
 
-// The trainers of a simulation would otherwise start a thread per core each.
+// Counts the process's reader threads, or each trainer of a simulation would start one per core.
 std::atomic<int>& running_readers() {
   static std::atomic<int> count = 0;
   return count;
 }
 
-// Calls read(i) for each i below a count. Threads take them in order, so all before a failed one are done.
+// Calls read(i) for each i below a count. Threads take indices in order, so all before a failed one are done.
 class SharedReading {
  public:
   SharedReading(std::size_t count, std::function<void(std::size_t)> read)
@@ -92,7 +92,7 @@ class SharedReading {
   std::exception_ptr error_;
 };
 
-// Augmentation counts how often an example has come, so its repetitions must keep their order.
+// Returns whether an index repeats. Augmentation counts an example's uses, so repeats must keep their order.
 bool has_repetitions(std::span<const std::int64_t> indices) {
   std::vector sorted(indices.begin(), indices.end());
   std::ranges::sort(sorted);

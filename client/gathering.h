@@ -7,12 +7,12 @@
 
 namespace gossamer {
 
-// The cores that this process has for reading examples: those that it may run on, and at most its share among
-// the ranks of its machine. Fewer if its memory is short.
+// Returns how many cores may read examples: those that this process may run on, and at most its share among
+// the ranks of its machine. Fewer if memory is short.
 int reading_cores();
 
-// As ExampleSet::gather(), with the same values and the same first error. Examples that come from files, and
-// take long, are divided among up to `cores` threads. All callers together start fewer than so many.
+// Gathers like ExampleSet::gather(), with the same values and the same first error, but divides slow reads
+// from files among up to `cores` threads. All callers together start fewer than `cores` threads.
 template <class Feature>
 void gather_on_cores(const ExampleSet& examples, std::span<const std::int64_t> indices, Feature* features,
                      std::int64_t* labels, int cores = reading_cores());

@@ -8,7 +8,7 @@
 namespace gossamer {
 namespace {
 
-// One vector: this mark, the number of padding bytes at the end in one byte, the loop's bytes, the padding.
+// A loop's state is one vector: this mark, one byte with the padding's length, the loop's bytes, the padding.
 constexpr std::string_view kLoopStateMark = "GOSSLOOP";
 constexpr std::size_t kLoopStateHead = kLoopStateMark.size() + 1;
 

@@ -5,11 +5,11 @@
 
 #include "client/client_state.h"
 
-// The bytes that a foreign loop keeps for a client. They take the place of an algorithm's vectors, so
-// checkpoints and client.state_dir store them alike (docs/stored_data.md).
+// Opaque bytes that a user's own training loop keeps per client. They replace an algorithm's vectors in the
+// ClientState, so checkpoints and client.state_dir store them alike (docs/stored_data.md).
 namespace gossamer {
 
-// Empty before the first set_loop_state(). Throws RunError if the state is a built-in trainer's.
+// Returns the bytes; empty before set_loop_state(). Throws RunError if the state is a built-in trainer's.
 std::string loop_state(const ClientState& state);
 void set_loop_state(ClientState& state, std::string_view bytes);
 

@@ -11,14 +11,14 @@
 namespace gossamer {
 namespace {
 
-// The free memory would mislead: the run has given its own back by now.
+// Describes the memory limit. The free memory would mislead, since the run has released its own by now.
 std::string memory_limit_text() {
   const MemoryRoom room = memory_room();
   return "the limit is the " + readable_bytes(static_cast<double>(room.limit)) + " of " +
          std::string(room.source);
 }
 
-// From the mark to the end of its line, since a module's traceback may come before it.
+// Returns the text from `mark` to the end of its line, since a module's traceback may come before it.
 std::optional<std::string> line_from(std::string_view text, std::string_view mark) {
   const std::size_t begin = text.find(mark);
   if (begin == std::string_view::npos) return std::nullopt;
@@ -27,7 +27,7 @@ std::optional<std::string> line_from(std::string_view text, std::string_view mar
 
 }  // namespace
 
-// libtorch has no type for this error, only these words.
+// libtorch has no exception type for failed allocations, so its messages are matched.
 std::optional<std::string> out_of_memory_line(const std::exception& error) {
   const std::string_view text = error.what();
   if (const auto* const system = dynamic_cast<const std::system_error*>(&error);

@@ -10,7 +10,7 @@
 namespace gossamer {
 namespace {
 
-// server.evaluate = clients
+// Answers an evaluation request (server.evaluate = clients).
 CompressedUpdate report_evaluation(Replica& replica, const Assignment& work) {
   const SiteReport report = replica.evaluate(work);
   CompressedUpdate answer;
@@ -20,7 +20,7 @@ CompressedUpdate report_evaluation(Replica& replica, const Assignment& work) {
   return answer;
 }
 
-// data.standardize = shared: the sums of the client's features, and then the scale that follows from all.
+// Answers data.standardize = shared: first reports the client's feature sums, then accepts the agreed scale.
 Result<CompressedUpdate> agree_on_scale(const SharedScale* scale, const Assignment& question) {
   if (scale == nullptr) return malformed("asked for a scale of features, which are not scaled together here");
   CompressedUpdate answer;
@@ -35,7 +35,7 @@ Result<CompressedUpdate> agree_on_scale(const SharedScale* scale, const Assignme
   return answer;
 }
 
-// quantization.method
+// Answers a calibration request with the activation ranges (quantization.method).
 CompressedUpdate report_ranges(Replica& replica, const Assignment& work, std::int64_t most_examples) {
   const std::vector<ValueRange> ranges = replica.calibrate(work, most_examples);
   ByteBuffer bytes(ranges.size() * sizeof(ValueRange));
@@ -45,9 +45,9 @@ CompressedUpdate report_ranges(Replica& replica, const Assignment& work, std::in
   return answer;
 }
 
-// lbfgs and conjugate_gradient. A step that is too long may overflow, which is no fault of the client.
+// Answers a line-search trial (lbfgs, conjugate_gradient). Overflow from a long step is not a client fault.
 Result<CompressedUpdate> answer_trial(Replica& replica, Assignment trial) {
-  trial.terms.steps = 0;  // the number of the poll
+  trial.terms.steps = 0;  // here `steps` held the poll's number, not a step count
   auto update = replica.train(trial);
   if (!update) {
     if (update.fault().code != FailureCode::diverged) return update.fault();

@@ -13,7 +13,7 @@
 namespace gossamer {
 namespace {
 
-// Without the examples.
+// Converts an assignment into a TrainTask, still without examples.
 TrainTask task_of(const Assignment& work, std::function<bool()> called_off) {
   TrainTask task;
   task.client = work.client;

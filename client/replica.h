@@ -25,19 +25,18 @@ class Replica {
   // Trains on the assignment, and returns the update. Throws WorkCalledOff as soon as `called_off` returns
   // true.
   Result<Update> train(const Assignment& work, std::function<bool()> called_off = {});
-  // Trains likewise on a task, after filling in its examples. Exceptions from the task's `exchange`
-  // propagate.
+  // Trains `model` on a task, after loading its examples. Exceptions from the task's `exchange` propagate.
   Result<Update> train(std::span<const float> model, TrainTask task);
   // Continues training after the update was sent, under sync.pull = on_request. A failure is recorded in the
   // client's state.
   void go_on(const Assignment& work, std::function<bool()> called_off);
   // Evaluates the assignment's model, with the client's personal layers, on the client's test examples.
   SiteReport evaluate(const Assignment& work);
-  // Returns the ranges of that model's activations on the client's training examples, for quantization. They
-  // are in the order of range_tensors().
+  // Returns the activation ranges of the assignment's model on the client's training examples, for
+  // quantization, in the order of range_tensors().
   std::vector<ValueRange> calibrate(const Assignment& work, std::int64_t most_examples);
 
-  // The key of the client's random streams.
+  // Returns the id of the client's random streams.
   std::uint64_t stream_of(ClientId client) const { return training_.stream_of(client, data_); }
   const FederatedData& data() const noexcept { return data_; }
   Model& model() noexcept { return model_; }

@@ -12,7 +12,7 @@
 namespace gossamer {
 namespace {
 
-// ClientStates::save() lists the clients that have worked. A rank's file also lists all that live there.
+// Checkpoint sections: the clients that have trained (ClientStates::save()), and all clients of a rank.
 constexpr const char* kWorkedSection = "clients";
 constexpr const char* kResidentSection = "resident clients";
 
@@ -49,7 +49,7 @@ std::vector<ClientId> restore_states(const std::filesystem::path& folder, Round 
                                      std::span<const ClientId> clients, ClientStates& states) {
   if (clients.empty()) return {};
   std::vector<std::filesystem::path> files = client_checkpoint_files(folder, round);
-  // With as many ranks as before, no other file is read.
+  // Reads this rank's own file first: with as many ranks as before, it is the only one needed.
   const auto own = std::ranges::find(files, rank_file(folder, round, clients.front()));
   if (own != files.end()) std::iter_swap(files.begin(), own);
   files.push_back(checkpoint_path(folder, round));

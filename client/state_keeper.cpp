@@ -22,7 +22,7 @@ Round client_rounds_per_version(const Options& options) {
   const TreePlan plan(options.integer("data.clients"), tree_fanout(options));
   Round rounds = 1;
   for (std::int64_t level = 0; level < plan.levels(); ++level) {
-    // No run comes as far as a product that overflows.
+    // No run reaches a round count that overflows.
     if (__builtin_mul_overflow(rounds, options.integer("topology.tree.rounds"), &rounds))
       return std::numeric_limits<Round>::max();
   }
@@ -108,7 +108,7 @@ ClientState* StateKeeper::with_first_layers(ClientState* state) const {
   return state;
 }
 
-// The present states hold from round trained_ until `round` is trained.
+// Snapshots the states before `round` changes them, if the coordinator may roll back to them.
 void StateKeeper::keep_before(Round round) {
   if (trained_ >= round) return;
   std::vector<Round> points = return_points(schedule_, rounds_per_version_, round);
@@ -133,7 +133,7 @@ bool StateKeeper::rewind_to(Round round) {
   return true;
 }
 
-// A client that has just begun goes on from its last run, and one whose coordinator went back goes back too.
+// Loads a client's state from client.state_dir if it has just started, or its coordinator has rolled back.
 void StateKeeper::look_back(ClientId client, Round round) {
   const auto last = looked_back_.find(client);
   const bool began = last == looked_back_.end();

@@ -12,34 +12,34 @@
 
 namespace gossamer {
 
-// The states of one process's clients, which follow a coordinator that saves, resumes or goes back. Not
-// thread-safe.
+// Keeps the states of one process's clients in step with a coordinator that saves checkpoints, resumes or
+// rolls back. Not thread-safe.
 class StateKeeper {
  public:
   // `options` outlives the keeper. Without `keeps_state` all states are null. Throws ConfigError for
   // client.state_dir with sync.pull = on_request.
   StateKeeper(const Options& options, bool keeps_state);
 
-  // The state as it is now.
+  // Returns the client's current state.
   ClientState* current(ClientId client);
-  // The state that belongs to the model of `round`. `went_back`: the client has answered a later round.
+  // Returns the state to train `round` with. `went_back`: the client has already answered it, or a later one.
   ClientState* before_training(ClientId client, Round round, bool went_back);
-  // Throws RunError if client.state_dir cannot be written.
+  // Records the round, and with an update saves the state in client.state_dir. Throws RunError if that fails.
   void after_training(ClientId client, Round round, bool has_update);
-  // The state after `round`, which a client that was started again reads from client.state_dir.
+  // Returns the client's state after `round`; a restarted client reads it from client.state_dir.
   ClientState* after(ClientId client, Round round);
 
-  // The run goes on from `version`. `checkpoints`, if not empty, is the coordinator's folder of them. Warns
-  // if states are lost.
+  // Restores the states for a run that resumes from `version`. `checkpoints` is the coordinator's checkpoint
+  // folder, or empty. Warns if states are lost.
   void resume(Round version, std::span<const ClientId> clients, const std::filesystem::path& checkpoints);
-  // Writes this process's file of a checkpoint into that folder, or keeps its states in client.state_dir.
+  // Writes this process's file into resume()'s checkpoint folder, or keeps the states in client.state_dir.
   void save(Round version, std::span<const ClientId> clients);
-  // The coordinator may be started again and go back: the states of its checkpoints stay in memory.
+  // Keeps the states as of the coordinator's checkpoints in memory, since it may restart and roll back.
   void expect_returns();
-  // For a loop that may never keep a state: warnings of lost ones wait for note_use().
+  // Defers warnings of lost states until note_use(), for a training loop that may never keep a state.
   void expect_no_state() noexcept { is_used_ = false; }
   void note_use();
-  // The personal layers with which clients begin: those of the server's model.initial.
+  // Sets the personal layers with which clients begin: those of the server's model.initial.
   void begin_with(FloatBuffer personal_layers) { first_layers_ = std::move(personal_layers); }
 
   ClientStates& all() noexcept { return states_; }
@@ -55,23 +55,23 @@ class StateKeeper {
   bool in_checkpoints_;  // whether the coordinator's checkpoints can hold the states
   bool expects_returns_ = false;
   bool is_used_ = true;
-  std::vector<ClientId> lost_;  // and not yet warned of
+  std::vector<ClientId> lost_;  // clients whose lost state has not been warned of yet
   CheckpointSchedule schedule_;
   Round rounds_per_version_;
   ClientStates states_;
   FloatBuffer first_layers_;
-  std::filesystem::path checkpoint_dir_;  // empty unless this process shares it with the coordinator
-  Round saved_ = 0;                       // the last version that was saved there
-  // States to which a coordinator may go back, by the round after which they came about.
+  std::filesystem::path checkpoint_dir_;  // empty unless shared with the coordinator
+  Round saved_ = 0;                       // the last version saved in checkpoint_dir_
+  // A snapshot of all states for a rollback. kept_ indexes snapshots by the round that produced them.
   struct Kept {
-    Round until = 0;  // the round that changed them
+    Round until = 0;  // the round that next changed the states
     ByteBuffer states;
   };
   std::map<Round, Kept> kept_;
-  Round trained_ = 0;  // the round after which the present ones came about; in lockstep
-  // In place of checkpoints and kept_, with client.state_dir.
+  Round trained_ = 0;  // the round that produced the current states, in lockstep runs
+  // Set with client.state_dir, which then replaces checkpoints and kept_.
   std::optional<StateFolder> folder_;
-  std::map<ClientId, Round> looked_back_;  // the last round that a client was asked for
+  std::map<ClientId, Round> looked_back_;  // the last round that each client was asked to train
 };
 
 }  // namespace gossamer

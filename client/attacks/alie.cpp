@@ -1,6 +1,6 @@
 // Baruch, Baruch, Goldberg: "A little is enough: circumventing defenses for distributed learning", NeurIPS
-// 2019. All bad clients send the mean of the honest updates minus z standard deviations. With n clients, m of
-// them bad, z is as large as it can be for n / 2 + 1 - m honest ones to be further away.
+// 2019. All attackers send the mean of the honest updates minus z standard deviations. With n clients, m of
+// them attackers, z is the largest value for which n / 2 + 1 - m honest updates lie further from the mean.
 #include <cmath>
 #include <numbers>
 
@@ -9,7 +9,7 @@
 namespace gossamer {
 namespace {
 
-// Where the standard normal distribution has so much of it below.
+// Returns the quantile of the standard normal distribution at the probability `below`.
 double normal_quantile(double below) {
   double low = -10, high = 10;
   for (int i = 0; i < 60; ++i) {

@@ -11,11 +11,11 @@
 
 namespace gossamer {
 
-// `attack.name`. Null: none.
+// Returns the attacks that `attack.name` chooses from. The method "none" yields null.
 const Registry<Attack>& attacks();
 
-// attack.clients of the clients are bad, drawn by run.seed: their training is attacked, and the others' is
-// that of `honest`. `data` outlives the trainer.
+// Returns a trainer that runs the attack for attack.clients clients, drawn by run.seed, and uses `honest`
+// unchanged for the others. `data` must outlive the trainer.
 std::unique_ptr<LocalTrainer> with_attack(const Options& options, const FederatedData& data,
                                           std::unique_ptr<LocalTrainer> honest);
 

@@ -35,12 +35,12 @@ class AttackedTrainer final : public LocalTrainer {
     return task;
   }
 
-  // Trains for all bad clients, which is the same for each of them, so once for all that this thread serves.
+  // Trains honestly for all attackers. The estimate is the same for each, so a thread computes it once.
   void estimate(std::span<const float> global, const TrainTask& task) {
     attackers_.estimate(task.round, global, [&](ClientId client) {
       TrainTask other = task;
       other.client = client;
-      other.is_late = {};  // or the estimate would depend on who makes it
+      other.is_late = {};  // or the estimate would depend on which attacker computes it
       other.examples = data_.client(client);
       Update update = honest_->train(global, other);
       update.bring_to_host();

@@ -7,7 +7,7 @@
 namespace gossamer {
 namespace {
 
-// `count` distinct clients (Floyd's sampling, which takes no memory for the others).
+// Draws attack.clients distinct clients by Floyd's sampling, which needs no memory for the others.
 std::set<ClientId> draw_attackers(const Options& options) {
   Rng rng(static_cast<std::uint64_t>(options.integer("run.seed")), Purpose::attack);
   std::set<ClientId> drawn;
@@ -41,7 +41,7 @@ bool Attackers::has_estimate(Round round, std::span<const float> model) const {
 
 void Attackers::estimate(Round round, std::span<const float> model,
                          const std::function<FloatBuffer(ClientId)>& honest_update) {
-  round_ = 0;  // until it is done
+  round_ = 0;  // the estimate is invalid until it is complete
   mean_.assign(model.size(), 0);
   deviation_.assign(model.size(), 0);
   float count = 0;

@@ -10,26 +10,26 @@
 #include "core/registry.h"
 #include "core/rng.h"
 
-// The part of attacks that needs no trainer, and so serves a foreign loop too.
+// The part of the attacks that needs no trainer, so that a user's own training loop can use it too.
 namespace gossamer {
 
-// What bad clients do, for experiments with aggregators that are to withstand them. Immutable.
+// The behaviour of malicious clients, for experiments with robust aggregators. Immutable.
 class Attack {
  public:
   virtual ~Attack() = default;
 
-  // The examples to train on, in place of the client's own.
+  // Returns the examples that an attacker trains on, in place of its own.
   virtual std::shared_ptr<const ExampleSet> examples(std::shared_ptr<const ExampleSet> own) const {
     return own;
   }
 
-  // The honest updates that the attackers could make for this model, float by float.
+  // Per-coordinate statistics of the honest updates that the attackers could make for the current model.
   struct Estimate {
     std::span<const float> mean, deviation;
   };
-  // Whether forge() needs it: then every bad client trains for all of them.
+  // Returns whether forge() needs an Estimate. If so, each attacker trains for all attackers.
   virtual bool estimates() const { return false; }
-  // Changes the update that came of the training to what is sent.
+  // Turns the trained update into the malicious update to send, in place.
   virtual void forge(std::span<float> update, const Estimate& estimate, Rng& rng) const {
     static_cast<void>(update), static_cast<void>(estimate), static_cast<void>(rng);
   }
@@ -39,10 +39,10 @@ std::unique_ptr<Attack> make_sign_flip(const Options&);
 std::unique_ptr<Attack> make_gaussian_attack(const Options&);
 std::unique_ptr<Attack> make_alie(const Options&);
 std::unique_ptr<Attack> make_ipm(const Options&);
-// Whichever of these attack.name chooses.
+// Returns the attack on updates that attack.name chooses.
 std::unique_ptr<Attack> make_update_attack(const Options&);
 
-// The bad clients of a run with an attack: attack.clients of them, drawn by run.seed.
+// The malicious clients of a run: attack.clients of them, drawn by run.seed.
 class Attackers {
  public:
   Attackers(const Options& options, std::unique_ptr<Attack> attack);
@@ -50,9 +50,9 @@ class Attackers {
   const std::set<ClientId>& clients() const noexcept { return clients_; }
   const Attack& attack() const noexcept { return *attack_; }
 
-  // If the attack estimates: whether it has done so for this round and model.
+  // Returns whether estimate() has run for this round and model. Requires Attack::estimates().
   bool has_estimate(Round round, std::span<const float> model) const;
-  // `honest_update` returns a bad client's update, or nothing if it has none.
+  // Computes the Estimate. `honest_update` returns an attacker's honest update, empty if it has none.
   void estimate(Round round, std::span<const float> model,
                 const std::function<FloatBuffer(ClientId)>& honest_update);
   void forge(std::span<float> update, ClientId client, Round round) const;
@@ -61,7 +61,7 @@ class Attackers {
   std::uint64_t seed_;
   std::set<ClientId> clients_;
   std::unique_ptr<Attack> attack_;
-  Round round_ = 0;  // in which model_ was estimated
+  Round round_ = 0;  // round of the current estimate
   FloatBuffer model_, mean_, deviation_;
 };
 

@@ -1,5 +1,5 @@
 // Blanchard, El Mhamdi, Guerraoui, Stainer: "Machine learning with adversaries: Byzantine tolerant gradient
-// descent", NeurIPS 2017. Normal noise in place of the update, so many times as long as it.
+// descent", NeurIPS 2017. Replaces the update by Gaussian noise whose norm is a multiple of the update's.
 #include <cmath>
 
 #include "client/attacks/forgery.h"

@@ -1,4 +1,4 @@
-// The keys that data sets share, apart from the readers, which a configuration does not need.
+// The settings that all data sets share, kept apart from the readers, which a configuration does not need.
 #include "client/datasets/arrays/array_options.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/partition.h"

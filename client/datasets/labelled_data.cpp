@@ -24,9 +24,9 @@
 namespace gossamer {
 namespace {
 
-constexpr std::uint64_t kDealt = 2;  // the stream of random numbers that deals examples by content
+constexpr std::uint64_t kDealt = 2;  // the random stream that assigns examples to clients by content
 
-// Numbers the owners that stay anew from 0, in their order, and leaves only their examples.
+// Keeps only the examples of the owners that `stays` marks, and renumbers these owners from 0, in order.
 void keep_owners(LabelledExamples& examples, const std::vector<bool>& stays) {
   std::vector<std::int32_t> numbers(stays.size(), -1);
   std::vector<std::string> names;
@@ -75,8 +75,8 @@ void log_missing(const Options& options, const ExampleSet& train, const ExampleS
                                                : "the means of their features"));
 }
 
-// The number of clients under the natural partition: all owners, or as many as data.clients says, of which
-// `counts` has the largest.
+// Returns the number of clients under the natural partition: all owners, or the data.clients owners with the
+// largest `counts`.
 std::int64_t choose_owners(const Options& options, const std::string& dataset, LabelledExamples& examples,
                            const std::vector<std::int64_t>& counts) {
   const auto owners = static_cast<std::int64_t>(counts.size());
@@ -100,7 +100,7 @@ std::int64_t choose_owners(const Options& options, const std::string& dataset, L
   return wanted;
 }
 
-// Empty if no test example is a client's.
+// Returns the client of each test example, by its owner's name; empty if none belongs to a client.
 std::vector<std::int32_t> clients_of_tests(const LabelledExamples& train, const LabelledExamples& test) {
   std::map<std::string_view, std::int32_t> numbers;
   for (const std::string& name : train.owner_names)
@@ -131,7 +131,7 @@ Division divide_training(const Options& options, const std::string& dataset, con
   return by_content ? divide_by_content(partition, task, train) : partition.divide(task);
 }
 
-// Whether a site alone would fill or scale by its own examples.
+// Returns whether a site alone would compute fill values or a scale from its own examples.
 bool measures_alone(const Options& options) {
   if (scales_together(options)) return false;
   return options.flag("data.standardize") || options.flag("data.standardize_target") ||
@@ -193,14 +193,14 @@ std::unique_ptr<FederatedData> divide_among_owners(const Options& options, const
     facts.source.passes = train.set->origin(0).files->passes();
     facts.source.passes->check(*facts.source.checksum);
   }
-  // The time of a later failure would tell when an example was drawn.
+  // Read all examples now: the time of a later failure would reveal when an example was drawn.
   for (const auto& examples : {train.set, test.set}) {
     if (examples && is_private_run(options)) check_readable(*examples);
   }
 
   if (by_content) number_owners_by_name(train);
   if (by_site) train.names_decide = false;  // a site's file may have any name
-  // By content all owners rank alike and stay clients, so that no example decides who is one.
+  // In a split by content all owners count alike, so that no example decides which owners become clients.
   const std::vector<std::int64_t> alike(count_owners(train.owners).size(), 1);
   const bool has_names = !train.owner_names.empty();
   if (!has_names) {

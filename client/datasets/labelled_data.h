@@ -12,13 +12,13 @@
 
 namespace gossamer {
 
-// Examples with one class each, before they are divided.
+// Examples with one label each, before they are divided among clients.
 struct LabelledExamples {
   std::shared_ptr<const ExampleSet> set;
   std::vector<std::int32_t> labels;        // empty if the target is an array
   std::vector<std::int32_t> owners{};      // the natural client of each, numbered from 0; empty: not known
-  std::vector<std::string> owner_names{};  // by their numbers; empty: not known
-  bool names_decide = true;  // in a split by content: the owners' order, and their examples' draws
+  std::vector<std::string> owner_names{};  // indexed by owner number; empty: not known
+  bool names_decide = true;  // a split by content uses owner_names to order owners and seed draws
 };
 
 template <class Examples>
@@ -28,15 +28,14 @@ LabelledExamples with_labels(std::shared_ptr<const Examples> set) {
 }
 
 // Divides examples by the chosen partition and data.clients. Without a test set, data.test_fraction of them
-// (of each owner's, if they have owners) are held out, as data.split says. Missing values are treated by
-// data.missing, and with data.standardize features are scaled, both by what the training examples have.
-// `dataset` is for messages.
+// (per owner, if they have owners) are held out, as data.split says. Applies data.missing and
+// data.standardize, both with statistics of the training examples. `dataset` is for messages.
 std::unique_ptr<FederatedData> divide_labelled(const Options& options, const std::string& dataset,
                                                LabelledExamples train,
                                                std::shared_ptr<const ExampleSet> test = nullptr);
 
-// The same with test examples that may have owners: a natural client is tested on those that have its name.
-// `test.set` may be null. `source` has the facts about a table.
+// Divides examples like divide_labelled(), but test examples may have owners: a natural client is tested on
+// those with its name. `test.set` may be null. `source` describes the table that was read.
 std::unique_ptr<FederatedData> divide_among_owners(const Options& options, const std::string& dataset,
                                                    LabelledExamples train, LabelledExamples test,
                                                    DataSource source = {});

@@ -1,5 +1,5 @@
-// The smaller dense net of Li, Kadav, Durdanovic, Samet, Graf: "Pruning filters for efficient ConvNets", ICLR
-// 2017, found from the weights alone.
+// Removes dead channels, found from the weights alone, to get the smaller dense net of Li, Kadav, Durdanovic,
+// Samet, Graf: "Pruning filters for efficient ConvNets", ICLR 2017.
 #include <algorithm>
 #include <span>
 
@@ -8,10 +8,10 @@
 namespace gossamer {
 namespace {
 
-// Values whose first axis has the same channels. The operations between writers and readers keep 0 at 0.
+// Activations that share their channels (first axis). The operations between writers and readers keep 0 at 0.
 struct ChannelGroup {
   std::size_t channels = 0;
-  bool is_fixed = false;  // the input, the logits, and values whose channels lie on another axis
+  bool is_fixed = false;  // cannot shrink: the input, the logits, or channels on another axis
   std::vector<Operation*> values{}, writers{}, readers{};
 };
 
@@ -83,7 +83,7 @@ struct ChannelRuns {
   }
 };
 
-// Returns whether it has removed a channel.
+// Removes the group's dead channels. Returns whether there were any.
 bool shrink_group(const ChannelGroup& group, TrainedNetwork& trained) {
   std::vector<ChannelRuns> tensors;
   const auto add = [&](const std::string& name, std::size_t axis) {

@@ -10,14 +10,14 @@
 namespace gossamer {
 namespace {
 
-// Rounding before such an operation gives the same as rounding behind it.
+// Returns whether quantizing before the operation gives the same result as quantizing after it.
 bool commutes_with_rounding(const Operation& operation) {
   using Kind = Operation::Kind;
   return operation.kind == Kind::relu || operation.kind == Kind::max_pool ||
          operation.kind == Kind::reshape || operation.kind == Kind::crop || operation.kind == Kind::dropout;
 }
 
-// A value takes the grid of the next value that is computed with, so it is rounded only once.
+// Returns each value's grid: that of the next value used in arithmetic, so that it is rounded only once.
 std::map<std::string, Grid> grids_of_values(const TrainedNetwork& trained,
                                             const std::map<std::string, ValueRange>& ranges) {
   std::map<std::string, std::vector<const Operation*>> readers;

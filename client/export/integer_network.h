@@ -17,14 +17,15 @@ struct IntegerTensor {
   std::vector<float> scales;
 };
 
-// The parts of a network that are in 8 bits, by their names. Empty for a network of floats.
+// The quantized tensors of an 8-bit network, by name. Empty for a float network.
 struct IntegerNetwork {
-  std::map<std::string, Grid> grids;  // for the input and all outputs but the logits
+  std::map<std::string, Grid> grids;  // quantization grids of the input and all outputs but the logits
   std::map<std::string, IntegerTensor<std::int8_t>> weights;
   std::map<std::string, IntegerTensor<std::int32_t>> biases;
 };
 
-// ONNX has no LSTM on integers: such a network has only its weights in 8 bits, and needs no ranges.
+// Returns whether quantizing needs activation ranges. ONNX has no integer LSTM, so a network with an LSTM has
+// only its weights quantized.
 bool needs_ranges(const Network& network);
 
 // Rounds the network's values, and returns them as integers. Requires folded batch norms and finite values.

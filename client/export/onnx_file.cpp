@@ -10,7 +10,7 @@
 namespace gossamer {
 namespace {
 
-// The oldest versions with scales by channel, so that old runtimes on devices read the file.
+// The oldest versions with per-channel scales, so that old runtimes on devices read the file.
 constexpr std::int64_t kIrVersion = 7, kOpset = 13, kMlOpset = 2;
 
 void write_tensor(const OnnxTensor& tensor, onnx::TensorProto& proto) {

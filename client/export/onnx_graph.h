@@ -12,7 +12,7 @@
 // An ONNX graph as plain data. Only onnx_file.cpp needs the ONNX library.
 namespace gossamer {
 
-// With the numbers of TensorProto.DataType.
+// Element types, numbered as in TensorProto.DataType.
 enum class OnnxType : std::uint8_t {
   float32 = 1,
   uint8 = 2,
@@ -62,16 +62,16 @@ struct OnnxPort {
   OnnxShape shape;
 };
 
-// "pixels: uint8 [n, 1, 28, 28]".
+// Formats a port, such as "pixels: uint8 [n, 1, 28, 28]".
 std::string to_text(const OnnxPort& port);
 
-// The functions return the name of the new value. A name that is taken gets an underscore at its end.
+// Builds an ONNX graph. Methods return the new value's name; a name that is taken gets a trailing underscore.
 class OnnxGraph {
  public:
   // Keeps a name free for output().
   void reserve(const std::string& name) { names_.insert(name); }
   std::string input(const std::string& name, OnnxType type, OnnxShape shape);
-  // Lays the value out as a batch of this shape.
+  // Declares `value` as a graph output, reshaped to a batch of port.shape.
   void output(const std::string& value, OnnxPort port);
 
   std::string constant(const std::string& name, OnnxTensor tensor);
@@ -87,7 +87,7 @@ class OnnxGraph {
   std::string node(const std::string& operation, std::vector<std::string> inputs,
                    std::map<std::string, OnnxAttribute> attributes = {});
   std::string cast(const std::string& value, OnnxType type);
-  // A batch of examples of this shape.
+  // Reshapes `value` to a batch of examples of this shape.
   std::string batch_of(const std::string& value, OnnxShape shape);
 
   const std::vector<OnnxPort>& inputs() const noexcept { return inputs_; }
@@ -105,7 +105,7 @@ class OnnxGraph {
   std::vector<OnnxNode> nodes_;
 };
 
-// ONNX's names are UTF-8. Any other text is read as Latin-1.
+// Converts text to UTF-8, as ONNX's names need. Text that is not valid UTF-8 is read as Latin-1.
 std::string in_utf8(const std::string& text);
 
 }  // namespace gossamer

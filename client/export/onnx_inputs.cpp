@@ -15,7 +15,7 @@
 namespace gossamer {
 namespace {
 
-// Not set unless each category is a number that a float tells from its neighbours.
+// Returns the categories as floats; not set unless each is a number that a float tells from its neighbours.
 std::optional<std::vector<float>> categories_as_numbers(const FeatureColumn& column) {
   constexpr float kFirstInexact = 1 << 24;
   std::vector<float> numbers;
@@ -33,9 +33,9 @@ std::optional<std::vector<float>> categories_as_numbers(const FeatureColumn& col
 
 using Spellings = std::map<std::string, std::string>;
 
-// The commonest texts that the reader of tables takes for this category: it turns commas and bars into
-// blanks, ignores outer blanks, and reads numbers by their value. New rows may have them, and a server
-// without data or a private run records no spellings.
+// Returns the commonest spellings that the table reader maps to this category: it turns commas and bars into
+// blanks, trims blanks, and compares numbers by value. New rows may use them, and a server without data or a
+// private run records no spellings.
 std::vector<std::string> usual_spellings(const std::string& category) {
   constexpr std::size_t kMostVaried = 27;
   std::vector<std::string> spellings{category};
@@ -63,7 +63,7 @@ std::vector<std::string> usual_spellings(const std::string& category) {
   return spellings;
 }
 
-// [n, 1] floats: the category's number, -1 for another text, and NaN for a missing value.
+// Adds nodes that map texts to [n, 1] floats: the category's number, -1 if unknown, and NaN if missing.
 std::string category_numbers(OnnxGraph& graph, const std::string& texts, const FeatureColumn& column,
                              const Spellings& seen) {
   constexpr std::int64_t kMissing = -2;
@@ -116,7 +116,7 @@ std::string floats_of_bytes(OnnxGraph& graph, const std::string& bytes) {
   return graph.node("Div", {graph.cast(bytes, OnnxType::float32), graph.scalar("white", 255.0F)});
 }
 
-// The inputs take their names before any other value does.
+// Adds one input per column and returns their features. The inputs take their names before other values.
 std::vector<std::string> parts_of_columns(OnnxGraph& graph, const std::vector<std::string>& names,
                                           const Spellings& seen) {
   std::vector<std::string> parts;
@@ -148,7 +148,7 @@ std::vector<std::string> parts_of_arrays(OnnxGraph& graph, const std::vector<Inp
   return parts;
 }
 
-// From one value for all features, per channel, or per run of features.
+// Broadcasts values to the features' shape, from one for all, one per channel, or one per run of features.
 OnnxTensor over_features(const std::vector<float>& values, const OnnxShape& features) {
   if (values.size() == 1 || std::ssize(values) == features.front()) {
     OnnxShape shape(features.size(), 1);

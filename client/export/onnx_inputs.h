@@ -11,7 +11,7 @@ namespace gossamer {
 // `as_floats`: one input of these features, in place of bytes, columns or several arrays.
 std::string add_inputs(OnnxGraph& graph, const DataDescription& data, bool as_floats);
 
-// Fills and scales the features, like prepared().
+// Adds the nodes that fill and scale the features, like prepared().
 std::string add_preparation(OnnxGraph& graph, std::string features, const DataDescription& data);
 
 }  // namespace gossamer

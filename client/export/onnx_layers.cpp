@@ -6,7 +6,7 @@
 namespace gossamer {
 namespace {
 
-// PyTorch's gates are input, forget, cell, output; ONNX's are input, output, forget, cell.
+// Reorders LSTM gates from PyTorch's (input, forget, cell, output) to ONNX's (input, output, forget, cell).
 template <class T>
 std::vector<T> with_onnx_gates(std::vector<T> values) {
   const std::ptrdiff_t gate = std::ssize(values) / 4;
@@ -31,7 +31,7 @@ class LayerWriter {
   }
 
  private:
-  // A grid that begins at 0 is a ReLU.
+  // Returns whether the graph can omit the operation; quantizing to a grid from 0 already acts as a ReLU.
   bool changes_nothing(const Operation& operation) const {
     if (operation.kind == Operation::Kind::dropout && integers_.grids.empty()) return true;
     const auto in = integers_.grids.find(operation.inputs.front()),
@@ -53,9 +53,8 @@ class LayerWriter {
                        {graph_.node("QuantizeLinear", {value, scale, zero}), scale, zero});
   }
 
-  // ONNX's own sparse tensors spend 8 bytes on each position. These are gaps of one byte, as in Han, Mao,
-  // Dally: "Deep compression", ICLR 2016, with operators that a runtime computes once, when it loads the
-  // file.
+  // Adds a constant, sparse if that is smaller. ONNX's sparse tensors spend 8 bytes per position; this stores
+  // one-byte gaps (Han, Mao, Dally: "Deep compression", ICLR 2016), which a runtime expands once, on loading.
   template <class T>
   std::string stored(const std::string& name, const std::vector<T>& values, const OnnxShape& shape) {
     constexpr std::size_t kLongestGap = 255, kBytesOfOperators = 500;
@@ -93,7 +92,7 @@ class LayerWriter {
     if (weight == integers_.weights.end()) return stored(name, ordered(trained_.values.at(name)), shape);
     const std::string levels = stored(name, ordered(weight->second.levels), shape);
     if (integers_.grids.empty()) {
-      // Runtimes would repeat a DequantizeLinear before a float operator in each call.
+      // Uses Cast and Mul: runtimes would repeat a DequantizeLinear before a float operator in each call.
       const OnnxTensor scales = onnx_tensor(ordered(weight->second.scales), {rows, 1});
       return graph_.node("Mul",
                          {graph_.cast(levels, OnnxType::float32), graph_.constant(name + ".scale", scales)});
@@ -186,7 +185,7 @@ class LayerWriter {
   const TrainedNetwork& trained_;
   const IntegerNetwork& integers_;
   bool packs_zeros_;
-  std::map<std::string, std::string> values_;  // the graph's name of each output
+  std::map<std::string, std::string> values_;  // maps the network's output names to the graph's
 };
 
 }  // namespace

@@ -20,14 +20,14 @@ std::string add_projection(OnnxGraph& graph, const std::string& features, const 
                     {{"transB", std::int64_t{1}}});
 }
 
-// [n, 1]: NaN for an example with a value that is not finite, else 0. A ReLU or a grid would hide such a
-// value.
+// Adds an [n, 1] value: NaN for an example with a non-finite feature, which ReLU or rounding would hide; else
+// 0.
 std::string add_validity(OnnxGraph& graph, const std::string& features, const ExampleShape& shape) {
   const std::string zeros = graph.batch_of(graph.node("Sub", {features, features}), {shape.feature_count()});
   return graph.node("ReduceSum", {zeros, graph.list("axes", OnnxShape{1})});
 }
 
-// `validity` is empty if all inputs are valid.
+// Adds the graph's outputs. `validity` is add_validity()'s value, or empty if all inputs are valid.
 void add_outputs(OnnxGraph& graph, std::string logits, const std::string& validity,
                  const DataDescription& data, const OnnxShape& logits_shape) {
   const ExampleShape& shape = data.shape;
@@ -65,7 +65,7 @@ void add_outputs(OnnxGraph& graph, std::string logits, const std::string& validi
   graph.output(chosen, {kClassOutput, OnnxType::int64, labels});
 }
 
-// A description has a name in an older code page as a list of its bytes.
+// Converts to UTF-8 the names in an older code page, which a description stores as lists of bytes.
 void spell_names(nlohmann::json& names) {
   for (nlohmann::json& name : names) {
     if (!name.is_array()) continue;

@@ -9,14 +9,14 @@
 #include "client/export/integer_network.h"
 #include "client/export/onnx_graph.h"
 
-// A trained model from a user's raw examples to predictions (docs/export.md).
+// Builds the ONNX graph that maps a user's raw examples to a trained model's predictions (docs/export.md).
 namespace gossamer {
 
-// The step of gossamer pca from a user's examples to a model's features.
+// The projection of `gossamer pca`, which maps a user's examples to a model's features.
 struct Projection {
   DataDescription source;
   std::vector<float> directions;  // [dimensions, source.shape.feature_count()]
-  bool lacks_noise = false;       // in the directions, or in the source's scale or fill values
+  bool lacks_noise = false;       // the directions, scale or fill values were computed without DP noise
 };
 
 struct ExportForm {
@@ -28,8 +28,7 @@ struct ExportForm {
 OnnxGraph onnx_model(const DataDescription& data, const TrainedNetwork& trained,
                      const IntegerNetwork& integers, const ExportForm& form);
 
-// The file's metadata. `description`: the JSON of the model's, with the columns and classes of the user's
-// data.
+// Returns the ONNX file's metadata. `description` is the model's JSON, with the user's columns and classes.
 std::map<std::string, std::string> onnx_metadata(const std::string& description);
 
 }  // namespace gossamer

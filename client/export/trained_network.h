@@ -14,7 +14,7 @@ struct TrainedNetwork {
   Network network;
   std::map<std::string, std::vector<float>> values;  // by the tensors' names, in row-major order
 
-  // Each behind its inputs; the last one gives the logits.
+  // Returns the operations in topological order; the last one gives the logits.
   std::vector<const Operation*> operations() const;
   std::int64_t parameters() const;
   std::int64_t nonzero_parameters() const;

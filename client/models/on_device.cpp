@@ -19,7 +19,7 @@
 namespace gossamer {
 namespace {
 
-// libtorch would print its warnings in every step, such as that of an LSTM whose weights lie apart.
+// Logs each libtorch warning once, instead of in every step, such as that of an LSTM with scattered weights.
 class WarningsOnce final : public c10::WarningHandler {
  public:
 #if TORCH_VERSION_MAJOR < 2
@@ -39,7 +39,7 @@ class WarningsOnce final : public c10::WarningHandler {
 };
 
 struct SharedGpu {
-  std::recursive_mutex turns;  // a teacher predicts within its student's turn
+  std::recursive_mutex turns;  // recursive, since a teacher predicts within its student's turn
   WarningsOnce warnings;
   bool allows_tf32 = false;
   std::atomic<bool> trains_strictly = false;
@@ -58,14 +58,14 @@ void replace_tensors(const Model& model, const std::vector<at::Tensor>& by) {
   }
 }
 
-// Returns the setting so far. It is the process's, and so belongs to the thread whose turn it is.
+// Sets the process-wide TF32 flag, and returns its old value. Call it only in the thread's turn at the GPU.
 bool allow_tf32(bool allows) {
   at::globalContext().setAllowTF32CuDNN(allows);
   at::globalContext().setAllowTF32CuBLAS(allows);
   return std::exchange(shared_gpu().allows_tf32, allows);
 }
 
-// Likewise.
+// Sets the process-wide strict deterministic mode during the thread's turn, and returns its old value.
 bool use_strict_mode(bool is_strict) {
   const bool was_strict = !at::globalContext().deterministicAlgorithmsWarnOnly();
   at::globalContext().setDeterministicAlgorithms(true, /*warn_only=*/!is_strict);
@@ -83,17 +83,17 @@ void set_autocast(bool casts) {
   at::autocast::set_autocast_dtype(at::kCUDA, at::kBFloat16);
   at::autocast::set_autocast_enabled(at::kCUDA, casts);
 #endif
-  at::autocast::clear_cache();  // of cast weights
+  at::autocast::clear_cache();  // drops the cached casts of weights
 }
 
-// libtorch keeps pinned memory for the next call, and knows when a copy has left it.
+// Allocates pinned host memory, which libtorch keeps for the next call once its copy has finished.
 at::Tensor staging_floats(std::int64_t count, at::Device device) {
   return at::empty({count}, at::dtype(at::kFloat).pinned_memory(!device.is_cpu()));
 }
 
 std::int64_t aligned_floats(const at::Tensor& tensor) { return (tensor.numel() + 63) / 64 * 64; }
 
-// With one copy. At least one tensor is defined.
+// Moves the tensors to the host in one transfer. At least one must be defined.
 void move_to_host(std::vector<at::Tensor>& tensors) {
   std::vector<at::Tensor> parts;
   for (const at::Tensor& tensor : tensors) {
@@ -167,7 +167,7 @@ std::vector<at::Tensor> OnDevice::fetch(std::vector<at::Tensor> tensors, const a
   tensors.push_back(weights_.ne(before).any().to(at::kFloat));
   move_to_host(tensors);
   std::vector<at::Tensor> own(tensors.begin() + static_cast<std::ptrdiff_t>(asked), tensors.end());
-  // A module in C++ may also give a tensor other memory.
+  // A module in C++ may also have replaced a tensor's memory.
   const auto has_moved = [&](const at::Tensor& tensor) { return !tensor.is_alias_of(weights_); };
   if (tensors.back().item<float>() != 0 || std::ranges::any_of(model_.tensors(), has_moved)) {
     own = model_.tensors();

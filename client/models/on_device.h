@@ -11,24 +11,24 @@
 
 namespace gossamer {
 
-// While it lasts, the model's tensors are copies on a device, without gradients at first. Only forward(),
-// loss() and the tensors may be used. The copies travel as one vector, in which each is aligned as cuBLAS and
-// cuDNN need.
+// Replaces the model's tensors by copies on a device, initially without gradients, for this object's
+// lifetime. Only forward(), loss() and the tensors may be used. The copies travel as one vector, in which
+// each is aligned as cuBLAS and cuDNN need.
 //
-// The threads of a process take turns at its GPU, which then holds one pass however many they are. So nothing
-// may wait for another thread meanwhile.
+// The threads of a process take turns at its GPU, which so holds only one pass at a time. A thread must not
+// wait for another thread while it has an OnDevice.
 class OnDevice {
  public:
-  // `training`: its precision; not set for evaluation.
+  // `training` is the precision of a training pass; not set for evaluation.
   OnDevice(Model& model, at::Device device, std::optional<Precision> training = std::nullopt);
   ~OnDevice();
   OnDevice(const OnDevice&) = delete;
   OnDevice& operator=(const OnDevice&) = delete;
 
-  // The part of that vector with the parameters and frozen tensors.
+  // Returns the part of the device's vector that holds the parameters and frozen tensors.
   at::Tensor weights() const { return weights_; }
-  // Copies these tensors of the device to the host at once, and the model's buffers with them. So are its
-  // weights, if they differ from `before`. Undefined tensors stay so.
+  // Copies `tensors` from the device to the host in one transfer, together with the model's buffers, and its
+  // weights if they differ from `before`. Undefined tensors stay undefined.
   std::vector<at::Tensor> fetch(std::vector<at::Tensor> tensors, const at::Tensor& before) const;
 
  private:
@@ -40,11 +40,11 @@ class OnDevice {
   at::Tensor weights_;
 };
 
-// From now on, training on a GPU uses libtorch's strict deterministic mode, or no longer. Only in that mode
-// is the gradient of attention repeatable, but operators without a repeatable form throw instead of warning.
+// Switches libtorch's strict deterministic mode on or off for training on a GPU. Only that mode makes the
+// gradient of attention repeatable, but operators without a repeatable form then throw instead of warning.
 void train_strictly(bool is_strict);
 
-// While it lasts, this thread's forward passes on a GPU use bfloat16, if the precision asks for it.
+// A scope in which this thread's forward passes on a GPU use bfloat16, if the precision asks for it.
 class Autocast {
  public:
   explicit Autocast(Precision precision);
@@ -56,13 +56,13 @@ class Autocast {
   bool casts_;
 };
 
-// A forward pass and its loss, under Autocast.
+// Runs a forward pass under Autocast, and returns its loss.
 at::Tensor loss_in(Precision precision, Model& model, const at::Tensor& features, const at::Tensor& labels);
 
-// The generator of a GPU is this thread's during its turn.
+// Seeds the GPU's generator, which belongs to this thread while it has an OnDevice.
 void seed_gpu(at::Device device, std::uint64_t seed);
 
-// A single forward pass without gradients, whose result stays on the device.
+// Runs one forward pass without gradients. The result stays on the device.
 at::Tensor forward_on(at::Device device, Model& model, const at::Tensor& features);
 
 }  // namespace gossamer

@@ -5,8 +5,8 @@
 
 namespace gossamer {
 
-// What libtorch says of a failure, in one line: without its stack trace, and of an error inside a TorchScript
-// module without the module's own. Any other exception's first line.
+// Returns a libtorch error's message in one line, without the C++ or TorchScript stack trace. For any other
+// exception, returns its first line.
 std::string torch_reason(const std::exception& error);
 
 }  // namespace gossamer

@@ -9,7 +9,7 @@
 
 namespace gossamer {
 
-// The state of an optimizer whose step depends on some moments per parameter and on the number of steps.
+// Base class of optimizers like Adam, whose state is some moments per parameter and a step count.
 class AdaptiveOptimizer : public ClientOptimizer {
  public:
   AdaptiveOptimizer(const Options& options, std::size_t moments, std::size_t parameter_count)
@@ -48,14 +48,14 @@ struct RunningMean {
       : exact(decay), keep(static_cast<float>(decay)), gain(static_cast<float>(1 - decay)) {}
 
   float operator()(float mean, float value) const noexcept { return keep * mean + gain * value; }
-  // The share of the mean that comes from values, and not from the initial zero.
+  // Returns the bias correction: the share of the mean that comes from values, not from the initial zero.
   double filled_after(std::int64_t steps) const { return 1 - std::pow(exact, static_cast<double>(steps)); }
 
   double exact;
   float keep, gain;
 };
 
-// The keys `prefix` + beta1, beta2 and epsilon of Adam's relatives.
+// The settings `prefix` + beta1, beta2 and epsilon of optimizers like Adam.
 struct MomentRates {
   MomentRates(const Options& options, const std::string& prefix)
       : first(options.real(prefix + "beta1")),

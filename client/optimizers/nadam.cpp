@@ -49,7 +49,7 @@ class Nadam final : public AdaptiveOptimizer {
   }
 
  private:
-  static constexpr double kNegligible = 1e-20;  // 1 minus a smaller product is 1
+  static constexpr double kNegligible = 1e-20;  // below this, 1 - product_ rounds to 1
 
   double momentum(std::int64_t step) const {
     return rates_.first.exact * (1 - 0.5 * std::pow(0.96, static_cast<double>(step) * momentum_decay_));
@@ -57,7 +57,7 @@ class Nadam final : public AdaptiveOptimizer {
 
   MomentRates rates_;
   double momentum_decay_;
-  double product_ = 1;  // of the momenta so far
+  double product_ = 1;  // product of the momentum coefficients so far
 };
 
 }  // namespace

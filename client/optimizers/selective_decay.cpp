@@ -43,7 +43,7 @@ class SelectiveDecay final : public ClientOptimizer {
   };
   std::unique_ptr<ClientOptimizer> optimizer_;
   double decay_;
-  std::vector<Part> parts_;  // a tensor each
+  std::vector<Part> parts_;  // one per tensor
 };
 
 }  // namespace

@@ -7,8 +7,8 @@
 
 namespace gossamer {
 
-// The tensors that decay with client.decay_all = false: dense, convolution and embedding weights. Biases
-// and the scales of norms have one axis.
+// Returns whether a tensor decays under client.decay_all = false: dense, convolution and embedding weights
+// do, but not biases and the scales of norms, which have one axis.
 inline bool is_weight(const TensorSpec& tensor) noexcept { return tensor.shape.size() > 1; }
 
 // The client's optimizer for a model of this layout; with client.decay_all = false it decays weights only.

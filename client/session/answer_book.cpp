@@ -79,7 +79,7 @@ bool AnswerBook::begin_update(ClientId client, Round round) {
     const std::lock_guard lock(*mutex_);
     std::erase_if(updates_, [&](const auto& kept) { return kept.second.round != round; });
   }
-  // Answers to phases may rest on the state that this training changes.
+  // Cached answers to phases may depend on the state that this training changes.
   std::erase_if(phases_,
                 [&](const auto& kept) { return kept.first.first == client || kept.second.round != round; });
   if (!ledger_) return true;

@@ -16,34 +16,34 @@
 
 namespace gossamer {
 
-// The last answer of each client to each task, and the privacy budget that these have cost. Answers share
-// their payloads with the frames that were sent. Only release_for() is safe from other threads.
+// Caches each client's last answer per task, and tracks the privacy budget that its updates have spent.
+// Answers share their payloads with the frames that were sent. Only release_for() is thread-safe.
 class AnswerBook {
  public:
   explicit AnswerBook(const Options& options);
 
-  // Before the first request: the budget is stored in this folder, unless that is empty.
+  // Stores the spent budget in this folder, unless the path is empty. Call it before the first request.
   void keep_in(std::filesystem::path state_dir) { state_dir_ = std::move(state_dir); }
 
-  // The answer to this request; null if it has none. A client trains once per round, whatever the model. A
-  // phase may ask several questions in one round, so its answer is only that of the very same question.
+  // Returns the cached answer to this request, or null. A client trains once per round, whatever the model. A
+  // phase may ask several questions per round, so its answer matches only an identical question.
   std::shared_ptr<const Parcel> find(const Parcel& request) const;
-  // The client's last update; null if there is none.
+  // Returns the client's last update, or null.
   std::shared_ptr<const Parcel> update_of(ClientId client) const;
-  // The same if it is of this round.
+  // Returns the client's last update if it belongs to this round, or else null.
   std::shared_ptr<const Parcel> update_of(ClientId client, Round round) const;
-  // The round of the last update, also if that is released; 0 if there is none.
+  // Returns the round of the client's last update, even a released one; 0 if there is none.
   Round last_round(ClientId client) const;
-  // A server's frame begins to arrive. Frees the client's update if the frame shows that its round is over.
+  // Frees the client's cached update if the header of an arriving frame shows that its round is over.
   void release_for(const FrameHeader& coming);
 
-  // Call before a client trains. With privacy.placement = client or example it pays for the release, and
-  // returns false if that is beyond privacy.target_epsilon: its budget does not rest on an honest server.
-  // Throws like SumFolder.
+  // Call before a client trains. With privacy.placement = client or example, charges the update to the
+  // client's privacy budget, and returns false if it would exceed privacy.target_epsilon: the budget must
+  // hold against a dishonest server too. Throws like SumFolder.
   bool begin_update(ClientId client, Round round);
-  // Call before a phase's question is answered.
+  // Notes a phase's question, so that record() can cache its answer. Call it before answering.
   void begin_answer(const Parcel& question);
-  // The answer to the client's last begin_update() or begin_answer() for its task.
+  // Caches the answer to the client's last begin_update() or begin_answer() of the same task.
   void record(const Parcel& answer);
   void forget_updates() noexcept;
 
@@ -51,7 +51,7 @@ class AnswerBook {
   struct PhaseEntry {
     Round round = 0;
     Notes notes;
-    std::vector<std::uint64_t> marks;  // base and payload of each frame
+    std::vector<std::uint64_t> marks;  // identify the question: base and payload checksum per frame
     std::shared_ptr<const Parcel> answer;
   };
   struct UpdateEntry {

@@ -81,7 +81,7 @@ Result<Parcel> ClientHost::reply(const Assignment& question, Result<CompressedUp
   return encoded;
 }
 
-// A decline is no answer: the same request may come again with the step that was missing.
+// Caches an answer, but not a decline: the same request may come again with the step that was missing.
 void ClientHost::record(Parcel& answer) {
   stopwatch_.switch_to(&TimeSpent::exchange_s);
   stopwatch_.report_in(answer.first.header.notes);
@@ -120,7 +120,7 @@ Hello ClientHost::hello_of(ClientId client) const {
   }
   if (journey_.sums() != nullptr) return hello;
   if (!journey_.is_private() && data_.examples) hello.examples = data_.examples(client);
-  // So that it need not be sent the model again if only the update was lost.
+  // Announces the cached update, so that the server need not resend the model if only the update was lost.
   const auto last = answers_.update_of(client);
   if (last != nullptr && !on_request_ && hello.shards == 1) hello.held = last->header().round;
   return hello;

@@ -17,38 +17,38 @@ namespace gossamer {
 
 class TurnGuard;
 
-// The host's only knowledge of the clients' data. Both functions may be empty.
+// Callbacks through which a ClientHost learns about its clients' data. Both may be empty.
 struct HostedData {
-  // The number of examples for a hello; 0: not known. The client may be kUnassignedClient.
+  // Returns the client's number of examples for its Hello; 0 if unknown. `client` may be kUnassignedClient.
   std::function<double(ClientId)> examples{};
-  // Called before a client's first request in this process; may throw.
+  // Validates a client's data before its first request in this process; may throw.
   std::function<void(ClientId, Round)> check{};
 };
 
-// The clients that live in one process: a journey whose answers and states are remembered. No network; a
-// session adds that, and the clients in a coordinator's own process do without. Used by one thread.
+// Serves the clients of one process: wraps a Journey, caches its answers and keeps the clients' states. It
+// has no network; ClientSession adds one for clients outside the coordinator's process. Not thread-safe.
 class ClientHost {
  public:
   // `options` and `journey` outlive the host. Throws like StateKeeper's constructor.
   ClientHost(const Options& options, Journey& journey, HostedData data = {});
 
-  // As Journey's, with the client's state. A request that has been answered gets the same bytes again, and a
-  // coordinator that went back to its checkpoint is followed there. A request beyond privacy.target_epsilon
-  // or out of turn is the coordinator's fault; one for a used turn gives skipped(). An assignment that is
-  // called off is simply not closed.
+  // Call the Journey's methods with the client's state. A repeated request gets the same bytes again. If the
+  // coordinator resumed from a checkpoint, the state is rolled back too. A request beyond
+  // privacy.target_epsilon or out of turn is the coordinator's fault; a request for a used turn gives
+  // skipped(). A cancelled assignment needs no close().
   Result<Opened> open(const Parcel& models);
   Result<Parcel> close(const Assignment& work, Result<Update> update);
   Result<Parcel> reply(const Assignment& question, Result<CompressedUpdate> answer);
 
-  // The coordinator is another process, which may be started again, as this one may. Before the first
-  // request.
+  // Prepares for restarts of this process or of a remote coordinator. Call it before the first request.
   void expect_returns();
 
-  // For updates that are void without the server's own half of the round: a repeated request trains again.
+  // Drops the cached updates, so that a repeated request trains again. Needed if updates are valid only
+  // together with the server's half of the round.
   void forget_updates() noexcept { answers_.forget_updates(); }
 
-  // For updates that are held back. From now on, take_back() gives a client the state that it had before its
-  // last training, which was that of `round`.
+  // Keeps each client's state from before its last training, so that take_back() can undo the training of
+  // `round` if its delayed update is never sent.
   void keep_earlier_states() { earlier_states_.emplace(); }
   void take_back(ClientId client, Round round);
 
@@ -58,13 +58,13 @@ class ClientHost {
   AnswerBook& answers() noexcept { return answers_; }
   const AnswerBook& answers() const noexcept { return answers_; }
   StateKeeper& states() noexcept { return states_; }
-  // It runs from open() to the answer, which reports it.
+  // Returns the timer of the span from open() to the answer; the answer reports its times.
   Stopwatch& stopwatch() noexcept { return stopwatch_; }
-  // Null unless cohort.sampler = turns.
+  // Returns the guard of the clients' turns; null unless cohort.sampler = turns.
   TurnGuard* turns() noexcept { return turns_.get(); }
-  // sync.pull = on_request: clients train between their exchanges, and ask for each model.
+  // Returns whether sync.pull = on_request: clients train between exchanges, and ask for each model.
   bool on_request() const noexcept { return on_request_; }
-  bool stays() const;  // site.stay
+  bool stays() const;  // returns site.stay: whether this is a persistent site
 
  private:
   Result<Opened> open_phase(const Parcel& question, std::int64_t task);

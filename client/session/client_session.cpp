@@ -18,7 +18,7 @@ namespace gossamer {
 namespace {
 
 FloatBuffer first_layers_in(const Frame& frame, const Journey& journey) {
-  // No mask is bound to them, so a lying server could give each client others.
+  // Secure aggregation does not cover these layers, so a lying server could give each client different ones.
   if (journey.sums() != nullptr && journey.sums()->has_roster())
     throw RunError("the server sends personal layers, which a site with security.roster does not take");
   std::size_t floats = 0;
@@ -37,7 +37,7 @@ ClientSession::ClientSession(ClientHost& host, Transport& transport, SessionSett
       reach_(std::move(settings.reach)),
       opened_(std::move(settings.opened)),
       takes_folders_(settings.takes_folders),
-      // Under mpirun nobody waits for others, and nothing has an address.
+      // Under mpirun there is no address and no waiting to log.
       has_greeted_(!settings.heard.empty() || transport.endpoint().empty()),
       handshake_(std::move(settings.clients), settings.patience, Clock::now(), settings.attempt),
       mailbox_(transport, std::move(settings.heard)),
@@ -47,13 +47,13 @@ ClientSession::ClientSession(ClientHost& host, Transport& transport, SessionSett
   if (waits_) host_.keep_earlier_states();
   // Under mpirun no client outlives its coordinator.
   if (!transport.endpoint().empty()) host_.expect_returns();
-  // A job of mpirun goes back to its checkpoint as a whole, and repeats the sums and turns since then.
+  // An mpirun job rolls back as a whole, and repeats the sums and turns since its checkpoint: store none.
   if (SiteSums* const sums = host.journey().sums(); sums != nullptr && takes_folders_) sums->keep_in({});
   if (host.turns() != nullptr && takes_folders_) host.turns()->keep_in({});
 }
 
 std::optional<Assignment> ClientSession::next(Clock::time_point deadline) {
-  // The work took its time; the server was not asked to speak meanwhile.
+  // The time spent on the last assignment does not count as the server's silence.
   if (std::exchange(work_, Work::none) != Work::none) handshake_.renew_patience(Clock::now());
   while (!end_) {
     host_.stopwatch().switch_to(&TimeSpent::exchange_s);
@@ -111,11 +111,11 @@ void ClientSession::stop(const std::string& reason) {
   end_ = reason;
 }
 
-// Takes in one message, if one comes.
+// Sends the hellos that are due, and handles one message if it arrives before the deadline.
 std::optional<Assignment> ClientSession::step(Clock::time_point deadline) {
   for (const auto& due : handshake_.due(Clock::now())) {
     send(due.frame(host_.hello_of(due.client)), due.to);
-    // Shard 0 would wait for this client's parts for ever. Hellos are a second apart.
+    // Give up on a silent shard, or shard 0 would wait for ever for this client. Hellos are a second apart.
     if (copies_ && copies_->greeted(due.to) > patience_.count())
       throw RunError(
           handshake_.silence("shard " + std::to_string(due.to) + " at " + copies_->address_of(due.to)));
@@ -137,7 +137,7 @@ std::optional<Assignment> ClientSession::step(Clock::time_point deadline) {
   }
   const Message& message = received.value();
   const auto shard = static_cast<std::size_t>(message.from);
-  if (shard >= host_.journey().shards().shards()) return std::nullopt;  // nobody that serves
+  if (shard >= host_.journey().shards().shards()) return std::nullopt;  // the sender is not a shard
   const FrameHeader& header = message.frame.header;
   if (header.type == FrameType::welcome) {
     take_welcome(message, news == Handshake::News::welcome);
@@ -165,7 +165,7 @@ void ClientSession::take_welcome(const Message& message, bool is_first) {
     return send_parts(header.client, message.from);
   }
   served_.erase(header.client);
-  // A server in several shards knows who wants the model once all have heard of it.
+  // With several shards, the model is requested only once all of them have welcomed the client.
   if (host_.on_request() && host_.journey().shards().shards() == 1) request_model(header.client);
 }
 
@@ -187,11 +187,11 @@ std::optional<Assignment> ClientSession::take_model(const Parcel& models, Clock:
   const ClientId client = models.header().client;
   if (waits_ && !waits_->begin(models, arrived)) return std::nullopt;
   auto opened = host_.open(models);
-  handshake_.renew_patience(Clock::now());  // a phase's handler may have taken its time
+  handshake_.renew_patience(Clock::now());  // a phase's handler may have run for long
   if (!opened && is_skip(opened.fault())) {
     skip(client, models.header().round);
   } else if (!opened) {
-    // After a delta that makes no model here the client comes back, and is given a whole one.
+    // If a delta cannot be applied here, the client reconnects and is sent a whole model.
     const bool lacks_base = base_of(models.header()) != 0 && opened.fault().kind == FaultKind::malformed;
     give_up(client, opened.fault(), lacks_base || opened.fault().code == FailureCode::missing_mask);
   } else if (auto* const work = std::get_if<Assignment>(&opened.value())) {
@@ -199,7 +199,7 @@ std::optional<Assignment> ClientSession::take_model(const Parcel& models, Clock:
     return std::move(*work);
   } else {
     deliver(client, std::get<Parcel>(std::move(opened).value()));
-    // A repeated update has used up the request of a new connection. On an old one the next is under way.
+    // On a new connection the repeated update used up the request; on an old one the next is under way.
     if (host_.on_request() && served_.insert(client).second) request_model(client);
   }
   return std::nullopt;
@@ -289,8 +289,7 @@ void ClientSession::send_due() {
   }
 }
 
-// With copies: those of the answer to the last model. A shard that has not said welcome gets them when it
-// does.
+// Sends a replicated shard its parts of the latest update. A shard gets them only after its welcome.
 void ClientSession::send_parts(ClientId client, Rank shard) {
   const auto answer = host_.answers().update_of(client, copies_->round_of(client));
   if (answer == nullptr || !handshake_.is_welcome(client, shard)) return;
@@ -304,10 +303,10 @@ void ClientSession::give_up(ClientId client, const Fault& fault, bool comes_back
   remove(client);
 }
 
-// A frame that cannot be sent is made up for after the next hello.
+// Ignores failures: a lost frame is sent again after the next hello.
 void ClientSession::send(const Frame& frame, Rank to) { static_cast<void>(transport_.send(to, frame)); }
 
-// The other clients of this process go on.
+// Removes one client from the run; the session ends only with the last one.
 void ClientSession::remove(ClientId client) {
   handshake_.remove(client);
   if (!is_out()) return;

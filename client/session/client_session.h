@@ -20,7 +20,8 @@ namespace gossamer {
 class CopyRoutes;
 class DeviceWaits;
 
-// The server does not let a client in. A session gives no `settings`: they are in the run's description.
+// Thrown if the server rejects a client. ClientSession leaves settings() empty: the run's description has
+// them.
 class RefusedByServer : public ConfigError {
  public:
   RefusedByServer(const std::string& reason, std::vector<std::string> settings)
@@ -32,19 +33,19 @@ class RefusedByServer : public ConfigError {
 };
 
 struct SessionSettings {
-  std::vector<ClientId> clients{};   // or one kUnassignedClient, whose id the server gives
-  std::chrono::seconds patience{0};  // without a word from the server
-  // Told the addresses of a server's shards; afterwards the transport has shard s as rank s. May be empty.
-  // With server.replicas it is told each change; a lost shard has no address.
+  std::vector<ClientId> clients{};   // ids, or one kUnassignedClient whose id the server assigns
+  std::chrono::seconds patience{0};  // timeout for a silent server
+  // Connects to the server's shards, so that the transport has shard s as rank s. May be empty. With
+  // server.replicas it is called on each change; a lost shard has an empty address.
   std::function<void(ClientId client, const std::vector<std::string>& addresses)> reach{};
-  // Whether a folder of checkpoints that the server names is used: only within one job of mpirun.
+  // Whether to use a checkpoint folder that the server names; true only within one mpirun job.
   bool takes_folders = false;
-  // After a standby: the attempt of the hello that has been said, and the server's messages since.
+  // State taken over from a standby: the attempt number of its Hello, and the server's messages since.
   std::uint64_t attempt = first_attempt();
   std::vector<Message> heard{};
-  // Sees each assignment before the caller does. May be empty.
+  // Callback that sees each assignment before next() returns it. May be empty.
   std::function<void(const Assignment&)> opened{};
-  // With devices.emulated. Answers then leave during later calls of next() and called_off().
+  // The delays of devices.emulated, or null. Delayed answers are sent during later next() and called_off().
   std::shared_ptr<DeviceWaits> waits{};
 };
 
@@ -64,29 +65,28 @@ class ClientSession {
   // `host` and `transport` outlive the session.
   ClientSession(ClientHost& host, Transport& transport, SessionSettings settings);
 
-  // The next work: to train, or the question of a phase whose handler has no function. Not set at the
-  // deadline and after the end. An earlier assignment is void from here on. Throws RefusedByServer, RunEnded
-  // if the server says that the run failed, and RunError once patience is over.
+  // Returns the next assignment: training, or the question of a phase whose handler has no function. Not set
+  // at the deadline and after the end. Invalidates the previous assignment. Throws RefusedByServer, RunEnded
+  // if the server reports that the run failed, and RunError if it is silent for longer than `patience`.
   std::optional<Assignment> next(Clock::time_point deadline);
-  // Whether nobody waits for this work any more. Cheap enough for each step; once true it stays so.
+  // Returns whether this work was cancelled. Cheap enough for each step; once true it stays true.
   bool called_off(const Assignment& work);
-  // Sends the update, or the answer to a phase; returns whether it was sent. Work that was called off, or
-  // answered before, is dropped. With a failure the client leaves the run, but see Journey::close(), also for
-  // what is thrown.
+  // Sends the update, or the answer to a phase; returns whether it was sent. Cancelled or already answered
+  // work is dropped. On a failure the client leaves the run; Journey::close() lists exceptions and throws.
   bool submit(const Assignment& work, Result<Update> update);
   bool reply(const Assignment& question, Result<CompressedUpdate> answer);
-  // sync.pull = on_request: asks for the next model, after submit() and the training that follows it.
+  // Asks for the next model under sync.pull = on_request. Call it after submit() and the training after it.
   void request_model(ClientId client);
   // Tells the server that all clients leave, which ends the session.
   void leave(const std::string& reason);
-  // Likewise. But a site that stays says nothing, so that the server waits for its restart.
+  // Ends the session like leave(), but a persistent site sends nothing, so the server awaits its restart.
   void stop(const std::string& reason);
 
-  // The reason, once the run is over or no client is left in it.
+  // Returns why the session ended; not set until the run is over or no client is left in it.
   const std::optional<std::string>& end() const noexcept { return end_; }
-  // Whether it ended because the last client failed or was thrown out.
+  // Returns whether the session ended because its last client failed or was expelled.
   bool is_out() const noexcept { return handshake_.clients().empty(); }
-  // Those in the run, with the id that the server has given.
+  // Returns the clients that are still in the run, by their server-assigned ids.
   const std::vector<ClientId>& clients() const noexcept { return handshake_.clients(); }
 
  private:
@@ -111,15 +111,15 @@ class ClientSession {
   decltype(SessionSettings::reach) reach_;
   decltype(SessionSettings::opened) opened_;
   bool takes_folders_;
-  bool has_greeted_;  // in the log
+  bool has_greeted_;  // the first welcome needs no further log line
   bool has_resumed_ = false;
-  Work work_ = Work::closed;  // the last assignment; not none, so that patience begins with the first next()
+  Work work_ = Work::closed;  // state of the last assignment; not `none`, so the timeout starts at next()
   Handshake handshake_;
   Mailbox mailbox_;
   ParcelAssembly models_;
   std::chrono::seconds patience_;
-  std::shared_ptr<CopyRoutes> copies_;  // in place of models_, if the server's ranges have copies
-  std::set<ClientId> served_;           // on_request: clients that have been sent a model since their welcome
+  std::shared_ptr<CopyRoutes> copies_;  // replaces models_ if the server's shards are replicated
+  std::set<ClientId> served_;           // on_request: clients that got a model since their welcome
   std::optional<std::string> end_;
   std::shared_ptr<DeviceWaits> waits_;
 };

@@ -12,26 +12,26 @@
 
 namespace gossamer {
 
-// The clients' side of a server whose ranges have copies. A range of the model may come from either of its
-// holders, also twice; a part of the update goes to both. No I/O and no clock.
+// Client-side routing for a server with replicated shards. A range of the model may arrive from either of its
+// two holders, even twice; each part of the update goes to both. No I/O and no clock.
 class CopyRoutes {
  public:
   explicit CopyRoutes(std::size_t shards) : plan_(shards), shards_(shards) {}
 
-  // Takes a roster of the right length. Returns the shards whose address has changed.
+  // Sets the shards' addresses, one per shard. Returns the shards whose address has changed.
   std::vector<Rank> follow(const std::vector<std::string>& addresses);
-  // Counts a hello to this shard. Returns how many it has left unanswered while it was in the roster.
+  // Counts a Hello sent to this shard. Returns how many earlier ones are unanswered; 0 for a lost shard.
   std::int64_t greeted(Rank shard);
   void welcomed(Rank shard) { at(shard).hellos = 0; }
   const std::string& address_of(Rank shard) { return at(shard).address; }
 
-  // Takes a model frame. Returns the parcel once all ranges of one serving are here, and once per serving.
+  // Adds a model frame. Returns the whole model once all ranges of one request have arrived, and only once.
   std::optional<Parcel> add(Rank from, const Frame& model);
-  // The work is called off.
+  // Discards the frames collected for a cancelled round.
   void drop(ClientId client, Round round);
-  // The round of the client's last parcel; 0: it has had none.
+  // Returns the round of the client's last complete model; 0 if it has had none.
   Round round_of(ClientId client) { return clients_[client].round; }
-  // The parts that this further shard gets of the answer to the client's last parcel.
+  // Returns the frames of `answer` to send to `shard` (not shard 0), tagged with the client's last request.
   std::vector<Frame> parts_for(Rank shard, const Parcel& answer);
 
  private:
@@ -40,9 +40,9 @@ class CopyRoutes {
     std::int64_t hellos = 0;
   };
   struct Servings {
-    // By range and sender, so that a late frame of a lost holder cannot displace a newer one of the other.
+    // The newest frame per range and sender, so a lost holder's late frame cannot displace its replica's.
     std::map<std::pair<std::size_t, std::size_t>, Frame> newest;
-    std::uint64_t serving = 0;  // the last parcel's
+    std::uint64_t serving = 0;  // id of the last complete request
     Round round = 0;
   };
 

@@ -46,14 +46,14 @@ bool Mailbox::calls_off(ClientId client, Round round) {
     }
     const FrameHeader& cancel = message.value().frame.header;
     if (cancel.client == client && cancel.round == round) return true;
-    // It concerns another client of this process, whose work has not begun.
+    // The cancellation is for another client of this process: drop its queued model.
     const auto models = std::erase_if(set_aside_, [&](const Result<Message>& waiting) {
       if (!waiting) return false;
       const FrameHeader& header = waiting.value().frame.header;
       return header.type == FrameType::model && header.client == cancel.client &&
              header.round == cancel.round;
     });
-    if (models == 0) set_aside_.push_back(std::move(message));  // or whose answer is held back
+    if (models == 0) set_aside_.push_back(std::move(message));  // none was queued: its answer may be delayed
   }
 }
 

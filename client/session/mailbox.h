@@ -15,10 +15,10 @@ class Mailbox {
   // `transport` outlives the mailbox. `earlier` are received first.
   Mailbox(Transport& transport, std::vector<Message> earlier);
 
-  // As Transport::receive(), with the messages that were set aside first.
+  // Receives like Transport::receive(), but first returns the messages that calls_off() has queued.
   Result<Message> receive(Clock::time_point deadline);
-  // Whether this work is cancelled, or the run is over. Looks at most every few milliseconds, and sets all
-  // other messages aside, in order.
+  // Returns whether the client's round is cancelled, or the run is over. Polls at most every few
+  // milliseconds, and queues all other messages in order.
   bool calls_off(ClientId client, Round round);
 
  private:

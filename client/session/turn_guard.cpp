@@ -27,7 +27,7 @@ std::optional<Fault> TurnGuard::objection_to(ClientId client, Round round) {
   const Round last = record_of(client).last_turn;
   if (round > last) return std::nullopt;
   const std::string used = ", and has used its turns up to round " + std::to_string(last);
-  // A run that starts again would get no update at all.
+  // A run that restarts from the beginning would get no update at all, so it is refused.
   if (round < last && round == list_.first_turn(client))
     return refusal(used + "; to repeat the run, start it with a new client.state_dir, and add both epsilons");
   log_warning(asked + used + "; its place stays empty");

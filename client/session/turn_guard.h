@@ -11,20 +11,20 @@
 
 namespace gossamer {
 
-// Holds a server to the turns of this process's clients. In a private run a turn also gives at most one
-// update, and the turns end with run.rounds. Other runs may repeat a round. Throws like SumFolder. Not
-// thread-safe.
+// Enforces that a server asks this process's clients only in their turns. In a private run a turn also gives
+// at most one update, and the turns end with run.rounds. Other runs may repeat a round. Throws like
+// SumFolder. Not thread-safe.
 class TurnGuard {
  public:
   explicit TurnGuard(const Options& options);
 
-  // Before the first request: used turns are stored in this folder, unless that is empty.
+  // Stores used turns in this folder, unless the path is empty. Call it before the first request.
   void keep_in(std::filesystem::path state_dir) { state_dir_ = std::move(state_dir); }
 
   // Returns why the client must not train in this round. A used turn gives skipped(), since an honest server
   // asks again after a crash.
   std::optional<Fault> objection_to(ClientId client, Round round);
-  // Call before the update leaves.
+  // Marks the turn as used. Call it before the update is sent.
   void note_update(ClientId client, Round round);
 
  private:

@@ -12,25 +12,25 @@
 
 namespace gossamer {
 
-// One client's record of its secure sums, releases or turns, in client.state_dir. No checkpoint rewinds it. A
-// write returns once it is on disk, and throws RunError. Not thread-safe.
+// One client's durable record of its secure sums, privacy releases or turns, in client.state_dir. Checkpoints
+// never roll it back. Writes return once they are on disk, and throw RunError. Not thread-safe.
 class SumFolder {
  public:
   // Throws RunError if another process has this client's folder open.
   SumFolder(const std::filesystem::path& state_dir, ClientId client, std::uint64_t run,
             const std::string& kind = "secure");
 
-  // Both leave their arguments alone if this run has stored nothing. They throw FileError if a file is
-  // damaged, since a client that forgot it could be made to answer twice.
+  // Restores the secure-sum state, if this run has stored one. Both overloads throw FileError for a damaged
+  // file, since a client that forgot its content could be made to answer twice.
   void restore(secure_sum::SumClient& client, secure_sum::Bytes& mask_question) const;
-  // The ledger counts the releases of all runs that have used the folder.
+  // Charges the ledger with the releases of all runs that have used the folder.
   void restore(PrivacyLedger& ledger);
 
   void save(const secure_sum::SumClient& client, secure_sum::ByteSpan mask_question) const;
-  // Requires restore() of the ledger whose line this is.
+  // Appends a line of PrivacyLedger::spend() to the record. Requires restore() of that ledger.
   void note_release(std::string_view line);
 
-  // The round of this run's last update; 0 if there is none. Throws FileError if the file is damaged.
+  // Returns the round of this run's last update; 0 if there is none. Throws FileError if the file is damaged.
   Round last_turn() const;
   void note_turn(Round round) const;
 

@@ -22,7 +22,7 @@ struct Extents {
   std::int64_t height, width;
 };
 
-// Moves a plane by so many pixels; what comes in from outside is `fill`.
+// Shifts a plane by `down` and `right` pixels, and sets the uncovered pixels to `fill`.
 template <class T>
 void shift(std::span<T> plane, Extents extents, std::int64_t down, std::int64_t right, T fill) {
   const std::vector<T> before(plane.begin(), plane.end());
@@ -44,7 +44,7 @@ void mirror(std::span<T> plane, Extents extents) {
   }
 }
 
-// Whether the target is an image of the same size, whose pixels move with those of the features.
+// Returns whether the target is an image of the same size, whose pixels move with those of the features.
 bool has_label_per_pixel(const ExampleShape& shape) {
   return shape.label_extents.size() >= 2 &&
          std::equal(shape.label_extents.end() - 2, shape.label_extents.end(), shape.features.end() - 2);
@@ -56,7 +56,7 @@ class AugmentedExamples final : public ExampleSet {
     std::uint64_t seed, client, round;
     std::int64_t padding;
     bool flips;
-    std::vector<float> fill;  // of each channel
+    std::vector<float> fill;  // padding value per channel
     bool by_content;
     double least_area;  // 0: no resized crops
     std::int64_t border_label;
@@ -112,7 +112,7 @@ class AugmentedExamples final : public ExampleSet {
 
   std::shared_ptr<const ExampleSet> examples_;
   Settings settings_;
-  mutable std::vector<std::uint32_t> seen_;  // how often each example came
+  mutable std::vector<std::uint32_t> seen_;  // how often each example was gathered
 };
 
 }  // namespace

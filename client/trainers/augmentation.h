@@ -9,18 +9,17 @@
 
 namespace gossamer {
 
-// Random crops and flips: images that look a little different each time that a client
-// trains on them. The change to one follows from run.seed, client, round, its index and how often it came
-// before, so neither threads nor other examples make a difference. With data.split = content its pixels stand
-// for client and index, which other examples would shift. Thread-safe.
+// Random crops and flips of training images. An image's change depends only on run.seed, client, round, its
+// index and how often it was drawn before, so neither on threads nor on other examples. With data.split =
+// content its pixels replace client and index, which other examples would shift. Thread-safe.
 class Augmentation {
  public:
   explicit Augmentation(const Options& options);
 
   bool is_none() const noexcept { return padding_ == 0 && !flips_ && least_area_ == 0; }
-  // Throws ConfigError if the examples are no images.
+  // Throws ConfigError if the examples are not images.
   void check(const ExampleShape& shape) const;
-  // The task's examples as it is to see them. Threads may gather different examples at once.
+  // Returns the task's examples with random crops and flips. Threads may gather different examples at once.
   std::shared_ptr<const ExampleSet> of(const TrainTask& task) const;
 
  private:

@@ -23,7 +23,7 @@ void check_batches(const BatchSettings& settings, Model& model) {
 
 void start_batches(Minibatches& batches, const BatchSettings& settings, const TrainTask& task, Model& model) {
   const std::int64_t examples = task.examples->size();
-  // Asked only where it matters, since a TorchScript module has to be tried.
+  // Calls smallest_batch() only if a batch of one can occur, since it may cost a trial pass.
   const std::int64_t smallest =
       Minibatches::leaves_one(examples, settings.size, settings.micro_batch) ? model.smallest_batch() : 1;
   if (examples < smallest)

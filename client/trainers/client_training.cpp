@@ -24,13 +24,13 @@ namespace {
       {FailureCode::diverged});
 }
 
-// Values that are still on another device are judged by who reads them; the loss is known here.
+// Throws if the loss or the host's values are not finite. Values on another device are checked when read.
 void check_finite(const TrainTask& task, const Update& update) {
   if (!std::isfinite(update.info.train_loss)) diverged(task, "the loss");
   if (!all_finite(std::as_bytes(std::span(update.values)))) diverged(task, "the update");
 }
 
-// One example can cause an assert, which then fails each trial. Only the exit code tells of it, in the end.
+// Runs `trial`, but ignores device asserts: one example can cause them, so only the final exit code may tell.
 void try_machine(const std::function<void()>& trial) {
   try {
     trial();
@@ -57,7 +57,7 @@ Result<Update> ClientTraining::attempt(std::span<const float> global, const Trai
   Update update;
   const auto fault = run(task, [&] {
     update = trainer_->train(global, prepared(task));
-    if (!is_private_) check_finite(task, update);  // clipping makes zeros of it
+    if (!is_private_) check_finite(task, update);  // clipping turns a non-finite update into zeros
   });
   if (fault) return *fault;
   return update;

@@ -11,32 +11,31 @@
 
 namespace gossamer {
 
-// Local training whose failure is that of one client alone: whatever is thrown in it, and an update that is
-// not finite, comes out as a Fault with one line that names client, round and cause. Only errors of the whole
-// run pass as exceptions: WorkCalledOff, ExchangeBroken, every other Error but TrainingError, and faults of
-// the machine. In a private run these may depend on the data, so only the trial's pass. Not thread-safe.
+// Runs local training and confines failures to one client: an exception, or an update that is not finite,
+// becomes a Fault whose one line names client, round and cause. Only errors of the whole run propagate:
+// WorkCalledOff, ExchangeBroken, every other Error but TrainingError, and machine faults. In a private run
+// machine faults may depend on the data, so only those of `trial` propagate. Not thread-safe.
 class ClientTraining {
  public:
-  // `trial`: training on made-up examples, which throws if the machine fails.
+  // `trial` trains on synthetic examples, and throws if the machine fails.
   ClientTraining(const Options& options, std::unique_ptr<LocalTrainer> trainer,
                  std::function<void()> trial = {});
 
-  // For Journey::close(), which keeps the fault of a private run from the server.
+  // Trains, and returns any fault unchanged, for Journey::close(), which hides it in a private run.
   Result<Update> attempt(std::span<const float> global, const TrainTask& task);
-  // For callers without a journey: in a private run, zeros_for() the fault.
+  // Trains, for callers without a Journey: in a private run a fault becomes the update of zeros_for().
   Result<Update> train(std::span<const float> global, const TrainTask& task);
-  // The fault, if there is one; in a private run it is only logged.
+  // Continues training after the update was sent. Returns any fault; a private run only logs it.
   std::optional<Fault> go_on(const TrainTask& task);
 
-  // The key of a client's random streams: its number, or a checksum of its examples if the server adds the
-  // noise to a file's clients. A client less in the file renumbers the others, and must not change their
-  // updates.
+  // Returns the id of a client's random streams: its number, or a checksum of its examples if the server adds
+  // the noise to a file's clients. Removing a client renumbers the others, and must not change their updates.
   std::uint64_t stream_of(ClientId client, const FederatedData& data) const;
 
  private:
   std::optional<Fault> run(const TrainTask& task, const std::function<void()>& work) const;
 
-  // The task with its examples augmented.
+  // Returns the task with its examples augmented.
   TrainTask prepared(const TrainTask& task) const;
 
   bool is_private_;

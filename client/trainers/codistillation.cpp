@@ -24,7 +24,7 @@ class Teachers {
         device_(device_of(options)),
         down_(down_compressors().make(options, *model.layout())) {}
 
-  // Returns whether there are any.
+  // Decodes the task's teacher models. Returns whether there are any.
   bool take(const TrainTask& task) {
     models_.clear();
     for (const Compressed& content : task.teachers) {
@@ -39,7 +39,7 @@ class Teachers {
     return !models_.empty();
   }
 
-  // The mean of their probabilities, [labels, classes].
+  // Returns the mean of the teachers' probabilities, [labels, classes].
   at::Tensor predict(const at::Tensor& features) {
     const at::NoGradGuard no_grad;
     const Lent lent(model_);
@@ -53,7 +53,7 @@ class Teachers {
   }
 
  private:
-  // The replica is the trainer's again even if a prediction throws.
+  // Lends the replica to the teachers, and restores it for the trainer even if a prediction throws.
   class Lent {
    public:
     explicit Lent(Model& model) : model_(model) { model_.set_training(false); }

@@ -71,7 +71,7 @@ class DeviceGradients final : public Gradients {
     return {tensor.data_ptr<float>(), static_cast<std::size_t>(tensor.numel())};
   }
 
-  // By the weights of dense layers, in the form of GradientFlow::factors().
+  // Returns the gradient factors of each dense layer, by its weight, in the form of GradientFlow::factors().
   std::map<const at::TensorImpl*, at::Tensor> factors_of(const at::Tensor& features, const at::Tensor& labels,
                                                          float share) {
     const OnDevice there(model_, device_, precision_);

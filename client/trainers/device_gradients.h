@@ -8,11 +8,11 @@
 
 namespace gossamer {
 
-// The fastest way for this model on run.device. On a GPU each batch takes the weights there and the gradient
-// back, so that optimizers and algorithms work on the host's floats. Throws as device_of().
+// Returns the fastest gradient computation for this model on run.device. On a GPU each batch uploads the
+// weights and downloads the gradient, so optimizers and algorithms work on the host. Throws like device_of().
 std::unique_ptr<Gradients> make_gradients_on_device(const Options& options, Model& model);
 
-// For a model that is on its device already.
+// Returns a gradient computation by autograd, for a model that is on its device already.
 std::unique_ptr<Gradients> make_autograd_gradients(Model& model, Precision precision);
 
 }  // namespace gossamer

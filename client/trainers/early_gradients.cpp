@@ -16,7 +16,7 @@ namespace {
 
 namespace autograd = torch::autograd;
 
-// While it lasts, counts how often autograd has accumulated each gradient.
+// Counts, during its lifetime, how often autograd has accumulated each parameter's gradient.
 class AccumulationHooks {
  public:
   explicit AccumulationHooks(const std::vector<at::Tensor>& parameters) : hooks_(parameters.size()) {

@@ -9,21 +9,21 @@
 
 namespace gossamer {
 
-// Backward passes that give each gradient to a flow as soon as it and those of all later parameters are
-// complete. The parts and their order are those of give_whole().
+// Runs backward passes that send each gradient to a GradientFlow as soon as it and those of all later
+// parameters are complete. The parts and their order are those of give_whole().
 class EarlyGradients {
  public:
   explicit EarlyGradients(Model& model) : model_(model) {}
 
-  // Leaves the parameters without gradients. Throws RunError if a gradient changes after it has left.
+  // Sends the gradients of `loss`, and clears them. Throws RunError if one changes after it was sent.
   void backward(const at::Tensor& loss, GradientFlow& flow);
 
  private:
   void give(std::size_t parameter, GradientFlow& flow);
 
   Model& model_;
-  // The first pass gives nothing early, and finds out. A reentrant checkpoint accumulates in passes of its
-  // own.
+  // Whether autograd accumulates each gradient once, which a reentrant checkpoint breaks. The first pass
+  // finds out.
   std::optional<bool> accumulates_once_;
 };
 

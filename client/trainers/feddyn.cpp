@@ -27,7 +27,7 @@ class DynamicTrainer final : public LocalTrainer {
     if (state.empty()) state.emplace_back(trained, 0.0F);
     if (state.size() != 1 || state[0].size() != trained) throw ForeignState(task.client);
     const std::span<float> own = state[0];
-    // Both terms together pull towards one point.
+    // The linear and the proximal term together equal one proximal term around this anchor.
     for (std::size_t i = 0; i < trained; ++i) anchor_[i] = global[i] + own[i];
 
     work_.begin_at(global, task);

@@ -17,8 +17,8 @@
 namespace gossamer {
 namespace {
 
-// Tries the model on made-up examples. Throws ConfigError if training draws random numbers or changes its
-// buffers, since its loss is then no function of its parameters.
+// Tries the model on synthetic examples. Throws ConfigError if training draws random numbers or changes its
+// buffers, since its loss is then not a function of its parameters alone.
 void require_fixed_loss(const Options& options, Model& model, const ExampleShape& shape) {
   constexpr std::int64_t kExamples = 8;
   std::vector<std::int64_t> extents{kExamples};
@@ -53,7 +53,7 @@ void check_training_data(const Options& options, const ExampleShape& shape) {
   Augmentation(options).check(shape);
   if (options.text("model.loss") == "squared_error" && !shape.has_numbers())
     throw ConfigError("model.loss = squared_error: is for data.target = number; use mse for classes");
-  static_cast<void>(ClassWeights(options, shape));  // refuses before the run begins
+  static_cast<void>(ClassWeights(options, shape));  // validates the setting before the run begins
 }
 
 std::unique_ptr<Model> make_federated_model(const Options& options, const ExampleShape& shape) {
@@ -65,7 +65,7 @@ std::unique_ptr<Model> make_federated_model(const Options& options, const Exampl
     throw ConfigError("algorithm.name = " + options.text("algorithm.name") + ": needs a prediction, but " +
                       traits.misfit);
   if (has_line_search(options)) require_fixed_loss(options, *model, shape);
-  set_up_objective(options, shape, *model);  // an algorithm finds its companion at the end
+  set_up_objective(options, shape, *model);  // before the algorithm's companions, which must be last
   if (auto companions = algorithms().make(options)->companions(*model->layout()); !companions.empty())
     model->add_companions(std::move(companions));
   if (const std::string& personal = options.text("model.personal"); !personal.empty())

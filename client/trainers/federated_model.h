@@ -7,8 +7,8 @@ namespace gossamer {
 // Throws ConfigError if the augmentation, the loss or the class weights do not fit such examples.
 void check_training_data(const Options& options, const ExampleShape& shape);
 
-// make_model() with the tensors that the algorithm lets travel with it (Algorithm::companions()). Server and
-// clients have to make theirs with this function.
+// Returns make_model() plus the tensors that the algorithm sends with it (Algorithm::companions()). Server
+// and clients must both use this function.
 std::unique_ptr<Model> make_federated_model(const Options& options, const ExampleShape& shape);
 
 }  // namespace gossamer

@@ -32,8 +32,8 @@ class NormalisedTrainer final : public LocalTrainer {
   }
 
  private:
-  // The sum over a round's gradients of their coefficients in the update, per unit of the learning rate: the
-  // distance that steps go if every gradient is 1.
+  // Returns the sum of the coefficients that a round's gradients have in the update, per unit of learning
+  // rate: the distance that `steps` steps go if every gradient is 1.
   double coefficients(std::int64_t steps) const {
     double velocity = 0, sum = 0;
     for (; steps > 0; --steps) {

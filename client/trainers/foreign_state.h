@@ -7,7 +7,7 @@
 
 namespace gossamer {
 
-// What a client keeps from round to round comes from another run.
+// Thrown if a client's stored state belongs to another model, algorithm or optimizer.
 class ForeignState final : public FileError {
  public:
   explicit ForeignState(ClientId client)

@@ -51,7 +51,7 @@ void LocalWork::common_steps(GradientExchange& exchange, std::span<const float> 
   exchange.open(parameters, step);
   for (std::size_t i = 0; i < examples.size(); ++i) {
     if (task_.called_off && task_.called_off()) throw WorkCalledOff();
-    // No peer can stop early, but an emulated device waits here for the end of this step.
+    // The result is ignored, since no peer can stop early; an emulated device waits here for its step's end.
     if (task_.is_late) task_.is_late(static_cast<double>(i + 1) / static_cast<double>(examples.size()));
     give_gradient(examples[i], own.empty() ? epoch_steps_ > 0 : own[i] > 0, exchange);
     if (!clips) continue;
@@ -59,14 +59,14 @@ void LocalWork::common_steps(GradientExchange& exchange, std::span<const float> 
     step_by_clipped(scratch_, std::exchange(summed, {}));
   }
   exchange.close();
-  // So a run that resumes with other peers can tell who has the moments of a row.
+  // Zeroes the moments of other peers' rows, so that a run resumed with other peers can tell who has each.
   for (const std::span<float> moment : optimizer_->moments()) {
     for (const auto& [begin, end] : exchange.rows_of_others())
       std::ranges::fill(moment.subspan(begin, end - begin), 0.0F);
   }
 }
 
-// SGD is linear, so these shares add up to the step by the mean gradient.
+// Turns a gradient into this peer's share of the step. SGD is linear, so shares add up to the mean's step.
 void LocalWork::to_own_step(std::size_t offset, std::span<float> gradient, float peers) {
   const std::span<const float> w = weights().subspan(offset, gradient.size());
   scratch_.assign(w.begin(), w.end());
@@ -76,7 +76,7 @@ void LocalWork::to_own_step(std::size_t offset, std::span<float> gradient, float
   scale(gradient, 1 / peers);
 }
 
-// The squares are added in a fixed order, so that peers on different processors get the same bits.
+// Clips the summed gradient and steps. Squares are added in a fixed order, so all CPUs get the same bits.
 void LocalWork::step_by_clipped(std::span<float> gradient, const std::set<std::size_t>& summed) {
   const auto tensors = std::span(model_->layout()->tensors()).first(model_->parameters().size());
   for (const TensorSpec& tensor : tensors) {
@@ -113,7 +113,7 @@ void LocalWork::apply_product(const GradientExchange::Product& product) {
         .addmm_(delta_t, x, descent->keep, -descent->rate);
     return;
   }
-  // Row block by row block, so that the optimizer finds each in the cache.
+  // Works in blocks of rows, so that the optimizer finds each block in the cache.
   constexpr std::int64_t kBlock = std::int64_t{1} << 16U;
   const std::int64_t block = std::clamp<std::int64_t>(kBlock / columns, 1, rows);
   scratch_.resize(static_cast<std::size_t>(block * columns));
@@ -127,8 +127,8 @@ void LocalWork::apply_product(const GradientExchange::Product& product) {
   }
 }
 
-// This peer's part of the gradient of the mean loss over so many examples. If labels may be ignored, the
-// peers first add up how many count.
+// Sends this peer's part of the gradient of the mean loss over `examples` examples. If labels may be ignored,
+// the peers first all-reduce how many labels count.
 void LocalWork::give_gradient(float examples, bool has_batch, GradientExchange& exchange) {
   const auto counted_by_all = [&](float own) {
     if (!task_.examples->shape().may_ignore_labels()) return examples;
@@ -151,7 +151,7 @@ void LocalWork::give_gradient(float examples, bool has_batch, GradientExchange& 
   const Minibatches::Part& part = batches_.next();
   const float all = counted_by_all(part.counted);
   samples_ += part.examples;
-  // A module's own mean over no label is NaN.
+  // A module's own mean loss over no labels would be NaN.
   if (part.counted == 0 && all > 0) return give_no_gradient(exchange);
   const float share = all > 0 ? part.counted / all : static_cast<float>(part.examples) / examples;
   const double loss = gradients_->compute_through(part.features, part.labels, share, exchange);

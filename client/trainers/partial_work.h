@@ -7,8 +7,8 @@
 
 namespace gossamer {
 
-// The steps of a client for an algorithm that keeps what stragglers manage of their epochs. Devices that are
-// slow by devices.straggler_slowdown do all of theirs.
+// Decides how many steps a client does under an algorithm that accepts stragglers' partial work. Devices that
+// are only slowed by devices.straggler_slowdown do all their steps.
 class PartialWork {
  public:
   explicit PartialWork(const Options& options)
@@ -17,7 +17,7 @@ class PartialWork {
             options.real("devices.straggler_slowdown") > 1 ? 0 : options.real("devices.straggler_fraction")) {
   }
 
-  // After work.begin(task).
+  // Returns the task's number of steps. Call it after work.begin(task).
   std::int64_t steps(const LocalWork& work, const TrainTask& task) const {
     return is_straggler(seed_, fraction_, task.client, task.round) ? work.straggler_steps() : work.steps();
   }

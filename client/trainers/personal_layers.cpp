@@ -21,7 +21,7 @@ class PersonalTrainer final : public LocalTrainer {
     TrainingState& state = *task.state;
     model_.assign(global.begin(), global.end());
     layers_.put(&state, task.client, model_);
-    // The trainer has the rest of the state for itself, and an error leaves all of it as it was.
+    // The inner trainer gets a copy of the rest of the state, so an error leaves the state unchanged.
     TrainingState rest = state;
     if (!rest.empty()) rest.pop_back();
     TrainTask own = task;

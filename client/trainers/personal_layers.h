@@ -9,17 +9,17 @@
 
 namespace gossamer {
 
-// The tensors of a model that never leave a client (model.personal), as each client has trained them: the
-// last vector of its TrainingState. Before its first round they are those of the model that the client made.
+// Handles the tensors that never leave a client (model.personal). Each client's trained values are the last
+// vector of its TrainingState; before its first round, they are those of the model that the client made.
 class PersonalLayers {
  public:
-  // As they are in this model.
+  // Takes the initial values from `model`.
   explicit PersonalLayers(const Model& model);
 
   bool none() const noexcept { return initial_.empty(); }
-  // Puts the client's own into a model that was received. `state` may be null or empty. Throws ForeignState.
+  // Writes the client's tensors into a received model. `state` may be null or empty. Throws ForeignState.
   void put(const TrainingState* state, ClientId client, std::span<float> model) const;
-  // Takes what training made of them, and leaves no trace of it in the update.
+  // Returns the trained personal tensors (before + update), and sets their part of `update` to 0.
   FloatBuffer take(std::span<const float> before, std::span<float> update) const;
 
  private:
@@ -27,18 +27,18 @@ class PersonalLayers {
   FloatBuffer initial_;
 };
 
-// The personal tensors of a model's values, one after another, as a client's state has them.
+// Returns the personal tensors among a model's values, concatenated as in a client's state.
 FloatBuffer personal_part(const ParameterLayout& layout, std::span<const float> values);
-// Returns false, and changes nothing, if `part` has another length than these tensors.
+// Writes `part` into the personal tensors. Returns false, and changes nothing, if its length is wrong.
 bool put_personal_part(const ParameterLayout& layout, std::span<const float> part, std::span<float> values);
-// Not set if the model has no such tensors, or the client has not trained yet.
+// Returns a state's personal tensors; not set if the model has none, or the client has not trained yet.
 std::optional<FloatBuffer> personal_part_in(const ParameterLayout& layout, const TrainingState& state);
 
-// The trainer itself if the model has no such tensors.
+// Wraps a trainer so that it keeps the personal layers local; returns it unchanged if there are none.
 std::unique_ptr<LocalTrainer> with_personal_layers(const PersonalLayers& layers,
                                                    std::unique_ptr<LocalTrainer> trainer);
 
-// What model.personal asks of the rest.
+// Checks that model.personal fits the algorithm and the other settings.
 inline void check_personal_layers(Options& options, const Algorithm& algorithm) {
   check_personal_layers(options, algorithm.traits());
 }

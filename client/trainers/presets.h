@@ -7,7 +7,7 @@
 
 namespace gossamer {
 
-// The keys that each algorithm implies (AlgorithmRules::preset).
+// Each function applies the settings that one algorithm implies (AlgorithmRules::preset).
 void preset_fedsgd(Options& options);
 void preset_scaffold(Options& options);
 void preset_fednova(Options& options);
@@ -24,32 +24,32 @@ void preset_adaptive_tau(Options& options);
 void preset_sync_sgd(Options& options);
 void preset_codistillation(Options& options);
 
-// Every client takes part in every round. Throws ConfigError, naming `algorithm`, where the user asked for a
-// part of them.
+// Makes every client take part in every round. Throws ConfigError, naming `algorithm`, if the user asked for
+// only some.
 void preset_whole_cohort(Options& options, const std::string& algorithm);
-// A number of local steps, 10 where the user gave none.
+// Makes clients train for a number of local steps, 10 unless the user set one.
 void preset_local_steps(Options& options, const std::string& algorithm);
-// Clients make steps of plain SGD.
+// Makes clients use plain SGD.
 void preset_plain_steps(Options& options, const std::string& algorithm);
-// The learning rate is the same in every round.
+// Makes the learning rate the same in every round.
 void preset_constant_rate(Options& options, const std::string& algorithm);
-// The server adds updates as they come to it.
+// Makes the server apply updates unchanged: SGD with server.lr = 1.
 void preset_plain_sum(Options& options, const std::string& algorithm);
 
-// The algorithms with a line search.
+// Return the rules of the algorithms with a line search.
 AlgorithmRules lbfgs_rules();
 AlgorithmRules conjugate_gradient_rules();
 
-// `method` is easgd or eamsgd (elastic.h).
+// In the functions below, `method` is easgd or eamsgd (elastic.h).
 
-// The keys of either method.
+// Returns the method's settings.
 std::vector<OptionSpec> elastic_options(const std::string& method);
-// algorithm.<method>.alpha, or if that is 0 algorithm.<method>.beta / data.clients.
+// Returns algorithm.<method>.alpha, or if that is 0 algorithm.<method>.beta / data.clients.
 double elastic_alpha(const Options& options, const std::string& method);
-// The needs of both.
+// Returns the traits that easgd and eamsgd share.
 AlgorithmTraits elastic_traits();
-// Sets the keys that the method fixes on the server and on the clients. Throws ConfigError if beta comes out
-// above 1.
+// Applies the settings that the method fixes on the server and on the clients. Throws ConfigError if the
+// resulting beta exceeds 1.
 void preset_elastic(Options& options, const std::string& method);
 
 }  // namespace gossamer

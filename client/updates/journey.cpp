@@ -43,7 +43,7 @@ Journey::Journey(const Options& options, std::shared_ptr<const ParameterLayout> 
       mechanism_(make_mechanism(options, *layout_)),
       plan_(*layout_, options.integer("server.shards")) {
   check_model_size(layout_->size());
-  // Peers compress their exchange, which comes after this journey.
+  // Peers need no encoder: they compress in their exchange, after the Journey.
   if (kind_of_topology(options.text("topology.name")) != TopologyKind::server) return;
   const ModelMemory memory = setup.model_memory;
   encoder_ = make_update_encoder(options, layout_, plan_, std::move(setup));

@@ -30,45 +30,45 @@ struct Assignment {
   ClientId client = 0;
   Round round = 0;
   WorkTerms terms{};
-  SharedFloats model{};          // the whole layout; valid until the next open()
+  SharedFloats model{};          // all floats of the layout; valid until the next open()
   SharedBytes content{};         // in place of the model, if a phase takes no model; untrusted, not aligned
-  Notes notes{};                 // the request's
-  ClientState* state = nullptr;  // the caller's; null if the client keeps no state
+  Notes notes{};                 // the notes of the request's header
+  ClientState* state = nullptr;  // owned by the caller; null if the client keeps no state
   std::uint64_t run_id = 0;
-  std::shared_ptr<const SummedWork> sum{};   // with secure aggregation, if the answer is to be masked
+  std::shared_ptr<const SummedWork> sum{};   // the secure aggregation to mask the answer for; or null
   std::shared_ptr<const Mask> mask{};        // with pruning: the values that training may change; null: all
   std::shared_ptr<const Packing> packing{};  // with a pruned model: its mask and the layout of kept values
-  SharedBytes narrow{};                      // in place of the model, with ModelMemory::least
-  std::string settings{};                    // from the plan of the server's strategy; untrusted
+  SharedBytes narrow{};                      // the model in 16 bits; replaces `model` (ModelMemory::least)
+  std::string settings{};                    // round settings from the server's strategy; untrusted
 
-  // Schedules, such as the learning rate's, follow this round.
+  // Returns the round that schedules, such as the learning rate's, are evaluated at.
   Round round_of_schedules() const noexcept { return terms.model_round > 0 ? terms.model_round : round; }
 };
 
 // Answers the server's requests of one phase, such as an evaluation. The answer is neither clipped nor
 // noised, so private runs refuse it.
 struct PhaseHandler {
-  std::string subject;       // for messages: "an evaluation"
-  bool takes_model = true;   // otherwise Assignment::content
-  bool reads_state = false;  // as it is after the assignment's round, for personal layers
-  // Fills content, notes and weight; the journey adds client, round, sequence and AnswerNote. If it is empty,
-  // open() returns the assignment, and its caller answers with reply().
+  std::string subject;       // the phase's name in messages: "an evaluation"
+  bool takes_model = true;   // if false, the request fills Assignment::content
+  bool reads_state = false;  // needs the client's state after that round, for personal layers
+  // Computes the answer's content, notes and weight; the Journey adds client, round, sequence and AnswerNote.
+  // If this function is empty, open() returns the assignment, and its caller answers with reply().
   std::function<Result<CompressedUpdate>(const Assignment&)> answer{};
 };
 
-// Where the model of an Assignment lies, if it cannot stay in its frame.
+// The storage of an Assignment's model, if it cannot stay in its frame.
 enum class ModelMemory : std::uint8_t {
-  journey,  // until the next open()
-  shared,   // in reusable_floats(), which assignments of the same model share
-  least,    // the same, but it stays in its 16 bits if the run has_narrow_updates()
+  journey,  // the Journey's own buffer, valid until the next open()
+  shared,   // a buffer of reusable_floats(), shared by assignments of the same model
+  least,    // like `shared`, but the model stays in 16 bits if has_narrow_updates()
 };
 
 struct JourneySetup {
   bool trainer_keeps_state = false;
   // The base models of this process, if deltas are sent; null: the journey has its own.
   std::shared_ptr<ReceivedModels> received{};
-  std::unique_ptr<DeviceEncoder> encoder{};  // for updates on another device
-  // The key of a client's random streams; empty: its number.
+  std::unique_ptr<DeviceEncoder> encoder{};  // compresses updates on their device; may be null
+  // Returns the id of a client's random streams; if empty, the client's number is used.
   std::function<std::uint64_t(ClientId)> stream_of{};
   ModelMemory model_memory = ModelMemory::journey;
 };
@@ -88,7 +88,7 @@ class Journey {
 
   // Registers a phase, for a task other than WorkTerms::kTrain.
   void handle(std::int64_t task, PhaseHandler handler);
-  // Null if the task has no handler.
+  // Returns the task's handler, or null.
   const PhaseHandler* handler(std::int64_t task) const;
 
   // Decodes `model` frames, one per shard. `state` is the client's if keeps_state(), and lives until close().
@@ -109,19 +109,19 @@ class Journey {
   // Forgets the base models of later rounds, after the client's server has resumed from `round`.
   void rewind(ClientId client, Round round);
 
-  // Null without secure aggregation.
+  // Returns the state of secure aggregation; null if the run has none.
   SiteSums* sums() const noexcept;
   // Shares the state of secure aggregation between journeys that serve the same clients. Call it before the
   // first request, and only with secure aggregation.
   void share_sums(std::shared_ptr<SiteSums> sums);
-  // Shares the masks of a pruned model in the same way. Requires pruning.
+  // Shares the pruning masks between journeys, like share_sums(). Requires pruning.
   void share_masks(std::shared_ptr<ReceivedMasks> masks);
 
   bool keeps_state() const noexcept { return keeps_state_; }
   bool is_private() const noexcept { return is_private_; }
   const ParameterLayout& layout() const noexcept { return *layout_; }
   const ShardPlan& shards() const noexcept { return plan_; }
-  // Null unless deltas are sent.
+  // Returns the base models for deltas; null unless the server sends deltas.
   const std::shared_ptr<ReceivedModels>& received() const noexcept { return received_; }
 
  private:
@@ -132,7 +132,7 @@ class Journey {
   std::unique_ptr<Clipper> clipper_;
   std::unique_ptr<PrivacyMechanism> mechanism_;
   ShardPlan plan_;
-  std::unique_ptr<UpdateEncoder> encoder_;  // both are null for a peer, which only calls privatize()
+  std::unique_ptr<UpdateEncoder> encoder_;  // null for a peer, which only calls privatize(); so is decoder_
   std::unique_ptr<ModelDecoder> decoder_;
   std::map<std::int64_t, PhaseHandler> handlers_;
 };

@@ -35,7 +35,7 @@ Result<ReceivedMasks::Entry> ReceivedMasks::receive(const MaskedModel& model, Ro
     entry->down = down_compressors().make(options_, *packing->layout());
   }
   held_.insert(std::ranges::upper_bound(held_, round, {}, &ReceivedMask::since), entry);
-  // Work of the round before, which was called off, may still be opened.
+  // Keeps the previous mask too, since cancelled work of the round before may still be opened.
   constexpr std::size_t kHeldMasks = 2;
   if (held_.size() > kHeldMasks) held_.erase(held_.begin());
   return Entry(entry);
@@ -63,8 +63,8 @@ ModelDecoder::ModelDecoder(const Options& options, const std::shared_ptr<const P
     narrow_.emplace(layout->tensors());
 }
 
-// A request to train is a model, the part for a secure sum, a mask and settings, in this order. The model of
-// a phase has its mask before that part, inside the content that the sum is bound to.
+// A training request is a model, the secure-sum part, a mask and settings, in this order. A phase's request
+// has its mask before the secure-sum part, inside the content that the sum is bound to.
 Result<SumRequest> ModelDecoder::decode(Parcel request, const PhaseHandler* phase, Assignment& work) {
   SharedBytes& payload = request.first.payload;
   const std::size_t received_bytes = payload.size();
@@ -99,7 +99,7 @@ Result<SumRequest> ModelDecoder::decode(Parcel request, const PhaseHandler* phas
   }
   const ReceivedMask* const pruned = mask.value().get();
   ReceivedModels* const deltas = pruned ? pruned->deltas.get() : deltas_.get();
-  // A stream of deltas knows a model by its checksum.
+  // Recomputes the checksum without the removed parts, since deltas identify a model by its checksum.
   if (deltas && payload.size() < received_bytes) request.first = make_frame(request.header(), payload);
   FloatBuffer kept;
   const auto read = deltas   ? deltas->receive(request)
@@ -116,7 +116,7 @@ Result<SumRequest> ModelDecoder::decode(Parcel request, const PhaseHandler* phas
   return sum;
 }
 
-// Removes the mask from the payload. Null for a dense model: a pruned one has fewer elements than the layout.
+// Removes the mask from the payload and returns it; null for a dense model, which has all the floats.
 Result<ReceivedMasks::Entry> ModelDecoder::take_mask(Frame& request) const {
   if (!masks_ || request.header.elements >= plan_.floats()) return ReceivedMasks::Entry();
   const auto parts = MaskedModel::split(request.payload);
@@ -125,8 +125,7 @@ Result<ReceivedMasks::Entry> ModelDecoder::take_mask(Frame& request) const {
   return masks_->receive(parts.value(), request.header.round);
 }
 
-// The values stay in the frame if they can, and otherwise go to `buffer`. A pruned model has only kept
-// values.
+// Decodes a model that is not a delta, in place or else into `buffer`. A pruned model has only kept values.
 Result<SharedFloats> ModelDecoder::read_whole(const Parcel& models, const ReceivedMask* pruned,
                                               FloatBuffer& buffer) const {
   const std::size_t floats = pruned ? pruned->packing->layout()->size() : plan_.floats();

@@ -12,35 +12,34 @@
 
 namespace gossamer {
 
-// A mask with the means to read the models under it.
+// A pruning mask, with the decoder for models that are packed under it.
 struct ReceivedMask {
   Round since;
   std::shared_ptr<const Packing> packing;
-  std::unique_ptr<ReceivedModels> deltas{};  // one of these two is null
+  std::unique_ptr<ReceivedModels> deltas{};  // exactly one of `deltas` and `down` is set
   std::unique_ptr<Compressor> down{};
 };
 
-// The last two masks that the clients of one process have been sent, whoever of them received these. Safe
-// from any thread.
+// The last two pruning masks that any client of this process has received. Thread-safe.
 class ReceivedMasks {
  public:
   using Entry = std::shared_ptr<const ReceivedMask>;
 
   ReceivedMasks(Options options, std::shared_ptr<const ParameterLayout> layout);
 
-  // The mask that a model of this round brings or names.
+  // Returns the mask that a model of this round carries or refers to.
   Result<Entry> receive(const MaskedModel& model, Round round);
-  // The client's server has gone back to this round: later masks and base models are forgotten.
+  // Forgets the masks and base models after `round`, from which the client's server has resumed.
   void rewind(ClientId client, Round round);
 
  private:
   const Options options_;
   const std::shared_ptr<const ParameterLayout> layout_;
-  std::mutex mutex_;         // guards what follows
+  std::mutex mutex_;         // guards held_
   std::vector<Entry> held_;  // the oldest first
 };
 
-// Reads a server's requests, whose model is whole, a difference or pruned. One instance per thread.
+// Decodes the model in a server's request: whole, as a delta, or pruned. Use one instance per thread.
 class ModelDecoder {
  public:
   // `deltas`: the base models of this process; null unless deltas are sent.
@@ -50,7 +49,7 @@ class ModelDecoder {
   // Sets the model, mask and packing of `work`, or its content. `phase` is null for training. Returns the
   // request's part for a secure sum, if it has one, with the content that request_digest() takes.
   Result<SumRequest> decode(Parcel request, const PhaseHandler* phase, Assignment& work);
-  // As Journey's.
+  // Forwarded from the Journey's methods of the same names.
   void rewind(ClientId client, Round round);
   void share_masks(std::shared_ptr<ReceivedMasks> masks) noexcept { masks_ = std::move(masks); }
 
@@ -63,13 +62,13 @@ class ModelDecoder {
   ShardPlan plan_;
   bool has_sums_;
   bool has_settings_, evaluation_has_settings_;
-  std::vector<std::unique_ptr<Compressor>> down_;  // one per shard
+  std::vector<std::unique_ptr<Compressor>> down_;  // downlink decompressors, one per shard
   std::shared_ptr<ReceivedModels> deltas_;
   std::shared_ptr<ReceivedMasks> masks_;  // null unless the model is pruned
   ModelMemory memory_;
-  std::optional<NarrowForm> narrow_;  // if models stay in it
+  std::optional<NarrowForm> narrow_;  // the 16-bit format, if models stay in it
   FloatBuffer decoded_;
-  // The last model that was decoded to be shared.
+  // The last model decoded into shared memory, for reuse by assignments of the same model.
   struct {
     std::weak_ptr<const void> owner;
     std::span<const float> values;

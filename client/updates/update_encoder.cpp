@@ -62,7 +62,7 @@ class CompressingEncoder final : public UpdateEncoder {
   }
 
  private:
-  // Several assignments may be open, and a server may go back to a dense model.
+  // Switches the compressor to this pruning. Open assignments may differ, and a server may go back to dense.
   void use_packing(const std::shared_ptr<const Packing>& packing) {
     if (packing == packing_) return;
     packing_ = packing;
@@ -83,21 +83,21 @@ class CompressingEncoder final : public UpdateEncoder {
   }
 
   ShardPlan plan_;
-  std::vector<std::unique_ptr<Compressor>> up_;  // one per shard
+  std::vector<std::unique_ptr<Compressor>> up_;  // uplink compressors, one per shard
   StateMigration migration_;
   JourneySetup setup_;
-  std::optional<RandomMasks> random_masks_;  // with structured updates
+  std::optional<RandomMasks> random_masks_;  // set with structured updates
 };
 
-// The reason of a failure may tell of the data. So it goes to this process's log, and the server gets this.
+// Logs a failure's reason locally, since it may reveal data, and returns a generic fault for the server.
 Fault concealed(const Fault& failure, const Assignment& work) {
   log_warning(failure.reason);
   return {failure.kind, "client " + std::to_string(work.client) + ", round " + std::to_string(work.round) +
                             ": its work failed; with secure aggregation only its own log has the reason"};
 }
 
-// An answer becomes integers, and these are masked. Each payload is a masked vector, a step of the protocol
-// or a decline.
+// The encoder of secure aggregation: turns an answer into integers, and masks them. Each payload is a masked
+// vector, a step of the protocol or a decline.
 class SecureSumEncoder final : public UpdateEncoder {
  public:
   SecureSumEncoder(const Options& options, std::shared_ptr<const ParameterLayout> layout)
@@ -130,7 +130,7 @@ class SecureSumEncoder final : public UpdateEncoder {
     if (is_encoded(work)) {
       if (auto fault = encoding_->refuse(round)) return answer_or_decline(work, *fault);
       encoding = encoding_->settings(request.bounds);
-      // Otherwise a lying server could give each client a mask of its own, and find its values in the sum.
+      // Binds the sum to the pruning mask, or a server could give each client its own and read its values.
       if (packing_) encoding.insert(encoding.end(), packing_->id().begin(), packing_->id().end());
     }
     const SharedBytes scale = work.terms.task == WorkTerms::kMeasure ? SharedBytes() : sums_->scale();
@@ -163,7 +163,7 @@ class SecureSumEncoder final : public UpdateEncoder {
       return bare_answer(question, question.sum ? decline(skipped().reason) : SharedBytes());
     if (!answer) return question.sum ? concealed(answer.fault(), question) : answer.fault();
     if (question.sum) return mask_totals(question, answer.value());
-    sums_->note_scale(question.content);  // the only question beside the sums
+    sums_->note_scale(question.content);  // the agreed scale: the only question without a sum
     return bare_answer(question, {});
   }
 
@@ -175,7 +175,8 @@ class SecureSumEncoder final : public UpdateEncoder {
     encoding_ = make_round_encoding(options_, form_->layout());
   }
 
-  // A line search needs exact gradients, so they travel as the answers to its trials do.
+  // Returns whether the answer is encoded as an update; a line search's gradients stay exact, like its
+  // trials.
   bool is_encoded(const Assignment& work) const {
     return work.terms.task == WorkTerms::kTrain && !has_line_search(options_);
   }
@@ -204,7 +205,7 @@ class SecureSumEncoder final : public UpdateEncoder {
     return bare_answer(work, {held, *held});
   }
 
-  // Its header tells nothing of the client's work.
+  // Returns an answer whose header reveals nothing about the client's work.
   CompressedUpdate bare_answer(const Assignment& work, SharedBytes payload) const {
     if (work.terms.task != WorkTerms::kTrain) return {{}, {0, std::move(payload)}};
     return {{.sequence = static_cast<std::uint64_t>(work.round), .weight = 1},
@@ -220,7 +221,7 @@ class SecureSumEncoder final : public UpdateEncoder {
 
 }  // namespace
 
-// Zeros in the client's first round, or if the server has been divided otherwise or has pruned more since.
+// Returns the client's residuals; zeros in its first round, or after the shards or the pruning have changed.
 std::span<float> UpdateEncoder::residuals(ClientState* state, std::size_t floats) const {
   if (!keeps_state_) return {};
   if (state->compression.size() != floats) state->compression.assign(floats, 0.0F);

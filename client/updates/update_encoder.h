@@ -11,7 +11,7 @@
 
 namespace gossamer {
 
-// The secure sum that takes the answer to an assignment.
+// The secure aggregation that an assignment's answer contributes to.
 struct SummedWork {
   secure_sum::Terms terms;
   secure_sum::Digest digest;
@@ -19,27 +19,27 @@ struct SummedWork {
   SharedBytes invitation;
 };
 
-// Turns a client's results into payloads: compressed, or masked for a secure sum. Its caller addresses them.
-// One instance per thread.
+// Turns a client's results into payloads: compressed, or masked for secure aggregation. The caller adds the
+// frame headers. Use one instance per thread.
 class UpdateEncoder {
  public:
   virtual ~UpdateEncoder() = default;
 
-  // Whether it needs Assignment::state, for residuals.
+  // Returns whether the encoder keeps residuals in Assignment::state.
   bool keeps_state() const noexcept { return keeps_state_; }
-  // The number of methods that a request may ask for.
+  // Returns the number of compression methods that a request may choose among.
   virtual std::size_t choices() const noexcept { return 1; }
-  // As Journey's.
+  // Forwarded from the Journey's methods of the same names.
   virtual SiteSums* sums() const noexcept { return nullptr; }
   virtual void share_sums(std::shared_ptr<SiteSums>&& /*sums*/) {}
 
-  // Not set unless the question is a step of a secure sum.
+  // Answers a step of a secure aggregation; not set for any other question.
   virtual std::optional<CompressedUpdate> answer_step(const Assignment&, const SharedBytes& /*question*/) {
     return std::nullopt;
   }
-  // Before the work: sets its secure sum or its random mask. Returns the answer if the client declines.
+  // Sets the secure sum or random mask of `work` before it begins. Returns the answer if the client declines.
   virtual std::optional<CompressedUpdate> prepare(Assignment& work, const SumRequest& request) = 0;
-  // Throws RunError if the update is not finite.
+  // Compresses or masks an update. Throws RunError if it is not finite.
   virtual Result<CompressedUpdate> encode(const Assignment& work, Result<PrivateUpdate> update) = 0;
   virtual Result<CompressedUpdate> reply(const Assignment& question, Result<CompressedUpdate> answer) = 0;
 
@@ -50,16 +50,16 @@ class UpdateEncoder {
 
   const Options options_;
   const std::shared_ptr<const ParameterLayout> layout_;
-  std::shared_ptr<const Packing> packing_;  // the one that it is set up for; null: a dense model
+  std::shared_ptr<const Packing> packing_;  // the pruning that the encoder is set up for; null: dense
   bool keeps_state_ = false;
 };
 
-// Before clipping: a foreign loop may have left the mask, and that part must not use up the clip norm.
+// Zeroes the update outside the mask, before clipping: a user's loop may train there, wasting the clip norm.
 inline void clear_unsent(const Assignment& work, std::span<float> update) noexcept {
   if (work.mask) work.mask->clear_outside(update);
 }
 
-// Throws ConfigError if the settings do not fit the layout.
+// Returns the encoder that the settings choose. Throws ConfigError if they do not fit the layout.
 std::unique_ptr<UpdateEncoder> make_update_encoder(const Options& options,
                                                    std::shared_ptr<const ParameterLayout> layout,
                                                    const ShardPlan& plan, JourneySetup setup);

@@ -17,7 +17,7 @@
 namespace gossamer {
 namespace {
 
-// Values that lie `strides` apart, so that the last index varies fastest.
+// Returns values that are stored with these `strides` in row-major order.
 template <class T>
 std::vector<T> in_order(std::span<const T> values, const std::vector<std::int64_t>& shape,
                         const std::vector<std::int64_t>& strides) {
@@ -42,7 +42,7 @@ InputArray::Type type_of_values(NpyType type) {
   return has_floats(type) ? InputArray::Type::reals : InputArray::Type::integers;
 }
 
-// One of several inputs may have a single value per example.
+// Describes an array as an input. Only one of several inputs may have a single value per example.
 InputArray input_array_of(const std::string& file, const NpyArray& x, const std::string& name,
                           bool is_alone) {
   if (x.shape.size() < 2 && is_alone)
@@ -184,7 +184,7 @@ bool have_same_features(const ExampleShape& one, const ExampleShape& other) {
   if (one.features != other.features) return false;
   if (one.arrays.size() < 2 && other.arrays.size() < 2) return true;
   return std::ranges::equal(one.arrays, other.arrays, [](const InputArray& a, const InputArray& b) {
-    // Bytes are divided by 255.
+    // Byte arrays differ from the other types, since they are divided by 255.
     return (a.type == InputArray::Type::bytes) == (b.type == InputArray::Type::bytes) &&
            converted_extents(a) == converted_extents(b);
   });

@@ -14,24 +14,24 @@ namespace gossamer {
 
 // The content of NAME.npy.
 struct ArrayFile {
-  std::string file;  // for messages
+  std::string file;  // name for error messages
   std::vector<std::uint8_t> bytes;
 };
 
-// Arrays by their names, in lower case: in a folder with NAME.npy or NAME.npy.gz, or in an archive of
-// numpy.savez, which may be the only one of its folder. All throw FileError for files that cannot be read.
+// Finds NumPy arrays by lower-case name: in a folder of NAME.npy or NAME.npy.gz, or in a numpy.savez archive,
+// given directly or as a folder's only archive. Methods throw FileError for unreadable files.
 class ArrayFiles {
  public:
   explicit ArrayFiles(std::filesystem::path place);
 
   bool has(const std::string& name) const;
-  // All of them, sorted.
+  // Returns the names of all arrays, sorted.
   std::vector<std::string> names() const;
-  // The file that find() would read; empty in an archive.
+  // Returns the file that find() would read; empty if the array is in an archive.
   std::filesystem::path path_of(const std::vector<std::string>& names) const;
-  // The first of these names that is there.
+  // Reads the array with the first of these names that exists; not set if none does.
   std::optional<ArrayFile> find(const std::vector<std::string>& names);
-  // Throws FileError if none is.
+  // Reads an array like find(), but throws FileError if none of the names exists.
   ArrayFile get(const std::vector<std::string>& names);
 
  private:

@@ -27,11 +27,11 @@ namespace {
 constexpr std::uint64_t kMostIdxBytes = std::uint64_t{1} << 30U;
 constexpr std::int64_t kAnyByte = 256;
 
-// A part of a data set, as it is published.
+// The file names under which an IDX data set is published.
 struct IdxNames {
   std::filesystem::path folder;
-  std::string train, test;  // how the files' names begin
-  std::string hint;         // where to get them
+  std::string train, test;  // prefixes of the files' names
+  std::string hint;         // how to download the files
 };
 
 struct IdxPart {
@@ -40,7 +40,7 @@ struct IdxPart {
   std::vector<std::int32_t> labels;
 };
 
-// BEGIN-idx3-ubyte; some copies have a point in the place of the first hyphen.
+// Finds the file `begin`-`end`; some copies of the data sets have a point in place of that hyphen.
 std::optional<std::filesystem::path> look_for(const std::filesystem::path& folder, const std::string& begin,
                                               const std::string& end) {
   std::error_code ignored;
@@ -57,10 +57,10 @@ std::optional<std::filesystem::path> look_for(const std::filesystem::path& folde
 
 std::filesystem::path find_idx_file(const IdxNames& names, const std::string& begin, const std::string& end) {
   if (auto file = look_for(names.folder, begin, end)) return std::move(*file);
-  return find_data_file(names.folder, begin + "-" + end, names.hint);  // says that there is none
+  return find_data_file(names.folder, begin + "-" + end, names.hint);  // throws the error for a missing file
 }
 
-// The first of these folders that has the images, or else the one above them.
+// Returns the first of the subfolders `below` that has the training images, or else names.folder.
 std::filesystem::path find_folder(const IdxNames& names, const std::vector<std::string>& below) {
   for (const std::string& name : below) {
     auto folder = name.empty() ? names.folder : names.folder / name;

@@ -1,5 +1,5 @@
-// Arrays x_train, y_train, and x_test and y_test or the like, in files of their own or in one archive; and
-// client_train, if there is one.
+// Reads the arrays x_train, y_train, x_test and y_test (or similar names), and optionally client_train, from
+// separate files or one archive.
 #include <algorithm>
 #include <bit>
 #include <cmath>
@@ -35,7 +35,7 @@ namespace {
 struct Part {
   ArrayFeatures features;
   ArrayTargets targets;
-  std::int32_t highest = 0;  // label
+  std::int32_t highest = 0;  // the largest label
 };
 
 std::vector<std::int32_t> labels_among(const Options& options, const std::string& file,
@@ -49,7 +49,7 @@ std::vector<std::int32_t> labels_among(const Options& options, const std::string
   const bool is_multi_label = options.text("data.target") == "multi_label";
   const auto ignored = static_cast<float>(options.integer("data.ignore_index"));
   const std::int32_t most = is_multi_label ? 1 : kLargestExactInteger - 1;
-  // Masks that were images have shades, such as data.classes = 0,255.
+  // Segmentation masks that were images label classes by grey values, such as data.classes = 0,255.
   std::map<float, float> shades;
   const std::vector<std::string> names = chosen_classes(options).names;
   for (std::size_t i = 0; i < names.size(); ++i) {
@@ -83,7 +83,7 @@ std::vector<std::int32_t> read_targets(const Options& options, const ArrayFile& 
   return labels_among(options, file.file, values);
 }
 
-// Leaves an array of labels per example in its file. Only an unknown number of classes takes a pass.
+// Opens array-valued targets for reading on demand. Scans them only if the number of classes is unknown.
 void open_targets(const Options& options, const std::shared_ptr<const StoredArray>& y, PassResults& passes,
                   Part& part) {
   const std::vector<std::int64_t>& extents = y->array().shape;
@@ -94,7 +94,7 @@ void open_targets(const Options& options, const std::shared_ptr<const StoredArra
   part.highest = largest < 0 ? kIgnoredLabel : part.targets.to_labels({&largest, 1}).front();
 }
 
-// `suffixes`: those that the part's arrays may have.
+// Reads the training or test arrays, whose names end with one of `suffixes`.
 Part read_part(const Options& options, ArrayFiles& arrays, const std::vector<std::string>& suffixes,
                PassResults& passes) {
   const std::vector<std::string> names = input_names(options),
@@ -140,7 +140,7 @@ void check_alike(const std::filesystem::path& place, const std::string& suffix, 
                 "targets of another shape than in y_train.npy");
 }
 
-// Such as "_val"; empty if there are no test arrays. Inputs without targets count last, and are refused.
+// Returns the test arrays' suffix, such as "_val", or "". Inputs without targets count last, and are refused.
 std::string suffix_of_tests(const Options& options, const ArrayFiles& arrays, const std::string& input) {
   const bool only_test = options.integer("data.reader_version") == 1 || options.changed("data.test_fraction");
   for (const std::string_view name : std::span(kTestNames).first(only_test ? 1 : kTestNames.size())) {
@@ -180,7 +180,7 @@ bool npy_has_owners(const std::filesystem::path& place) {
   try {
     return ArrayFiles(place).has(std::string(kNpyOwners));
   } catch (const FileError&) {
-    return false;  // make_npy() says why
+    return false;  // make_npy() reports the error
   }
 }
 

@@ -48,7 +48,7 @@ class StoredExamples final : public FileExamples {
     const std::int64_t width = product_of(rows_[i].extents);
     const std::span<float> values(features, static_cast<std::size_t>(width));
     inputs_[i]->read(index * width, values, {.pixels = true, .gaps = may_miss_});
-    // An added data set may have its channels last, and keeps them there.
+    // A user-registered data set may declare its channels last; they then stay there.
     if (has_channels_last(rows_[i]) && rows_[i].extents != shape_.features)
       move_channels_first(values, static_cast<std::size_t>(rows_[i].extents.back()));
     return width;
@@ -69,7 +69,7 @@ class StoredExamples final : public FileExamples {
   std::vector<std::shared_ptr<const StoredArray>> inputs_;
   bool may_miss_;
   ArrayTargets targets_;
-  std::vector<InputArray> rows_;  // one example of each input
+  std::vector<InputArray> rows_;  // the shape of one example, per input
 };
 
 }  // namespace
@@ -77,7 +77,7 @@ class StoredExamples final : public FileExamples {
 void check_stored_examples(const std::string& file, std::int64_t examples, const ExampleShape& shape) {
   if (examples > INT32_MAX)
     throw FileError(file + ": " + std::to_string(examples) + " examples; expected fewer than 2^31");
-  constexpr std::int64_t kBytesEach = 16;  // for an example's numbers in splits, and for a value's copies
+  constexpr std::int64_t kBytesEach = 16;  // bytes per example for splits' indices, and per value for copies
   require_memory(file + ", with " + std::to_string(examples) + " examples of " +
                      std::to_string(shape.feature_count()) + " values",
                  kBytesEach * static_cast<std::uint64_t>(examples + shape.feature_count() + shape.labels));

@@ -17,11 +17,12 @@ struct ArrayTargets {
   std::function<std::vector<std::int32_t>(std::span<const float>)> to_labels{};  // throws FileError
 };
 
-// Requires features that stay in their files. Throws FileError if the examples are too many or too large.
+// Returns examples that are read on demand. Requires features.stored. Throws FileError if the examples are
+// too many or too large.
 std::shared_ptr<const ExampleSet> make_stored_examples(ArrayFeatures features, ArrayTargets targets,
                                                        std::shared_ptr<PassResults> passes);
 
-// Throws FileError unless so many examples can be numbered, and one of them fits into the memory.
+// Throws FileError if `examples` is too large for an index, or one example does not fit into memory.
 void check_stored_examples(const std::string& file, std::int64_t examples, const ExampleShape& shape);
 
 }  // namespace gossamer

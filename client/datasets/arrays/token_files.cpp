@@ -26,12 +26,12 @@ namespace {
 
 struct TokenShard {
   std::shared_ptr<const StoredArray> file;
-  std::int64_t first = 0;  // the examples of the shards before it
+  std::int64_t first = 0;  // number of examples in the earlier shards
 };
 
 struct TokenRange {
   std::vector<TokenShard> shards;
-  std::int64_t first = 0, count = 0;  // examples
+  std::int64_t first = 0, count = 0;  // a range of examples
 };
 
 class TokenWindows final : public FileExamples {
@@ -92,7 +92,7 @@ bool has_halved_tokens(const StoredArray& file) {
   return largest[1] * 4096 < largest[0];
 }
 
-// `type` is that of data.tokens.type, and is settled by the first file that needs it.
+// Opens a token file. `type` is data.tokens.type; the first file that needs it resolves it.
 std::shared_ptr<const StoredArray> open_token_file(const Options& options, const std::filesystem::path& path,
                                                    std::string& type) {
   if (ending_of(path) != in_lower_case(path.extension().string()))

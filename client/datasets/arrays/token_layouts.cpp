@@ -16,7 +16,7 @@ namespace {
 
 using Paths = std::vector<std::filesystem::path>;
 
-// Takes them out of `files`.
+// Removes the token files of one part, such as "train", from `files`, and returns them.
 Paths take_part(std::set<std::filesystem::path>& files, std::string_view part) {
   Paths found;
   for (const char* ending : {".npy", ".bin"}) {
@@ -65,7 +65,7 @@ std::optional<TokenHeader> read_token_header(const std::filesystem::path& file) 
   return TokenHeader{each == 2 ? "uint16" : "uint32"};
 }
 
-// The upper half of a token begins with a smaller byte than the lower one.
+// At the true width, the upper half of a token begins with a smaller byte, on average, than the lower half.
 std::optional<std::string> likely_token_type(const std::filesystem::path& file) {
   if (const auto header = read_token_header(file)) return header->type;
   const InputFile in(file);

@@ -33,7 +33,7 @@ void mix_in(std::uint64_t& sum, const std::vector<T>& values) {
 
 template <class Feature>
 void mix_in_examples(std::uint64_t& sum, const ExampleSet& examples) {
-  constexpr std::int64_t kMostValues = 1 << 24;  // some hundredths of a second
+  constexpr std::int64_t kMostValues = 1 << 24;  // hashing these takes some hundredths of a second
   const std::int64_t width = examples.shape().feature_count();
   std::vector<Feature> features(static_cast<std::size_t>(width));
   std::vector<std::int64_t> labels(static_cast<std::size_t>(examples.shape().labels));
@@ -60,7 +60,7 @@ std::string path_setting(const Options& options) {
   return "data.path = " + data_path(options, options.text("data.dataset")).string();
 }
 
-// Empty if the run has no checksum, or begins at its first round again.
+// Returns the run's data.checksum; empty if it has none, or would restart from its first round.
 std::string stored_checksum(const RunFolder& folder) {
   std::error_code ignored;
   if (!std::filesystem::exists(folder.config(), ignored)) return {};
@@ -72,7 +72,7 @@ std::string stored_checksum(const RunFolder& folder) {
   return {};
 }
 
-// `run` and `way_out` are parts of the message.
+// Throws or warns because the examples have changed. `run` and `way_out` are parts of the message.
 void object_to_change(const Options& options, bool held_out, const std::string& run,
                       const std::string& way_out) {
   const std::string changed = path_setting(options) + ": the examples have changed since " + run;
@@ -108,7 +108,7 @@ std::uint64_t checksum_of_examples(const LabelledExamples& train, const ExampleS
 void settle_checksum(Options& options, const FederatedData& data) {
   const DataSource source = data.source();
   const bool resumes = options.schema().find("run.resume") != nullptr && options.flag("run.resume");
-  // In a private run it would tell whether a given example is in the data.
+  // In a private run the checksum would reveal whether a given example is in the data.
   const std::string now = source.checksum && !is_private_run(options) ? checksum_text(*source.checksum) : "";
   if (resumes && !now.empty()) {
     const RunFolder folder(resumed_folder(options));

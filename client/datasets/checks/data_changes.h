@@ -8,18 +8,18 @@
 
 namespace gossamer {
 
-// data.checksum: a run that goes on with other examples might be tested on those that it was trained on.
+// Detects changed data (data.checksum): a resumed run might otherwise be tested on its training examples.
 
-// Covers the number of examples, their labels and owners, and the features of all or, if these are very
-// many, of evenly spaced ones.
+// Returns a checksum of the number of examples, their labels and owners, and their features. In a very large
+// set, only the features of evenly spaced examples count.
 std::uint64_t checksum_of_examples(const LabelledExamples& train, const ExampleSet* test);
 
-// Sets data.checksum, but not in a private run. With run.resume, throws ConfigError if the run began with
-// other examples and holds some out; warns if it has test examples of their own.
+// Sets data.checksum, except in a private run. With run.resume and changed examples, throws ConfigError if
+// the test examples are held out from them, and warns if the test set is separate.
 void settle_checksum(Options& options, const FederatedData& data);
 
-// The same for a site, which keeps the checksum in client.state_dir, if that is set. Call it with the round
-// of the first work that this process gets for `client`. Also throws RunError if the folder is not writable.
+// Checks a site's data like settle_checksum(), with the checksum kept in client.state_dir if that is set.
+// `round` is that of this process's first work for `client`. Throws RunError if the folder is not writable.
 void check_site_data(const Options& options, const FederatedData& data, ClientId client, Round round);
 
 // Warns if `given`, a run's config.ini, was written for other examples than these.

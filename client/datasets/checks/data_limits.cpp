@@ -15,8 +15,8 @@
 namespace gossamer {
 namespace {
 
-// Values that an earlier start found in the data look given now, so their entries stay. So do the test
-// examples that gossamer pca held out.
+// Clears privacy.not_covered, except for values that an earlier start found in the data (they look user-given
+// now), and for the test examples that gossamer pca held out.
 void forget_earlier_limits(Options& options) {
   for (const std::string& name : not_covered(options)) {
     const bool stays = name == "classes" || name == "categories" || name == "row_count" ||
@@ -44,7 +44,7 @@ bool finds_classes(const Options& options, const ExampleShape& shape) {
   return (name != "mnist" && name != "fashion_mnist") || shape.classes > kClassesOfMnist;
 }
 
-// Whether the examples name their owners; otherwise there are none, or each has a file.
+// Returns whether the examples name their owners; otherwise there are no owners, or each has a file.
 bool examples_name_owners(const Options& options) {
   const std::string& name = options.text("data.dataset");
   if (name == "csv") return !options.text("data.client_column").empty();
@@ -69,7 +69,7 @@ void list_data_limits(Options& options, const ExampleShape& shape, bool held_out
   list_if(name == "pictures" && options.text("data.pictures.channels") == "auto", "channels");
   const bool one_site =
       options.flag("data.own") && user != DataUser::all_clients && !has_pooled_data(options);
-  if (one_site && user == DataUser::server) return;  // its examples are no client's
+  if (one_site && user == DataUser::server) return;  // the server's examples belong to no client
   const bool natural = !one_site && options.text("data.partition") == "natural";
   const bool dealt = !one_site && !natural && options.integer("data.clients") > 1;
   list_if(held_out && user != DataUser::client, "test_rows");

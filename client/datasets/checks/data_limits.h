@@ -4,9 +4,9 @@
 
 namespace gossamer {
 
-// Begins privacy.not_covered anew, with all that a private run takes from its data without noise. `held_out`:
-// the test examples come from the clients' files. To be called before classes and categories are written into
-// the configuration.
+// Resets privacy.not_covered to the facts that a private run takes from its data without noise. `held_out`:
+// the test examples come from the clients' files. Call it before classes and categories are written into the
+// configuration.
 void list_data_limits(Options& options, const ExampleShape& shape, bool held_out, DataUser user);
 
 }  // namespace gossamer

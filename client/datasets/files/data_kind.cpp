@@ -25,7 +25,7 @@ bool has_file_ending(const std::filesystem::path& folder, std::initializer_list<
   return false;
 }
 
-// `depth`: of the pictures below `folder`, at most.
+// Returns whether `folder` has pictures at most `depth` levels below it.
 bool has_picture_folders(const std::filesystem::path& folder, int depth) {
   std::error_code ignored;
   for (const auto& entry : std::filesystem::directory_iterator(folder, ignored)) {
@@ -37,7 +37,7 @@ bool has_picture_folders(const std::filesystem::path& folder, int depth) {
   return false;
 }
 
-// Several if the folder leaves it open. Tables beside class folders under train describe those images.
+// Returns the kinds of data set that fit a folder. Tables beside train's class folders describe its images.
 std::vector<std::string> kinds_in_folder(const std::filesystem::path& place) {
   std::vector<std::string> kinds;
   const bool has_tokens = !has_file_ending(place, {".npz"}) && has_token_files(place);
@@ -84,7 +84,7 @@ void settle_dataset(Options& options) {
   const std::string key = has_path ? "data.path" : "data.test_path";
   const std::string& path = options.text(key);
   if (options.given("data.dataset")) {
-    // As the config.ini of an earlier run may have it.
+    // Only a warning, since the config.ini of an earlier run may have both settings.
     if (has_path)
       log_warning("data.path = " + path +
                   ": not read, since data.dataset = digits generates synthetic examples; " +

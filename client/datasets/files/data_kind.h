@@ -8,11 +8,11 @@
 
 namespace gossamer {
 
-// The value of data.dataset for a file or folder, if its names and first bytes make that clear: csv, npy,
-// leaf, pictures or tokens.
+// Guesses data.dataset (csv, npy, leaf, pictures or tokens) from the names and first bytes of a file or
+// folder. Not set if they are ambiguous.
 std::optional<std::string> dataset_at(const std::filesystem::path& place);
 
-// Throws a ConfigError that names the kinds, if several fit the folder.
+// Throws ConfigError, naming the candidates, if several values of data.dataset fit the folder.
 void refuse_several_kinds(const std::filesystem::path& place);
 
 // Sets data.dataset by data.path if only the latter is given. Throws ConfigError if the kind is not clear.

@@ -40,7 +40,7 @@ class Archive {
     refuse_file(file_, offset, reason);
   }
 
-  // Allocates at most what the file has.
+  // Reads a range of the archive, and checks it against the file's size before it allocates.
   template <class Bytes = std::string>
   Bytes read(std::uint64_t offset, std::uint64_t count) const {
     if (offset > size_ || count > size_ - offset)
@@ -82,7 +82,7 @@ Directory find_directory(const Archive& archive) {
   return {number(end64, 48, 8), number(end64, 40, 8)};
 }
 
-// Those of the three fields that do not fit into 32 bits follow one another in a record with id 1.
+// Reads a member's ZIP64 record (id 1), which lists those of its sizes and offset that exceed 32 bits.
 void read_64_bits(const Archive& archive, std::string_view extra, ZipMember& member) {
   constexpr std::size_t kRecordHeader = 4;
   while (extra.size() >= kRecordHeader) {
@@ -105,14 +105,14 @@ void read_64_bits(const Archive& archive, std::string_view extra, ZipMember& mem
 
 std::vector<std::uint8_t> inflate_all(const Archive& archive, const ZipMember& member, std::string packed) {
   z_stream stream{};
-  if (inflateInit2(&stream, -MAX_WBITS) != Z_OK) throw std::bad_alloc();  // without a header of its own
+  if (inflateInit2(&stream, -MAX_WBITS) != Z_OK) throw std::bad_alloc();  // raw deflate, no header
   const std::unique_ptr<z_stream, decltype(&inflateEnd)> ends(&stream, &inflateEnd);
   std::vector<std::uint8_t> bytes(member.size);
   std::size_t taken = 0, made = 0;
   int status = Z_OK;
   while (status == Z_OK) {
     constexpr std::size_t kMost = std::numeric_limits<uInt>::max();
-    std::uint8_t none = 0;  // zlib asks for a place even if nothing is left to write
+    std::uint8_t none = 0;  // zlib needs an output pointer even if nothing is left to write
     const auto in = static_cast<uInt>(std::min(packed.size() - taken, kMost));
     const auto out = static_cast<uInt>(std::min(bytes.size() - made, kMost));
     stream.next_in = reinterpret_cast<Bytef*>(packed.data()) + taken;
@@ -201,7 +201,7 @@ void check_zip_member(std::string_view file, std::istream& in, const ZipMember& 
 
 std::vector<std::uint8_t> read_zip_member(std::string_view file, std::istream& in, const ZipMember& member,
                                           std::uint64_t most_bytes) {
-  constexpr std::uint64_t kBestRatio = 1032;  // that deflate reaches
+  constexpr std::uint64_t kBestRatio = 1032;  // the highest compression ratio of deflate
   const Archive archive(file, in);
   const std::uint64_t begin = begin_of_member(archive, member);
   const bool possible =

@@ -12,18 +12,17 @@ namespace gossamer {
 struct ZipMember {
   std::string name;
   bool is_deflated = false;
-  std::uint64_t packed = 0;  // bytes in the archive
-  std::uint64_t size = 0;    // bytes that come out
-  std::uint64_t offset = 0;  // of its header
+  std::uint64_t packed = 0;  // compressed size in bytes
+  std::uint64_t size = 0;    // uncompressed size in bytes
+  std::uint64_t offset = 0;  // position of the member's header in the archive
   std::uint32_t crc = 0;
 };
 
-// The members that the archive's directory lists. `file` is for messages, here and below. Both throw
-// FileError.
+// List the members of an archive, and read one. `file` is for messages. Both throw FileError.
 std::vector<ZipMember> list_zip(std::string_view file, std::istream& in);
 std::vector<std::uint8_t> read_zip_member(std::string_view file, std::istream& in, const ZipMember& member,
                                           std::uint64_t most_bytes);
-// Throws as read_zip_member() does, but holds only a piece at a time of a member that is not deflated.
+// Verifies a member and throws like read_zip_member(), but reads an uncompressed one piece by piece.
 void check_zip_member(std::string_view file, std::istream& in, const ZipMember& member);
 
 }  // namespace gossamer

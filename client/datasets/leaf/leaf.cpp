@@ -15,7 +15,7 @@ using Json = nlohmann::json;
 
 constexpr std::int64_t kMostWidth = 1 << 24;
 
-// Whole 255ths take a byte each.
+// Stores the values as bytes if all are multiples of 1/255 in [0, 1]. Returns whether they are.
 bool to_pixels(const std::vector<float>& values, std::vector<std::uint8_t>& pixels) {
   const auto is_pixel = [](float value) {
     constexpr float kRounding = 1e-4F;
@@ -30,8 +30,8 @@ bool to_pixels(const std::vector<float>& values, std::vector<std::uint8_t>& pixe
   return true;
 }
 
-// Takes the events of the parser. Depth counts open brackets: 1 is the whole, 2 user_data, 3 a user, 4 its x
-// or y, 5 an example's numbers.
+// Handles the events of the JSON parser. Depth counts open brackets: 1 is the document, 2 user_data, 3 a
+// user, 4 its x or y, 5 an example's numbers.
 class UserReader {
  public:
   explicit UserReader(LeafUsers& all) : all_(all) {}
@@ -180,7 +180,7 @@ class UserReader {
   bool in_users_ = false, found_users_ = false;
   Part expected_ = Part::none, part_ = Part::none;
   LeafUser user_;
-  std::vector<float> values_;  // of the user, as are the following
+  std::vector<float> values_;  // the current user's data, like the next members
   std::string texts_, next_;
   std::size_t examples_ = 0, example_begin_ = 0;
 };

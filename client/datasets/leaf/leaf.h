@@ -8,23 +8,23 @@
 
 namespace gossamer {
 
-// What one user has in a file of LEAF. Of the three kinds of x, one is filled.
+// One user's examples in a LEAF file. Exactly one of `pixels`, `values` and `text` holds the inputs x.
 struct LeafUser {
   std::string name;
-  std::vector<std::uint8_t> pixels;  // numbers that are whole 255ths from 0 to 1
-  std::vector<float> values;         // any other numbers
-  std::string text;                  // strings, each with its y, one more character, behind it
-  std::vector<std::int32_t> labels;  // y, for numbers
+  std::vector<std::uint8_t> pixels;  // x if all its numbers are multiples of 1/255 in [0, 1]
+  std::vector<float> values;         // x if it has any other numbers
+  std::string text;                  // x if it is strings, each followed by its one-character y
+  std::vector<std::int32_t> labels;  // y, if x is numbers
 };
 
 struct LeafUsers {
   std::int64_t width = 0;  // numbers or characters in each x; 0: no example so far
   bool is_text = false;
-  std::vector<LeafUser> users;  // with an example at least
+  std::vector<LeafUser> users;  // only users with at least one example
 };
 
-// Reads {"user_data": {NAME: {"x": [...], "y": [...]}}}, whatever else it has, and adds the users. Beside
-// them it holds one user's numbers at a time. `file` is for messages. Throws FileError.
+// Reads {"user_data": {NAME: {"x": [...], "y": [...]}}}, ignores other fields, and appends the users to
+// `all`. Buffers only one user's numbers at a time. `file` is for messages. Throws FileError.
 void parse_leaf(std::string_view file, std::istream& in, LeafUsers& all);
 
 }  // namespace gossamer

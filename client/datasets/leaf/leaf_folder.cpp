@@ -44,7 +44,7 @@ LeafUsers read_users(const std::filesystem::path& folder) {
   return all;
 }
 
-// The number of each user's owner: one for each name.
+// Returns each user's owner number; users of the same name share one.
 std::vector<std::int32_t> number_users(const LeafUsers& all) {
   std::map<std::string_view, std::int32_t> numbers;
   std::vector<std::int32_t> owners;
@@ -54,7 +54,7 @@ std::vector<std::int32_t> number_users(const LeafUsers& all) {
   return owners;
 }
 
-// No examples yet. The users keep the order of the files, also in a split by content.
+// Returns a set with only its owner names. Users keep the files' order, also in a split by content.
 LabelledExamples with_user_names(const LeafUsers& all, const std::vector<std::int32_t>& owners) {
   LabelledExamples examples;
   examples.names_decide = false;
@@ -101,7 +101,7 @@ void add_characters(const LeafUsers& all, Vocabulary& occurs) {
   }
 }
 
-// An example is a text and the character behind it, so each of its characters has the next one as its label.
+// Converts texts to tokens. An example is a text plus one character, so each character's label is the next.
 LabelledExamples texts_of(LeafUsers all, const ExampleShape& shape, const Vocabulary& occurs) {
   std::array<std::uint8_t, 256> token_of{};
   std::uint8_t known = 0;
@@ -131,7 +131,7 @@ LabelledExamples texts_of(LeafUsers all, const ExampleShape& shape, const Vocabu
   return examples;
 }
 
-// FEMNIST's lists are images.
+// Returns the shape of `width` values; FEMNIST's lists of 784 are 28 x 28 images.
 std::vector<std::int64_t> extents_of(std::int64_t width) {
   constexpr std::int64_t kSide = 28;
   if (width == kSide * kSide) return {1, kSide, kSide};

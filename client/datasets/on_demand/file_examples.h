@@ -10,20 +10,20 @@
 
 namespace gossamer {
 
-// Images and arrays of fewer bytes are read whole at the start.
+// Sets of images or arrays below this size are read whole at the start; larger ones on demand.
 inline constexpr std::uint64_t kLargeSetBytes = 32'000'000;
 
-// The base of the sets that read their examples when these are gathered. They throw DataError.
+// Base class of example sets that read their files on demand, in gather(). Reading throws DataError.
 class FileExamples : public ExampleSet {
  public:
   std::int64_t size() const override { return size_; }
   const ExampleShape& shape() const override { return shape_; }
   Origin origin(std::int64_t index) const override { return {this, index}; }
 
-  // Empty if labels are read on demand too.
+  // Returns the labels; empty if they are read on demand too.
   std::span<const std::int32_t> labels() const { return labels_; }
   const std::shared_ptr<PassResults>& passes() const { return passes_; }
-  // The most examples that data.checksum may read.
+  // Returns the maximum number of examples that data.checksum may read.
   virtual std::int64_t most_sampled() const { return size_; }
 
  protected:

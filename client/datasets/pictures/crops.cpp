@@ -28,7 +28,7 @@ PixelBox random_box(RandomCrop crop, int width, int height) {
   return {std::floor((width - across) / 2), std::floor((height - down) / 2), across, down};
 }
 
-// The middle of the picture, as if its shorter side had been scaled to size / fraction.
+// Returns the centre crop of a picture, as if its shorter side had been scaled to size / fraction.
 PixelBox centre_box(int size, double fraction, int width, int height) {
   const auto along = [&](int extent) {
     const double scaled = std::floor(std::floor(size / fraction) * extent / std::min(width, height));
@@ -41,7 +41,7 @@ PixelBox centre_box(int size, double fraction, int width, int height) {
 
 }  // namespace
 
-// With twice the detail, the scaler's filter decides the result and not the decoder's.
+// Decodes at least twice the final size, so that the scaler's filter decides the result, not the decoder's.
 WantedPart centre_part(int size, double fraction) {
   return {std::bind_front(centre_box, size, fraction), 2 * size};
 }

@@ -10,11 +10,11 @@ inline constexpr double kSmallestCentreCrop = 0.01;
 
 // One draw of client.random_resized_crop.
 struct RandomCrop {
-  double least_area;  // as a fraction of the picture's
+  double least_area;  // smallest crop, as a fraction of the picture's area
   Rng rng;
 };
 
-// Both are for a result of `size` pixels each way.
+// Return a centre crop and a random crop, for a result of `size` x `size` pixels.
 WantedPart centre_part(int size, double fraction);
 WantedPart random_part(int size, const RandomCrop& crop);
 

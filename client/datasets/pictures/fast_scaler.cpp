@@ -16,7 +16,7 @@ namespace gossamer::HWY_NAMESPACE {
 namespace {
 namespace hn = hwy::HWY_NAMESPACE;
 
-// Mitchell and Netravali, Reconstruction filters in computer graphics, 1988; six times its value.
+// Returns 6 times the filter of Mitchell and Netravali, Reconstruction filters in computer graphics, 1988.
 double cubic_filter(double x, double b) {
   const double c = (1 - b) / 2;
   if (x < 1) return ((12 - 9 * b - 6 * c) * x + 12 * b + 6 * c - 18) * x * x + 6 - 2 * b;
@@ -30,7 +30,7 @@ struct FilterTaps {
   std::vector<float> weights{};
 };
 
-// `length` of the `from` old pixels, from `start` on, become `to` new ones.
+// Returns the taps that scale the span [start, start + length) of `from` old pixels to `to` new ones.
 FilterTaps filter_taps(int from, double start, double length, int to, ScaleFilter filter) {
   const bool is_linear = filter == ScaleFilter::bilinear;
   const double step = length / to, stretch = std::max(step, 1.0), radius = (is_linear ? 1 : 2) * stretch;
@@ -55,14 +55,14 @@ FilterTaps filter_taps(int from, double start, double length, int to, ScaleFilte
   return taps;
 }
 
-// A pixel's channels, and the samples after them, which are computed and overwritten.
+// The vector lanes per pixel: its channels, and following samples whose results are later overwritten.
 constexpr std::size_t kPixelLanes = 4;
 using PixelLanes = float __attribute__((vector_size(kPixelLanes * sizeof(float))));
-// These rows share each weight, and their sums do not wait for each other.
+// Rows blended together: they share each weight, and their sums are independent for the CPU's pipeline.
 constexpr std::size_t kRowsAtOnce = 8;
-using FloatRows = std::vector<float>;  // so many, one after another
+using FloatRows = std::vector<float>;  // kRowsAtOnce rows, concatenated
 
-// Pointers and counts are copied, or each store would make the compiler read them again.
+// Resamples rows horizontally. Pointers and counts are copied, or each store would force their reload.
 void blend_pixels(const FloatRows& wide, const FilterTaps& taps, std::size_t channels, FloatRows& narrow) {
   const std::size_t count = taps.count, from_step = wide.size() / kRowsAtOnce,
                     to_step = narrow.size() / kRowsAtOnce;
@@ -85,8 +85,8 @@ void blend_pixels(const FloatRows& wide, const FilterTaps& taps, std::size_t cha
   }
 }
 
-// Goes on from sample `i` while kVectors vectors are left, and returns where it has stopped. Products are
-// rounded, since not all processors can fuse them.
+// Blends rows into row `y`, from sample `i` on while kVectors vectors are left. Returns the next sample. It
+// uses no fused multiply-add, since not all CPUs have one.
 template <class Sample, std::size_t kVectors, class Floats>
 std::size_t blend_rows(Floats floats, const Raster& raster, const FilterTaps& taps, std::size_t y,
                        std::size_t i, float* blended) {

@@ -4,11 +4,11 @@
 
 namespace gossamer {
 
-// `mitchell` enlarges as `bicubic` does, with Catmull-Rom's filter. All widen when they shrink.
+// Resampling filters. `mitchell` and `bicubic` enlarge with Catmull-Rom. Downscaling widens the kernel.
 enum class ScaleFilter : std::uint8_t { mitchell, bicubic, bilinear };
 
-// Fills `scaled`, which has the channels and depth of `raster`, from its box. The bits are the same on every
-// processor.
+// Resamples raster.box into `scaled`, which has the channels and depth of `raster`. The result is
+// bit-identical on every CPU.
 void scale_fast(const Raster& raster, Raster& scaled, ScaleFilter filter = ScaleFilter::mitchell);
 
 }  // namespace gossamer

@@ -16,7 +16,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// A table that is not surely this folder's could give its images the labels of others with the same names.
+// A candidate table of labels. Unless `is_of_folder`, it may describe other images with the same names.
 struct LabelTable {
   fs::path file;
   bool is_of_folder = false;
@@ -38,7 +38,7 @@ std::vector<LabelTable> label_tables_of(const fs::path& folder) {
       const bool is_of_other =
           names_it("train") || (!is_of_folder && std::ranges::any_of(kTestNames, names_it) &&
                                 names_it("test") != part.starts_with("test"));
-      // A sample submission has made-up labels.
+      // Skips a competition's sample submission, which has made-up labels.
       if (!is_of_other && !names_it("submission") && !names_it("sample"))
         tables.push_back({file, is_of_folder});
     }
@@ -46,7 +46,7 @@ std::vector<LabelTable> label_tables_of(const fs::path& folder) {
   return tables;
 }
 
-// Folders may be named 00016 where the table says 16.
+// Strips leading zeros: a folder may be named 00016 while the table says 16.
 std::string without_zeros(std::string_view name) {
   while (name.size() > 1 && name.front() == '0') name.remove_prefix(1);
   return plain_text(std::string(name));
@@ -59,7 +59,7 @@ struct PictureRows {
   std::vector<LabelRow> rows;  // one per picture
 };
 
-// Not set unless each picture has exactly one row.
+// Finds each picture's row in the table; not set unless each has exactly one.
 std::optional<PictureRows> rows_of_pictures(const LabelTable& table, const fs::path& folder,
                                             const std::vector<std::string>& pictures,
                                             const std::set<std::string>& trained) {
@@ -77,7 +77,7 @@ std::optional<PictureRows> rows_of_pictures(const LabelTable& table, const fs::p
       std::string name(row.fields[column]);
       std::ranges::replace(name, '\\', '/');
       const fs::path path = name;
-      // Other numbers may match numbered images by chance.
+      // Only a column named "id" may match by number; others could match numbered images by chance.
       if (rows.number(name) && !has_word(found.header[column], "id")) continue;
       auto place = places.find(path.filename().string());
       if (place == places.end()) place = places.find(path.stem().string());
@@ -95,8 +95,8 @@ std::optional<PictureRows> rows_of_pictures(const LabelTable& table, const fs::p
   return found;
 }
 
-// The class of each picture; empty unless the column has nothing but classes, and several of them. Boxes may
-// follow a class, behind a blank.
+// Returns the class of each picture; empty unless the column has only classes, and several of them. Bounding
+// boxes may follow a class, after a blank.
 std::vector<std::size_t> classes_in_column(const PictureRows& table, std::size_t column,
                                            const std::map<std::string, std::size_t>& classes) {
   std::vector<std::size_t> found;

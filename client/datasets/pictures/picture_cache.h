@@ -13,8 +13,8 @@ namespace gossamer {
 // The bytes that are left for the caches of one data set.
 using CacheBudget = std::atomic<std::int64_t>;
 
-// Decoded pictures by their numbers. None is evicted: an epoch uses each once, so a new one is worth no more
-// than an old one. Thread-safe.
+// A cache of decoded pictures by index. It never evicts: an epoch uses each picture once, so a new one is
+// worth no more than an old one. Thread-safe.
 class PictureCache {
  public:
   explicit PictureCache(std::shared_ptr<CacheBudget> budget) : budget_(std::move(budget)) {}

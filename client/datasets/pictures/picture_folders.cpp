@@ -19,7 +19,7 @@ constexpr auto kTrainFolders = std::to_array<std::string_view>({"train", "traini
 
 bool has_hidden_name(const std::filesystem::path& path) { return path.filename().string().starts_with('.'); }
 
-// Hidden files that are no pictures. macOS keeps the attributes of NAME.png in ._NAME.png.
+// Returns whether this is a hidden file that is not a picture, such as macOS's ._NAME.png.
 bool is_clutter(const std::filesystem::path& path) {
   std::error_code ignored;
   if (!has_hidden_name(path) || std::filesystem::is_directory(path, ignored)) return false;
@@ -31,7 +31,7 @@ bool is_picture_folder(const std::filesystem::path& path) {
   return std::filesystem::is_directory(path, ignored) && !has_hidden_name(path);
 }
 
-// An entry knows its type, which spares a shared file system one request per file.
+// Directory entries cache their type, which spares a shared file system one request per file.
 using FolderEntries = std::vector<std::filesystem::directory_entry>;
 
 FolderEntries sorted_entries(const std::filesystem::path& folder) {
@@ -45,7 +45,7 @@ FolderEntries sorted_entries(const std::filesystem::path& folder) {
   return found;
 }
 
-// `above` has the folders that lead here, since a link may lead back to one.
+// Adds the files below `found` to `list`. `above` has its ancestors, to detect cycles of links.
 void add_files(const std::filesystem::directory_entry& found, PictureList& list,
                std::vector<std::filesystem::path>& above) {
   const std::filesystem::path& path = found.path();
@@ -75,8 +75,8 @@ PictureList files_below(const std::filesystem::path& folder, std::vector<std::fi
   return list;
 }
 
-// Whether a folder is the part with this name. Under another spelling it may be a class, so it must then hold
-// folders.
+// Returns whether a folder is the split `name`, such as train. Under another spelling it may be a class, so
+// it must then hold folders.
 bool is_part(const std::filesystem::path& folder, std::string_view name) {
   const std::string own = folder.filename().string();
   if (in_lower_case(own) != name || !is_picture_folder(folder)) return false;
@@ -111,7 +111,7 @@ std::vector<ClassFolder> class_folders(const FolderEntries& entries, const std::
   return classes;
 }
 
-// Returns whether the images lie in the folder itself, or in one subfolder whose name is that of no class.
+// Returns whether the images lie in the folder itself, or in one subfolder that is not named as a class.
 bool is_flat(const std::filesystem::path& part, const std::vector<ClassFolder>& train) {
   constexpr auto kNoClasses =
       std::to_array<std::string_view>({"images", "imgs", "unknown", "unlabeled", "unlabelled"});
@@ -123,7 +123,7 @@ bool is_flat(const std::filesystem::path& part, const std::vector<ClassFolder>& 
   });
 }
 
-// Takes the first part that has labels. Folders count before tables, which may be misread.
+// Finds the first test split that has labels. Class folders rank before tables, which may be misread.
 void find_test_part(const FolderEntries& entries, const std::filesystem::path& place, PictureFolders& all) {
   std::vector<std::filesystem::path> flat;
   for (const std::string_view name : kTestNames) {
@@ -174,7 +174,7 @@ PictureFolders find_picture_folders(const std::filesystem::path& place) {
 
 void warn_of_left_out(const std::vector<std::filesystem::path>& files) {
   if (files.empty()) return;
-  // A folder matters more than a picture, and that more than a text.
+  // The warning names a folder if there is one, or else a picture, or else any file.
   auto weighty = std::ranges::find_if(files, is_picture_folder);
   if (weighty == files.end())
     weighty =

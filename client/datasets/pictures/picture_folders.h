@@ -8,29 +8,29 @@ namespace gossamer {
 
 // The files below a folder, in the order of their paths. Links are followed.
 struct PictureList {
-  std::vector<std::string> pictures;            // by their content or their ending
+  std::vector<std::string> pictures;            // recognized by content or extension
   std::vector<std::filesystem::path> left_out;  // other files, and hidden pictures
 };
-// Throws FileError for a folder that cannot be read.
+// Lists the files below `folder`. Throws FileError if a folder cannot be read.
 PictureList list_pictures(const std::filesystem::path& folder);
 
 struct ClassFolder {
   std::filesystem::path folder;
-  std::vector<std::string> pictures;  // a path would take four times the memory
+  std::vector<std::string> pictures;  // strings, since paths would take four times the memory
 };
 
-// A folder per class, directly in the data set's folder or in its folders train and test.
+// The layout of a picture data set: one folder per class, at its top or in its folders train and test.
 struct PictureFolders {
   std::filesystem::path train_place;
-  std::filesystem::path test_place;  // empty if there is none with labels
-  std::filesystem::path test_table;  // has its labels; empty if it has a folder per class
+  std::filesystem::path test_place;  // empty if there are no labelled test pictures
+  std::filesystem::path test_table;  // table of test labels; empty if test_place has class folders
   std::vector<ClassFolder> train, test;
   std::vector<std::filesystem::path> left_out;  // all other files
 };
-// Opens only tables and files with unknown endings, and logs nothing. Throws FileError.
+// Scans a data set. Opens only tables and files with unknown extensions, and logs nothing. Throws FileError.
 PictureFolders find_picture_folders(const std::filesystem::path& place);
 
-// One warning with their number and one name, if there are some.
+// Logs one warning with the number of skipped files and one of their names, if there are any.
 void warn_of_left_out(const std::vector<std::filesystem::path>& files);
 
 }  // namespace gossamer

@@ -11,7 +11,7 @@ namespace gossamer {
 class PictureRemarks {
  public:
   void note(const Raster& raster, const std::string& file);
-  // Logs the kinds that are new since the last call. `channels` are those of the set.
+  // Logs each kind of change that is new since the last call. `channels` is the data set's channel count.
   void tell(int channels);
 
  private:

@@ -30,7 +30,7 @@ PictureFolders folders_at(const std::filesystem::path& place, const std::string&
   return find_picture_folders(place);
 }
 
-// The class of each folder: its place among the names that were given, otherwise among the folders.
+// Returns the class names: those of data.classes if it lists any, or else the folders' names.
 std::vector<std::string> class_names(const Options& options, const PictureFolders& folders) {
   if (auto given = chosen_classes(options).names; !given.empty()) return given;
   std::vector<std::string> names;
@@ -43,7 +43,7 @@ std::vector<std::string> class_names(const Options& options, const PictureFolder
   return names;
 }
 
-// macOS spells accents in the names of folders otherwise than editors do.
+// Returns a folder's class index. Falls back to plain_text(), since macOS encodes accents differently.
 std::int32_t class_of_folder(const std::filesystem::path& folder, const std::vector<std::string>& names) {
   const std::string name = folder.filename().string();
   auto found = std::ranges::find(names, name);
@@ -53,7 +53,7 @@ std::int32_t class_of_folder(const std::filesystem::path& folder, const std::vec
   return static_cast<std::int32_t>(found - names.begin());
 }
 
-// Takes the pictures out of the folders.
+// Moves the file names out of `folders` into one labelled list.
 LabelledFiles labelled_files(std::vector<ClassFolder>& folders, const std::vector<std::string>& names) {
   LabelledFiles all;
   for (ClassFolder& one : folders) {
@@ -63,7 +63,7 @@ LabelledFiles labelled_files(std::vector<ClassFolder>& folders, const std::vecto
   return all;
 }
 
-// A data.path that is one folder too high would make classes of the wrong folders.
+// Warns of empty classes, and of a data.path that seems one level too high, which would give wrong classes.
 void check_class_folders(const PictureFolders& folders) {
   const ClassFolder* nested = nullptr;
   bool has_direct = false;
@@ -74,7 +74,7 @@ void check_class_folders(const PictureFolders& folders) {
       if (nested == nullptr) nested = &one;
     }
   }
-  // As in train/CLASS/images.
+  // Nested folders are expected in the layout train/CLASS/images.
   const bool are_classes =
       folders.train.size() > 1 && has_word(folders.train_place.filename().string(), "train");
   if (has_direct || nested == nullptr || are_classes) return;
@@ -126,7 +126,7 @@ PictureReading chosen_reading(const Options& options) {
           std::make_shared<PassResults>(options)};
 }
 
-// Null if there are none.
+// Reads the test pictures; null if there are none.
 std::shared_ptr<const ExampleSet> test_pictures(const Options& options, PictureFolders& folders,
                                                 const ExampleShape& shape, const PictureReading& chosen) {
   const std::string& path = options.text("data.test_path");
@@ -198,7 +198,7 @@ std::shared_ptr<const ExampleSet> read_labelled_pictures(const ExampleShape& sha
   PictureFolders folders = folders_at(place, "--input");
   warn_of_left_out(folders.left_out);
   ExampleShape named = shape;
-  // A model that was trained on arrays has numbers for classes.
+  // A model that was trained on arrays has no class names, so its folders are named by number.
   for (std::int64_t i = 0; shape.class_names.empty() && i < shape.classes; ++i)
     named.class_names.push_back(std::to_string(i));
   return read_test_pictures(folders, named, {.scales = true});

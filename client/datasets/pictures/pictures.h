@@ -9,20 +9,20 @@
 
 namespace gossamer {
 
-// All of these scale pictures to the extents and channels of `shape`, and warn of files that are left out.
-// They throw FileError if there is no picture, or one that cannot be read.
+// The functions below scale pictures to the extents and channels of `shape`, and warn of skipped files. They
+// throw FileError if there is no picture, or one cannot be read.
 
 struct NamedPictures {
-  std::shared_ptr<const ExampleSet> examples;  // their classes are not known
+  std::shared_ptr<const ExampleSet> examples;  // without labels
   std::vector<std::string> files;              // one per example, relative to the folder
 };
-// One picture, or those of a folder and its subfolders in the order of their paths.
+// Reads one picture, or all pictures of a folder and its subfolders, sorted by path.
 NamedPictures read_named_pictures(const ExampleShape& shape, const std::filesystem::path& place);
-// The same without the names.
+// Reads pictures like read_named_pictures(), without their file names.
 std::shared_ptr<const ExampleSet> read_pictures(const ExampleShape& shape,
                                                 const std::filesystem::path& folder);
 
-// A folder per class of shape.class_names; those in the folder test, if there is one.
+// Reads pictures from one folder per class of shape.class_names, inside the subfolder test if it exists.
 std::shared_ptr<const ExampleSet> read_labelled_pictures(const ExampleShape& shape,
                                                          const std::filesystem::path& place);
 

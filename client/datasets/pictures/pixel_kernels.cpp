@@ -1,4 +1,4 @@
-// Pixels become floats. A compiler's own vectors widen the bytes in two steps, and take twice as long.
+// Converts pixels to floats. Auto-vectorized code widens the bytes in two steps, and takes twice as long.
 #include <algorithm>
 #include <array>
 
@@ -16,8 +16,7 @@ namespace {
 namespace hn = hwy::HWY_NAMESPACE;
 
 void convert_pixels(const std::uint8_t* in, float* out, std::size_t n) {
-  // The bits of a division by 255, which is slower. The product with kHigh is exact, so fusing it changes
-  // nothing.
+  // x * kHigh + x * kLow equals x / 255 bit for bit, and is faster. x * kHigh is exact, so fusing is safe.
   constexpr float kHigh = 257.0F / 65536;
   constexpr auto kLow = static_cast<float>(1.0 / 255 - kHigh);
   const hn::ScalableTag<float> floats;

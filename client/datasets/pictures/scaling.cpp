@@ -27,12 +27,12 @@ void settle_scaler(Options& options) {
   std::string name = options.text(kScalerKey);
   const auto stored = stored_setting(options, kScalerKey, "stb");
   if (name == "auto") name = stored.value_or(has_stb() ? "stb" : "fast");
-  // A run that scaled nothing has stored `auto`, and is refused for its other size.
+  // A stored `auto` means that the run scaled nothing; a changed size is refused elsewhere.
   if (stored && stored != name && stored != "auto")
     throw ConfigError("data.pictures.scaler = " + name + ": the run was begun with " + *stored +
                       ", whose pixels differ; leave it out, or begin a new run");
   if (name == "stb")
-    options.set_default(kScalerKey, name);  // and so no part of the digest, as in stored runs
+    options.set_default(kScalerKey, name);  // a default stays out of the digest, as in stored runs
   options.set(kScalerKey, name);
 }
 

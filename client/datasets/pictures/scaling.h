@@ -11,13 +11,13 @@ namespace gossamer {
 // round differently, and checksums and splits by content hash the pixels.
 enum class Scaler : std::uint8_t { stb, fast };
 
-// stb's if the build has it.
+// Returns Scaler::stb if the build has stb, or else Scaler::fast.
 Scaler usual_scaler();
 Scaler chosen_scaler(const Options& options);
-// Replaces `auto`, so that the run records its scaler.
+// Replaces data.pictures.scaler = auto by the actual scaler, so that the run records it.
 void settle_scaler(Options& options);
 
-// Requires 1 or 3 channels. Throws ConfigError if the build lacks the scaler.
+// Resizes a raster of 1 or 3 channels. Throws ConfigError if the build lacks the scaler.
 Raster scaled_to(const Raster& raster, int width, int height, Scaler scaler);
 
 }  // namespace gossamer

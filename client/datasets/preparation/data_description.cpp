@@ -27,7 +27,7 @@ std::size_t columns_in_shape(const ExampleShape& shape) {
   return shape.names.empty() ? static_cast<std::size_t>(shape.feature_count()) : shape.names.size();
 }
 
-// The form of a file without a header that these keys could read; unknown if they name columns.
+// Returns the layout of a headerless file that these settings could read; unknown if they name columns.
 TableForm form_by_keys(const Options& options, std::size_t features) {
   CsvColumns wanted;
   wanted.label = options.text("data.label");
@@ -101,7 +101,7 @@ DataDescription describe_table(const Options& options, ExampleShape shape, const
   }
   description.form =
       source.form.fields > 0 ? source.form : form_by_keys(options, columns_in_shape(described));
-  // A rare spelling would reveal its row.
+  // A rare spelling would reveal that its row is in the data.
   if (is_private_run(options) || splits_by_content(options)) description.form.spellings.clear();
   description.label = source.label.empty() ? options.text("data.label") : source.label;
   description.client_column = options.text("data.client_column");

@@ -14,36 +14,36 @@ namespace gossamer {
 
 // All that is needed to read new examples for a trained model, without the training files.
 struct DataDescription {
-  // The examples as files have them. `names`: the columns with their categories, if they have names or
-  // categories; `class_names`: empty if classes are numbers; `fill` is unused, see `preparation`.
+  // The shape of the raw examples. shape.names lists the columns, if they have names or categories;
+  // shape.class_names is empty if classes are numbers; shape.fill is unused, see `preparation`.
   ExampleShape shape;
   Preparation preparation{};
   MissingRule missing = MissingRule::refuse;
-  // Tables only:
+  // The remaining members apply to tables only.
   TableForm form{};
-  std::string label{};          // name or number of the column; empty: found as in training
+  std::string label{};          // name or number of the label column; empty: found as in training
   std::string client_column{};  // data.client_column
   std::string merges{};         // data.merge_classes
 };
 
-// Describes the data of `client`, or without one that of data.test(). They differ only if each site fills or
-// scales by its own rows. `options` went through make_dataset().
+// Describes the data of `client`, or data.test() if it is not set. They differ only if each site fills or
+// scales by its own rows. `options` must have been through make_dataset().
 DataDescription describe_data(const Options& options, const FederatedData& data,
                               std::optional<ClientId> client = std::nullopt);
 
-// The part of it that reading needs. If `source` has no form, the configuration says where columns stand.
+// Returns the description that reading a table needs. Without source.form, the settings locate the columns.
 DataDescription describe_table(const Options& options, ExampleShape shape, const DataSource& source);
 
-// Throws FileError, which begins with `file`, unless the parts of a description from that file fit together.
+// Throws FileError, prefixed with `file`, if a description read from that file is inconsistent.
 void check_description(const DataDescription& description, const std::string& file);
 
-// One example per row of a table, which needs no labels; a row of empty fields counts. Not yet prepared():
-// missing values are NaN. Throws FileError, and ConfigError if a column is missing.
+// Reads one example per row of a table, which needs no labels; a row of empty fields counts. The result is
+// not yet prepared(): missing values are NaN. Throws FileError, and ConfigError if a column is missing.
 std::shared_ptr<const ExampleSet> read_new_rows(const DataDescription& description,
                                                 const std::filesystem::path& file);
 
-// The rows of a table with labels, or of a folder with one per site; not yet prepared(). `owners` and
-// `owner_names` are set for several files, or if the table has the column of clients. Throws as above.
+// Reads a labelled table, or a folder with one per site; not yet prepared(). `owners` and `owner_names` are
+// set for several files, or if the table has a client column. Throws like read_new_rows().
 LabelledExamples read_test_rows(const DataDescription& description, const std::filesystem::path& place);
 
 }  // namespace gossamer

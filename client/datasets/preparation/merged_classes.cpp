@@ -16,7 +16,7 @@ std::string without_blanks_around(std::string_view text) {
   return std::string(text.substr(begin, text.find_last_not_of(' ') + 1 - begin));
 }
 
-// A plus at either end of a label belongs to it: A++B+ is A+ and B+.
+// Splits labels at pluses. A plus at either end of a label belongs to it: A++B+ is A+ and B+.
 std::vector<std::string> labels_between_pluses(const std::string& text) {
   std::vector<std::string> labels(1);
   for (std::size_t i = 0; i < text.size(); ++i) {

@@ -14,11 +14,11 @@ namespace gossamer {
 // data.merge_classes: NAME=LABEL+LABEL,NAME=LABEL. An entry without = is a label that keeps its name.
 class MergedClasses {
  public:
-  // An empty text merges nothing. Throws ConfigError for an invalid one.
+  // Parses the setting's text; an empty one merges nothing. Throws ConfigError if it is invalid.
   explicit MergedClasses(const std::string& text);
 
   const std::vector<std::string>& names() const noexcept { return names_; }
-  // The class of a label; `value` is set if that is a number. Not set if no class lists it.
+  // Returns the merged class of a label, if one lists it. `value` is the label's value if it is numeric.
   std::optional<std::int32_t> class_of(std::string_view label, std::optional<double> value) const;
 
  private:

@@ -42,7 +42,7 @@ std::shared_ptr<const ExampleSet> read_new_array(const DataDescription& descript
                                                  const std::filesystem::path& file) {
   const ExampleShape& shape = description.shape;
   ArrayFeatures features = read_new_features(description, file);
-  // As many values along other axes would be mixed up; a single axis is only laid out.
+  // Equally many values in another shape would be scrambled; only a flat example is reshaped.
   const bool has_axes = shape.features.size() > 1 && features.shape.features.size() > 1;
   if ((shape.arrays.size() > 1 || (has_axes && !shape.arrays.empty())) &&
       !have_same_features(features.shape, shape))
@@ -58,7 +58,7 @@ std::shared_ptr<const ExampleSet> read_new_array(const DataDescription& descript
         file.string(), 0,
         "examples of " + said(features.shape) + "; expected " + said(shape) + " as in the training data");
   }
-  // An added data set may have its channels last, and keeps them there.
+  // A user-registered data set may declare its channels last; they then stay there.
   if (InputArray array = features.shape.arrays.front(); has_channels_last(array) &&
                                                         array.extents == shape.features &&
                                                         features.stored.empty() && ending_of(file) == ".npy")
@@ -97,7 +97,7 @@ NewExamples read_new_examples(const DataDescription& description, const std::fil
                     ": a folder, but the model reads no images; expected a table or a .npy file");
   if (is_folder || (takes_pictures && is_picture_file(file))) {
     ExampleShape shape = description.shape;
-    shape.kind = FeatureKind::pixels;  // a server without data cannot tell
+    shape.kind = FeatureKind::pixels;  // a description from a server without data lacks the kind
     NamedPictures pictures = within_memory(file.string(), [&] { return read_named_pictures(shape, file); });
     return {std::move(pictures.examples), std::move(pictures.files)};
   }

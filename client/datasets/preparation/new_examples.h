@@ -14,8 +14,8 @@ struct NewExamples {
   std::vector<std::string> files{};            // pictures only: one per example
 };
 
-// The examples of a table, arrays (.npy, .npz), a picture or a folder of pictures, whose targets are unknown.
-// Throws FileError if the file cannot be read or has other features, and ConfigError for a model of text.
+// Reads unlabelled examples from a table, arrays (.npy, .npz), a picture or a folder of pictures. Throws
+// FileError if the file cannot be read or has other features, and ConfigError for a text model.
 NewExamples read_new_examples(const DataDescription& description, const std::filesystem::path& file);
 
 }  // namespace gossamer

@@ -10,26 +10,26 @@ namespace gossamer {
 // data.mean and data.deviation: (value - mean) / deviation for each channel of an image or column of a table,
 // in training and test examples alike.
 struct Normalisation {
-  // Throws ConfigError for keys that are no such numbers.
+  // Reads data.mean and data.deviation. Throws ConfigError if they are invalid.
   explicit Normalisation(const Options& options);
-  // Changes nothing.
+  // Makes the identity.
   Normalisation() = default;
 
   bool is_identity() const noexcept;
-  // The value that a 0 becomes in that channel.
+  // Returns the normalised value of 0 in this channel.
   float zero(std::size_t channel) const noexcept;
 
-  // One for all channels, or one each.
+  // One entry for all channels, or one per channel.
   std::vector<double> mean{0}, deviation{1};
 };
 
-// How many channels, or columns, the examples have.
+// Returns the number of an image's channels, or of a table's columns.
 std::size_t channels_of(const ExampleShape& shape);
 
 void add_normalisation_options(OptionSchema& schema);
 
-// The data itself if the keys change nothing. Throws ConfigError for text, and for another number of
-// channels.
+// Returns `data` with data.mean and data.deviation applied. Throws ConfigError for text data, and if the
+// settings have the wrong number of channels.
 std::unique_ptr<FederatedData> normalised(const Options& options, std::unique_ptr<FederatedData> data);
 
 }  // namespace gossamer

@@ -66,7 +66,7 @@ std::shared_ptr<const ExampleSet> evenly_spaced(const std::shared_ptr<const Exam
   return pick(examples, std::move(indices));
 }
 
-// The root of the mean square.
+// Returns the feature's root mean square.
 double typical_size(const FeatureSums& sums, std::size_t feature) {
   return std::hypot(sums.mean(feature), sums.deviation(feature));
 }
@@ -80,7 +80,7 @@ std::string in_two_digits(double value) {
   return rounded < 1e15 ? std::to_string(std::llround(rounded)) : shortest(rounded);
 }
 
-// The default learning rates are made for sizes near 1.
+// The default learning rates assume magnitudes near 1.
 bool is_far_from_one(double size) { return size > 20 || (size > 0 && size < 0.06); }
 
 }  // namespace
@@ -142,7 +142,7 @@ Preparation measure_preparation(const Options& options, const std::string& datas
 
 void warn_of_scale(const Options& options, const std::shared_ptr<const ExampleSet>& training) {
   const ExampleShape& shape = training->shape();
-  // A private run may not measure its examples.
+  // A private run must not log statistics of its examples.
   if (shape.kind != FeatureKind::reals || is_private_run(options)) return;
   const auto sample = evenly_spaced(training);
   // A module may take integers for tokens, which have no scale.

@@ -20,29 +20,29 @@ struct TargetScale {
   float deviation = 1;  // above 0
 
   bool is_identity() const noexcept { return mean == 0 && deviation == 1; }
-  // A label or an output in the unit of the user's file.
+  // Converts a scaled label or output back to the unit of the user's file.
   double in_units(double scaled) const noexcept { return scaled * deviation + mean; }
 };
 
 // The steps from the values of a file to a model's input, in the order of the members.
 struct Preparation {
   std::vector<float> fill{};  // replaces NaN, one per feature; empty: NaN stays
-  // Each is (x - mean) * inverse_deviation, with one entry per feature, per channel, or one for all.
+  // Scales to apply in order: (x - mean) * inverse_deviation, per feature, per channel, or one for all.
   std::vector<FeatureScale> scales{};
   TargetScale target{};
 };
 
-// The facts about a data set's files.
+// Facts about the files that a data set was read from.
 struct DataSource {
   std::optional<std::uint64_t>
-      checksum{};                     // covers the examples, without noise; not set for drawn or absent ones
+      checksum{};                     // of the examples, without noise; not set for generated or absent data
   bool held_out = false;              // the test examples were taken from the clients' own
-  std::optional<FeatureKind> kind{};  // before scaling
+  std::optional<FeatureKind> kind{};  // the features' kind before scaling
   TableForm form{};
   std::string label{};  // the name of a table's column of labels; empty without a header
-  // Where a table fits data.columns badly.
+  // Mismatches between a table and data.columns.
   struct Misfits {
-    std::vector<std::string> unusable, unlisted;  // columns without a usable value, and with other categories
+    std::vector<std::string> unusable, unlisted;  // columns without a usable value; with unlisted categories
     std::int64_t spare_columns = 0;
     bool has_doubtful_commas = false;
   };
@@ -50,22 +50,22 @@ struct DataSource {
   std::shared_ptr<PassResults> passes{};  // null unless the examples are read on demand
 };
 
-// The examples after these steps. Requires numbers, and sizes that fit the examples' shape.
+// Returns the examples with `preparation` applied. Requires numeric features, and sizes that fit their shape.
 std::shared_ptr<const ExampleSet> prepared(std::shared_ptr<const ExampleSet> examples,
                                            const Preparation& preparation);
 
-// Its scales as one, with `entries` means and then as many deviations; 0 for a constant feature.
+// Returns preparation.scales merged into one: `entries` means, then as many deviations (0 if constant).
 std::vector<float> combined_scale(const Preparation& preparation, std::size_t entries);
 
-// Scales the labels of examples with numbers, as gather() writes them.
+// Scales regression targets in place, in the form in which gather() writes them.
 void scale_targets(const TargetScale& scale, std::size_t examples, std::int64_t* labels);
 
-// Measures data.missing = mean, data.standardize = true and data.standardize_target on training examples,
-// but for the parts that all clients agree on later. `dataset` is for messages. Throws like fill_of().
+// Computes the statistics for data.missing = mean, data.standardize = true and data.standardize_target from
+// `training`, except those that all clients agree on later. `dataset` is for messages. Throws like fill_of().
 Preparation measure_preparation(const Options& options, const std::string& dataset,
                                 std::shared_ptr<const ExampleSet> training);
 
-// Warns if features or numbers are far from unit scale and the configuration leaves them so.
+// Warns if features or regression targets are far from unit scale and no setting scales them.
 void warn_of_scale(const Options& options, const std::shared_ptr<const ExampleSet>& training);
 
 }  // namespace gossamer

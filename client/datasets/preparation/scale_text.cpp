@@ -1,4 +1,4 @@
-// data.shared_scale as text, which a server needs without any data.
+// Parses and formats data.shared_scale, which a server needs without any data.
 #include <charconv>
 #include <cmath>
 

@@ -28,7 +28,7 @@ struct AgreedScale {
   TargetScale target;
 };
 
-// The scale that is settled by now, if any.
+// Holds the agreed scale, which is null until it is settled. Thread-safe.
 class ScaleHolder {
  public:
   std::shared_ptr<const AgreedScale> get() const {
@@ -75,7 +75,7 @@ class SharedlyScaledData final : public WrappedData, public SharedScale {
     const auto agreed = holder_->get();
     if (!agreed) return steps;
     if (fills_) {
-      // The means were measured after data.mean and data.deviation, the only possible step before.
+      // Converts the means back to raw values: only data.mean and data.deviation can have applied before.
       steps.fill = agreed->features.mean;
       for (const FeatureScale& before : steps.scales) {
         for (std::size_t f = 0; f < features_; ++f) {
@@ -131,14 +131,14 @@ class SharedlyScaledData final : public WrappedData, public SharedScale {
         scale_targets(scale->target, count * numbers, labels);
       }
       const auto is_nan = [](float value) { return std::isnan(value); };
-      if (fills) std::replace_if(features, features + count * width, is_nan, 0.0F);  // the mean is 0 by now
+      if (fills) std::replace_if(features, features + count * width, is_nan, 0.0F);  // the scaled mean is 0
     };
     return std::make_shared<MappedExamples>(std::move(examples), std::move(map), std::move(shape));
   }
 
   ExampleShape shape_;
   std::size_t features_;
-  std::size_t width_;  // with the number to learn, if that is scaled too
+  std::size_t width_;  // features_, plus 1 if the regression target is scaled too
   bool fills_;
   std::shared_ptr<ScaleHolder> holder_;
 };

@@ -8,17 +8,17 @@
 
 namespace gossamer {
 
-// What makes each feature of the examples it was measured on 0 on average, with standard deviation 1.
+// Per-feature statistics that standardize examples to mean 0 and standard deviation 1.
 struct FeatureScale {
   std::vector<float> mean;
-  std::vector<float> inverse_deviation;  // 0 for a feature that is the same everywhere
+  std::vector<float> inverse_deviation;  // 0 for a constant feature
 };
-// Requires numbers, not tokens.
+// Computes the scale that standardizes these examples. Requires numeric features, not tokens.
 FeatureScale measure_scale(const ExampleSet& examples);
-// Scales the features of so many examples.
+// Standardizes the `features` of a batch of `examples` examples in place.
 void standardize(const FeatureScale& scale, std::size_t examples, float* features);
 
-// The examples with their features scaled as they are gathered.
+// Returns a view of the examples that scales their features as they are gathered.
 std::shared_ptr<const ExampleSet> standardized(std::shared_ptr<const ExampleSet> examples,
                                                std::shared_ptr<const FeatureScale> scale);
 

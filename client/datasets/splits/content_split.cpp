@@ -44,7 +44,7 @@ std::vector<std::uint64_t> example_checksums(const ExampleSet& examples) {
                                                       : checksums_as<float>(examples);
 }
 
-// Requires examples as their files have them. One pass serves all subsets.
+// Returns a checksum per example, which must be unprepared. One pass over the files serves all subsets.
 std::vector<std::uint64_t> stored_checksums(const ExampleSet& examples) {
   if (!examples.is_on_demand()) return example_checksums(examples);
   const FileExamples& files = *examples.origin(0).files;
@@ -56,7 +56,7 @@ std::vector<std::uint64_t> stored_checksums(const ExampleSet& examples) {
   return sums;
 }
 
-// A run keeps the split that it began with; one that is older than the key began by position.
+// Returns whether the run to resume was split by position, as all runs without a stored data.split were.
 bool resumes_by_position(const Options& options) {
   if (options.schema().find("run.resume") == nullptr || !options.flag("run.resume")) return false;
   const std::filesystem::path file = resumed_folder(options) / "config.ini";
@@ -81,7 +81,7 @@ void settle_split(Options& options) {
       !resumes_by_position(options)) {
     options.set(kSplitKey, "content");
   } else {
-    options.set_default(kSplitKey, "position");  // and so no part of the digest, as in stored runs
+    options.set_default(kSplitKey, "position");  // a default stays out of the digest, as in stored runs
     options.set(kSplitKey, "position");
   }
 }
@@ -89,7 +89,7 @@ void settle_split(Options& options) {
 std::vector<double> draws_by_content(const LabelledExamples& examples, bool by_owner, std::uint64_t seed,
                                      std::uint64_t stream) {
   const std::vector<std::uint64_t> sums = stored_checksums(*examples.set);
-  // Copies are counted per owner, so that one owner's examples do not move another's.
+  // Duplicates are counted per owner, so that one owner's examples do not move another's.
   std::map<std::pair<std::int32_t, std::uint64_t>, std::uint32_t> copies;
   std::vector<double> draws;
   draws.reserve(sums.size());

@@ -18,7 +18,7 @@
 namespace gossamer {
 namespace {
 
-// Streams of random numbers; divide() uses number 0, and the dealing by content number 2.
+// Ids of random streams; divide() uses 0, and the split among clients by content 2.
 constexpr std::uint64_t kHeldOut = 1;
 constexpr std::uint64_t kValidated = 3;
 
@@ -30,7 +30,7 @@ std::int64_t share_of(std::int64_t examples, double fraction) {
   return std::llround(fraction * static_cast<double>(examples));
 }
 
-// How many examples of each owner are held out; each keeps one to train on.
+// Returns how many examples of each owner are held out; each keeps at least one to train on.
 std::vector<std::int64_t> held_out_of(const std::vector<std::int64_t>& counts, double fraction) {
   std::vector<std::int64_t> held_out;
   held_out.reserve(counts.size());
@@ -69,7 +69,7 @@ TwoParts split_by_draws(const std::vector<double>& draws, double fraction) {
   return parts;
 }
 
-// So that other tools can be tested on the same examples.
+// Logs the indices of the held-out examples, so that other tools can be tested on the same ones.
 void log_held_out(std::vector<std::uint32_t> held) {
   constexpr std::size_t kMostListed = 20'000;
   if (held.size() > kMostListed) return;

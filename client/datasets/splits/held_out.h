@@ -12,13 +12,14 @@ namespace gossamer {
 // The number of examples of each owner.
 std::vector<std::int64_t> count_owners(std::span<const std::int32_t> owners);
 
-// Leaves these examples, in this order, with their labels and owners.
+// Keeps only the `chosen` examples, in that order, with their labels and owners.
 void keep_examples(LabelledExamples& examples, std::vector<std::uint32_t> chosen);
 
-// 0, 1, 2, ...
+// Returns 0, 1, ..., examples - 1.
 std::vector<std::uint32_t> all_indices(std::int64_t examples);
 
-// data.missing = drop. Throws FileError, with `dataset` and `which` ("test " or nothing), if none is left.
+// Removes examples with missing values (data.missing = drop). Throws FileError if none is left; `dataset` and
+// `which` ("test " or empty) are for its message.
 void drop_incomplete(const std::string& dataset, const std::string& which, LabelledExamples& examples);
 
 enum class HeldFor { testing, validation };

@@ -41,7 +41,7 @@ class OneClientData final : public FederatedData {
     own_name_ = all_->name_of(client);
     examples.reset();
     all_.reset();
-    malloc_trim(0);  // the allocator would keep what it has been given back
+    malloc_trim(0);  // returns the freed memory to the system
     return own_;
   }
 
@@ -78,7 +78,7 @@ class OneClientData final : public FederatedData {
   DataSource source_;
   Preparation preparation_;
   std::vector<std::int64_t> sizes_;
-  mutable std::mutex mutex_;  // over what follows
+  mutable std::mutex mutex_;  // guards the members below
   mutable std::unique_ptr<FederatedData> all_;
   mutable std::shared_ptr<const ExampleSet> own_;
   mutable ClientId id_ = 0;

@@ -7,8 +7,8 @@
 
 namespace gossamer {
 
-// The data set of a process that is one client: from the time that its examples are asked for, it holds these
-// and no others. What else is asked for later is loaded again by `load`.
+// Returns a data set for a process with a single client. Once that client's examples are requested, it frees
+// all others; `load` reloads them if they are needed later.
 std::unique_ptr<FederatedData> make_one_client_data(std::unique_ptr<FederatedData> all,
                                                     std::function<std::unique_ptr<FederatedData>()> load);
 

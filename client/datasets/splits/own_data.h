@@ -6,7 +6,7 @@
 
 namespace gossamer {
 
-// The data of one site, undivided, in the place of any one of so many clients.
+// Returns a data set of `clients` clients in which any client's data is the whole of `site`.
 std::unique_ptr<FederatedData> make_own_data(std::unique_ptr<FederatedData> site, std::int64_t clients);
 
 }  // namespace gossamer

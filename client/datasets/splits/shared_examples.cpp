@@ -37,7 +37,7 @@ class SharedData final : public WrappedData {
   }
   std::shared_ptr<const ExampleSet> client(ClientId client) const override {
     auto own = data_->client(client);
-    // Those of the others: the client has its own ones already.
+    // Selects the other clients' shared examples: the client has its own already.
     std::vector<std::uint32_t> others(static_cast<std::size_t>(ends_.back()));
     std::iota(others.begin(), others.end(), 0U);
     const auto end = others.begin() + ends_[static_cast<std::size_t>(client)];
@@ -52,7 +52,7 @@ class SharedData final : public WrappedData {
  private:
   static std::vector<std::uint32_t> draw(std::uint64_t seed, ClientId client, std::int64_t size,
                                          std::int64_t count) {
-    Rng rng(seed, Purpose::partition, static_cast<std::uint64_t>(client), 1);  // partitions are at round 0
+    Rng rng(seed, Purpose::partition, static_cast<std::uint64_t>(client), 1);  // partitions use round 0
     std::vector<std::uint32_t> indices(static_cast<std::size_t>(size));
     std::iota(indices.begin(), indices.end(), 0U);
     for (std::size_t i = 0; i < static_cast<std::size_t>(count); ++i)
@@ -65,8 +65,8 @@ class SharedData final : public WrappedData {
     return ends_[at] - (at == 0 ? 0 : ends_[at - 1]);
   }
 
-  std::shared_ptr<const ExampleSet> shared_;  // null if there are none
-  std::vector<std::int64_t> ends_;            // of each client's part of the shared ones
+  std::shared_ptr<const ExampleSet> shared_;  // all clients' shared examples; null if there are none
+  std::vector<std::int64_t> ends_;            // per client: the end of its part of shared_
 };
 
 }  // namespace

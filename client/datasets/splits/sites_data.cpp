@@ -52,7 +52,7 @@ class SitesData final : public WrappedData {
 
   SiteFacts facts_;
   ExampleShape shape_;
-  std::vector<std::vector<std::uint32_t>> tests_;  // per client
+  std::vector<std::vector<std::uint32_t>> tests_;  // per client: the indices of its test examples
 };
 
 }  // namespace

@@ -6,8 +6,8 @@
 
 namespace gossamer {
 
-// Every `clients`-th of these examples, from number `client` on: what a client evaluates on if all have the
-// same test examples.
+// Returns every `clients`-th test example, from index `client` on: that client's slice of a test set that all
+// clients share.
 std::shared_ptr<const ExampleSet> test_part(std::shared_ptr<const ExampleSet> test, ClientId client,
                                             std::int64_t clients);
 

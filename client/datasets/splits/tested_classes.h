@@ -8,8 +8,8 @@ namespace gossamer {
 
 void add_tested_classes_option(OptionSchema& schema);
 
-// data.client_test = classes: what a client evaluates on are its test examples of the classes that it trains
-// on. The data itself otherwise.
+// With data.client_test = classes, returns data in which each client is tested only on the classes that it
+// trains on. Otherwise returns `data` unchanged.
 std::unique_ptr<FederatedData> with_tested_classes(const Options& options,
                                                    std::unique_ptr<FederatedData> data);
 

@@ -16,8 +16,8 @@ bool is_number(const TableText& text, std::string_view field) {
   return value && std::isfinite(*value);
 }
 
-// Groups of digits with marks between them, and signs of money, shares or angles around them: $1,200, 45 %,
-// 2024-01-31, 12:30. A range (20-29) or a bound (3+) is rather a category.
+// Returns whether a field is groups of digits with separators or signs of money, percent or angles: $1,200,
+// 45 %, 2024-01-31, 12:30. A range (20-29) or a bound (3+) counts as a category instead.
 bool is_number_with_signs(std::string_view field) {
   constexpr std::array<std::string_view, 8> kSigns{"$", "%", "€", "£", "¥", "°", "'", ","};
   const auto is_letter = [](char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_'; };

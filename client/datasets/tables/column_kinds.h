@@ -9,16 +9,16 @@
 
 namespace gossamer {
 
-// Whether a first row of words, given as `first`, is an example like those below it, and no line of names.
-// `rows` begin with it.
+// Returns whether `first`, a first row of words, is an example like the rows below it, and not a header.
+// `rows` begins with that row.
 bool is_example(TableText rows, const std::vector<std::string_view>& first);
 
 struct ColumnKind {
   bool is_categorical = false;  // words outnumber numbers
-  // A number with signs, such as a date, a price or a share in percent, if the column has no plain ones.
+  // A sample value such as a date, a price or a percentage, if the column has no plain numbers.
   std::string with_signs{};
 };
-// The kind of each of these columns, judged by the first rows that have a value there.
+// Returns the kind of each of these columns, judged by the first rows that have a value there.
 std::vector<ColumnKind> find_kinds(TableText rows, const std::vector<std::size_t>& columns);
 
 }  // namespace gossamer

@@ -16,7 +16,7 @@ namespace {
 
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
-// Pixel2 comes before pixel10.
+// Compares names in natural order: pixel2 comes before pixel10.
 bool comes_before(std::string_view a, std::string_view b) {
   while (!a.empty() && !b.empty()) {
     if (is_digit(a[0]) && is_digit(b[0])) {
@@ -53,7 +53,7 @@ class Planner {
   CsvPlan plan() {
     if (wanted_.form.fields > 0 && !goes_by_names()) return plan_by_form();
     for (const std::string& column : wanted_.drop) {
-      // A site need not have a column that is not wanted anyway.
+      // A site may lack a column that data.drop would remove anyway.
       if (!find(column) && named_ && wanted_.may_lack_features && !wanted_.features.empty()) continue;
       free_[position(column, "data.drop")] = false;
     }
@@ -81,7 +81,7 @@ class Planner {
   }
 
  private:
-  // As pandas and R write them.
+  // Returns whether the first column is an unnamed row index, as pandas and R write it.
   bool has_row_numbers() const {
     return named_ && names_.size() > 1 && names_[0].empty() && !names_[1].empty();
   }
@@ -97,7 +97,7 @@ class Planner {
       std::fill_n(free_.begin(), std::min(fields, free_.size()), true);
   }
 
-  // A test file may lack that column, whose number then means another one.
+  // Returns whether the file has a client column. A test file may lack it; its number then means another.
   bool has_client() const {
     if (wanted_.client.empty() || !wanted_.is_test) return !wanted_.client.empty();
     return find(wanted_.client) &&
@@ -111,8 +111,8 @@ class Planner {
            });
   }
 
-  // Without names, a file has the columns of the earlier one in their order: all or, if it needs no label,
-  // all others or only the features. Returns which of them it has.
+  // Returns which of the earlier file's columns a headerless file has, in their order: all or, if it needs no
+  // label, all but the label, or only the features.
   std::vector<bool> present_columns() const {
     const TableForm& form = wanted_.form;
     std::int64_t width = std::ssize(first_);
@@ -133,7 +133,7 @@ class Planner {
                       (!needs_label          ? ", or its " + std::to_string(features) + " features"
                        : width < form.fields ? wanted_.label_hint
                                              : ""));
-    // A file with a header has its features found by name, and they may be meant in that order.
+    // The training file's features were found by name, so the intended order would be ambiguous.
     if (form.has_header && (width != features || !std::ranges::is_sorted(form.features)))
       refuse_file(file_, 0,
                   found + " without names; expected a first line with them, as in the training data");
@@ -246,7 +246,7 @@ class Planner {
     return wanted_.may_lack_features || (feature < earlier.size() && earlier[feature] < 0);
   }
 
-  // Two columns with one name keep their order.
+  // Adds the column of one entry of data.columns to the plan. Columns of the same name keep their order.
   void take_feature(const std::string& text) {
     const FeatureColumn feature = parse_column(text);
     const auto take = [&](std::size_t at) {
@@ -287,8 +287,8 @@ class Planner {
   const CsvColumns& wanted_;
   std::vector<std::string> names_;
   std::vector<std::string> absent_;       // features that the file lacks
-  std::vector<bool> free_;                // columns that may be features
-  std::size_t last_ = first_.size() - 1;  // that is not blank
+  std::vector<bool> free_;                // per column: still available as a feature
+  std::size_t last_ = first_.size() - 1;  // the last column that is not blank
   CsvPlan plan_;
 };
 

@@ -1,4 +1,4 @@
-// Rows of numbers, one of them the class: in one file, or in one for each client.
+// Data sets of tables with one label column: in one file, or in one file per client.
 #include "client/datasets/tables/csv_files.h"
 
 #include <algorithm>
@@ -33,7 +33,7 @@
 namespace gossamer {
 namespace {
 
-// Separated by commas; none for an empty text.
+// Splits a comma-separated list; empty for an empty text.
 std::vector<std::string> names_in(const std::string& text) {
   return text.empty() ? std::vector<std::string>{} : split(text);
 }
@@ -46,7 +46,7 @@ CsvColumns columns_of(const Options& options) {
   columns.numbers = has_numbers(options);
   columns.client = options.text("data.client_column");
   columns.features = names_in(options.text("data.columns"));
-  // Sites whose files order their columns otherwise then have the same features.
+  // Sorting by name gives sites the same features even if their files order the columns differently.
   columns.by_name = options.flag("data.own");
   columns.may_miss = missing_rule(options) != MissingRule::refuse;
   columns.categorical = names_in(options.text("data.categorical"));
@@ -56,7 +56,7 @@ CsvColumns columns_of(const Options& options) {
   return columns;
 }
 
-// Classes are numbered from 0, but many files begin with 1.
+// Warns if no example has class 0: classes are numbered from 0, but many files begin with 1.
 void warn_of_first_class(const std::string& file, const CsvTable& table) {
   const std::int32_t least = std::ranges::min(table.labels);
   if (least == 0) return;
@@ -69,14 +69,14 @@ void warn_of_first_class(const std::string& file, const CsvTable& table) {
               (least + kMostNamed < table.classes ? ",..." : "") + " has only those that occur");
 }
 
-// Setosa beside setosa is mostly a slip. `what`: classes, or the categories of a column.
+// Warns of likely typos, such as Setosa beside setosa. `what` names the list: classes, or categories.
 void warn_of_like_names(const std::string& file, const std::string& what,
                         const std::vector<std::string>& names) {
   std::map<std::string, std::string> seen;
   for (const std::string& name : names) {
     std::string plain;
     for (const unsigned char c : name) {
-      // <=50 and >50 are no slip.
+      // Comparison signs count, since <=50 and >50 are different names.
       const bool counts =
           std::isalnum(c) != 0 || c >= 0x80 || std::string_view("<>=+").find(c) != std::string::npos;
       if (counts) plain += static_cast<char>(std::tolower(c));
@@ -93,7 +93,7 @@ void warn_of_like_names(const std::string& file, const std::string& what,
                 " are not in UTF-8, and differ from the same ones that are; save it as UTF-8");
 }
 
-// "sex (Female, Male), state (Alabama, Alaska, Arizona, ...: 50)". In the order of their features.
+// Lists the categories in feature order: "sex (Female, Male), state (Alabama, Alaska, Arizona, ...: 50)".
 std::string text_of_categories(const CsvTable& table) {
   constexpr std::size_t kMostShown = 10;
   std::string text;
@@ -136,7 +136,7 @@ void describe(const std::string& file, const CsvTable& table, const CsvColumns& 
     log_warning(file + ": the first line is taken for names of columns, though some are numbers");
   std::vector<std::string> classes = table.class_names.empty() ? columns.classes : table.class_names;
   std::erase_if(classes, [](const std::string& name) { return TableText("").number(name).has_value(); });
-  warn_of_like_names(file, "classes", classes);  // -1 and 1 are no slip
+  warn_of_like_names(file, "classes", classes);  // without numbers: -1 and 1 are no typo
   warn_of_columns(file, table);
   if (table.label_found_by_name && columns.features.empty())
     log_warning(file + ": the class is taken from column " + table.label_column +
@@ -177,7 +177,7 @@ void warn_of_other_files(const std::filesystem::path& place, const CsvFiles& fil
                 ": files that do not look like tables are left out: " + names_of(files.no_tables));
 }
 
-// Empty if there are none.
+// Returns the tables of test examples; may be empty.
 std::vector<std::filesystem::path> test_files(const Options& options, const CsvFiles& files) {
   const std::string& path = options.text("data.test_path");
   if (path.empty())
@@ -202,7 +202,7 @@ CsvTable read_test_tables(const Options& options, const std::vector<std::filesys
   return read_tables(files, in_test);
 }
 
-// data.own with nothing but data.test_path: a server's data.
+// A server's data under data.own with only data.test_path: test rows, and no client's examples.
 class TestRowsOnly final : public WrappedData {
  public:
   using WrappedData::WrappedData;

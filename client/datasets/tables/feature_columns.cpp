@@ -13,7 +13,7 @@
 namespace gossamer {
 namespace {
 
-// Without the marks that separate entries of data.columns.
+// Replaces control characters and `marks`, which separate the entries of data.columns, by blanks.
 std::string without_marks(std::string_view text, std::string_view marks) {
   std::string plain(text);
   std::ranges::replace_if(
@@ -64,7 +64,7 @@ class CategoricalExamples final : public ExampleSet {
   }
 
   std::shared_ptr<const ExampleSet> codes_;
-  std::vector<std::size_t> categories_;  // how many each column has; 0: it has numbers
+  std::vector<std::size_t> categories_;  // number of categories per column; 0: numeric
   ExampleShape shape_;
 };
 
@@ -99,7 +99,7 @@ std::string plain_category(std::string_view text, std::optional<double> number) 
   if (!number || !std::isfinite(*number)) {
     const std::string plain = without_marks(text, ",|");
     const std::string_view name = trimmed(plain, " ");
-    return name.empty() ? "_" : std::string(name);  // a text of nothing but marks
+    return name.empty() ? "_" : std::string(name);  // the text had only separators
   }
   const bool whole = std::abs(*number) < kMostWhole && *number == std::floor(*number);
   return whole ? std::to_string(static_cast<std::int64_t>(*number)) : shortest(*number);

@@ -19,18 +19,18 @@ struct FeatureColumn {
 FeatureColumn parse_column(std::string_view text);
 std::string column_text(const FeatureColumn& column);
 
-// Names of columns are compared like this and written into a configuration, where commas separate them.
+// Returns the normalized column name that is compared, and written into comma-separated settings.
 std::string plain_column_name(std::string_view name);
-// The same for categories, in which letters keep their case. Those that are numbers are the same however they
-// are written: 1 and 1.0.
+// Returns the normalized name of a category, in which letters keep their case. Equal numbers, such as 1 and
+// 1.0, get the same name.
 std::string plain_category(std::string_view text, std::optional<double> number);
 
 bool have_categories(const std::vector<std::string>& columns);
-// The names of all features of such columns: NAME, or NAME=CATEGORY.
+// Returns the names of all features of these columns: NAME, or NAME=CATEGORY.
 std::vector<std::string> feature_names(const std::vector<std::string>& columns);
 
-// Examples of `codes`, which have one value per column, with the features of `columns`. A category stands
-// there as its number; a missing one is NaN, as are all its features then, and one below 0 is none of them.
+// Returns `codes`, which has one value per column, with the categories of `columns` one-hot encoded. A code
+// is the number of a category; NaN makes all the column's features NaN, and a negative code makes them 0.
 std::shared_ptr<const ExampleSet> with_categories(std::shared_ptr<const ExampleSet> codes,
                                                   std::vector<std::string> columns);
 

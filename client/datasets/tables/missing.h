@@ -20,29 +20,29 @@ void add_missing_options(OptionSchema& schema);
 // Throws ConfigError for a data set that has no missing values.
 void check_missing(const Options& options);
 
-// Whether a field of a table says that its value is missing, as pandas, R, spreadsheets, databases and the
-// UCI repository write it.
+// Returns whether a table's field marks a missing value, as pandas, R, spreadsheets, databases and the UCI
+// repository write it.
 bool is_missing(std::string_view field);
-// All such fields.
+// Returns the words that is_missing() accepts.
 std::span<const std::string_view> missing_words();
-// The same for columns of numbers, in which a dash, a point, "none" or a spreadsheet's error say so too.
-// Elsewhere these may be names.
+// Returns whether a field of a numeric column is missing. Beyond is_missing(), it accepts a dash, a point,
+// "none" and spreadsheet errors, which may be names in other columns.
 bool is_missing_number(std::string_view field);
 
 struct MissingCount {
   std::int64_t values = 0;
-  std::vector<std::uint32_t> examples;  // with at least one
+  std::vector<std::uint32_t> examples;  // indices of the examples with a missing value
 };
 MissingCount count_missing(const ExampleSet& examples);
 
-// What stands in for a missing value of each feature: data.fill, or its mean over these examples. Throws
-// ConfigError if data.fill has another number of values, and FileError if a feature has none at all;
-// `dataset` is for messages.
+// Returns the fill value of each feature: data.fill, or the feature's mean over `training`. Throws
+// ConfigError if data.fill has the wrong length, and FileError if a feature has no value at all; `dataset` is
+// for messages.
 std::vector<float> fill_of(const Options& options, std::string_view dataset, const ExampleSet& training);
-// As data.fill is written.
+// Formats fill values as the text of data.fill.
 std::string fill_text(const std::vector<float>& fill);
 
-// The examples with these in place of missing values, which shape().fill keeps.
+// Returns the examples with `fill` in place of missing values. The result's shape().fill records it.
 std::shared_ptr<const ExampleSet> filled(std::shared_ptr<const ExampleSet> examples, std::vector<float> fill);
 
 }  // namespace gossamer

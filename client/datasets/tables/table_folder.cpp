@@ -16,7 +16,7 @@
 namespace gossamer {
 namespace {
 
-// The whole lines among the first bytes, unpacked; empty if the file cannot be read.
+// Returns the complete lines among a file's first bytes, unpacked; empty if it cannot be read.
 std::string first_lines_of(const std::filesystem::path& file) {
   constexpr unsigned kBytes = 1U << 18U;
   const std::unique_ptr<gzFile_s, int (*)(gzFile)> in(gzopen(file.c_str(), "rb"), gzclose);
@@ -37,7 +37,7 @@ std::string bare_file_name(const std::filesystem::path& file) {
       .string();
 }
 
-// Documentation, scripts, settings and backups.
+// Returns whether a file is documentation, a script, settings or a backup.
 bool is_side_file(const std::filesystem::path& file) {
   constexpr std::array<std::string_view, 8> kNames{"readme",   "license", "licence", "copying",
                                                    "citation", "notes",   "index",   "changelog"};
@@ -55,7 +55,7 @@ CsvFiles find_in_folder(const std::filesystem::path& place, bool all_endings) {
     if (std::filesystem::exists(place / name, ignored)) return {{place / name}, {}};
   }
   std::set<std::filesystem::path> files;
-  // A damaged file among tables of its ending is refused by the reader, not passed over.
+  // A damaged file with the extension of other tables is kept, so that the reader reports it.
   std::set<std::string> endings{".csv", ".tsv"};
   bool has_csv = false;
   for (const auto& entry : std::filesystem::directory_iterator(place, ignored)) {
@@ -101,7 +101,7 @@ bool looks_like_table(const std::filesystem::path& file) {
     alike += row.fields.size() == width ? 1 : 0;
     for (const std::string_view field : row.fields) has_number = has_number || rows.number(field);
   }
-  // Lines of prose may have equally many words.
+  // Equal field counts do not suffice, since lines of prose may have equally many words.
   return judged > 0 && alike * 10 >= judged * 9 && (has_number || (rows.separator() != ' ' && judged > 3));
 }
 

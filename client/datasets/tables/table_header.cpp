@@ -14,9 +14,9 @@ namespace {
 
 using Fields = std::vector<std::string_view>;
 
-// As pandas names the columns of an array. Its column of row numbers comes first, and has no name.
+// Returns whether a row is 0, 1, 2, ..., as pandas names an array's columns after its unnamed index column.
 bool counts_from_zero(const Fields& fields) {
-  constexpr std::size_t kFewest = 4;  // 0,1,2 may be an example
+  constexpr std::size_t kFewest = 4;  // a row 0,1,2 may be an example
   const std::size_t first = !fields.empty() && fields[0].empty() ? 1 : 0;
   for (std::size_t i = first; i < fields.size(); ++i) {
     if (fields[i] != std::to_string(i - first)) return false;
@@ -24,7 +24,7 @@ bool counts_from_zero(const Fields& fields) {
   return fields.size() >= kFewest;
 }
 
-// In ascending order.
+// Returns the finite numbers among the fields, in ascending order.
 std::vector<double> numbers_in(const TableText& text, const Fields& fields) {
   std::vector<double> numbers;
   for (const std::string_view field : fields) {
@@ -34,8 +34,8 @@ std::vector<double> numbers_in(const TableText& text, const Fields& fields) {
   return numbers;
 }
 
-// Whether the first line has names: words above numbers, or above other words than those of the rows. A word
-// for a missing value is no name.
+// Returns whether the first line is a header: words above numbers, or above other words than those of the
+// rows. A word for a missing value does not count as a name.
 bool is_header(const TableText& text, const Fields& first, const Fields& second) {
   const auto is_word = [&](std::string_view field) {
     return !text.number(field) && !is_missing_number(field);
@@ -43,7 +43,7 @@ bool is_header(const TableText& text, const Fields& first, const Fields& second)
   if (std::ranges::all_of(first, [&](std::string_view field) { return field.empty() || is_word(field); }))
     return !is_example(text, first);
   if (counts_from_zero(first)) return true;
-  // Numbers may be names too, if they are different ones and none is below 0.
+  // Numbers may be column names too, if they are distinct and not negative.
   const std::vector<double> numbers = numbers_in(text, first);
   const bool may_be_names =
       numbers.empty() || (numbers.front() >= 0 && std::ranges::adjacent_find(numbers) == numbers.end());

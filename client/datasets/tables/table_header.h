@@ -6,14 +6,14 @@
 
 namespace gossamer {
 
-// Whether a header has numbers among its names that do not count on, as years or pixels do.
+// Returns whether a header has one numeric name, or several that are not consecutive as years or pixels are.
 bool has_odd_numbers(const TableText& text, const std::vector<std::string_view>& names);
 
-// Whether a row is the header again, as in files that were joined. One of numbers alone may be an example.
+// Returns whether a row repeats the header, as in concatenated files. An all-numeric row never counts.
 bool repeats_header(const TableText& text, const std::vector<std::string>& header,
                     const std::vector<std::string_view>& row);
 
-// Columns without anything in any row, as separators at the ends of lines make them.
+// Returns per column whether it is empty in all rows, as trailing separators make it.
 std::vector<bool> blank_columns(TableText rows);
 
 }  // namespace gossamer

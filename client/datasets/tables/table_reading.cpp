@@ -26,7 +26,7 @@ namespace {
 
 constexpr std::uint64_t kMostCsvBytes = std::uint64_t{1} << 32U;
 
-// The field with the blanks that TableText has cut off. One with doubled quotes lies outside of the text.
+// Returns the field with the blanks that TableText has trimmed. One with doubled quotes lies outside `text`.
 std::string_view with_outer_blanks(std::string_view field, std::string_view text, char separator) {
   const std::less<> is_before;
   if (is_before(field.data(), text.data()) || !is_before(field.data(), text.data() + text.size()))
@@ -107,7 +107,7 @@ void append(std::vector<T>& all, const std::vector<T>& more) {
   all.insert(all.end(), more.begin(), more.end());
 }
 
-// A further file may have classes of other names: then both tables are numbered anew.
+// Merges a further file's classes into `all`, and renumbers both tables if their names differ.
 void join_classes(CsvTable& all, CsvTable& table, const std::filesystem::path& file) {
   if (all.class_names.empty() != table.class_names.empty())
     refuse_file(file.string(), 0,
@@ -125,10 +125,10 @@ void join_classes(CsvTable& all, CsvTable& table, const std::filesystem::path& f
   }
 }
 
-// A further file may have more categories, by which those of the files before it are numbered anew.
+// Merges a further file's categories into `all`, and renumbers the categories of the earlier files.
 void join_categories(CsvTable& all, const CsvTable& table) {
   if (!have_categories(table.names)) return;
-  if (all.names.empty()) {  // no header, and no value of a category so far
+  if (all.names.empty()) {  // no header, and no categorical value so far
     for (const std::string& text : table.names) all.names.push_back(parse_column(text).name);
   }
   for (std::size_t f = 0; f < all.names.size(); ++f) {
@@ -156,8 +156,8 @@ std::vector<bool> features_without_values(const CsvTable& table) {
   return empty;
 }
 
-// Without a header, the empty columns of a first file were taken for none. Returns their number if a further
-// file has values there.
+// Returns how many empty columns of a first, headerless file were ignored, if a further file has values
+// there.
 std::size_t empty_features(const CsvTable& first, const CsvTable& further) {
   std::size_t empty = 0;
   bool has_values = false;

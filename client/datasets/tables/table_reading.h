@@ -9,18 +9,18 @@
 
 namespace gossamer {
 
-// The tables of these files as one, with the classes and categories of all. Each of several files is one
-// client, named after it, unless it has a column of clients. Logs what is doubtful or left out. Throws
-// FileError, and ConfigError for a column that a file lacks.
+// Reads these files as one table, with the classes and categories of all. Each of several files is one
+// client, named after it, unless it has a client column. Logs doubtful and skipped content. Throws FileError,
+// and ConfigError for a column that a file lacks.
 CsvTable read_tables(const std::vector<std::filesystem::path>& files, const CsvColumns& columns);
 
-// The name of the site whose file or folder this is: without its ending, unless that is a number.
+// Returns the site's name for a file or folder: its name without the extension, unless that is a number.
 std::string site_name(const std::filesystem::path& place);
 
-// The settings that find the columns of `first`, which was read with `columns`, in a further file.
+// Returns the settings that find the columns of `first`, which was read with `columns`, in a further file.
 CsvColumns columns_as_in(const CsvTable& first, CsvColumns columns);
 
-// One feature per category.
+// Converts a table into examples, with categories one-hot encoded.
 LabelledExamples examples_of_table(CsvTable table, std::int64_t classes);
 
 }  // namespace gossamer

@@ -11,7 +11,7 @@ namespace {
 
 bool is_blank(char c) { return c == ' ' || c == '\t' || c == '\r'; }
 
-// Outside of quotes.
+// Returns whether the line has the character outside of quotes.
 bool has(std::string_view line, char wanted) {
   bool quoted = false;
   for (const char c : line) {
@@ -21,7 +21,7 @@ bool has(std::string_view line, char wanted) {
   return false;
 }
 
-// As spreadsheets note it above a table; '\0' if this line does not.
+// Returns the separator that a spreadsheet's line "sep=;" declares; '\0' for any other line.
 char noted_separator(std::string_view line) {
   constexpr std::string_view kNote = "sep=";
   const bool is_note =
@@ -38,11 +38,11 @@ std::size_t words_in(std::string_view line) {
   return words;
 }
 
-// The first line may be a title, which has none. Commas in numbers below a line of as many words, or of one
-// less as R writes names, are those of decimals.
+// Infers the separator; the first line may be a title without one. Commas in numbers are decimal marks if the
+// line above has as many words, or one less, as R writes headers.
 char separator_of(std::string_view text) {
   constexpr int kLines = 10;
-  std::size_t words = 0;  // of the first line
+  std::size_t words = 0;  // words in the first line
   for (int lines = 0; !text.empty() && lines < kLines;) {
     const std::size_t end = std::min(text.find('\n'), text.size());
     const std::string_view line = trimmed(text.substr(0, end));
@@ -109,7 +109,7 @@ std::int64_t TableText::skip_title() {
     for (int lines = 0; is_title && more && filled(row.fields) == 1 && lines < kMostLines; ++lines)
       more = ahead.next(row);
     if (!more || here >= filled(row.fields)) break;
-    // Names of several columns stand above other names, and those above numbers.
+    // Skips a line of group names only if column names follow it, and then numbers.
     if (!is_title && (has_number(row.fields) || !ahead.next(row) || !has_number(row.fields))) break;
     next(row);
   }
@@ -171,7 +171,7 @@ std::optional<double> TableText::number(std::string_view field) const {
   double value = 0;
   const auto [end, status] = std::from_chars(field.data(), field.data() + field.size(), value);
   if (field.empty() || end != field.data() + field.size()) return std::nullopt;
-  // Too small for a double is zero; too large is no number that can be trained on.
+  // An underflow counts as zero; an overflow is not a usable number.
   if (status == std::errc::result_out_of_range) {
     const bool tiny =
         field.find("e-") != std::string_view::npos || field.find("E-") != std::string_view::npos;

@@ -9,12 +9,12 @@
 
 namespace gossamer {
 
-// The examples of another set of numbers, changed in place as they are gathered.
+// A view of a set of numeric examples that applies a function to each gathered batch.
 class MappedExamples final : public ExampleSet {
  public:
-  // Called from many threads.
+  // Changes `count` gathered examples in place. Must be thread-safe.
   using Map = std::function<void(std::size_t count, float* features, std::int64_t* labels)>;
-  // `shape`: if it differs from that of `examples`.
+  // Pass `shape` only if it differs from that of `examples`.
   MappedExamples(std::shared_ptr<const ExampleSet> examples, Map map, std::optional<ExampleShape> shape = {})
       : examples_(std::move(examples)), map_(std::move(map)), shape_(std::move(shape)) {}
 

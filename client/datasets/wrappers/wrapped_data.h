@@ -10,7 +10,7 @@
 
 namespace gossamer {
 
-// Forwards every call to another data set: the base of those that change a part of it.
+// Base class of data set decorators: forwards every call to the wrapped data set.
 class WrappedData : public FederatedData {
  public:
   explicit WrappedData(std::unique_ptr<FederatedData> data) : data_(std::move(data)) {}

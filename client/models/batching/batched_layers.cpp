@@ -20,8 +20,8 @@ struct FixedWeights {
 };
 
 // linear() of a contiguous x, without gradients for the weights. `tap`, [rows, out], is not read, and gets
-// the gradient of the result. One node, since the nodes and views of a small layer cost as much as its
-// products.
+// the gradient of the result. It is one autograd node, since a small layer's nodes and views cost as much as
+// its products.
 struct TappedLinear : torch::autograd::Function<TappedLinear> {
   static at::Tensor forward(torch::autograd::AutogradContext* ctx, const at::Tensor& x,
                             const at::Tensor& /*tap*/, const FixedWeights& weights) {
@@ -59,7 +59,7 @@ struct Sliding {
   }
 };
 
-// Any convolution. `weights` has the same weight once per example, and gets their gradients.
+// A convolution with per-example weight gradients: `weights` repeats the one weight for each example.
 struct ExpandedConvolution : torch::autograd::Function<ExpandedConvolution> {
   static at::Tensor forward(torch::autograd::AutogradContext* ctx, const at::Tensor& x,
                             const at::Tensor& weights, const Sliding& sliding) {
@@ -91,8 +91,8 @@ struct ExpandedConvolution : torch::autograd::Function<ExpandedConvolution> {
   }
 };
 
-// Returns a tensor with one value per channel, or one for all, so that it broadcasts along the axis behind
-// the first that the module sees of the batched `x`.
+// Reshapes a tensor with one value per channel, or one for all, to broadcast along the channels of the
+// batched `x`: the second axis that the module sees.
 at::Tensor along_channels(const BatchedCall& call, const at::Tensor& per_channel, const at::Tensor& x) {
   call.require(x.dim() >= 3 && call.values.rank_of(per_channel) <= 1);
   Extents sizes(static_cast<std::size_t>(x.dim()), 1);
@@ -129,7 +129,7 @@ bool is_dense_floats(const at::Tensor& tensor, at::IntArrayRef sizes) {
          tensor.numel() > 0;
 }
 
-// linear() of x [examples, ..., in].
+// Computes linear() of x [examples, ..., in], and traces the layer.
 at::Tensor traced_linear(const BatchedCall& call, const at::Tensor& x, const at::Tensor& weight,
                          const at::Tensor& bias) {
   call.require(is_shared_weight(call, weight) && x.dim() >= 2 && is_dense_floats(x, x.sizes()));
@@ -153,7 +153,7 @@ at::Tensor traced_linear(const BatchedCall& call, const at::Tensor& x, const at:
   return !bias.defined() || fixed.bias ? y : y + call.values.aligned(bias, y.dim() - 1);
 }
 
-// Pads x if the padding is "same" and cannot be equal on both sides.
+// Returns the call's stride, padding and dilation. Pads x if the padding is "same" and not symmetric.
 Sliding sliding_of(const BatchedCall& call, const at::Tensor& weight, at::Tensor& x) {
   const auto axes = static_cast<std::size_t>(weight.dim() - 2);
   const auto per_axis = [&](std::string_view name) {
@@ -182,7 +182,7 @@ Sliding sliding_of(const BatchedCall& call, const at::Tensor& weight, at::Tensor
   return sliding;
 }
 
-// The convolutions that a LayerTrace can describe.
+// Returns whether this is a plain square 2-D convolution, the only kind that a LayerTrace can describe.
 bool is_square(const Sliding& sliding, const at::Tensor& weight) {
   return weight.dim() == 4 && weight.size(2) == weight.size(3) && !sliding.transposed &&
          sliding.groups == 1 && sliding.stride[0] == sliding.stride[1] &&
@@ -202,7 +202,7 @@ void give_affine(const BatchedCall& call, const at::Tensor& scale, const at::Ten
   call.give(shift.defined() ? y + shift : y);
 }
 
-// The gates' sums are the output of two dense layers: on x, and on the hidden states before each step.
+// Runs and traces one LSTM direction as two dense layers: on x, and on the hidden states before each step.
 LstmStates traced_direction(const BatchedCall& call, const at::Tensor& x, const LstmWeights& weights,
                             const LstmStates& start) {
   call.require(is_shared_weight(call, weights.of_hidden));
@@ -225,7 +225,7 @@ void linear_rule(const BatchedCall& call) {
   const at::Tensor x = call.values.batched(call.tensor("input")), weight = call.tensor("weight");
   const at::Tensor bias = call.tensor("bias");
   if (is_shared_weight(call, weight)) return call.give(traced_linear(call, x, weight, bias));
-  // A weight that is computed, such as a part of a parameter.
+  // The weight is computed, such as a slice of a parameter, so it cannot be traced as a layer.
   call.require(x.dim() >= 2 && call.values.rank_of(weight) == 2 &&
                (!bias.defined() || call.values.rank_of(bias) <= 1));
   Extents sizes = x.sizes().vec();
@@ -261,7 +261,7 @@ void convolution_rule(const BatchedCall& call) {
 
 void embedding_rule(const BatchedCall& call) {
   const at::Tensor weight = call.tensor("weight"), tokens = call.values.batched(call.tensor("indices"));
-  // The frequencies would be those of the batch.
+  // scale_grad_by_freq would count tokens over the whole batch.
   call.require(is_shared_weight(call, weight) && !call.argument("scale_grad_by_freq").toBool());
   const at::Tensor y = at::embedding(weight.detach(), tokens);
   if (!call.values.is_parameter(weight)) return call.give(y);

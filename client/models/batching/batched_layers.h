@@ -4,13 +4,13 @@
 
 namespace gossamer {
 
-// The batching rules of operators that have weights. Trained weights of the first four become layers of
-// BatchedValues, or are expanded.
+// Batching rules of operators that have weights. The first four record trained weights as layers in
+// BatchedValues, or expand them per example.
 void linear_rule(const BatchedCall& call);
 void convolution_rule(const BatchedCall& call);
 void embedding_rule(const BatchedCall& call);
 void lstm_rule(const BatchedCall& call);
-// Norms over the last axes, and within the channels of one image.
+// Batching rules of norms over the last axes, and of norms within the channels of one image.
 void trailing_norm_rule(const BatchedCall& call);
 void channel_norm_rule(const BatchedCall& call);
 void prelu_rule(const BatchedCall& call);

@@ -32,8 +32,8 @@ c10::IValue with_tensors(const c10::IValue& value,
   return dictionary;
 }
 
-// The nodes that TorchScript's interpreter runs without an operator, if they only pack and unpack. Returns
-// whether the node is one of them.
+// Runs a node that only packs or unpacks containers, for which TorchScript has no operator. Returns false for
+// any other node.
 bool run_packing(const torch::jit::Node* node, torch::jit::Stack& stack) {
   namespace prim = c10::prim;
   const c10::Symbol kind = node->kind();
@@ -69,7 +69,7 @@ bool is_no_grad(const torch::jit::Value* value) {
   return type && type->name() && type->name()->name() == "no_grad";
 }
 
-// The nodes of `with torch.no_grad()`, whose object holds the mode before. Returns whether the node is one.
+// Runs a node of `with torch.no_grad()`, whose object holds the previous mode. Returns false for others.
 bool run_no_grad(const torch::jit::Node* node, torch::jit::Stack& stack) {
   namespace prim = c10::prim;
   const c10::Symbol kind = node->kind();
@@ -117,7 +117,7 @@ std::unique_ptr<torch::jit::Function> BatchedPass::tracing(std::int64_t examples
   if (has_hooks_) throw NotBatchable("the module has a hook of its own");
   return std::make_unique<torch::jit::BuiltinOpFunction>(
       "forward", schema_, [this, examples, &traces](torch::jit::Stack& stack) {
-        const at::AutoGradMode restored(true);  // also if the pass ends inside no_grad()
+        const at::AutoGradMode restored(true);  // restores the mode even if the pass ends inside no_grad()
         BatchedValues values(examples, parameters_, traces);
         try {
           run(stack, values);
@@ -183,8 +183,8 @@ void BatchedPass::run_node(torch::jit::Node* node, torch::jit::Stack& stack, Bat
   }
 }
 
-// The inputs are the most turns, the condition and the carried values. The block takes the turn and these
-// values, and returns the condition and the values.
+// Runs a prim::Loop. Its inputs are the maximum iterations, the condition and the carried values. Its block
+// takes the iteration and these values, and returns the condition and the values.
 void BatchedPass::run_loop(torch::jit::Node* node, torch::jit::Stack& stack, BatchedValues& values) {
   const std::int64_t turns = stack[0].toInt();
   stack.erase(stack.begin());
@@ -213,7 +213,7 @@ void BatchedPass::run_operator(torch::jit::Node* node, torch::jit::Stack& stack,
     const auto& alias = schema.arguments()[i].alias_info();
     if (!alias || !alias->isWrite()) continue;
     values.check_writable(stack[i]);
-    call.require(i == 0 || !varies);  // out=
+    call.require(i == 0 || !varies);  // a call with batched values may not use out=
   }
   if (varies && !ignores_contents(name, stack)) {
     if (rule == nullptr) throw NotBatchable(missing_rule(std::string(name)));

@@ -18,7 +18,7 @@ namespace gossamer {
 // anew. So neither an example nor their number has any effect on another example. Not thread-safe.
 class BatchedPass {
  public:
-  // `forward` is a graph in place of the module's own; `parameters`, the trained ones, have to outlive it.
+  // `forward` replaces the module's own graph. `parameters` are the trained ones, and must outlive the pass.
   BatchedPass(const torch::jit::Module& module, torch::jit::Function& forward,
               const NamedTensors& parameters);
 
@@ -34,7 +34,7 @@ class BatchedPass {
   };
 
   void run(torch::jit::Stack& stack, BatchedValues& values);
-  // Turns the inputs of a block or node into its outputs.
+  // Each replaces the inputs of a block or node on `stack` by its outputs.
   void run_block(torch::jit::Block* block, torch::jit::Stack& stack, BatchedValues& values);
   void run_node(torch::jit::Node* node, torch::jit::Stack& stack, BatchedValues& values);
   void run_loop(torch::jit::Node* node, torch::jit::Stack& stack, BatchedValues& values);
@@ -47,7 +47,7 @@ class BatchedPass {
   const NamedTensors& parameters_;
   bool has_hooks_;
   std::unordered_map<const torch::jit::Node*, Operator> operators_;
-  std::vector<c10::IValue> variables_;  // by Value::unique(), during a pass
+  std::vector<c10::IValue> variables_;  // the graph's values during a pass, by Value::unique()
 };
 
 }  // namespace gossamer

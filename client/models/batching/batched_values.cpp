@@ -19,7 +19,7 @@ std::vector<c10::IValue> elements_of(const c10::IValue& value) {
   return elements;
 }
 
-// Null for a value that cannot be changed in place.
+// Returns the address of a value's mutable memory; null if it cannot be changed in place.
 const void* memory_of(const c10::IValue& value) {
   if (value.isTensor() && value.toTensor().has_storage())
     return value.toTensor().storage().unsafeGetStorageImpl();
@@ -84,7 +84,7 @@ at::Tensor BatchedValues::aligned(const at::Tensor& tensor, std::int64_t rank) {
   return mark(result);
 }
 
-// The norms of two layers' gradients do not give the norm of their sum.
+// Allows one use per parameter: the norms of two layers' gradients do not give the norm of their sum.
 void BatchedValues::use(const at::Tensor& parameter) {
   Parameter& entry = parameters_.at(parameter.unsafeGetTensorImpl());
   if (parameter.numel() == 0) throw NotBatchable(*entry.name + " is empty");

@@ -13,7 +13,7 @@
 
 namespace gossamer {
 
-// A module needs one pass per example. what() is a clause that gives the reason.
+// Thrown if a module cannot be batched, and so needs one pass per example. what() gives the reason.
 struct NotBatchable : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
@@ -23,14 +23,14 @@ struct NotBatchable : std::runtime_error {
 // trained parameter, or a constant. Methods throw NotBatchable.
 class BatchedValues {
  public:
-  // The arguments have to outlive it.
+  // The arguments must outlive this object.
   BatchedValues(std::int64_t examples, const NamedTensors& parameters, std::vector<LayerTrace>& traces);
 
   std::int64_t examples() const noexcept { return examples_; }
   bool is_parameter(const at::Tensor& tensor) const;
   // Returns whether the value is, or contains, a tensor that is not a constant.
   bool varies(const c10::IValue& value) const;
-  // The shape that the module sees.
+  // Returns the shape that the module sees: without the axis of examples.
   at::IntArrayRef shape_of(const at::Tensor& tensor) const;
   std::int64_t rank_of(const at::Tensor& tensor) const { return std::ssize(shape_of(tensor)); }
 
@@ -39,15 +39,15 @@ class BatchedValues {
   // Returns the tensor if it is batched, or else a view of it per example. Autograd then finds each example's
   // gradient of a parameter.
   at::Tensor batched(const at::Tensor& tensor);
-  // The same, with axes of size 1 behind the first, so that it broadcasts as a tensor of `rank` does.
+  // Returns batched(tensor) with axes of size 1 after the first, so that it broadcasts as a tensor of `rank`.
   at::Tensor aligned(const at::Tensor& tensor, std::int64_t rank);
 
-  // Notes a layer as the only use of its weight and bias. Ignores a trace without an output.
+  // Records a layer as the only use of its weight and bias. Ignores a trace without an output.
   void add_layer(LayerTrace trace);
   // Adds traces for unused parameters.
   void finish();
 
-  // All examples share this value, so that nothing may write to it.
+  // Marks a value that all examples share as read-only; check_writable() then refuses it.
   void protect(const c10::IValue& value);
   void check_writable(const c10::IValue& value) const;
 
@@ -65,7 +65,7 @@ class BatchedValues {
   const NamedTensors& named_;
   std::vector<LayerTrace>& traces_;
   std::unordered_map<const at::TensorImpl*, Parameter> parameters_;
-  // Both hold their values, since an address must not get a second meaning.
+  // Both maps keep their values alive, so that no address in them is reused.
   std::unordered_map<const at::TensorImpl*, at::Tensor> batched_;
   std::unordered_map<const void*, c10::IValue> protected_;
   std::vector<std::pair<at::Tensor, std::int64_t>> input_versions_;

@@ -10,7 +10,7 @@
 namespace gossamer {
 namespace {
 
-// Zeros of the shape and type that the module sees, in place of the arguments from `first` on.
+// Replaces the tensor arguments from `first` on by zeros of the shape and type that the module sees.
 void hide_values(const BatchedCall& call, std::size_t first) {
   for (std::size_t i = first; i < call.stack.size(); ++i) {
     if (!call.stack[i].isTensor()) continue;
@@ -32,7 +32,7 @@ void conversion_rule(const BatchedCall& call) {
   call.run();
 }
 
-// Constants stay as they are: they broadcast from the last axis, and never reach the first.
+// Aligns the operands to their largest rank, and returns it. Constants stay: they never reach the first axis.
 std::int64_t align_operands(const BatchedCall& call) {
   std::int64_t rank = 0;
   for (const c10::IValue& operand : call.stack) {
@@ -47,7 +47,7 @@ std::int64_t align_operands(const BatchedCall& call) {
 
 void elementwise_rule(const BatchedCall& call) {
   const c10::IValue first = call.stack[0];
-  // A tensor without axes has less say in the type of the result than its batched form would have.
+  // Type promotion treats a scalar tensor differently from its batched form, so the types must be equal.
   for (const c10::IValue& scalar : call.stack) {
     if (!scalar.isTensor() || !call.values.varies(scalar) || call.values.rank_of(scalar.toTensor()) > 0)
       continue;
@@ -62,7 +62,7 @@ void elementwise_rule(const BatchedCall& call) {
                call.stack[0].toTensor().dim() == rank + 1);
 }
 
-// The operator works on the last two axes, and broadcasts along the others.
+// Requires matrix arguments, for an operator that works on the last two axes and broadcasts along the others.
 void require_matrices(const BatchedCall& call, std::size_t first, std::size_t end) {
   for (std::size_t i = first; i < std::min(end, call.stack.size()); ++i)
     call.require(!call.stack[i].isTensor() || call.values.rank_of(call.stack[i].toTensor()) >= 2);
@@ -82,7 +82,7 @@ void added_product_rule(const BatchedCall& call) {
   const at::Scalar beta = call.argument("beta").toScalar();
   const at::Tensor product =
       at::matmul(call.stack[1].toTensor(), call.stack[2].toTensor()) * call.argument("alpha").toScalar();
-  // With beta = 0 the first operand may hold anything.
+  // With beta = 0 the first operand is ignored, even if it is NaN.
   call.give(beta.toDouble() == 0 ? product : product.add(call.stack[0].toTensor(), beta));
 }
 
@@ -93,8 +93,8 @@ void attention_rule(const BatchedCall& call) {
   call.run();
 }
 
-// Moves each axis that the arguments name by one, and requires that they name some. The operands are the
-// first argument, or its elements. `new_axes`: how many axes the result has that the arguments may name too.
+// Shifts each axis argument by one, past the examples' axis; the call must name axes. The operands are the
+// first argument, or its elements. `new_axes` counts the result's extra axes that arguments may name too.
 void shift_axes(const BatchedCall& call, std::int64_t new_axes) {
   std::vector<at::Tensor> operands =
       call.stack[0].isTensor() ? std::vector{call.stack[0].toTensor()} : call.stack[0].toTensorVector();
@@ -115,7 +115,7 @@ void shift_axes(const BatchedCall& call, std::int64_t new_axes) {
       *argument = shifted(argument->toInt());
       continue;
     }
-    call.require(argument->isIntList() && !argument->toListRef().empty());  // or else it means all axes
+    call.require(argument->isIntList() && !argument->toListRef().empty());  // an empty list means all axes
     std::vector<std::int64_t> axes = argument->toIntVector();
     std::ranges::transform(axes, axes.begin(), shifted);
     *argument = axes;
@@ -153,7 +153,7 @@ void matrix_transpose_rule(const BatchedCall& call) {
   call.give(matrix.transpose(1, 2));
 }
 
-// The second argument is the new shape, or a tensor that has it.
+// The rule of operators whose second argument is the new shape, or a tensor that has it.
 template <bool kExpands>
 void new_shape_rule(const BatchedCall& call) {
   hide_values(call, 1);
@@ -172,14 +172,14 @@ void repeat_rule(const BatchedCall& call) {
   call.give(call.values.aligned(call.stack[0].toTensor(), std::ssize(times)).repeat(preceded_by(1, times)));
 }
 
-// With at least kRank axes, the operator treats each index of the first by itself.
+// The rule of operators that, given at least kRank axes, treat each index of the first one independently.
 template <std::int64_t kRank>
 void first_axis_rule(const BatchedCall& call) {
   call.require(call.values.rank_of(call.stack[0].toTensor()) >= kRank);
   call.run_merged();
 }
 
-// With fixed statistics it treats each example by itself.
+// The rule of batch norm, which treats each example independently only with frozen statistics.
 void frozen_norm_rule(const BatchedCall& call) {
   call.require(!call.argument("training").toBool());
   first_axis_rule<2>(call);
@@ -192,7 +192,7 @@ void padding_rule(const BatchedCall& call) {
 
 struct RuleOfNames {
   BatchingRule rule;
-  std::string_view names;  // each between blanks; without "aten::"
+  std::string_view names;  // operator names without "aten::", each between blanks
 };
 constexpr RuleOfNames kBatchingRules[] = {
     {shape_query_rule, " size dim numel len prim::shape new_zeros new_ones new_full "},

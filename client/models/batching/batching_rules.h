@@ -16,18 +16,18 @@ struct BatchedCall {
   torch::jit::Operation& operation;
   torch::jit::Stack& stack;  // the arguments, then the results
 
-  // Null if the operator has no such argument.
+  // Returns the named argument; null if the operator has none of this name.
   c10::IValue* find(std::string_view name) const;
   c10::IValue& argument(std::string_view name) const;
-  // Undefined for None, and if there is no such argument.
+  // Returns the named tensor argument; undefined if it is None or does not exist.
   at::Tensor tensor(std::string_view name) const;
-  // Refuses this use of the operator unless the condition holds.
+  // Throws NotBatchable unless the condition holds.
   void require(bool condition) const;
   // Requires that the arguments from this position on are constants.
   void require_constants(std::size_t first) const;
   // Runs the operator on the stack; all results are batched.
   void run() const;
-  // The same with the examples merged into the first axis of the first argument.
+  // Runs the operator with the axis of examples merged into the first axis of its first argument.
   void run_merged() const;
   void give(const at::Tensor& result) const;
 };
@@ -37,7 +37,7 @@ struct BatchedCall {
 // them.
 using BatchingRule = void (*)(const BatchedCall& call);
 
-// By the qualified name. Null for any operator that is not listed.
+// Returns the rule for an operator's qualified name; null if it has none.
 BatchingRule batching_rule(std::string_view name);
 
 // Returns whether an operator only moves values in and out of containers, or reads the type of a tensor. It

@@ -19,7 +19,7 @@ bool names_format(const ZipMember& record) {
   return std::string_view(record.name).substr(record.name.rfind('/') + 1) == kFormatRecord;
 }
 
-// Before PyTorch 2.8.
+// Returns whether a record is the graph of an archive from before PyTorch 2.8.
 bool is_old_graph(const ZipMember& record) { return record.name == "serialized_exported_program.json"; }
 
 }  // namespace
@@ -58,7 +58,7 @@ void Archive::list_records() {
   }
 }
 
-// Empty if it is missing.
+// Returns a record's content; empty if it is missing.
 std::string Archive::text_record(const std::string& name) const {
   constexpr std::uint64_t kLongest = std::uint64_t{128} << 20U;
   const auto record = records_.find(name);

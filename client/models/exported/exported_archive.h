@@ -12,17 +12,17 @@
 
 namespace gossamer::exported {
 
-// By its content, or by its ending .pt2 if it is no whole archive.
+// Returns whether this is a torch.export file: by its content, or by the extension .pt2 if it is damaged.
 bool is_exported_file(const std::string& path);
 
 // A file of torch.export.save(). Its pickles, such as the example inputs, are never read. Throws FileError.
 class Archive {
  public:
-  // `bytes` must outlive it. Checks that each tensor lies inside its record, and that all fit into memory.
+  // `bytes` must outlive the archive. Checks that each tensor lies inside its record, and all fit in memory.
   Archive(std::string path, std::istream& bytes);
 
   const Program& program() const noexcept { return program_; }
-  // The graph that gossamer.torch.save() adds. Only its constants are its own.
+  // Returns the evaluation graph that gossamer.torch.save() adds. It shares all tensors but its constants.
   const std::optional<Program>& evaluation() const noexcept { return evaluation_; }
   std::vector<std::uint8_t> record_of(const Tensor& tensor) const;
 

@@ -15,8 +15,8 @@ namespace {
 
 namespace jit = torch::jit;
 
-// Operators that TorchScript knows by another name, mostly those of sizes. An empty name drops a note of the
-// exporter.
+// Operators that TorchScript knows by another name, mostly those of sizes. An empty name marks an annotation
+// of the exporter, which is dropped.
 constexpr std::pair<std::string_view, std::string_view> kOtherNames[] = {
     {"aten::sym_size", "aten::size"},
     {"aten::sym_numel", "aten::numel"},
@@ -38,8 +38,7 @@ constexpr std::pair<std::string_view, std::string_view> kOtherNames[] = {
     {"aten::sym_constrain_range", ""},
     {"aten::sym_constrain_range_for_size", ""}};
 
-// "aten::add" for "torch.ops.aten.add.Tensor". The arguments choose the overload, whose name may have
-// changed.
+// Maps "torch.ops.aten.add.Tensor" to "aten::add". The arguments choose the overload, as its name may change.
 std::string operator_name(std::string target) {
   for (const std::string_view prefix : {"torch.ops.aten.", "_operator."}) {
     if (target.starts_with(prefix))
@@ -92,7 +91,7 @@ class Emitter {
     graph_.insert(c10::prim::RaiseException, {c10::IValue(message), c10::IValue("builtins.ValueError")});
   }
 
-  // The example's sizes are constants of the graph, which might silently compute nonsense with others.
+  // Adds an input with a check of its shape: the graph has the example's sizes as constants.
   void add_input(const Input& input) {
     jit::Value* x = graph_.addInput(input.name)->setType(c10::TensorType::get());
     const auto type = static_cast<at::ScalarType>(input.element_type);
@@ -147,7 +146,7 @@ class Emitter {
   }
 
   void bind(const Argument& result, jit::Value* value) {
-    // item() gives any number, and a power of integers a float.
+    // Casts to the declared type: item() gives any number, and a power of integers a float.
     if (!result.is_list && *value->type() != *script_type(result.type)) {
       if (result.type == Argument::Type::integer) value = graph_.insert(c10::aten::Int, {value});
       if (result.type == Argument::Type::real) value = graph_.insert(c10::aten::Float, {value});
@@ -162,7 +161,7 @@ class Emitter {
     }
   }
 
-  // Returns the operator's node.
+  // Inserts the call into the graph, and returns its node.
   jit::Node* insert_operator(const std::string& name, const Call& call) {
     std::vector<jit::NamedValue> positional, keywords;
     for (const Argument& argument : call.arguments) {
@@ -196,7 +195,7 @@ class Emitter {
       bind(call.results[i], node->output(i));
   }
 
-  // A copy into the buffer would overwrite a value that the backward pass needs.
+  // Turns a copy_() into a buffer into an assignment, or it would overwrite a value that backward needs.
   void assign(jit::Node* copy) {
     jit::Node* const buffer = copy->input(0)->node();
     if (buffer->kind() != c10::prim::GetAttr) return;

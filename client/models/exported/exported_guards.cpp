@@ -24,7 +24,7 @@ struct Infix {
 };
 
 constexpr int kComparison = 3, kPower = 6;
-// A sign comes before those that it begins with.
+// Python's infix operators. Each comes before those that are its prefixes, so "<=" before "<".
 constexpr Infix kInfixes[] = {{"or", 1, applied<std::logical_or<>>},
                               {"and", 2, applied<std::logical_and<>>},
                               {"==", kComparison, applied<std::equal_to<>>},
@@ -41,7 +41,7 @@ constexpr Infix kInfixes[] = {{"or", 1, applied<std::logical_or<>>},
                               {"/", 5, applied<std::divides<>>},
                               {"%", 5, [](double a, double b) { return a - b * std::floor(a / b); }}};
 
-// Each is folded over its arguments, beginning with the first one twice.
+// The functions in guards. Each is folded over its arguments, beginning with the first one twice.
 constexpr std::pair<std::string_view, Operation> kGuardFunctions[] = {
     {"(", [](double a, double) { return a; }},
     {"float(", [](double a, double) { return a; }},
@@ -93,7 +93,7 @@ class GuardReader {
     return value;
   }
 
-  // The graph's name of L['args'][0] is args_0.
+  // Parses a reference to an input's size. The graph's name of L['args'][0] is args_0.
   double size() {
     std::vector<std::string> keys;
     while (take("[")) {

@@ -12,14 +12,14 @@
 namespace gossamer::exported {
 
 struct InputSizes {
-  std::int64_t batch = 0;                                      // axis 0 of every input
-  std::map<std::string, std::vector<std::int64_t>> by_name{};  // for the other axes
+  std::int64_t batch = 0;                                      // size of axis 0 of every input
+  std::map<std::string, std::vector<std::int64_t>> by_name{};  // each input's shape, for the other axes
 };
 
-// Knows only arithmetic, comparisons and logic. Not set for any other text.
+// Evaluates a guard. Supports only arithmetic, comparisons and logic; not set for any other expression.
 std::optional<bool> guard_holds(std::string_view guard, const InputSizes& sizes);
 
-// Returns whether it only says that two inputs have the same batch size.
+// Returns whether the guard only says that two inputs have the same batch size.
 bool is_trivial_guard(std::string_view guard);
 
 }  // namespace gossamer::exported

@@ -26,7 +26,7 @@ namespace jit = torch::jit;
 
 constexpr const char* kExportedClass = "__torch__.gossamer.Exported";
 
-// libtorch writes the names into the code of a saved module as they are.
+// Returns whether a name is safe in a saved module's code, into which libtorch writes it unescaped.
 bool fits_into_code(const std::string& name) {
   const auto is_plain = [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; };
   if (name.empty() || name.starts_with("__") || !std::ranges::all_of(name, is_plain)) return false;
@@ -34,7 +34,7 @@ bool fits_into_code(const std::string& name) {
   return !is_word || jit::Lexer(std::make_shared<jit::Source>(name)).cur().kind == jit::TK_IDENT;
 }
 
-// The names of the submodules that lead to a tensor, and its own.
+// Splits a tensor's name into the submodules that lead to it, and its own name.
 std::vector<std::string> path_of(const Tensor& tensor) {
   constexpr std::size_t kLongest = 1000, kDeepest = 32;
   std::vector<std::string> names(1);
@@ -52,7 +52,7 @@ std::vector<std::string> path_of(const Tensor& tensor) {
   return names;
 }
 
-// libtorch's interpreter recurses along results that have one use, and would overflow the stack.
+// Refuses long chains of single-use results, along which libtorch's interpreter would overflow the stack.
 void limit_chains(jit::Graph& graph) {
   constexpr std::size_t kLongest = 3000;
   std::map<const jit::Node*, std::size_t> lengths;
@@ -183,7 +183,7 @@ class ModuleBuilder {
   std::size_t modules_ = 0;
   jit::Module root_;
   at::Tensor placeholder_ = at::zeros({1});
-  std::map<std::string, at::Tensor> storages_;  // by record
+  std::map<std::string, at::Tensor> storages_;  // the loaded storages, by record name
 };
 
 }  // namespace

@@ -21,8 +21,7 @@ bool gives_view(const jit::Node* node) {
   return schema != nullptr && !schema->arguments().empty() && schema->arguments().front().alias_info();
 }
 
-// The tensors that an operator changes, directly or through a view. The statistics of norms are not among
-// them.
+// Returns the tensors that operators change, directly or through a view, except the statistics of norms.
 Values written_values(jit::Graph& graph) {
   Values written;
   for (const jit::Node* node : graph.nodes()) {
@@ -45,7 +44,7 @@ bool is_updated_statistic(const jit::Use& use) {
          input_named(use.user, {"running_mean"}) == use.offset;
 }
 
-// Evaluation must not change the model. ScriptState gives it a copy of each buffer that forward() assigns.
+// Keeps evaluation from changing a stored tensor. ScriptState copies each buffer that forward() assigns.
 void protect_tensor(jit::Node* source, const Tensor& tensor, bool is_written) {
   if (tensor.role == Tensor::Role::constant &&
       (is_written || std::ranges::any_of(source->output()->uses(), is_updated_statistic)))
@@ -57,7 +56,7 @@ void protect_tensor(jit::Node* source, const Tensor& tensor, bool is_written) {
         ->insertAfter(source);
 }
 
-// Stochastic depth draws its mask with bernoulli_(p).div_(p), which is dropout of ones, but has no mode.
+// Makes stochastic depth follow the training mode: its mask, bernoulli_(p).div_(p), is dropout of ones.
 void give_mode_to_mask(jit::Node* division) {
   jit::Node* const draw = division->input(0)->node();
   if (draw->kind() != c10::aten::bernoulli_ || draw->output()->uses().size() != 1 ||
@@ -80,14 +79,14 @@ bool is_sole_use(const jit::Value* value, std::initializer_list<c10::Symbol> sou
   return value->uses().size() == 1 && std::ranges::count(sources, value->node()->kind()) > 0;
 }
 
-// NaN unless the input is a constant number.
+// Returns a node's input as a number; NaN unless it is a constant.
 double number_at(const jit::Node* node, std::size_t input) {
   if (input >= node->inputs().size()) return std::nan("");
   const auto value = jit::toIValue(node->input(input));
   return value && (value->isDouble() || value->isInt()) ? value->toScalar().toDouble() : std::nan("");
 }
 
-// The division in mask / p, x / p * mask or x * mask / p; else null.
+// Returns the division node in mask / p, x / p * mask or x * mask / p; null if there is none.
 jit::Node* division_beside(const jit::Value* mask, double divisor) {
   const auto [user, place] = mask->uses().front();
   std::vector<jit::Node*> nodes{user};
@@ -103,7 +102,7 @@ jit::Node* division_beside(const jit::Value* mask, double divisor) {
   return division == nodes.end() ? nullptr : *division;
 }
 
-// Its other form is floor(rand() + p), with a division by p nearby.
+// Makes stochastic depth of the form floor(rand() + p), with a division by p, follow the training mode.
 void give_mode_to_floor(jit::Node* floor) {
   if (!is_sole_use(floor->input(0), {c10::aten::add, c10::aten::add_})) return;
   jit::Node *const sum = floor->input(0)->node(), *const draw = sum->input(0)->node();
@@ -123,7 +122,7 @@ void give_mode_to_floor(jit::Node* floor) {
   for (jit::Node* node : {floor, sum, draw}) node->destroy();
 }
 
-// A file does not state its mode. A frozen norm, and dropout in a frozen part, are meant to be so.
+// Guesses whether a trained part was exported in evaluation mode. Frozen norms and frozen parts do not count.
 bool trains_in_evaluation_mode(jit::Graph& graph, const StoredValues& stored) {
   Values trained;
   for (const auto& [value, tensor] : stored) {
@@ -154,7 +153,7 @@ void generalize(torch::jit::Graph& graph, const StoredValues& stored) {
     } else if (is_sole_use(node->output(), {c10::aten::floor, c10::aten::floor_})) {
       give_mode_to_floor(node);
     } else if (node->kind() == c10::aten::view && input_named(node, {"size"}) && !is_written) {
-      // The exporter drops a contiguous() that had nothing to do, but attention has another layout here.
+      // view() becomes reshape(): the exporter drops a no-op contiguous(), but layouts differ here.
       node->replaceWithNewSymbol(c10::aten::reshape);
       node->destroy();
     }

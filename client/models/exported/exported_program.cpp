@@ -27,7 +27,7 @@ void expect(bool holds, const char* what) {
   if (!holds) throw Refusal(std::string("is damaged: expected ") + what + "; export the module again");
 }
 
-// The parser has no limits, and a value takes far more memory than its text.
+// Parses JSON within limits: the parser has none, and a value takes far more memory than its text.
 Json parse_json(std::string_view text) {
   constexpr std::size_t kMostValues = 5'000'000, kBytesPerValue = 200;
   if (is_nested_too_deeply(text)) throw Refusal("has JSON that is nested too deeply");
@@ -44,7 +44,7 @@ Json parse_json(std::string_view text) {
 const std::string& text_of(const Json& value) { return value.get_ref<const std::string&>(); }
 const Json::array_t& list_of(const Json& value) { return value.get_ref<const Json::array_t&>(); }
 
-// A union is an object with one field.
+// Returns the only field of an object, which is how the schema stores a union.
 const Json::object_t::value_type& choice_of(const Json& value) {
   expect(value.is_object() && value.size() == 1, "an object with one field");
   return *value.get_ref<const Json::object_t&>().begin();
@@ -72,7 +72,7 @@ struct ElementType {
 };
 
 ElementType element_type_of(const Json& value) {
-  // From 1: uint8, four integers, three floats, three complex types, bool, bfloat16.
+  // Bytes per element by the schema's type, from 1: uint8, 4 integers, 3 floats, 3 complex, bool, bfloat16.
   constexpr std::array<std::uint64_t, 13> kBytes{1, 1, 2, 4, 8, 2, 4, 8, 4, 8, 16, 1, 2};
   constexpr int kBFloat16 = 15;
   const std::int64_t number = integer_of(value);
@@ -90,13 +90,13 @@ std::int64_t dense_layout_of(const Json& value) {
 }
 
 std::int64_t memory_format_of(const Json& value) {
-  // Contiguous, channels last in two and three dimensions, preserved.
+  // The schema numbers them from 1: contiguous, channels last in 2-D and in 3-D, preserved.
   const std::int64_t number = integer_of(value);
   expect(number >= 1 && number <= 4, "a memory format");
   return number == 1 ? 0 : number == 4 ? 1 : number;
 }
 
-// a * b + c
+// Returns a * b + c, and refuses the file if the terms are too large.
 std::uint64_t checked_size(std::uint64_t a, std::int64_t b, std::uint64_t c = 0) {
   constexpr std::uint64_t kLargest = std::uint64_t{1} << 48U;
   expect(!__builtin_mul_overflow(a, b, &a) && a <= kLargest && c <= kLargest, "smaller tensors");
@@ -128,7 +128,7 @@ std::size_t leaves_of(const Json& tree) {
   return leaves;
 }
 
-// The keys of a dictionary, or the fields of a dataclass. Empty for a sequence.
+// Returns the keys of a dictionary, or the fields of a dataclass. Empty for a sequence.
 Json keys_of(const Json& tree) {
   const Json& context = tree.at("context");
   if (!context.is_string() || !text_of(context).starts_with('[')) return Json::array();
@@ -136,7 +136,7 @@ Json keys_of(const Json& tree) {
   return keys.at(0).is_array() ? keys.at(0) : keys;  // a dataclass lists its empty fields apart
 }
 
-// The graph's outputs are the leaves of the tree that forward() returns.
+// Returns the prediction's index among the graph's outputs, which are the leaves of forward()'s result.
 std::size_t place_of_prediction(const Json& tree, const Json& named_tuples) {
   const Json::array_t& children = list_of(tree.at("children_spec"));
   if (children.empty()) return 0;
@@ -160,7 +160,7 @@ void check_schema(const Json& root) {
   if (const std::int64_t schema = integer_of(root.at("schema_version").at("major")); schema != kSchema)
     throw Refusal("has version " + std::to_string(schema) + " of the schema of torch.export; version " +
                   std::to_string(kSchema) + " is accepted, so export it with PyTorch 2.9 to 2.16");
-  // Decompositions need not keep dropout, detach() and no_grad().
+  // Refuses lowered programs, since decompositions need not keep dropout, detach() and no_grad().
   if (root.at("verifiers") != Json::array({"TRAINING"}))
     throw Refusal(
         "was lowered for inference; save the result of torch.export.export(), without "
@@ -174,7 +174,7 @@ void add_guard(const std::string& guard, Program& program) {
   limit(program.guards.size(), kMostGuards, "guards");
 }
 
-// The bounds of a size are stored apart from the other guards, by its symbol. 2 is the least of every size.
+// Adds guards for a size's bounds, which the file stores separately, by symbol. Every size is at least 2.
 void add_bounds(const Json& ranges, std::string_view formula, const std::string& size, Program& program) {
   constexpr std::string_view kOpening = "Symbol('";
   if (!formula.starts_with(kOpening)) return;
@@ -187,7 +187,7 @@ void add_bounds(const Json& ranges, std::string_view formula, const std::string&
     add_guard(size + " <= " + std::to_string(integer_of(most)), program);
 }
 
-// They never change, so they need not travel, and do not stand in the way of DP-SGD.
+// Marks the statistics of frozen norms as frozen: they never change, so they are not sent, and allow DP-SGD.
 void freeze_statistics(Program& program) {
   std::vector<Tensor*> tensors(program.variables);
   for (Tensor& tensor : program.tensors) tensors[tensor.variable.index] = &tensor;
@@ -381,7 +381,7 @@ class ProgramParser {
       if (input.at("kind") == kKeyword) call.arguments.back().keyword = text_of(input.at("name"));
     }
     for (const Json& output : list_of(node.at("outputs"))) call.results.push_back(argument(output, true));
-    // The module's own calls are named copy_, copy__1 and so on.
+    // The exporter names an assignment copy__default; the module's own calls are copy_, copy__1 and so on.
     call.is_assignment = call.target == "torch.ops.aten.copy_.default" &&
                          name_in(node.at("outputs").at(0)).starts_with("copy__default");
   }
@@ -391,7 +391,7 @@ class ProgramParser {
     return content.is_object() ? content.value("name", content.value("as_name", "")) : "";
   }
 
-  // The body of a `with` is a graph among the node's inputs, followed by its operands.
+  // Inlines the body of a `with`, which is a graph among the node's inputs, followed by its operands.
   void add_block(const Json& node, std::size_t place, bool without_gradient) {
     const Json& graph = node.at("inputs").at(place).at("arg").at("as_graph").at("graph");
     Scope other;
@@ -406,7 +406,7 @@ class ProgramParser {
     std::swap(scope_, other);
   }
 
-  // Each use would copy a text.
+  // Returns an operand that is passed to or from a block. Refuses strings, which each use would copy.
   Operand passed(const Json& value) {
     Operand found = operand(value);
     expect(!std::holds_alternative<std::string>(found), "tensors and numbers");

@@ -13,7 +13,7 @@
 // have libtorch's numbers.
 namespace gossamer::exported {
 
-// Why a file is refused: a clause with the file as its subject.
+// Thrown if an exported file is refused. what() is a clause with the file as its subject.
 struct Refusal : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
@@ -35,11 +35,11 @@ struct Argument {
   std::string keyword;  // empty for a positional one
   Type type = Type::other;
   bool is_list = false;
-  std::vector<Operand> operands;  // one, unless it is a list
+  std::vector<Operand> operands;  // exactly one, unless is_list
 };
 
 struct Call {
-  std::string target;  // "torch.ops.aten.add.Tensor", "_operator.mul"
+  std::string target;  // the operator: "torch.ops.aten.add.Tensor", "_operator.mul"
   std::vector<Argument> arguments, results;
   bool without_gradient = false;
   bool is_assignment = false;  // a copy_() that stands for `self.buffer = ...`
@@ -59,33 +59,33 @@ struct Tensor {
   enum class Role { trained, frozen, buffer, constant };
 
   std::string name;    // as in the state_dict
-  std::string record;  // in the archive; tied tensors have the same
+  std::string record;  // the archive member with its data; tied tensors share one
   Variable variable{};
   Role role = Role::constant;
   int element_type = 0;
   std::vector<std::int64_t> sizes, strides;
   std::int64_t offset = 0;
-  std::uint64_t bytes = 0;         // of its elements
-  std::uint64_t record_bytes = 0;  // the least that its record must have
+  std::uint64_t bytes = 0;         // size of the tensor's elements
+  std::uint64_t record_bytes = 0;  // minimum size of the record
 };
 
 struct Program {
   std::vector<Input> inputs;
   std::vector<Tensor> tensors;
   std::vector<Call> calls;
-  Variable prediction{};            // the output, the first of several, `logits` or `out`
+  Variable prediction{};            // the only output, or of several the first, `logits` or `out`
   std::vector<std::string> guards;  // see exported_guards.h
   std::size_t variables = 0;
 };
 
-// From the JSON of the graph, and of the tables of weights and constants. Throws Refusal.
+// Parses the JSON of the graph, and of the tables of weights and constants. Throws Refusal.
 Program parse_program(std::string_view graph, std::string_view weights, std::string_view constants);
 
-// For an operator outside of ATen.
+// Throws the Refusal of an operator that is not part of ATen.
 [[noreturn]] void refuse_foreign_operator(std::string_view target);
-// Throws Refusal if there are too many things.
+// Throws Refusal if `count` exceeds `most`. `things` names the counted items in the message.
 void limit(std::size_t count, std::size_t most, const char* things);
-// A name from the file, for a message.
+// Returns a name from the file in a form that is safe for a message.
 std::string shown_name(std::string_view name);
 
 }  // namespace gossamer::exported

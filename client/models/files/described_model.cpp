@@ -36,7 +36,7 @@ std::optional<ModelDescription> description_in_archive(const std::string& path) 
   try {
     records = list_zip(path, archive);
   } catch (const FileError&) {
-    return std::nullopt;  // Model::load() says what it expects
+    return std::nullopt;  // Model::load() reports the error later
   }
   for (const ZipMember& record : records) {
     if (!record.name.ends_with(std::string("/extra/") + kDescriptionFile)) continue;
@@ -46,13 +46,13 @@ std::optional<ModelDescription> description_in_archive(const std::string& path) 
   return std::nullopt;
 }
 
-// A file without a name gets the default.
+// Returns whether the description is of a built-in network, as the default without model.name is.
 bool has_built_in_network(const ModelDescription& description) {
   const auto name = description.keys.find("model.name");
   return !description.is_torchscript && (name == description.keys.end() || is_network(name->second));
 }
 
-// The model is built before its tensors are compared with the file's, so a few bytes must not ask for much.
+// Refuses a description that needs more weights than the file has, before the model is allocated from it.
 void check_enough_weights(const std::string& path, const ModelDescription& description, double floats) {
   const auto key = [&](const std::string& name) {
     const auto found = description.keys.find(name);
@@ -91,7 +91,7 @@ bool is_key_of_model_file(const OptionSpec& spec) {
 }
 
 void check_key_of_model_file(const OptionSchema& schema, const std::string& key) {
-  if (Options::is_app_key(key) || key == "run.seed") return;  // an added module is made from these
+  if (Options::is_app_key(key) || key == "run.seed") return;  // a user-registered module is built from these
   const OptionSpec* const spec = schema.find(key);
   if (spec == nullptr || !is_key_of_model_file(*spec))
     throw ConfigError(key + " is not a setting that this program accepts in a model file");
@@ -140,7 +140,7 @@ void describe_module_file(const std::filesystem::path& path, const ModelDescript
 ModelFileFacts inspect_model_file(const std::string& path) {
   if (!is_safetensors_file(path)) {
     std::error_code ignored;
-    if (!std::filesystem::is_regular_file(path, ignored)) static_cast<void>(read_file(path));  // says why
+    if (!std::filesystem::is_regular_file(path, ignored)) static_cast<void>(read_file(path));  // throws why
     return {false, description_in_archive(path)};
   }
   const FileMapping file(path);

@@ -23,7 +23,7 @@ constexpr std::array<std::string_view, 3> kFeatureKindNames{"pixels", "reals", "
 constexpr std::array<std::string_view, 3> kMissingRuleNames{"refuse", "mean", "drop"};
 constexpr std::int64_t kMostDescribed = std::numeric_limits<std::int32_t>::max();
 
-// JSON has no place for a name in an older code page but a list of its bytes.
+// Encodes text as a JSON string, or as a list of its bytes if it is not valid UTF-8.
 DescriptionJson text_json(const std::string& text) {
   DescriptionJson plain = text;
   try {
@@ -157,7 +157,7 @@ class DescribedField {
     for (const DescriptionJson& element : *value_) fields.emplace_back(element, name_);
     return fields;
   }
-  // Their product is at most kMostDescribed.
+  // Reads a shape whose product is at most kMostDescribed.
   std::vector<std::int64_t> extents() const {
     std::vector<std::int64_t> values;
     std::int64_t product = 1;
@@ -291,7 +291,7 @@ std::string to_json(const ModelDescription& description) {
   for (const auto& [key, value] : description.keys) root["keys"][key] = text_json(value);
   root["torchscript"] = description.is_torchscript;
   root["input"] = input_json(data);
-  // A built-in model takes any single array with as many values.
+  // A built-in model takes any single array with as many values, so that array is not described.
   const auto model = description.keys.find("model.name");
   const bool is_added_model =
       model != description.keys.end() && find_added(model->first, model->second) != nullptr;

@@ -16,12 +16,12 @@ namespace {
 
 using namespace pickle_format;  // NOLINT(google-build-using-namespace)
 
-// Beyond these, a file was not written by torch.save(); they bound what a small file can make us allocate.
+// Limits that torch.save() never exceeds; they bound the memory that a small file can demand.
 constexpr int kDeepest = 8;
 constexpr std::size_t kMostDimensions = 64, kLongestName = 1024;
 
-// What the stack holds. Anything that can grow is shared, so that copies out of the memo cost nothing, and a
-// dictionary is a position in a table, so that it may contain itself.
+// A value on the unpickler's stack. Anything that can grow is shared, so that copies out of the memo cost
+// nothing, and a dictionary is an index into a table, so that it may contain itself.
 struct Value;
 struct Mark {};
 struct Nothing {};
@@ -46,7 +46,7 @@ struct Value {
 };
 
 struct Entries {
-  std::vector<std::pair<Text, Value>> items;  // a key that is no text is null
+  std::vector<std::pair<Text, Value>> items;  // a key that is not a string is null
   bool has_only_tensors = true;
 };
 
@@ -68,7 +68,7 @@ std::vector<std::int64_t> integers(const Value& value) {
   return result;
 }
 
-// Whether every element of the tensor lies inside its storage.
+// Returns whether every element of the tensor lies inside its storage.
 bool inside(const PickledTensor& tensor) {
   if (tensor.storage_elements < 0 || tensor.offset < 0 || tensor.sizes.size() != tensor.strides.size())
     return false;
@@ -180,7 +180,7 @@ class Unpickler {
         pop();
         stack_.emplace_back();
         break;
-      case kBuild:  // attributes, such as an OrderedDict's _metadata
+      case kBuild:  // sets attributes, such as an OrderedDict's _metadata
       case kAppend:
         pop();
         break;
@@ -330,14 +330,14 @@ class Unpickler {
   }
   void set_item(const Value& target, const Value& key, const Value& value) {
     const Dictionary* const dictionary = std::get_if<Dictionary>(&target.content);
-    if (dictionary == nullptr) return;  // a subclass of dict
+    if (dictionary == nullptr) return;  // the target is a subclass of dict
     const Text* const word = std::get_if<Text>(&key.content);
     Entries& entries = dictionaries_[dictionary->index];
     entries.items.emplace_back(word == nullptr ? nullptr : *word, value);
     if (word == nullptr || !std::holds_alternative<Tensor>(value.content)) entries.has_only_tensors = false;
   }
 
-  // ("storage", type, record, device, elements)
+  // Parses a persistent id: ("storage", type, record, device, elements).
   static Value storage_of(const Value& id) {
     const std::vector<Value>& items = *as<Tuple>(id).items;
     if (items.size() != 5 || *as<Text>(items[0]) != "storage") refuse("holds a storage of an unknown form");
@@ -369,8 +369,8 @@ class Unpickler {
   std::vector<Entries> dictionaries_;
 };
 
-// The weights in a checkpoint: under one of the usual keys, or else its only dictionary of tensors. Null if
-// it has no such dictionary.
+// Returns the weights in a checkpoint: under one of the usual keys, or else its only dictionary of tensors.
+// Null if it has no such dictionary.
 const Entries* weights_in(const Entries& checkpoint, const Unpickler& unpickler) {
   for (const char* const usual :
        {"state_dict", "model_state_dict", "model", "model_state", "net", "module"}) {

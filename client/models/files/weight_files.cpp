@@ -72,7 +72,7 @@ at::Tensor read_storage(caffe2::serialize::PyTorchStreamReader& archive, const P
       held->get(), {elements}, [held](void*) {}, type);
 }
 
-// A copy if the elements are not aligned.
+// Returns a tensor that views the mapped bytes, or a copy if they are not aligned.
 at::Tensor tensor_in(const std::shared_ptr<const FileMapping>& file, std::span<const std::byte> bytes,
                      at::IntArrayRef sizes, at::ScalarType type) {
   if (reinterpret_cast<std::uintptr_t>(bytes.data()) % at::elementSize(type) == 0)
@@ -104,7 +104,7 @@ NamedTensors read_pickled_weights(const std::string& path, std::istream& bytes, 
     throw FileError(path + ": is not a state_dict as torch.save() writes it, or is cut short");
   }
   NamedTensors found;
-  std::map<std::pair<std::string, at::ScalarType>, at::Tensor> storages;  // tensors may share one
+  std::map<std::pair<std::string, at::ScalarType>, at::Tensor> storages;  // tensors may share a storage
   for (const PickledTensor& entry : table) {
     const at::ScalarType type = stored_type(path, entry.name, entry.storage_type);
     at::Tensor& storage = storages[{entry.record, type}];

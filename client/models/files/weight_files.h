@@ -8,20 +8,20 @@
 #include "client/datasets/files/zip_file.h"
 #include "core/model.h"
 
-// Weights in the forms that PyTorch's users have them (docs/model_file.md).
+// Readers of weight files in PyTorch's usual formats (docs/model_file.md).
 namespace gossamer {
 
 bool is_safetensors_file(const std::string& path);
-// read_file(), if the memory suffices.
+// Reads the whole file like read_file(), but throws if it does not fit into memory.
 std::string read_weights_file(const std::string& path);
 
-// The records of a file of PyTorch's, by their names inside its one folder. Throws FileError.
+// Returns the members of a PyTorch archive, by their names inside its one folder. Throws FileError.
 std::map<std::string, ZipMember> records_of(const std::string& path, std::istream& archive);
 
-// The tensors of a safetensors file, or of a state_dict of torch.save(), which may be part of a checkpoint.
-// They have the file's types. Throws FileError.
+// Reads the tensors of a safetensors file, or of a state_dict of torch.save(), which may be part of a
+// checkpoint. They keep the file's element types. Throws FileError.
 NamedTensors read_weights(const std::string& path);
-// The same as views into the mapped file, which cost no memory and must not be written to.
+// Returns the tensors of read_weights() as read-only views into the mapped file, which cost no memory.
 NamedTensors map_weights(const std::string& path);
 
 // Returns whether two tensors of one shape are equal, if the first is rounded to the type of the second.
@@ -32,8 +32,8 @@ struct WeightSlot {
   enum class Rule {
     needed,
     optional,
-    frozen,  // optional, and kept if the file has the same values in a shorter type
-    fixed,   // optional, and refused unless it has the same values
+    frozen,  // optional; not overwritten if the file has the same values in a shorter type
+    fixed,   // optional; a file with other values is refused
     ignored,
   };
   std::string name;
@@ -42,8 +42,8 @@ struct WeightSlot {
 };
 
 // Copies `found`, the tensors of the file `path`, into the slots. Floats are converted. The names may differ
-// by a wrapper on either side, such as "module."; further integer tensors are ignored. Throws FileError, and
-// nothing is then copied.
+// by a wrapper's prefix on either side, such as "module."; extra integer tensors are ignored. Throws
+// FileError before anything is copied.
 void fill_slots(const std::string& path, const NamedTensors& found, const std::vector<WeightSlot>& slots);
 
 }  // namespace gossamer

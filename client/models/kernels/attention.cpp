@@ -11,7 +11,7 @@ namespace {
 
 constexpr double kHiddenScore = -HUGE_VAL;
 
-// libtorch has few operators for 16-bit floats, and PyTorch adds them in 32 bits too.
+// Widens 16-bit floats to 32 bits: libtorch has few operators for them, and PyTorch sums in 32 bits too.
 at::Tensor widened_for_attention(const at::Tensor& tensor) {
   return tensor.element_size() < 4 ? tensor.to(at::kFloat) : tensor;
 }

@@ -22,7 +22,7 @@ namespace gossamer::HWY_NAMESPACE {
 inline constexpr std::size_t kRowLanes = hn::MaxLanes(Floats());
 inline constexpr float kHiddenScore = -std::numeric_limits<float>::infinity();
 
-// Up to `count` floats; the other lanes get `filler`.
+// Loads up to `count` floats; the other lanes get `filler`.
 HWY_INLINE FloatVector load_some(const float* from, std::size_t count, float filler = 0) {
   if (HWY_LIKELY(count >= kRowLanes)) return hn::LoadU(Floats(), from);
   float lanes[kRowLanes];
@@ -63,7 +63,7 @@ HWY_INLINE FloatVector falling_power(FloatVector x) {
   return hn::IfThenElse(hn::Eq(x, x), power, x);
 }
 
-// `addend` may be null.
+// Replaces a row of scores by the softmax of scores + addend. `addend` may be null.
 void softmax_row(float* scores, std::size_t length, const float* addend) {
   const Floats d;
   if (addend != nullptr) {
@@ -83,7 +83,7 @@ void softmax_row(float* scores, std::size_t length, const float* addend) {
   for (std::size_t i = 0; i < length; ++i) scores[i] *= factor;
 }
 
-// `gradient` is that of the weights behind dropout, `kept`, and becomes that of the scores.
+// Turns `gradient`, that of the weights after dropout (`kept`), into the gradient of the scores.
 void softmax_row_back(const float* weights, const float* kept, std::size_t length, float* gradient) {
   const Floats d;
   auto sums = hn::Zero(d);
@@ -109,7 +109,7 @@ namespace {
 constexpr std::size_t kBandKeys = 64;
 
 struct KeyBand {
-  std::size_t first;  // key, and query
+  std::size_t first;  // the band's first key, and its first query
   std::size_t keys, queries;
 
   template <class Float>
@@ -135,7 +135,7 @@ std::size_t keys_in_bands(const AttentionHead& head, std::size_t query) {
   return head.is_causal ? std::min(head.keys, (query / kBandKeys + 1) * kBandKeys) : head.keys;
 }
 
-// Returns the weights behind dropout, which may lie in `room`.
+// Returns the attention weights after dropout, which may be stored in `room`.
 const float* kept_weights(const AttentionHead& head, FloatBuffer& room) {
   if (head.dropout.probability == 0) return head.weights;
   room.resize(head.queries * head.keys);

@@ -7,14 +7,14 @@
 
 namespace gossamer {
 
-// Dropout whose decision about a value follows from the key and the value's index, on any processor. So the
-// backward pass draws it again instead of reading a mask. The probability counts to the nearest 2^-16.
+// Dropout that decides on each value from `key` and the value's index, alike on any CPU. So the backward pass
+// recomputes the mask instead of storing it. The probability is rounded to a multiple of 2^-16.
 struct DropoutMask {
   std::uint64_t key = 0;
   double probability = 0;
   std::size_t first = 0;  // the index of x[0]
 };
-// y = x times 0 or 1 / (1 - probability); they may be the same floats.
+// Applies dropout: y = x times 0 or 1 / (1 - probability). x and y may be the same array.
 void drop_values(const DropoutMask& mask, const float* x, std::size_t count, float* y);
 
 // One head of one example: y = dropout(softmax(scale * query key^T + addend)) value. A query without a
@@ -27,7 +27,7 @@ struct AttentionHead {
   bool is_causal;  // query i sees no key beyond i; requires as many queries as keys
   float* weights;  // [queries, keys], before dropout: written by the forward pass for the backward pass
 };
-// `addend` has no values if there is none.
+// Runs the forward pass of one head. addend.values is null if nothing is added to the scores.
 void attend(const AttentionHead& head, MatrixLines<const float> addend, MatrixLines<float> y);
 
 struct AttentionGradients {

@@ -7,7 +7,7 @@
 namespace gossamer {
 namespace {
 
-// From one of the two layouts to the other.
+// An autograd node that converts images between channels first and channels last.
 struct LayoutNode : torch::autograd::Function<LayoutNode> {
   static at::Tensor forward(torch::autograd::AutogradContext* /*context*/, const at::Tensor& x) {
     const bool to_last = x.is_contiguous();

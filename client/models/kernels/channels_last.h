@@ -8,8 +8,8 @@
 // last in memory.
 namespace gossamer {
 
-// x.contiguous(ChannelsLast) of an image, and x.contiguous() of any tensor. Between these two layouts they
-// take less time than ATen.
+// Return x.contiguous(ChannelsLast) of an image, and x.contiguous() of any tensor. They convert between these
+// two layouts faster than ATen.
 at::Tensor channels_last(const at::Tensor& x);
 at::Tensor channels_first(const at::Tensor& x);
 
@@ -21,7 +21,7 @@ at::Tensor with_safe_norm_gradient(const at::Tensor& y);
 // register, oneDNN's backward pass of a 1 x 1 kernel with a stride writes beyond its buffer.
 bool is_narrow_shortcut(const at::Tensor& weight, std::int64_t stride);
 
-// An image of floats.
+// Allocates an uninitialized batch of float images with their channels last.
 at::Tensor empty_channels_last(at::IntArrayRef sizes);
 // A view of an image as [pixels, channels].
 at::Tensor pixel_rows(const at::Tensor& x);

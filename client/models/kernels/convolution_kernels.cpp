@@ -19,15 +19,14 @@ namespace gossamer::HWY_NAMESPACE {
 // An image is covered by tiles of 2x2 outputs, each of which needs 4x4 inputs. A transformed tile has 16
 // places, and at each place a convolution is a matrix product over the channels.
 inline constexpr std::size_t kPlaces = 16, kTaps = 9;
-// So many tiles are transformed at a time: few stay in the second cache, and many share a read of large
-// weights.
+// Tiles transformed at a time: few stay in the L2 cache, and many share one read of large weights.
 inline constexpr std::size_t kFewTiles = 36, kManyTiles = 132;
 HWY_INLINE std::size_t tiles_at_once(const ConvolutionShape& shape, std::size_t tiles) {
   return std::min(tiles, shape.in * shape.out <= std::size_t{128} * 128 ? kFewTiles : kManyTiles);
 }
 inline constexpr std::size_t kConvolutionDepth = 256;
 
-// Rows whose lengths are powers of two would compete for the same few lines of the cache.
+// Returns a padded row length, since rows of a power of two would compete for the same cache sets.
 HWY_INLINE std::size_t row_step(std::size_t channels) { return channels + kPanelColumns / 2; }
 
 using Four = std::array<RowVector, 4>;
@@ -53,7 +52,7 @@ HWY_INLINE std::array<RowVector, 3> weight_line_back(const Four& x) {
   return {hn::Add(x[0], sum), difference, hn::Add(sum, x[3])};
 }
 
-// The images of one side of a convolution, tile by tile.
+// The input or output images of a convolution, accessed tile by tile.
 class TiledImages {
  public:
   TiledImages(std::size_t height, std::size_t width, std::size_t channels)
@@ -61,7 +60,7 @@ class TiledImages {
 
   std::size_t per_image() const { return ((height_ + 1) / 2) * ((width_ + 1) / 2); }
 
-  // `to` becomes [place][tile][row_step(channels)].
+  // Transforms `count` input tiles, from `first` on, into `to`: [place][tile][row_step(channels)].
   void load_inputs(const float* x, std::size_t first, std::size_t count, float* to) const {
     const RowFloats d;
     for (std::size_t tile = 0; tile < count; ++tile) {
@@ -85,7 +84,7 @@ class TiledImages {
     }
   }
 
-  // The same for gradients of a convolution's outputs.
+  // Transforms tiles of the output's gradient, into the layout of load_inputs().
   void load_output_gradients(const float* y, std::size_t first, std::size_t count, float* to) const {
     const RowFloats d;
     for (std::size_t tile = 0; tile < count; ++tile) {
@@ -103,7 +102,7 @@ class TiledImages {
     }
   }
 
-  // `from` is [place][tile][panel_columns()]: the outputs' channels from `channel` on.
+  // Transforms `from`, [place][tile][panel_columns()], back into the outputs' channels from `channel` on.
   void store_outputs(const float* from, std::size_t first, std::size_t count, std::size_t channel,
                      float* y) const {
     const RowFloats d;
@@ -146,7 +145,7 @@ class TiledImages {
     if (row >= height_ || column >= width_) return other;
     return images + ((image * height_ + row) * width_ + column) * channels_;
   }
-  // One column of a transformed tile, whose first place is at `to`.
+  // Stores one column of a transformed tile, whose first place is at `to`.
   void store(const Four& values, std::size_t column, std::size_t tiles, float* to) const {
     const std::size_t place_step = tiles * row_step(channels_);
     for (std::size_t row = 0; row < 4; ++row)
@@ -157,15 +156,14 @@ class TiledImages {
   FloatBuffer nothing_;
 };
 
-// The weights as one pass reads them: rows are summed over, columns are its results. `turned` by half a
-// circle.
+// A pass's view of the weights: rows are summed over, columns are its results. `turned`: rotated by 180°.
 struct Weights {
   const float* values;
   std::size_t row_step, column_step;
   bool turned;
 };
 
-// panel [place][rows + 1][panel_columns()], for the columns from `column` on.
+// Transforms the weights' columns from `column` on into `panel`: [place][rows + 1][panel_columns()].
 void make_panel(const Weights& weights, std::size_t rows, std::size_t column, float* panel) {
   const RowFloats d;
   const std::size_t width = panel_columns();
@@ -193,8 +191,8 @@ void make_panel(const Weights& weights, std::size_t rows, std::size_t column, fl
   }
 }
 
-// The way back: `sums` [place][out + 1][panel_columns()] to the weights' gradients of the inputs from
-// `column` on.
+// Transforms `sums`, [place][out + 1][panel_columns()], back into the weights' gradients for the input
+// channels from `column` on.
 void read_panel(const float* sums, std::size_t out, std::size_t in, std::size_t column, float* gradient) {
   const RowFloats d;
   const std::size_t width = panel_columns();
@@ -221,14 +219,14 @@ void read_panel(const float* sums, std::size_t out, std::size_t in, std::size_t 
   }
 }
 
-// y [examples, height, width, out] from x of `in` channels.
+// Convolves x, of `in` channels, into y [examples, height, width, out].
 void filter_images(const ConvolutionShape& shape, const float* x, const Weights& weights, float* y) {
   const TiledImages inputs(shape.height, shape.width, shape.in),
       outputs(shape.height, shape.width, shape.out);
   const std::size_t tiles = shape.examples * inputs.per_image(), width = panel_columns();
   const std::size_t step = row_step(shape.in), panel_size = kPlaces * (shape.in + 1) * width;
   const std::size_t most = tiles_at_once(shape, tiles);
-  // Weights that are needed once are not kept.
+  // If all tiles fit into one group, each weight panel is used once, so only one is kept at a time.
   const bool once = tiles == most;
   FloatBuffer transformed(kPlaces * most * step);
   FloatBuffer products(kPlaces * most * width);
@@ -256,7 +254,7 @@ void filter_forward(const ConvolutionShape& shape, const float* x, const float* 
   filter_images(shape, x, {weight, kTaps, shape.in * kTaps, false}, y);
 }
 
-// The gradient of x is that of y, convolved with the turned weights.
+// Computes the gradient of x: the gradient of y, convolved with the rotated weights.
 void filter_back(const ConvolutionShape& shape, const float* grad_y, const float* weight, float* grad_x) {
   const ConvolutionShape back{shape.examples, shape.height, shape.width, shape.out, shape.in};
   filter_images(back, grad_y, {weight, shape.in * kTaps, kTaps, true}, grad_x);

@@ -13,7 +13,7 @@ struct ConvolutionShape {
 };
 
 void convolve(const ConvolutionShape& shape, const float* x, const float* weight, float* y);
-// From the gradient of y, those of x and of the weight.
+// Compute the gradients of x and of the weight from the gradient of y.
 void convolve_back(const ConvolutionShape& shape, const float* grad_y, const float* weight, float* grad_x);
 void convolution_weight_gradient(const ConvolutionShape& shape, const float* x, const float* grad_y,
                                  float* grad_weight);

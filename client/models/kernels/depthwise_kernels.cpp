@@ -27,7 +27,7 @@ HWY_INLINE Pixel under(const DepthwiseShape& shape, std::size_t row, std::size_t
   return {row * shape.stride + tap / 3 - 1, column * shape.stride + tap % 3 - 1};
 }
 
-// Both compute one output row of one image.
+// The forward and backward kernels each process one output row of one image.
 void forward_row(DepthwiseShape shape, std::size_t row, const float* x, const float* weight, float* y) {
   const Floats d;
   const std::size_t columns = shape.columns();

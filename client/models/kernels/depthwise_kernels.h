@@ -2,11 +2,10 @@
 
 #include <cstddef>
 
-// A 3x3 convolution of each channel by itself, padded by 1. Images have their channels last; a weight is
-// [3, 3, channels].
+// Depthwise 3x3 convolution, padded by 1. Images have their channels last; a weight is [3, 3, channels].
 namespace gossamer {
 
-// The number of channels is a multiple of this.
+// The number of channels must be a multiple of this constant.
 inline constexpr std::size_t kDepthwiseChannels = 16;
 
 struct DepthwiseShape {
@@ -17,7 +16,7 @@ struct DepthwiseShape {
 };
 
 void depthwise_forward(const DepthwiseShape& shape, const float* x, const float* weight, float* y);
-// Adds to `grad_x` and `grad_weight`.
+// Adds the gradients of x and of the weight to `grad_x` and `grad_weight`.
 void depthwise_backward(const DepthwiseShape& shape, const float* x, const float* weight, const float* grad_y,
                         float* grad_x, float* grad_weight);
 

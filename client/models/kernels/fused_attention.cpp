@@ -12,7 +12,7 @@
 namespace gossamer {
 namespace {
 
-// All tensors are [examples, heads, positions, width], and `head` counts through the first two axes.
+// Returns one head's matrix of x [examples, heads, positions, width]; `head` counts over the first two axes.
 template <class Float>
 MatrixLines<Float> lines_of_head(const at::Tensor& x, std::int64_t head) {
   if (!x.defined()) return {nullptr, 0};
@@ -22,7 +22,7 @@ MatrixLines<Float> lines_of_head(const at::Tensor& x, std::int64_t head) {
 
 at::Tensor with_dense_rows(const at::Tensor& x) { return x.stride(3) == 1 ? x : x.contiguous(); }
 
-// In the order of x if it can be, which saves a copy on the way back through views.
+// Allocates x's gradient, in x's memory order if possible, which saves a copy in the backward pass of views.
 at::Tensor gradient_room(const at::Tensor& x) {
   at::Tensor room = at::empty_like(x);
   return room.stride(3) == 1 ? room : at::empty(x.sizes(), at::kFloat);
@@ -58,7 +58,7 @@ struct AttentionNode : torch::autograd::Function<AttentionNode> {
                             const c10::optional<at::Tensor>& addend) {
     const std::int64_t heads = query.size(1), queries = query.size(2), width = value.size(3);
     const std::array<std::int64_t, 4> sizes{query.size(0), heads, queries, width};
-    // In the memory order of plain_attention().
+    // Allocates the result in the memory order of plain_attention().
     at::Tensor y =
         query.stride(1) < query.stride(2) && call.dropout.probability == 0
             ? at::empty_strided(sizes, {queries * heads * width, width, heads * width, 1}, at::kFloat)
@@ -112,7 +112,7 @@ bool fits_scores(const at::Tensor& mask, at::IntArrayRef scores) {
          at::is_expandable_to(mask.sizes(), scores);
 }
 
-// Exported language models often have their causal mask as a tensor.
+// Returns whether the mask hides all future keys; exported language models often pass a causal mask so.
 bool hides_future(const at::Tensor& mask, std::int64_t keys) {
   if (mask.dim() < 2 || mask.size(-1) != keys || mask.size(-2) != keys) return false;
   return !(mask.scalar_type() == at::kBool ? mask : mask.ne(-HUGE_VAL))
@@ -149,7 +149,7 @@ at::Tensor fused_attention(const at::Tensor& query, const at::Tensor& key, const
   const bool skips_future = scores[2] == scores[3] && (is_causal || (mask && hides_future(*mask, scores[3])));
   if (mask || is_causal != skips_future)
     addend = score_addend(mask ? *mask : at::ones({scores[2], scores[3]}, at::kBool).tril(), scores);
-  // Without a backward pass all heads share the room of one.
+  // Without a backward pass all heads share one buffer for their weights.
   const at::Tensor weights = at::GradMode::is_enabled()
                                  ? at::empty(scores, at::kFloat)
                                  : at::empty({scores[2], scores[3]}, at::kFloat).expand(scores);

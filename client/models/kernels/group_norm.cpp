@@ -15,7 +15,7 @@ namespace gossamer {
 namespace {
 
 struct GroupShape {
-  std::size_t examples, channels, pixels, group;  // `group`: its channels
+  std::size_t examples, channels, pixels, group;  // `group` is the channels per group
 
   GroupShape(const at::Tensor& x, std::int64_t groups)
       : examples(static_cast<std::size_t>(x.size(0))),
@@ -31,7 +31,7 @@ struct GroupShape {
   }
 };
 
-// The means and variances of one group's channels become the group's mean and one over its standard
+// Replaces the means and variances of one group's channels by the group's mean and inverse standard
 // deviation.
 void pool_moments(std::span<float> mean, std::span<float> variance, double epsilon) {
   const auto count = static_cast<double>(mean.size());

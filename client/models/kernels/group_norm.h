@@ -7,10 +7,10 @@
 namespace gossamer {
 
 struct GroupNorm {
-  at::Tensor scale, shift;  // [channels], dense
-  std::int64_t groups;      // divides the channels
+  at::Tensor scale, shift;  // [channels], contiguous
+  std::int64_t groups;      // must divide the number of channels
   double epsilon;
-  bool relu;  // behind the norm
+  bool relu;  // apply a ReLU after the norm
 };
 
 // group_norm() as one node of autograd, for floats [examples, channels, height, width] in host memory with a

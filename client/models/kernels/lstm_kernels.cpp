@@ -19,7 +19,7 @@ HWY_BEFORE_NAMESPACE();
 namespace gossamer::HWY_NAMESPACE {
 namespace hn = hwy::HWY_NAMESPACE;
 
-// So many columns of the first factor stay in the first cache while all panels pass.
+// Columns of the first factor per block; they stay in the L1 cache while all panels pass.
 inline constexpr std::size_t kDepth = 256;
 
 std::size_t panel_width() { return panel_columns(); }
@@ -121,7 +121,7 @@ void PackedMatrix::pack(const float* values, std::size_t rows, std::size_t colum
       transpose_matrix({values + column * rows, rows}, width, rows, {panels_.data() + column * rows, width});
     return;
   }
-  constexpr std::size_t kPiece = 4;  // floats; every panel is a multiple of it
+  constexpr std::size_t kPiece = 4;  // floats per copy; every panel's width is a multiple of it
   for (std::size_t column = 0; column < columns; column += width) {
     for (std::size_t row = 0; row < rows; ++row) {
       for (std::size_t i = 0; i < width; i += kPiece) {

@@ -9,14 +9,14 @@
 
 namespace gossamer {
 
-// The loops of an LSTM that no BLAS has. Matrices are row-major and dense; widths are multiples of
+// The LSTM kernels that BLAS lacks. Matrices are row-major and contiguous; widths are multiples of
 // kPanelColumns.
 
-// The second factor of products whose first one has few rows, such as a batch of 10: laid out once for many
-// of them, where a BLAS would do it each time.
+// A matrix packed once as the right factor of many products with few rows, such as a batch of 10. BLAS would
+// pack it again for each product.
 class PackedMatrix {
  public:
-  // `values` is [rows, columns], or its transpose.
+  // Packs `values`, which is [rows, columns], or its transpose if `transposed`.
   void pack(const float* values, std::size_t rows, std::size_t columns, bool transposed);
   // sum [count, columns] += x [count, rows] * matrix.
   void add_product(const float* x, std::size_t count, float* sum) const;
@@ -26,8 +26,8 @@ class PackedMatrix {
   FloatBuffer panels_;
 };
 
-// One step of `count` examples. `gates` [count, 4 * width] has the sums of the input, forget, cell and output
-// gates, and becomes what their activations make of them; the others are [count, width].
+// The arrays of one LSTM time step for `count` examples. `gates` [count, 4 * width] has the pre-activations
+// of the input, forget, cell and output gates, which are activated in place. The others are [count, width].
 struct LstmStep {
   std::size_t count, width;
   float* gates;
@@ -38,8 +38,8 @@ struct LstmStep {
 };
 void lstm_forward(const LstmStep& step);
 
-// What lstm_forward() wrote, and the gradients of the loss: of `hidden`, of `cell` (which becomes that of
-// `cell_before`), and of the gates' sums.
+// The arrays of one backward step: the outputs of lstm_forward(), and the loss's gradients for `hidden`, for
+// `cell` (overwritten with that for `cell_before`), and for the gates' pre-activations.
 struct LstmStepBack {
   std::size_t count, width;
   const float* gates;

@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::int64_t kGates = 4;
 
-// Requires contiguous tensors and a width that is a multiple of kPanelColumns.
+// An LSTM's time steps as one autograd node. Needs contiguous tensors and a multiple of kPanelColumns units.
 struct LstmRecurrence : torch::autograd::Function<LstmRecurrence> {
   static torch::autograd::variable_list forward(torch::autograd::AutogradContext* ctx,
                                                 const at::Tensor& gates, const at::Tensor& of_hidden,
@@ -105,7 +105,7 @@ LstmStates lstm_steps(const at::Tensor& sums, const at::Tensor& of_hidden, const
                                               start.cell.contiguous());
     return {states[0], states[1]};
   }
-  // Further units without weights stay at 0.
+  // Pads the width with units that have no weights, and so stay at 0.
   const auto wider = [&](const at::Tensor& tensor) { return at::constant_pad_nd(tensor, {0, more}); };
   const LstmStates states = lstm_steps(
       wider(sums.unflatten(2, {kGates, width})).contiguous().flatten(2),
@@ -158,12 +158,12 @@ std::tuple<at::Tensor, at::Tensor, at::Tensor> LstmStack::run(const Direction& d
   };
   at::Tensor x = input;
   for (std::int64_t layer = 0; layer < layers; ++layer) {
-    // The masks of at::lstm().
+    // Draws the same dropout masks as at::lstm().
     if (layer > 0 && dropout != 0 && training) x = at::dropout(x.contiguous(), dropout, true);
     const at::Tensor forwards = along(x);
     x = bidirectional ? at::cat({forwards, along(x.flip(0)).flip(0)}, 2) : forwards;
   }
-  // The caller may write to the result.
+  // Returns a copy, since the caller may write to the result.
   return {bidirectional ? x : x.clone(at::MemoryFormat::Contiguous), at::stack(last_hidden),
           at::stack(last_cells)};
 }

@@ -15,11 +15,11 @@ struct LstmStates {
   at::Tensor hidden, cell;
 };
 
-// The recurrent half of an LSTM layer of any width, on floats in host memory. `sums` [steps, n, 4 * width] is
-// contiguous, has the inputs' part of the gates with the biases, and is overwritten. The states at the start
-// are [n, width]. Returns all hidden states, [steps, n, width], which must not be changed, and the last cell.
+// Runs the recurrent half of an LSTM layer of any width, on floats in host memory. `sums` [steps, n, 4 *
+// width] is contiguous, has the inputs' part of the gates with the biases, and is overwritten. The states in
+// `start` are [n, width]. Returns all hidden states, [steps, n, width] and read-only, and the last cell.
 LstmStates lstm_steps(const at::Tensor& sums, const at::Tensor& of_hidden, const LstmStates& start);
-// A whole layer: x is [steps, n, in]. The biases may be undefined.
+// Runs one direction of an LSTM layer on x [steps, n, in]. The biases may be undefined.
 LstmStates lstm_direction(const at::Tensor& x, const LstmWeights& weights, const LstmStates& start);
 
 // The arguments of at::lstm(), with the steps on the first axis.
@@ -31,7 +31,7 @@ struct LstmStack {
   double dropout;
   bool training, bidirectional;
 
-  // Returns whether run() can take them: no projections, no other type than float, no wrong shape.
+  // Returns whether run() supports these arguments: floats of valid shapes, without projections.
   bool fits() const;
   // Returns the results of at::lstm(). `direction` has the contract of lstm_direction().
   using Direction = std::function<LstmStates(const at::Tensor&, const LstmWeights&, const LstmStates&)>;

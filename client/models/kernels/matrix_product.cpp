@@ -14,7 +14,7 @@ std::size_t matrix_extent(const at::Tensor& matrix, int axis) {
   return static_cast<std::size_t>(matrix.size(axis));
 }
 
-// Null unless its rows or its columns are dense floats in host memory.
+// Views a matrix as a ProductFactor; not set unless its rows or columns are contiguous floats in host memory.
 std::optional<ProductFactor> as_factor(const at::Tensor& matrix) {
   if (!matrix.is_cpu() || matrix.scalar_type() != at::kFloat || matrix.dim() != 2 || matrix.numel() == 0)
     return std::nullopt;
@@ -24,7 +24,7 @@ std::optional<ProductFactor> as_factor(const at::Tensor& matrix) {
   return ProductFactor{{matrix.data_ptr<float>(), step}, transposed};
 }
 
-// Null if the product is better left to ATen, which also reports shapes that do not fit.
+// Returns out = a b as a MatrixProduct; not set if it is better left to ATen, which also reports bad shapes.
 std::optional<MatrixProduct> own_product(const at::Tensor& out, const at::Tensor& a, const at::Tensor& b) {
   const auto left = as_factor(a), right = as_factor(b), result = as_factor(out);
   if (!left || !right || !result || result->transposed || result->lines.step < matrix_extent(out, 1) ||
@@ -56,7 +56,7 @@ struct LinearNode : torch::autograd::Function<LinearNode> {
     } else {
       at::mm_out(y_rows, x_rows, weight.t());
     }
-    // As in linear(), the module may write to a tensor that no gradient needs.
+    // Saves only the tensors that gradients need, so the module may write to the others, as in linear().
     context->save_for_backward(
         {weight.requires_grad() ? x_rows : at::Tensor(), x.requires_grad() ? weight : at::Tensor()});
     context->saved_data["bias"] = bias && bias->requires_grad();

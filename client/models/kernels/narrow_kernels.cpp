@@ -14,7 +14,7 @@ namespace hn = hwy::HWY_NAMESPACE;
 
 using Floats = hn::ScalableTag<float>;
 
-// Two rows at a time; an odd last row is computed twice. Ten sums fit into 16 registers.
+// Computes kOutputs outputs, two rows at a time (an odd last row twice). Ten sums fit into 16 registers.
 template <std::size_t kOutputs>
 void compute_outputs(NarrowShape shape, const float* x, const float* weight, const float* bias, float* y) {
   const Floats d;

@@ -10,7 +10,7 @@ struct NarrowShape {
   std::size_t rows, inputs, outputs;
 };
 
-// Whether narrow_forward() suits this shape and this processor.
+// Returns whether narrow_forward() suits this shape and this CPU.
 bool is_narrow(const NarrowShape& shape);
 // y [rows, outputs] = x [rows, inputs] * transposed weight [outputs, inputs] + bias, for any shape.
 void narrow_forward(const NarrowShape& shape, const float* x, const float* weight, const float* bias,

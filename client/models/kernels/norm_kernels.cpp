@@ -15,8 +15,7 @@
 HWY_BEFORE_NAMESPACE();
 namespace gossamer::HWY_NAMESPACE {
 
-// Sums are made over so many floats at a time, which stay in the first cache, and added up in double
-// precision.
+// Floats per partial sum; they stay in the L1 cache, and the partial sums are added in double precision.
 inline constexpr std::size_t kFloatsAtOnce = 4096;
 
 HWY_INLINE std::size_t rows_at_once(std::size_t channels) {

@@ -5,10 +5,10 @@
 
 namespace gossamer {
 
-// Batch norm over rows of channels, [rows, channels], with the ReLU behind it in the same pass. Whatever is
-// one number per channel is a span of `channels` floats, a multiple of kPanelColumns.
+// Batch norm over a matrix [rows, channels], fused with the ReLU after it. Each per-channel array is a span
+// of `channels` floats, a multiple of kPanelColumns.
 
-// The channels' means, and their variances by the number of rows.
+// Computes each channel's mean and biased variance (divided by `rows`).
 void channel_moments(const float* x, std::size_t rows, std::span<float> mean, std::span<float> variance);
 
 // y = x * scale + shift, plus `addend` unless null, then negative values to 0 if `relu`. NaN stays.
@@ -19,8 +19,8 @@ struct NormOutput {
 };
 void scale_channels(const NormOutput& norm, const float* x, const float* addend, float* y);
 
-// The way back, in two passes, because the gradient of each x depends on sums over all rows. The gradient
-// behind the ReLU is that of y where y is above 0.
+// The inputs of the backward pass, which takes two sweeps, because the gradient of each x depends on sums
+// over all rows. The ReLU passes the gradient `of_y` only for y above 0.
 struct NormGradient {
   std::size_t rows;
   const float* of_y;
@@ -28,11 +28,11 @@ struct NormGradient {
   const float* x;
   std::span<const float> mean;
 };
-// Per channel: the sum of the gradient, and that of its products with x - mean. `behind_relu` becomes the
-// gradient, unless null.
+// Computes per channel the sum of the gradient, and the sum of its products with x - mean. Writes the
+// gradient, masked by the ReLU, to `behind_relu` unless that is null.
 void sum_gradients(const NormGradient& gradient, std::span<float> sum, std::span<float> product,
                    float* behind_relu);
-// grad_x = gradient * factors[0] + (x - mean) * factors[1] + factors[2].
+// Per-channel coefficients: grad_x = gradient * of_gradient + (x - mean) * of_distance + constant.
 struct ChannelFactors {
   std::span<const float> of_gradient, of_distance, constant;
 };

@@ -12,16 +12,16 @@ namespace gossamer {
 at::Tensor pooled_convolution(const at::Tensor& x, const at::Tensor& weight, const at::Tensor& bias,
                               std::int64_t padding);
 
-// The passes of that layer for one batch, outside of autograd. Requires fits().
+// The forward and backward pass of pooled_convolution() for one batch, without autograd. Requires fits().
 struct PooledConvolution {
   at::Tensor x, weight;
   std::int64_t padding;
 
-  // Returns whether the kernel is 5x5 and the tensors are floats in host memory that belong together.
+  // Returns whether the kernel is 5x5 and the tensors are floats in host memory with matching shapes.
   bool fits() const;
-  // `winners` as in max_pool2_relu_forward(); null if not wanted.
+  // Returns the layer's output. Sets `winners` as max_pool2_relu_forward() does, unless it is null.
   at::Tensor forward(const at::Tensor& bias, at::Tensor* winners) const;
-  // `gradient` is that of forward()'s result.
+  // The backward pass. `gradient` is the gradient of forward()'s result.
   std::pair<at::Tensor, at::Tensor> weight_and_bias_gradients(const at::Tensor& gradient,
                                                               const at::Tensor& winners) const;
   at::Tensor input_gradient(const at::Tensor& gradient, const at::Tensor& winners) const;

@@ -28,7 +28,7 @@ constexpr std::size_t kWindowsAtOnce = 4;
 constexpr std::size_t kWindowsAtOnce = 2;
 #endif
 
-// The upper left pixel of each window in the padded image.
+// Returns the offset of each pool window's upper left pixel in the padded image.
 std::vector<std::size_t> window_corners(const PooledShape& shape) {
   std::vector<std::size_t> corners;
   corners.reserve(shape.windows());
@@ -41,7 +41,7 @@ std::vector<std::size_t> window_corners(const PooledShape& shape) {
 
 // Forward: the lanes of a vector are output channels.
 
-// Per vector of output channels: the bias, then the weights as [inputs, 5, 5, lanes].
+// Packs the filters per vector of output channels: the bias, then the weights as [inputs, 5, 5, lanes].
 FloatBuffer filters_in_lanes(const PooledShape& shape, const float* weight, const float* bias) {
   const std::size_t lanes = hn::Lanes(Floats()), taps = shape.inputs * kSide * kSide;
   FloatBuffer filters(hwy::RoundUpTo(shape.outputs, lanes) * (taps + 1), 0.0F);
@@ -57,7 +57,7 @@ FloatBuffer filters_in_lanes(const PooledShape& shape, const float* weight, cons
   return filters;
 }
 
-// As in ATen, the first of equal values wins, and so does NaN.
+// Applies max-pool and ReLU to one window. As in ATen, the first of equal values wins, and so does NaN.
 HWY_INLINE void pool_window(const Vector (&sums)[4], float* values, std::int32_t* winners) {
   const Floats d;
   const hn::RebindToSigned<Floats> whole;
@@ -74,7 +74,7 @@ HWY_INLINE void pool_window(const Vector (&sums)[4], float* values, std::int32_t
              winners);
 }
 
-// `y` is [kWindows, lanes].
+// Convolves and pools kWindows windows for one vector of output channels. `y` is [kWindows, lanes].
 template <std::size_t kWindows>
 HWY_NOINLINE void convolve_windows(const PooledShape& shape, const float* image, const std::size_t* corners,
                                    const float* filter, PooledOutput y) {
@@ -106,7 +106,7 @@ HWY_NOINLINE void convolve_windows(const PooledShape& shape, const float* image,
     pool_window(sums[i], y.values + i * lanes, y.winners + i * lanes);
 }
 
-// From [windows, lanes] to [channels, windows].
+// Transposes from [windows, lanes] to [channels, windows].
 template <class T>
 void lanes_to_planes(const T* from, std::size_t windows, std::size_t channels, T* HWY_RESTRICT to) {
   const std::size_t lanes = hn::Lanes(Floats());
@@ -159,7 +159,7 @@ void forward_pass(const PooledShape& shape, const float* x, const float* weight,
 // Both gradients are sums of scaled patches, one term per winner.
 
 struct Term {
-  std::uint32_t patch;  // its first float
+  std::uint32_t patch;  // offset of the patch's first float
   float factor;
 };
 
@@ -224,7 +224,7 @@ struct ChannelsLast {
     return static_cast<std::uint32_t>(output * kSide * filter_step);
   }
 
-  // Both call visit(index in libtorch's order, float).
+  // each_pixel() and each_weight() call visit(index in libtorch's order, float&).
   template <class Visit>
   void each_pixel(const Visit& visit) {
     for (std::size_t input = 0, index = 0; input < shape.inputs; ++input) {
@@ -279,7 +279,7 @@ void weight_pass(const PooledShape& shape, const float* x, PooledGradient grad_y
   for (std::size_t example = 0; example < shape.examples; ++example, x += shape.image_floats()) {
     last.each_pixel([x](std::size_t index, float& pixel) { pixel = x[index]; });
     for (std::size_t output = 0; output < shape.outputs; ++output) {
-      // Without a branch, which the processor could not predict.
+      // Collects the winners' terms without a branch, which the CPU could not predict.
       std::size_t count = 0;
       for (std::size_t i = 0; i < windows; ++i) {
         const std::int32_t winner = grad_y.winners[i];
@@ -296,10 +296,10 @@ void weight_pass(const PooledShape& shape, const float* x, PooledGradient grad_y
 }
 
 void input_pass(const PooledShape& shape, const float* weight, PooledGradient grad_y, float* grad_x) {
-  constexpr std::size_t kPlaces = kNoWinner, kLists = kPlaces + 1;  // per window; the last one is not read
+  constexpr std::size_t kPlaces = kNoWinner, kLists = kPlaces + 1;  // lists per window; the last is unused
   ChannelsLast last(shape);
   last.each_weight([weight](std::size_t index, float& tap) { tap = weight[index]; });
-  const std::size_t windows = shape.windows(), room = shape.outputs + 1;  // no power of two, for the cache
+  const std::size_t windows = shape.windows(), room = shape.outputs + 1;  // + 1 avoids cache conflicts
   std::vector<Term, BufferAllocator<Term>> terms(windows * kLists * room);
   std::vector<std::uint32_t> counts(windows * kLists);
   for (std::size_t example = 0; example < shape.examples; ++example, grad_x += shape.image_floats()) {

@@ -11,7 +11,7 @@
 namespace gossamer {
 
 inline constexpr std::size_t kPooledKernel = 5;
-// A winner is the place of the maximum in its window, 0 to 3 row by row, or this if the ReLU stopped it.
+// A winner is the position of a pool window's maximum, 0 to 3 row by row, or kNoWinner if the ReLU gave 0.
 inline constexpr std::int32_t kNoWinner = 4;
 
 struct PooledShape {

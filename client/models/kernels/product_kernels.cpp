@@ -20,7 +20,7 @@ HWY_BEFORE_NAMESPACE();
 namespace gossamer::HWY_NAMESPACE {
 
 inline constexpr bool kHasAvx512 = HWY_TARGET <= HWY_AVX3;
-// The sums of a strip and a panel fill the registers.
+// A strip's rows and a panel's vectors, chosen so that their sums fill the registers.
 inline constexpr std::size_t kStripRows = 6, kPanelVectors = kHasAvx512 ? 4 : 2;
 inline constexpr std::size_t kProductLanes = hn::MaxLanes(RowFloats()),
                              kProductPanel = kPanelVectors * kProductLanes;
@@ -53,7 +53,7 @@ struct Strip {
   PrefetchQueue* prefetches;
 };
 
-// The end of a row that does not fill a vector.
+// Stores the end of a result row that does not fill a vector.
 HWY_NOINLINE void finish_part(const Strip& strip, RowVector sums, std::size_t column, std::size_t width,
                               float* to) {
   const RowFloats d;
@@ -105,7 +105,7 @@ HWY_INLINE void multiply_tile(const Strip& strip, const float* panel, std::size_
 #pragma GCC unroll 2
   for (; k != end; k += step, panel += kWidth) add_outer_product(strip, k, panel, sums);
   const auto factor = hn::Set(d, strip.factor);
-  // The last row may be one too many.
+  // Stores the sums. The last row is skipped if it only repeats the one before.
   const auto finish = [&](std::size_t vectors, const auto& start) HWY_ATTR {
 #pragma GCC unroll 8
     for (std::size_t r = 0; r < kRows; ++r) {
@@ -136,10 +136,10 @@ HWY_INLINE void multiply_tile(const Strip& strip, const float* panel, std::size_
   }
 }
 
-// A line between panels keeps them from competing for the same sets of the cache.
+// Returns the floats between panels. One spare line keeps them from competing for the same cache sets.
 HWY_INLINE std::size_t panel_step(std::size_t depth) { return (depth + 1) * kProductPanel; }
 
-// The columns that do not fill a panel.
+// Multiplies a strip by the last columns, which do not fill a panel.
 template <std::size_t kRows, std::size_t kVectors = kPanelVectors>
 HWY_NOINLINE void multiply_rest(const Strip& strip, const float* panel, std::size_t column,
                                 std::size_t columns) {
@@ -164,7 +164,7 @@ HWY_NOINLINE void multiply_strip(const Strip& strip, const float* panels, std::s
   if (column < columns) multiply_rest<kRows>(strip, panels, column, columns);
 }
 
-// Four lines of `length` floats become the first four floats of to[0] .. to[length - 1].
+// Transposes four lines of `length` floats into the first four floats of to[0] .. to[length - 1].
 HWY_INLINE void transpose_four(const std::array<const float*, 4>& from, std::size_t length,
                                MatrixLines<float> to) {
   const hn::Full128<float> d;
@@ -187,7 +187,7 @@ HWY_INLINE void transpose_four(const std::array<const float*, 4>& from, std::siz
   }
 }
 
-// The part of a matrix from this line and this float of each line on.
+// Returns the submatrix that begins at line `line`, and at float `offset` of each line.
 template <class Float>
 HWY_INLINE MatrixLines<Float> lines_from(MatrixLines<Float> all, std::size_t line, std::size_t offset) {
   if (all.picked == nullptr) return {all[line] + offset, all.step};
@@ -215,7 +215,7 @@ void transpose_lines(MatrixLines<const float> from, std::size_t rows, std::size_
   }
 }
 
-// Lines that are far apart are too short for the processor's own prefetching.
+// The prefetch distance in lines. Lines that are far apart are too short for the CPU's own prefetching.
 inline constexpr std::size_t kLinesAhead = 8;
 HWY_INLINE void prefetch_floats(const float* from, std::size_t count) {
   for (std::size_t i = 0; i < count; i += 16) hwy::Prefetch(from + i);
@@ -223,11 +223,11 @@ HWY_INLINE void prefetch_floats(const float* from, std::size_t count) {
 }
 
 struct Block {
-  std::size_t first, depth;  // along the sum
+  std::size_t first, depth;  // the block's range along the summed axis
   std::size_t column, columns;
 };
 
-// The first of so many lines, in squares of cache lines, while the next ones are prefetched.
+// Transposes the first of `lines` lines into a panel, in squares of cache lines, and prefetches the next.
 HWY_INLINE void transpose_panel(MatrixLines<const float> from, std::size_t lines, std::size_t depth,
                                 MatrixLines<float> panel) {
   constexpr std::size_t kSide = std::min<std::size_t>(16, kProductPanel);
@@ -241,7 +241,7 @@ HWY_INLINE void transpose_panel(MatrixLines<const float> from, std::size_t lines
   }
 }
 
-// `panels` becomes [panel][depth][kProductPanel]. The last one may have fewer vectors, which zeros fill up.
+// Packs a block of the right factor as [panel][depth][kProductPanel]. The last panel's vectors are 0-padded.
 void pack_right(const ProductFactor& right, const Block& block, float* panels) {
   const std::size_t step = panel_step(block.depth), whole = block.columns / kProductPanel;
   const std::size_t rest = block.columns % kProductPanel,
@@ -269,7 +269,7 @@ void pack_right(const ProductFactor& right, const Block& block, float* panels) {
   }
 }
 
-// `strips` becomes [strip][depth][kStripRows], from the lines of a transposed factor.
+// Packs the lines of a transposed left factor as [strip][depth][kStripRows].
 void pack_left(MatrixLines<const float> lines, std::size_t rows, std::size_t depth, float* strips) {
   for (std::size_t k = 0; k < depth; ++k) {
     const float* const from = lines[k];
@@ -282,7 +282,7 @@ void pack_left(MatrixLines<const float> lines, std::size_t rows, std::size_t dep
   }
 }
 
-// The strip must be packed, so that its rows are interleaved.
+// Adds the sum of each of the strip's rows to `to`. The strip must be packed, so its rows are interleaved.
 HWY_INLINE void add_row_sums(const Strip& strip, float* to) {
   std::array<float, 8 * kStripRows> sums{};
   const float* const values = strip.left[0];
@@ -298,7 +298,7 @@ HWY_INLINE void add_row_sums(const Strip& strip, float* to) {
   }
 }
 
-// For the strip from `row` on: the next one's rows, or its share of the next rows to pack.
+// Queues the prefetches of the strip at `row`: the next strip's rows, or its share of the next rows to pack.
 HWY_INLINE void queue_prefetches(const MatrixProduct& product, const Block& block, std::size_t row,
                                  PrefetchQueue& queue) {
   const ProductFactor& left = product.left;
@@ -345,7 +345,7 @@ void multiply_block(const MatrixProduct& product, const Block& block, const floa
 }
 
 void multiply_blocks(const MatrixProduct& product) {
-  // Blocks of about one size.
+  // Divides the depth and the columns into blocks of about equal size.
   const std::size_t depth = parts_of(product.depth, parts_of(product.depth, kBlockDepth));
   const std::size_t all_panels = parts_of(product.columns, kProductPanel);
   const std::size_t panels = parts_of(all_panels, parts_of(all_panels, kBlockFloats / kProductPanel / depth));
@@ -362,7 +362,7 @@ void multiply_blocks(const MatrixProduct& product) {
   }
 }
 
-// OpenBLAS has kernels for small matrices with AVX-512, and other processors were not measured.
+// OpenBLAS has kernels for small matrices with AVX-512, and other CPUs were not measured.
 bool blocks_beat_blas(std::size_t shortest_side) {
   return HWY_TARGET == HWY_AVX2 || (kHasAvx512 && shortest_side >= 2 * kProductPanel);
 }

@@ -5,7 +5,7 @@
 
 namespace gossamer {
 
-// Dense lines of a matrix, `step` floats apart: all of them, or those that `picked` lists.
+// A view of a matrix's contiguous rows or columns, `step` floats apart: all, or those that `picked` lists.
 template <class Float>
 struct MatrixLines {
   Float* values;
@@ -17,27 +17,27 @@ struct MatrixLines {
 
 struct ProductFactor {
   MatrixLines<const float> lines;
-  bool transposed = false;  // the lines are its columns
+  bool transposed = false;  // `lines` are the matrix's columns, not its rows
 };
 
 // result [rows, columns] = keep * result + factor * left [rows, depth] * right [depth, columns].
 struct MatrixProduct {
   std::size_t rows, columns, depth;  // all above 0
   ProductFactor left, right;
-  MatrixLines<float> result;    // rows that overlap neither each other nor the factors
+  MatrixLines<float> result;    // its rows overlap neither each other nor the factors
   float keep = 0, factor = 1;   // keep = 0 does not read the result
-  const float* bias = nullptr;  // [columns], in place of keep * result
-  float* left_sums = nullptr;   // [rows]: each row's sum is added to it; requires left.transposed
+  const float* bias = nullptr;  // optional [columns]; replaces keep * result
+  float* left_sums = nullptr;   // optional [rows]; += the row sums of `left`, which must be transposed
 };
 
-// The order of an element's additions depends on the depth and the processor alone. Any thread.
+// Computes the product. An element's order of additions depends only on the depth and the CPU. Thread-safe.
 void multiply_matrices(const MatrixProduct& product);
 
-// Returns whether that is known to be faster than BLAS on this processor, by the least of rows, columns and
-// depth.
+// Returns whether multiply_matrices() is known to beat BLAS on this CPU. `shortest_side` is the minimum of
+// rows, columns and depth.
 bool products_beat_blas(std::size_t shortest_side);
 
-// to [columns, rows] = the transpose of from [rows, columns].
+// Writes the transpose of `from` [rows, columns] into `to` [columns, rows].
 void transpose_matrix(MatrixLines<const float> from, std::size_t rows, std::size_t columns,
                       MatrixLines<float> to);
 

@@ -1,5 +1,5 @@
-// For files that Highway compiles once for each kind of processor; so is this one. Matrix products whose
-// first factor has few rows at a time, and whose second one lies in panels.
+// Matrix products that take a few rows of the first factor at a time, with the second factor in panels.
+// Highway compiles this header once per CPU target, with the file that includes it.
 #if defined(GOSSAMER_ROW_PRODUCTS_INL_H) == defined(HWY_TARGET_TOGGLE)
 #ifdef GOSSAMER_ROW_PRODUCTS_INL_H
 #undef GOSSAMER_ROW_PRODUCTS_INL_H
@@ -20,7 +20,7 @@ namespace hn = hwy::HWY_NAMESPACE;
 using RowFloats = hn::CappedTag<float, kPanelColumns / 2>;
 using RowVector = hn::Vec<RowFloats>;
 
-// A panel is two vectors wide: with so many rows, their sums and what is multiplied fit into the registers.
+// The most rows whose sums and operands fit into the registers, for a panel that is two vectors wide.
 #if HWY_TARGET <= HWY_AVX3
 inline constexpr std::size_t kRowsAtOnce = 12;
 #else
@@ -34,7 +34,7 @@ struct RowFactor {
   const float* values;
   std::size_t row_step, step;
 };
-// Rows that are two vectors wide, so many floats apart.
+// A strip of the second factor: rows that are two vectors wide, `step` floats apart.
 struct Panel {
   const float* values;
   std::size_t step;
@@ -42,7 +42,7 @@ struct Panel {
 struct PanelSum {
   float* values;
   std::size_t step;
-  bool fresh;  // the product replaces it
+  bool fresh;  // overwrite the values instead of adding to them
 };
 
 // sum += x * panel over `depth`, for kRows rows.
@@ -69,7 +69,7 @@ HWY_INLINE void add_rows_product(RowFactor x, Panel panel, std::size_t depth, Pa
   }
 }
 
-// The same for 1 .. kMost rows.
+// Calls add_rows_product() for a row count from 1 to kMost that is known only at run time.
 template <std::size_t kMost = kRowsAtOnce>
 HWY_INLINE void add_some_rows(std::size_t rows, RowFactor x, Panel panel, std::size_t depth, PanelSum sum) {
   if constexpr (kMost > 0) {
@@ -78,7 +78,7 @@ HWY_INLINE void add_some_rows(std::size_t rows, RowFactor x, Panel panel, std::s
   }
 }
 
-// The same for any number of rows, in parts of about one size.
+// Computes sum += x * panel for any number of rows, in groups of about equal size.
 HWY_INLINE void add_all_rows(std::size_t rows, RowFactor x, Panel panel, std::size_t depth, PanelSum sum) {
   const std::size_t parts = (rows + kRowsAtOnce - 1) / kRowsAtOnce;
   for (std::size_t part = 0; part < parts; ++part) {

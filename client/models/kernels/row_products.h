@@ -4,7 +4,7 @@
 
 namespace gossamer {
 
-// Matrices in panels have a multiple of so many columns, whatever the processor's vectors.
+// A matrix that is packed into panels has a multiple of this many columns, whatever the CPU's vector width.
 inline constexpr std::size_t kPanelColumns = 32;
 
 }  // namespace gossamer

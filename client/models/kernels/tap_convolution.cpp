@@ -10,7 +10,7 @@
 namespace gossamer {
 namespace {
 
-// `axis`: 0 for the height, 1 for the width.
+// Returns one axis of the convolution (0: height, 1: width); not set if the kernels do not support it.
 std::optional<TapAxis> tap_axis(const at::Tensor& x, const at::Tensor& weight,
                                 const std::array<at::IntArrayRef, 3>& lists, int axis) {
   constexpr std::int64_t kLargest = 1 << 15;

@@ -10,9 +10,9 @@
 namespace gossamer {
 namespace {
 
-// Examples pass in groups of about so many output pixels, which stay in the cache from tap to tap.
+// Output pixels per group of examples, roughly; a group stays in the cache from tap to tap.
 constexpr std::size_t kGroupPixels = 2048;
-// With fewer channels a tap's product is too short. Then all taps of a pixel are copied into one row, a
+// With fewer input channels a tap's product is too short, so all taps of a pixel are copied into one row, a
 // patch.
 constexpr std::size_t kLeastTapChannels = 32;
 
@@ -21,7 +21,7 @@ std::size_t all_taps(const TapShape& shape) { return shape.height.kernel * shape
 std::size_t input_pixels(const TapShape& shape) { return shape.height.input * shape.width.input; }
 std::size_t output_pixels(const TapShape& shape) { return shape.height.output() * shape.width.output(); }
 
-// A place before the image wraps around to a large number.
+// Returns the input coordinate that a tap reads for an output; one before the image wraps to a large number.
 std::size_t seen_by(const TapAxis& axis, std::size_t output, std::size_t tap) {
   return output * axis.stride + tap * axis.dilation - axis.padding;
 }
@@ -43,7 +43,7 @@ std::size_t pixels_inside(const TapShape& shape, std::size_t tap) {
          outputs_inside(shape.width, tap % shape.width.kernel).size();
 }
 
-// An arranged weight is [out, these taps, in].
+// Returns the taps that take part in the products. An arranged weight is [out, these taps, in].
 std::vector<std::uint32_t> used_taps(const TapShape& shape) {
   std::vector<std::uint32_t> taps;
   for (std::uint32_t tap = 0; tap < all_taps(shape); ++tap) {
@@ -56,7 +56,7 @@ std::size_t group_size(const TapShape& shape) {
   return std::clamp<std::size_t>(kGroupPixels / output_pixels(shape), 1, shape.examples);
 }
 
-// Some examples, and the first float of each side.
+// A group of examples: their number, and their offsets in x and in y.
 struct ExampleGroup {
   std::size_t examples, x, y;
 };
@@ -102,7 +102,7 @@ std::vector<TapPixels> tap_pixels(const TapShape& shape) {
   return all;
 }
 
-// The patches of a part of the output pixels at a time.
+// Iterates over the output pixels in parts, and holds the patches of the current part.
 class PatchRows {
  public:
   explicit PatchRows(const TapShape& shape)
@@ -110,7 +110,7 @@ class PatchRows {
     values_.resize(std::min(kRows, all_) * length_);
   }
 
-  // Returns false behind the last part.
+  // Moves to the next part. Returns false after the last one.
   bool next() {
     first_ += rows_;
     rows_ = std::min(kRows, all_ - first_);
@@ -133,7 +133,7 @@ class PatchRows {
  private:
   static constexpr std::size_t kRows = 240;
 
-  // use(patch, at, count): so many floats of a patch are those of the images from `at` on.
+  // Calls use(patch, at, count) for each run of `count` patch floats that match the images' from `at` on.
   template <class Use>
   void each_run(const Use& use) {
     const TapAxis &height = shape_.height, &width = shape_.width;

@@ -21,13 +21,13 @@ struct TapShape {
 // Returns whether more than half of all products of a tap and a pixel see padding.
 bool is_mostly_padding(const TapShape& shape);
 
-// The passes take the weight [out, in, height, width] in an order of their own, of so many floats.
+// arrange_weight() reorders a weight [out, in, height, width] for the kernels, into arranged_size() floats.
 std::size_t arranged_size(const TapShape& shape);
 void arrange_weight(const TapShape& shape, const float* weight, float* arranged);
 
-// `bias` is null or [out].
+// Computes the forward pass with an arranged weight. `bias` is null or [out].
 void convolve_taps(const TapShape& shape, const float* x, const float* arranged, const float* bias, float* y);
-// From the gradient of y, those of x and of the weight, the latter in the weight's own order.
+// Compute the gradients of x and of the weight (in its original order) from the gradient of y.
 void convolve_taps_back(const TapShape& shape, const float* grad_y, const float* arranged, float* grad_x);
 void tap_weight_gradient(const TapShape& shape, const float* x, const float* grad_y, float* grad_weight);
 

@@ -15,7 +15,7 @@
 namespace gossamer {
 namespace {
 
-// The model has these hooks for as long as this lives.
+// Installs hooks on a model for this object's lifetime.
 class Hooked {
  public:
   Hooked(Model& model, NetworkHooks hooks) : model_(dynamic_cast<NetworkModel&>(model)) {
@@ -29,7 +29,7 @@ class Hooked {
   NetworkModel& model_;
 };
 
-// A factor per channel, such as that of a batch norm that the export folds in, changes none of the integers.
+// Rounds a weight to 8 bits per row. Folding in a batch norm's per-channel factor changes no integer.
 at::Tensor rounded_weight(const at::Tensor& weight) {
   const at::Tensor rows = weight.detach().flatten(1);
   at::Tensor scales = rows.abs().amax(1, /*keepdim=*/true);

@@ -10,19 +10,19 @@
 #include "core/model.h"
 #include "core/tensors/value_range.h"
 
-// The clients' half of 8 bits. All of it is for built-in models.
+// The clients' side of 8-bit quantization, for built-in models only.
 namespace gossamer {
 
-// Gives the model one companion per value of its network (core/tensors/value_range.h). Throws ConfigError if
-// there are too many.
+// Adds one companion tensor per network value, to hold its range (core/tensors/value_range.h). Throws
+// ConfigError if there are too many.
 void add_range_tensors(Model& model);
 
-// The extremes of the network's values in evaluation, by their names, on at most so many evenly spaced
-// examples. Empty without examples, or if a value is not finite.
+// Returns the minimum and maximum of each network value in evaluation, by name, over at most `most` evenly
+// spaced examples. Empty without examples, or if a value is not finite.
 std::map<std::string, ValueRange> measure_ranges(Model& model, const ExampleSet& examples, std::int64_t most);
 
-// forward() with the weights and inputs of layers rounded to 8 bits, by the ranges in the model's companions.
-// Gradients pass the rounding unchanged inside a range, and are 0 outside. Plain forward() without ranges.
+// Runs forward() with the layers' weights and inputs rounded to 8 bits, by the ranges in the model's
+// companion tensors, if any. Gradients pass the rounding unchanged inside a range, and are 0 outside.
 at::Tensor forward_rounded(Model& model, const at::Tensor& features);
 
 }  // namespace gossamer

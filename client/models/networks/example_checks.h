@@ -7,8 +7,8 @@
 
 namespace gossamer {
 
-// The extents of an image, {channels, height, width}. Throws ConfigError, naming the model, where examples
-// are not images of at least `smallest` x `smallest` pixels; {height, width} counts as one channel.
+// The extents of an image. image_extents() throws ConfigError, naming the model, if the examples are not
+// images of at least `smallest` x `smallest` pixels; {height, width} counts as one channel.
 struct ImageExtents {
   std::int64_t channels, height, width;
 };

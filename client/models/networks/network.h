@@ -23,8 +23,8 @@ struct NetworkTensor {
   std::vector<std::int64_t> shape;
   Role role = Role::parameter;
   Start start = Start::constant;
-  double value = 0;          // the constant, or the bound of U(-value, value)
-  std::uint64_t stream = 0;  // for a parameter's first values: its position among the parameters
+  double value = 0;          // initial constant, or the bound of U(-value, value)
+  std::uint64_t stream = 0;  // random stream of a parameter's initial values: its index among parameters
 
   std::int64_t size() const;
 };
@@ -34,7 +34,7 @@ inline constexpr const char* kNetworkInput = "input";
 inline constexpr double kNormEpsilon = 1e-5;
 
 struct Operation {
-  // Shapes are those of one example. In brackets: `tensors`, in PyTorch's shapes.
+  // The operators. Shapes are per example. Brackets list the operation's `tensors`, in PyTorch's shapes.
   enum class Kind : std::uint8_t {
     reshape,      // to `shape`, in row-major order
     crop,         // {channels, kernel, kernel}: at random in training, else from (extent - kernel) / 2 on
@@ -52,22 +52,22 @@ struct Operation {
   };
 
   Kind kind;
-  std::string name;                   // also of its output; unique: conv1, conv1.relu, conv1.pool
+  std::string name;                   // unique; also names its output: conv1, conv1.relu, conv1.pool
   std::vector<std::string> inputs{};  // outputs of this block, or the block's input
-  std::vector<std::int64_t> shape{};  // its output's
+  std::vector<std::int64_t> shape{};  // shape of the output
   std::vector<std::string> tensors{};
   std::int64_t kernel = 0, stride = 1, padding = 0;
   double rate = 0;
 };
 
-// Whether the operation is a convolution or a dense layer: its weight has a row per output channel.
+// Returns whether the operation is a convolution or a dense layer, with a weight row per output channel.
 bool has_weight_rows(const Operation& operation);
 
-// Only one tensor passes between two blocks: the output of the last operation. A residual block is one block.
+// A group of operations, such as a residual block. Only its last output passes to the next block.
 struct Block {
-  std::string name;                    // conv1, fc2, layer3.0
+  std::string name;                    // such as conv1, fc2, layer3.0
   std::vector<NetworkTensor> tensors;  // in the order of the state_dict
-  std::vector<Operation> operations;   // each behind its inputs
+  std::vector<Operation> operations;   // in topological order
 
   const std::vector<std::int64_t>& output_shape() const { return operations.back().shape; }
 };
@@ -80,21 +80,21 @@ struct BlockRange {
 };
 
 struct Network {
-  std::vector<std::int64_t> input;  // ExampleShape::features
-  bool reads_tokens = false;        // 64-bit indices in place of floats
+  std::vector<std::int64_t> input;  // shape of one example (ExampleShape::features)
+  bool reads_tokens = false;        // the input is 64-bit indices, not floats
   std::vector<Block> blocks;        // the last one gives the logits
 
   BlockRange whole() const noexcept { return {0, blocks.size()}; }
-  // These three throw std::out_of_range for an unknown name. shape_of() also knows kNetworkInput.
+  // Look up by name, and throw std::out_of_range for an unknown one. shape_of() also accepts kNetworkInput.
   const NetworkTensor& tensor(const std::string& name) const;
   const Operation& operation(const std::string& name) const;
   const std::vector<std::int64_t>& shape_of(const std::string& output) const;
-  // The multiplications of convolutions, dense layers and LSTMs in one example's forward pass.
+  // Returns the multiplications of a convolution, dense layer or LSTM in one example's forward pass.
   std::int64_t multiplications(const Operation& operation) const;
 };
 
-// The network of model.name for examples of this shape: that of make_model(), so with one logit under
-// model.loss = binary_cross_entropy. Ignores model.file. Throws ConfigError if the model cannot read them.
+// Returns the network that make_model() builds for model.name and this shape, so with one logit under
+// model.loss = binary_cross_entropy. Ignores model.file. Throws ConfigError if the shape does not fit.
 Network describe_network(const Options& options, const ExampleShape& shape);
 
 }  // namespace gossamer

@@ -80,8 +80,8 @@ NetworkBuilder& NetworkBuilder::batch_norm(const std::string& name) {
   add(".bias", Role::parameter, 0);
   add(".running_mean", Role::buffer, 0);
   add(".running_var", Role::buffer, 1);
-  // Python's module expects the counter in a state_dict, but with a fixed momentum nobody reads it, and
-  // counting would make files depend on which replica trained whom.
+  // Python's module expects the counter in a state_dict, but with a fixed momentum it is never read. It stays
+  // 0, since counting would make files depend on which replica trained which client.
   declare({.name = name + ".num_batches_tracked", .shape = {}, .role = Role::counter});
   return append(std::move(norm));
 }

@@ -12,7 +12,7 @@ namespace gossamer {
 // without tensors are named after the latest layer: conv1.relu, conv1.pool.
 class NetworkBuilder {
  public:
-  // The parameters' streams are numbered from `first_stream` on.
+  // The random streams that initialize the parameters are numbered from `first_stream` on.
   explicit NetworkBuilder(std::vector<std::int64_t> input, bool reads_tokens = false,
                           std::uint64_t first_stream = 0);
 
@@ -22,15 +22,15 @@ class NetworkBuilder {
   struct Window {
     std::int64_t kernel, stride = 1, padding = 0;
   };
-  // Weights and biases begin as U(-1/sqrt(fan_in), 1/sqrt(fan_in)): PyTorch's default.
+  // Add a layer. Weights and biases start as U(-1/sqrt(fan_in), 1/sqrt(fan_in)), PyTorch's default.
   NetworkBuilder& dense(const std::string& name, std::int64_t out);
   NetworkBuilder& convolution(const std::string& name, std::int64_t out, Window window, bool has_bias = true);
   NetworkBuilder& batch_norm(const std::string& name);
   NetworkBuilder& embedding(const std::string& name, std::int64_t tokens, std::int64_t width);
-  // Layer number `layer` of PyTorch's LSTM `module`, as the operation <module>_l<layer>.
+  // Adds layer number `layer` of PyTorch's LSTM `module`, as the operation <module>_l<layer>.
   NetworkBuilder& lstm(const std::string& module, std::int64_t layer, std::int64_t width);
 
-  // Adds nothing if the shape is already this one.
+  // Adds a reshape, unless the latest output has this shape already.
   NetworkBuilder& reshape(const std::vector<std::int64_t>& shape);
   NetworkBuilder& flatten();
   NetworkBuilder& crop(std::int64_t size);
@@ -40,8 +40,8 @@ class NetworkBuilder {
   NetworkBuilder& mean();
   NetworkBuilder& dropout(double rate);
 
-  // The operations from here to add_shortcut() read the block's input. They run before the block's earlier
-  // ones, so that the sum can be fused with the norm in front of it.
+  // Begins a residual shortcut: the operations up to add_shortcut() read the block's input. They run before
+  // the block's main path, so that the sum can be fused with the norm in front of it.
   NetworkBuilder& shortcut();
   NetworkBuilder& add_shortcut();
 
@@ -58,7 +58,7 @@ class NetworkBuilder {
   Network network_;
   std::uint64_t next_stream_;
   std::string latest_ = kNetworkInput, block_input_, layer_;
-  std::size_t main_path_ = 0;  // its operations, while a shortcut is written
+  std::size_t main_path_ = 0;  // number of operations on the block's main path, while a shortcut is built
 };
 
 }  // namespace gossamer

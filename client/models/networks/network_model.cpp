@@ -11,14 +11,14 @@
 
 namespace gossamer {
 
-// An operation, together with the later ones that one of our layers computes with it.
+// An operation, together with the later ones that are fused into the same kernel.
 struct NetworkModel::Step {
   const Operation* operation;
   std::vector<at::Tensor> tensors{};
-  // Places among the block's values: 0 is its input, and i + 1 the output of step i.
+  // Indices into the block's values: 0 is its input, and i + 1 the output of step i.
   std::size_t input = 0;
   std::optional<std::size_t> addend{};
-  bool relu = false, pool = false;  // a max-pool of 2x2
+  bool relu = false, pool = false;  // a ReLU and a 2x2 max-pool are fused in
   Rng draws{0, Purpose::augmentation};
 };
 
@@ -30,7 +30,7 @@ bool is_random(const Operation& operation) {
 
 bool is_norm(const Operation& operation) { return operation.kind == Operation::Kind::batch_norm; }
 
-// Draws as random_crop() and dropout() do.
+// Advances `rng` past the numbers that random_crop() or dropout() would draw for `examples` examples.
 void skip_draws(const Network& network, const Operation& operation, std::int64_t examples, Rng& rng) {
   if (operation.kind == Operation::Kind::dropout) {
     for (std::int64_t i = examples * element_count(operation.shape); i > 0; --i) rng.uniform_float();
@@ -130,7 +130,7 @@ std::vector<NetworkModel::Step> NetworkModel::plan(const Block& block) const {
   using Kind = Operation::Kind;
   const std::vector<Operation>& operations = block.operations;
   std::vector<Step> steps;
-  std::vector<std::string> outputs;  // one per step
+  std::vector<std::string> outputs;  // the output's name of each step
   const auto place_of = [&](const std::string& name) -> std::size_t {
     const auto found = std::ranges::find(outputs, name);
     return found == outputs.end() ? 0 : static_cast<std::size_t>(found - outputs.begin()) + 1;
@@ -269,7 +269,7 @@ at::Tensor NetworkModel::run(Step& step, const at::Tensor& x, const at::Tensor& 
     case Operation::Kind::add:
       return x + other;
     case Operation::Kind::mean:
-      // A cut puts the channels first, and the order of the sum must not depend on the cuts.
+      // Restores channels last after a cut, since the order of the sum must not depend on the cuts.
       return (blocks_.first > 0 ? x.contiguous(at::MemoryFormat::ChannelsLast) : x).mean({2, 3});
     case Operation::Kind::dropout:
       return training() ? dropout(x, operation.rate, step.draws) : x;
@@ -297,7 +297,7 @@ at::Tensor NetworkModel::run_convolution(const Step& step, const at::Tensor& x) 
             : at::conv2d(image, weight(step, 0), /*bias=*/{}, operation.stride, operation.padding);
   }
   if (!step.relu) return y;
-  return tracing() ? y.relu() : y.relu_();  // a traced output stays as it is
+  return tracing() ? y.relu() : y.relu_();  // a traced output must not be changed in place
 }
 
 at::Tensor NetworkModel::run_lstm(const Step& step, const at::Tensor& x) const {
@@ -309,9 +309,9 @@ at::Tensor NetworkModel::run_lstm(const Step& step, const at::Tensor& x) const {
                               /*dropout=*/0.0, training(), /*bidirectional=*/false, /*batch_first=*/true));
 }
 
-// One layer of at::lstm(), step by step: x [n, window, in] -> [n, window, width]. The gates' sums before
-// their activations are the output of two dense layers, one on x and one on the hidden states before each
-// step, whose gradients are therefore one and the same.
+// Runs and traces one layer of at::lstm() step by step: x [n, window, in] -> [n, window, width]. The gates'
+// pre-activations are the sum of two dense layers, one on x and one on the hidden states before each step,
+// which therefore share their output gradient.
 at::Tensor NetworkModel::traced_lstm(const Step& step, const at::Tensor& x) const {
   const std::int64_t width = step.operation->shape.back();
   const Layer of_input{step.tensors[0], step.tensors[2]}, of_hidden{step.tensors[1], step.tensors[3]};

@@ -10,11 +10,11 @@
 
 namespace gossamer {
 
-// Both return the tensor to go on with, and must not change their argument. Either may be empty.
+// Callbacks that replace tensors in a forward pass. They must not change their argument. Either may be empty.
 struct NetworkHooks {
-  // Each use of a parameter: `index` counts in operation.tensors, so 0 is the weight and 1 the bias.
+  // Called on each use of a parameter. `index` counts in operation.tensors: 0 is the weight and 1 the bias.
   std::function<at::Tensor(const Operation& operation, std::size_t index, const at::Tensor& tensor)> weight{};
-  // Each output, by its name, and kNetworkInput if it is of floats. With this hook no operations are fused.
+  // Called on each named output, and on kNetworkInput if that is floats. Setting it disables operator fusion.
   std::function<at::Tensor(const std::string& name, const at::Tensor& output)> output{};
 };
 
@@ -28,16 +28,16 @@ class NetworkModel final : public NativeModel {
   ~NetworkModel() override;
 
   const Network& network() const noexcept { return network_; }
-  // A parameter or buffer of its blocks, a view into values(). Throws std::out_of_range.
+  // Returns a parameter or buffer of the model's blocks, as a view into values(). Throws std::out_of_range.
   const at::Tensor& tensor(const std::string& name) const;
-  // While there are hooks, stack() is empty and traces_layers() false: set them before a trainer is made.
+  // Sets the hooks; call it before a trainer is made. With hooks, stack() is empty and traces_layers() false.
   void set_hooks(NetworkHooks hooks);
 
   at::Tensor forward(const at::Tensor& features) override;
-  // Runs some of its blocks.
+  // Runs the forward pass of only these blocks.
   at::Tensor forward_blocks(const at::Tensor& input, BlockRange blocks);
-  // The next calls of forward() are consecutive parts of one batch of so many examples. Crops and dropout
-  // then draw the same numbers as the whole model does for the whole batch.
+  // Declares that the next calls of forward() are consecutive parts of one batch of size `examples`. Crops
+  // and dropout then draw the same numbers as the whole model does for the whole batch.
   void begin_batch(std::int64_t examples);
 
   bool traces_layers() const override;
@@ -66,7 +66,7 @@ class NetworkModel final : public NativeModel {
   NamedTensors named_;
   NetworkHooks hooks_;
   std::vector<std::vector<Step>> steps_;  // by block
-  std::int64_t examples_left_ = 0;        // after begin_batch()
+  std::int64_t examples_left_ = 0;        // examples still to come of the batch of begin_batch()
 };
 
 }  // namespace gossamer

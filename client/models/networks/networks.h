@@ -18,12 +18,12 @@ Network describe_resnet18(const Options& options, const ExampleShape& shape);
 Network describe_named(const std::string& name, const Options& options, const ExampleShape& outputs);
 bool is_network(const std::string& name);
 
-// Throws ConfigError if model.loss wants one logit and the data has not two classes.
+// Throws ConfigError if model.loss needs a single logit and the data does not have exactly two classes.
 void check_one_logit(const Options& options, const ExampleShape& shape);
-// The shape whose `classes` is the number of a built-in model's outputs. Throws ConfigError.
+// Returns `shape` with `classes` set to the number of a built-in model's outputs. Throws ConfigError.
 ExampleShape built_in_outputs(const Options& options, const ExampleShape& shape);
 
-// image_extents() as a shape.
+// Returns image_extents() as {channels, height, width}.
 std::vector<std::int64_t> image_shape(const std::string& model, const ExampleShape& shape,
                                       std::int64_t smallest);
 

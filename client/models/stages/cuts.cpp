@@ -41,7 +41,7 @@ std::string without_blanks(const std::string& word) {
 
 using StageCost = std::function<double(std::size_t stage, BlockRange blocks)>;
 
-// The stages whose highest cost is lowest, and that cost.
+// Returns the division into stages whose highest cost is lowest, and that cost.
 std::pair<std::vector<BlockRange>, double> balance(const ModelOutline& model, std::size_t stages,
                                                    const StageCost& cost) {
   struct Best {
@@ -49,7 +49,7 @@ std::pair<std::vector<BlockRange>, double> balance(const ModelOutline& model, st
     std::size_t first = 0;  // the first block of the last stage
   };
   const std::size_t blocks = model.blocks.size();
-  std::vector<std::vector<Best>> best(stages + 1, std::vector<Best>(blocks + 1));  // [stages][their end]
+  std::vector<std::vector<Best>> best(stages + 1, std::vector<Best>(blocks + 1));  // [stage count][end block]
   best[0][0].cost = 0;
   for (std::size_t stage = 0; stage < stages; ++stage) {
     for (std::size_t end = 1; end <= blocks; ++end) {
@@ -160,7 +160,7 @@ std::vector<BlockRange> choose_cuts(const ModelOutline& model, std::int64_t stag
   const auto of_stage = [](const std::vector<double>& values, std::size_t stage) {
     return values[std::min(stage, values.size() - 1)];
   };
-  // A link works beside its stages, and in both directions at once.
+  // A stage's time: its link transfers while it computes, and in both directions at once.
   const StageCost seconds = [&](std::size_t stage, BlockRange range) {
     double work = 0;
     for (std::size_t i = range.first; i < range.end; ++i) work += costs.block_seconds[i];

@@ -10,19 +10,19 @@
 
 namespace gossamer {
 
-// The values of all stages as the whole model's flat vector, on a disk and never in this process's memory.
-// Needs no libtorch. Throws RunError if the disk fails.
+// Assembles the weights of all stages into the whole model's flat vector, in a scratch file and never in this
+// process's memory. Needs no libtorch. Throws RunError if the disk fails.
 class GatheredWeights {
  public:
-  // The floats lie in the folder of `path`, in a file without a name.
+  // Creates the unnamed scratch file in the folder of `path`.
   GatheredWeights(ModelOutline outline, const std::filesystem::path& path);
 
-  // A piece of a stage's values(), which begins at `offset` there. In any order, each float once. Throws
-  // std::invalid_argument if it reaches beyond the stage.
+  // Stores a piece of a stage's values() that begins at `offset`. Pieces may come in any order, each float
+  // once. Throws std::invalid_argument if the piece reaches beyond the stage.
   void write(BlockRange stage, std::size_t offset, std::span<const float> values);
 
   const ParameterLayout& layout() const noexcept { return layout_; }
-  // Throws std::logic_error until all floats are written.
+  // Returns the whole vector, mapped from the file. Throws std::logic_error until all floats are written.
   std::span<const float> values();
 
  private:

@@ -1,5 +1,5 @@
-// libtorch reads every tensor of a module that it loads. So it gets an archive in which large tensors have
-// eight bytes, and their storages get the file's bytes afterwards.
+// libtorch reads every tensor of a module that it loads. So it gets an archive in which large tensors are
+// eight-byte placeholders, and their storages are mapped from the file afterwards.
 #include "client/models/stages/lazy_module.h"
 
 #include <caffe2/serialize/inline_container.h>
@@ -22,7 +22,7 @@ namespace {
 
 constexpr std::uint64_t kLargeRecord = 1U << 14U;
 
-// Code that runs while the module loads may read its tensors.
+// Returns whether a record has code that runs while the module loads, and so may read its tensors.
 bool needs_tensors_to_load(const std::string& name, std::string_view bytes) {
   const auto has = [&](std::string_view word) { return bytes.find(word) != std::string_view::npos; };
   if (name.ends_with(".py")) return has("__setstate__");
@@ -63,7 +63,7 @@ void ModuleFile::leave_out_large_records() {
     }
     const auto [data, size] = reader.getRecord(name);
     if (needs_tensors_to_load(name, {static_cast<const char*>(data.get()), size})) return;
-    // LazyModule reads an index from each record whose tensor claims to be large.
+    // Pads tiny records to 8 bytes: LazyModule reads an index from each whose tensor claims to be large.
     std::string content(static_cast<const char*>(data.get()), size);
     if (name.starts_with("data/") && size < sizeof(std::uint64_t)) content.resize(sizeof(std::uint64_t));
     writer.writeRecord(name, content.data(), content.size());
@@ -93,9 +93,9 @@ LazyModule::LazyModule(const ModuleFile& file) : path_(file.path_), file_(file.f
     absent_[memory_of(tensor)] = {tensor.storage(), file.large_[index]};
     detach(tensor);
   }
-  // A tensor that claims to be small would have an index in place of its elements.
+  // Every placeholder must be claimed, or a tensor would have an index in place of its elements.
   if (claimed.size() != file.large_.size()) refuse();
-  // Checks read all tensors but the weights.
+  // Only the weights stay lazy, since the module's checks read all other tensors.
   std::set<const void*> weights;
   for (const at::Tensor& parameter : module_.parameters()) {
     if (parameter.scalar_type() == at::kFloat) weights.insert(memory_of(parameter));

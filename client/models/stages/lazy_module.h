@@ -10,10 +10,10 @@
 #include "core/files.h"
 #include "core/system/file_mapping.h"
 
-// TorchScript modules whose weights stay in their file until somebody needs them.
+// TorchScript modules whose weights stay in their file until they are needed.
 namespace gossamer {
 
-// Checks a module's file and keeps all of it but the large tensors. Throws FileError.
+// A validated TorchScript file, held in memory except for its large tensors. Throws FileError.
 class ModuleFile {
  public:
   explicit ModuleFile(std::string path);
@@ -24,7 +24,7 @@ class ModuleFile {
 
   std::string path_;
   std::shared_ptr<const InputFile> file_;
-  std::string archive_;  // in which a large tensor is its index in large_; empty if the file is read whole
+  std::string archive_;  // the file with large tensors as indices into large_; empty if read whole
   std::vector<FileMapping::Range> large_;
 };
 
@@ -35,8 +35,8 @@ class LazyModule {
   explicit LazyModule(const ModuleFile& file);
 
   const torch::jit::Module& module() const noexcept { return module_; }
-  // Both hold for all tensors of this one's storage, and do nothing for one that always has its elements.
-  // detach() forgets changes.
+  // Map a tensor's elements from the file, and unmap them, which discards changes. Both affect all tensors of
+  // the same storage, and do nothing for a tensor that is always loaded.
   void attach(const at::Tensor& tensor, FileMapping::Access access = FileMapping::Access::private_copy) const;
   void detach(const at::Tensor& tensor) const;
 
@@ -50,12 +50,12 @@ class LazyModule {
   std::string path_;
   std::shared_ptr<const InputFile> file_;
   torch::jit::Module module_;
-  std::map<const void*, Absent> absent_;  // by memory_of()
+  std::map<const void*, Absent> absent_;  // the lazily loaded storages, by memory_of()
 };
 
-// Equal for tensors of one storage.
+// Returns an id of the tensor's storage, equal for tensors that share it.
 const void* memory_of(const at::Tensor& tensor);
-// Those in its lists, tuples, dictionaries and objects, too.
+// Returns the tensors in a value, including those in its lists, tuples, dictionaries and objects.
 std::vector<at::Tensor> tensors_in(const c10::IValue& value);
 
 }  // namespace gossamer

@@ -1,4 +1,4 @@
-// A Model as a stage.
+// Adapts a Model to the interface ModelStage.
 #include <torch/torch.h>
 
 #include <algorithm>
@@ -35,7 +35,7 @@ class AutogradStage final : public ModelStage {
   const std::shared_ptr<const ParameterLayout>& layout() const override { return model_->layout(); }
   std::span<float> values() override { return model_->values(); }
 
-  // Made with the first use: a stage that only predicts has none.
+  // Allocates the gradient on first use, so that a stage that only predicts has none.
   std::span<float> gradient() override {
     if (gradient_.size() == layout()->parameter_count()) return gradient_;
     gradient_.assign(layout()->parameter_count(), 0.0F);
@@ -98,7 +98,7 @@ class AutogradStage final : public ModelStage {
  private:
   struct Pass {
     at::Tensor input, output{}, loss{};
-    std::shared_ptr<FloatBuffer> weights{};  // if stashed
+    std::shared_ptr<FloatBuffer> weights{};  // the stashed weights, or null
   };
 
   Pass& pass_of(std::uint64_t id) {
@@ -124,7 +124,7 @@ class AutogradStage final : public ModelStage {
   }
 
   std::unique_ptr<Model> model_;
-  NetworkModel* network_;  // model_, if it is one
+  NetworkModel* network_;  // model_ if it is a NetworkModel, or else null
   StageShape shape_;
   FloatBuffer gradient_;  // the parameters' grad() are views into it
   std::map<std::uint64_t, Pass> passes_;

@@ -1,4 +1,4 @@
-// A part's tensors out of a file of the whole model.
+// Loads the tensors of some blocks from a file of the whole model.
 #include <torch/torch.h>
 
 #include <algorithm>
@@ -20,7 +20,7 @@ NamedTensors map_module_weights(const std::string& path) {
   return found;
 }
 
-// Weights in another type than the model's, or under other names, were changed after the file was described.
+// Verifies the file's checksum. Weights of another type or name than the model's count as changed.
 void check_whole_checksum(const std::string& path, const NamedTensors& found,
                           const std::vector<TensorSpec>& tensors) {
   const std::optional<ModelDescription> description =
@@ -35,7 +35,7 @@ void check_whole_checksum(const std::string& path, const NamedTensors& found,
   if (sha256_of_parts(parts) != description->weights_sha256) refuse_damaged_weights(path);
 }
 
-// As in load_module_weights(). Every process takes frozen tensors from model.file.
+// Returns a tensor's loading rule, as in load_module_weights(). Frozen tensors always come from model.file.
 WeightSlot::Rule rule_in_part(const TensorSpec& tensor) {
   if (tensor.role == TensorRole::frozen) return WeightSlot::Rule::fixed;
   const bool is_needed = tensor.role == TensorRole::parameter || tensor.name.ends_with("running_mean") ||

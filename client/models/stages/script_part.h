@@ -12,12 +12,12 @@
 
 namespace gossamer {
 
-// Some blocks of model.file, as a module that has their code and tensors alone.
+// Some blocks of model.file, as a module that has only their code and tensors.
 struct ScriptPart {
-  // All parts get one seed per pass, and must not draw the same numbers from it.
+  // Keeps this part's random numbers apart from those of earlier parts, which get the same seed per pass.
   struct EarlierDraws {
-    std::int64_t keys = 0;          // dropout's, in the blocks in front of it
-    std::uint64_t seed_offset = 0;  // if their draws cannot be counted
+    std::int64_t keys = 0;          // number of dropout masks that the earlier blocks draw
+    std::uint64_t seed_offset = 0;  // added to the seed if the earlier draws cannot be counted
   };
 
   torch::jit::Module module;

@@ -16,7 +16,7 @@
 namespace gossamer {
 namespace {
 
-// The name of the attribute that a value is; "" for the module itself.
+// Returns the dotted name of the attribute that a value reads; "" for the module itself.
 std::optional<std::string> attribute_path(const torch::jit::Value* value) {
   const torch::jit::Node* const node = value->node();
   if (value == node->owningGraph()->inputs().front()) return "";
@@ -26,19 +26,18 @@ std::optional<std::string> attribute_path(const torch::jit::Value* value) {
   return (owner->empty() ? "" : *owner + '.') + node->s(c10::attr::name);
 }
 
-// Every block can compute it again.
+// Returns whether a value is a constant or an attribute, which every block can compute for itself.
 bool needs_no_link(const torch::jit::Value* value) {
   return value->node()->kind() == c10::prim::Constant || attribute_path(value).has_value();
 }
 
-// The name of the part whose forward() it calls; otherwise empty.
+// Returns the name of the submodule whose forward() the node calls; otherwise empty.
 std::string called_part(const torch::jit::Node* node) {
   if (node->kind() != c10::prim::CallMethod || !node->s(c10::attr::name).starts_with("forward")) return "";
   return attribute_path(node->input(0)).value_or("");
 }
 
-// Puts the code of the module's other methods, and of a Sequential, in the place of one call. Returns whether
-// there was one.
+// Inlines one call of the module's other methods, or of a Sequential. Returns whether there was such a call.
 bool open_one_call(torch::jit::Graph& graph) {
   for (torch::jit::Node* node : nodes_in(graph.block())) {
     if (node->kind() != c10::prim::CallMethod) continue;
@@ -109,7 +108,7 @@ void ScriptSequence::find_links() {
                   [&](torch::jit::Value* value) { return last_use[value] <= i || needs_no_link(value); });
     if (const std::string part = called_part(nodes_[i]); !part.empty()) {
       link.calls.push_back(part);
-      // The name of a part that is called again stays with its first call.
+      // A submodule that is called again names only the block of its first call.
       link.name = std::ranges::find(links_, part, &Link::name) == links_.end() ? part : link.name;
     }
     if (link.name.empty() || i >= last_call || live.size() != 1 ||
@@ -138,12 +137,12 @@ std::shared_ptr<torch::jit::Graph> ScriptSequence::graph(BlockRange blocks) cons
     for (std::size_t i = 0; i < node->outputs().size(); ++i) copies[node->output(i)] = copy->output(i);
   };
   copy_of = [&](torch::jit::Value* value) {
-    if (!copies.contains(value)) append(value->node());  // a constant or an attribute, of an earlier block
+    if (!copies.contains(value)) append(value->node());  // an earlier block's constant or attribute
     return copies.at(value);
   };
   for (std::size_t i = begin.node; i < end.node; ++i) append(nodes_[i]);
   graph->registerOutput(copy_of(end.value));
-  // A trace fetches all of its parts first.
+  // Removes unused attribute reads: a trace fetches all of its submodules first.
   torch::jit::EliminateDeadCode(graph);
   return graph;
 }

@@ -10,14 +10,14 @@
 
 namespace gossamer {
 
-// The forward() of a module as blocks. A block ends behind the call of a part, as soon as one tensor is all
-// that the later code needs. The parts of a torch.nn.Sequential count one by one.
+// Splits a module's forward() into blocks. A block ends after the call of a submodule, as soon as the later
+// code needs only one tensor. The submodules of a torch.nn.Sequential count one by one.
 class ScriptSequence {
  public:
   struct Link {
-    std::string name;                // the last part that it calls
-    std::vector<std::string> calls;  // all of them
-    // The attributes that it touches, with everything inside them; "" is the whole module.
+    std::string name;                // the last submodule that the block calls
+    std::vector<std::string> calls;  // all submodules that the block calls
+    // The attributes that the block touches, with everything inside them; "" is the whole module.
     std::vector<std::string> uses;
 
     bool has_use_of(const std::string& attribute) const;
@@ -26,14 +26,14 @@ class ScriptSequence {
   explicit ScriptSequence(const torch::jit::Module& module);
 
   const std::vector<Link>& links() const noexcept { return links_; }
-  // These blocks as a forward(), which takes the module first.
+  // Returns these blocks as the graph of a forward(), whose first input is the module.
   std::shared_ptr<torch::jit::Graph> graph(BlockRange blocks) const;
   c10::FunctionSchema schema(BlockRange blocks) const;
 
  private:
   struct Border {
-    std::size_t node;          // the first one behind it
-    torch::jit::Value* value;  // null at the beginning
+    std::size_t node;          // index of the first node after the border
+    torch::jit::Value* value;  // the tensor that crosses it; null before the first block
   };
   void find_links();
 
@@ -41,7 +41,7 @@ class ScriptSequence {
   std::shared_ptr<torch::jit::Graph> graph_;
   std::vector<torch::jit::Node*> nodes_;
   std::vector<Link> links_;
-  std::vector<Border> borders_;  // one more than links
+  std::vector<Border> borders_;  // before, between and after links_
 };
 
 // Makes these blocks the module's forward(). Requires that the module has not run yet.

@@ -1,4 +1,4 @@
-// model.file as a source of blocks.
+// The BlockSource of a TorchScript module in model.file.
 #include <torch/csrc/jit/api/function_impl.h>
 #include <torch/torch.h>
 
@@ -44,7 +44,7 @@ class TensorOwners {
     }
   }
 
-  // The first one. A tensor that nobody uses belongs to the last block.
+  // Returns the first block that uses the tensor. An unused tensor belongs to the last block.
   std::size_t block_of(const at::Tensor& tensor) const {
     const auto found = of_memory_.find(memory_of(tensor));
     return found == of_memory_.end() ? last_block_ : found->second.begin()->first;
@@ -54,7 +54,7 @@ class TensorOwners {
     return found != of_memory_.end() && found->second.contains(block);
   }
 
-  // "a.weight and b.weight are tied", if something is used on both sides of the end of this block.
+  // Returns a clause like "a.weight and b.weight are tied" if a cut after this block would separate users.
   std::string tie_across(std::size_t block) const {
     std::string tie;
     const auto look_at = [&](const auto& table) {
@@ -64,7 +64,7 @@ class TensorOwners {
         const std::string clause = first.second == last.second
                                        ? first.second + " is used on both sides"
                                        : first.second + " and " + last.second + " are tied";
-        tie = tie.empty() ? clause : std::min(tie, clause);  // the order of addresses changes
+        tie = tie.empty() ? clause : std::min(tie, clause);  // deterministic, unlike the order of addresses
       }
     };
     look_at(of_memory_);
@@ -73,7 +73,7 @@ class TensorOwners {
   }
 
  private:
-  using Users = std::map<std::size_t, std::string>;  // with the name that each block knows
+  using Users = std::map<std::size_t, std::string>;  // block -> its name for the tensor
   std::size_t last_block_;
   std::map<const void*, Users> of_memory_;
   std::map<std::string, Users> of_assigned_;
@@ -130,7 +130,7 @@ class BlockTrial {
   std::vector<std::unique_ptr<torch::jit::Function>> functions_;
 };
 
-// A stream into a file; libtorch would not let an exception pass.
+// A stream buffer that writes a file, and defers errors to commit(): libtorch lets no exception pass.
 class FileBuffer final : public std::streambuf {
  public:
   explicit FileBuffer(const std::string& path) : file_(path) {}
@@ -207,11 +207,11 @@ class ScriptSource final : public BlockSource {
   }
 
  private:
-  // Its tensors alone hold their mappings, which end when a model takes the values.
+  // Returns a module of these blocks. Only its tensors hold their mappings, until a model takes the values.
   torch::jit::Module module_of(BlockRange blocks) const {
     const LazyModule lazy(file_);
     const torch::jit::Module& module = lazy.module();
-    // Without effects_of(), which would fix the parts' code before ScriptModes has changed it.
+    // Omits effects_of(), which would freeze the submodules' code before ScriptModes has changed it.
     const TensorOwners owners(module, ScriptSequence(module), {});
     const auto is_own = [&](const at::Tensor& tensor) {
       return owners.block_of(tensor) >= blocks.first && owners.block_of(tensor) < blocks.end;
@@ -274,7 +274,7 @@ class ScriptSource final : public BlockSource {
     warning_ = choice.objection;
   }
 
-  // Two batch sizes show whether the first axis counts the examples.
+  // Finds each block's output shape. Two batch sizes show whether the first axis counts the examples.
   void find_outputs(BlockTrial& trial) {
     for (const std::int64_t examples : {2, 3}) {
       const auto watch = [&](std::size_t index, const at::Tensor& output, const ScriptDraws&) {
@@ -307,7 +307,7 @@ class ScriptSource final : public BlockSource {
                       earlier_[block + 1] = {.keys = draws.keys_given()};
                     });
     } catch (const std::exception&) {
-      // It may need real examples. The later blocks keep seeds of their own.
+      // The module may need real examples. The later blocks then keep their own seed offsets.
     }
   }
 

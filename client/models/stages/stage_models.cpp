@@ -63,7 +63,7 @@ double seconds_of_thread() {
   return static_cast<double>(now.tv_sec) + 1e-9 * static_cast<double>(now.tv_nsec);
 }
 
-// The shortest of a few passes: the first one pays for caches and pages.
+// Returns the shortest time of a few passes, since the first one pays for caches and page faults.
 double seconds_of_pass(ModelStage& stage, const StageInput& input, FloatBuffer& output) {
   constexpr int kFewestPasses = 2, kMostPasses = 7;
   constexpr double kEnoughSeconds = 0.05;
@@ -103,7 +103,7 @@ std::unique_ptr<ModelStage> make_stage(const Options& options, const ExampleShap
 std::vector<double> measure_blocks(const Options& options, const ExampleShape& shape, std::int64_t examples) {
   const std::unique_ptr<BlockSource> source = make_block_source(options, shape);
   const ModelOutline& model = source->outline();
-  examples = std::max<std::int64_t>(examples, 2);  // for batch norms
+  examples = std::max<std::int64_t>(examples, 2);  // batch norm needs two examples
   // Zeros are valid as tokens too, and take no less time than other values.
   const auto inputs = static_cast<std::size_t>(examples * shape.feature_count());
   std::vector<std::int64_t> tokens(shape.kind == FeatureKind::tokens ? inputs : 0);

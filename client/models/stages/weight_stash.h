@@ -26,8 +26,8 @@ class WeightStash {
   std::uint64_t version_ = 0;
 };
 
-// While it lasts, stashed weights (null: none) lie in the place of the parameters. Autograd keeps no copies
-// of weights, but reads that place again in the backward pass.
+// Swaps stashed weights (null: none) into the parameters' memory for its lifetime. Autograd keeps no copies
+// of weights, but reads that memory again in the backward pass.
 class StashedPass {
  public:
   StashedPass(std::span<float> values, FloatBuffer* weights) : values_(values), weights_(weights) { swap(); }

@@ -23,7 +23,7 @@ std::uint64_t checksum_of_tensor(const at::Tensor& tensor) {
   return checksum_of(std::span(static_cast<const std::byte*>(dense.data_ptr()), dense.nbytes()));
 }
 
-// They depend on the exporting script, and on the modules that it compiled before.
+// Removes class names from code: they depend on the exporting script, and on what it compiled before.
 std::string without_class_names(const std::string& code) {
   std::string rest;
   for (std::size_t at = 0; at < code.size();) {

@@ -28,7 +28,7 @@ c10::optional<at::Tensor> tensor_if_given(const c10::IValue& value) {
   return value.isNone() ? c10::nullopt : c10::make_optional(value.toTensor());
 }
 
-// In descending order, so that removing one does not move the next. None means all.
+// Returns the axes in descending order, so that removing one does not move the next. None means all.
 std::vector<std::int64_t> axes_from_last(const at::Tensor& x, const c10::IValue& axes) {
   const auto chosen =
       at::dim_list_to_bitset(axes.isNone() ? std::vector<std::int64_t>{} : axes.toIntVector(), x.dim());
@@ -70,7 +70,7 @@ c10::IValue supplied_safe_softmax(OperatorInputs in) {
       .masked_fill(is_hidden, 0);
 }
 
-// [outputs, inputs]: the Lanczos filter of three lobes, stretched if it shrinks an axis.
+// Returns the [outputs, inputs] matrix of the three-lobed Lanczos filter, widened if it shrinks an axis.
 at::Tensor lanczos_matrix(std::int64_t inputs, std::int64_t outputs, c10::optional<double> factor) {
   const double step = factor ? 1 / *factor : static_cast<double>(inputs) / static_cast<double>(outputs);
   const auto centres = [](std::int64_t count) { return at::arange(count, at::kDouble) + 0.5; };
@@ -110,7 +110,7 @@ c10::IValue supplied_squeeze(OperatorInputs in) {
   return x;
 }
 
-// libtorch's correction is an integer, and its axes have no default.
+// Implements the newer var() and std(); libtorch's correction is an integer, and its axes have no default.
 template <bool kRoot, bool kWithMean>
 c10::IValue supplied_variance(OperatorInputs in) {
   const at::Tensor& x = in[0].toTensor();
@@ -127,7 +127,7 @@ c10::IValue supplied_variance(OperatorInputs in) {
   return c10::ivalue::Tuple::create(std::move(spread), x.mean(axes, in[3].toBool()));
 }
 
-// A trace has tensors for ends that depend on a size.
+// Implements linspace() with tensors as ends, which a trace has if they depend on a size.
 c10::IValue supplied_linspace(OperatorInputs in) {
   const auto number = [](const c10::IValue& end) {
     return end.isTensor() ? end.toTensor().item() : end.toScalar();
@@ -136,7 +136,7 @@ c10::IValue supplied_linspace(OperatorInputs in) {
                       at::TensorOptions().dtype(in[3].toOptional<at::ScalarType>()));
 }
 
-// Both forms end with normalized, onesided, return_complex and align_to_window.
+// Implements the newer stft(). Both forms end with normalized, onesided, return_complex and align_to_window.
 c10::IValue supplied_stft(OperatorInputs in) {
   const OperatorInputs last = in.slice(in.size() - 4);
   TORCH_CHECK(!last[3].toOptional<bool>().value_or(false),
@@ -230,7 +230,7 @@ std::vector<SuppliedOperator> supplied_operators() {
   };
 }
 
-// A later libtorch may have further arguments, and SymInt in place of int.
+// Returns whether libtorch has the operator, perhaps with further arguments, or SymInt in place of int.
 bool has_libtorch_operator(const c10::FunctionSchema& wanted) {
   const auto is_as_wide = [](const c10::Argument& ours, const c10::Argument& theirs) {
     return ours.name() == theirs.name() && ours.type()->isSubtypeOf(*theirs.type());
@@ -243,12 +243,12 @@ bool has_libtorch_operator(const c10::FunctionSchema& wanted) {
       });
 }
 
-// With the interpreter alone, and not the dispatcher: autograd sees the operators that these call. An older
-// form of an operator stays, and takes the calls that fit it.
+// Registers an operator with the interpreter only, not the dispatcher: autograd sees the operators that it
+// calls. An older form of the operator stays, and takes the calls that fit it.
 void supply_operator(const SuppliedOperator& supplied) {
   const c10::FunctionSchema schema = torch::jit::parseSchema(supplied.schema);
   if (has_libtorch_operator(schema)) return;
-  // The interpreter takes two operators with one name and overload for the same.
+  // Renames the overload, or the interpreter would confuse it with libtorch's of the same name.
   std::string renamed = supplied.schema;
   renamed.insert(renamed.find('('), schema.overload_name().empty() ? ".supplied" : "_supplied");
   const std::size_t inputs = schema.arguments().size(), outputs = schema.returns().size();
@@ -267,7 +267,7 @@ void supply_operator(const SuppliedOperator& supplied) {
   torch::jit::registerOperator(torch::jit::Operator(renamed, torch::jit::Operation(operation), effects));
 }
 
-// As global as libtorch's table of operators.
+// The names of the registered stubs; process-wide, like libtorch's table of operators.
 struct OperatorStubs {
   std::mutex mutex;
   std::set<std::string> names;
@@ -290,8 +290,8 @@ void add_operator_stub(const std::string& name) {
   const std::lock_guard<std::mutex> lock(stubs.mutex);
   if (!stubs.names.insert(name).second) return;
   const auto refuse = [name](torch::jit::Stack&) { throw std::runtime_error(lacks_operator_clause(name)); };
-  // Conservative, or a call that works in place would be dropped as dead code. Without a named argument,
-  // libtorch would save the call without any.
+  // The alias analysis is conservative, or an in-place call would be dropped as dead code. The schema names
+  // one argument, or libtorch would save the call without any.
   torch::jit::registerOperator(torch::jit::Operator(name + "(Any first, ...) -> Tensor",
                                                     torch::jit::Operation(refuse),
                                                     c10::AliasAnalysisKind::CONSERVATIVE));

@@ -5,21 +5,21 @@
 #include <string>
 #include <vector>
 
-// Operators in TorchScript files of a PyTorch that is newer than the linked libtorch. Any thread may call
-// these functions, any number of times.
+// Support for TorchScript files of a PyTorch that is newer than the linked libtorch. These functions are
+// thread-safe and idempotent.
 namespace gossamer {
 
-// Registers those that libtorch lacks, with PyTorch's schemas, so that PyTorch loads a saved module again.
+// Registers the operators that libtorch lacks, with PyTorch's schemas, so PyTorch can load saved modules.
 void supply_newer_operators();
 
-// Lets a module load that names the unknown operator, such as "aten::new_layer", in a branch that it does not
-// take: the stub throws if it runs. It takes any positional arguments and returns a tensor.
+// Registers a stub for an unknown operator, such as "aten::new_layer", so that a module can load which has it
+// in a branch that it never takes. The stub takes any positional arguments, has a tensor result, and throws.
 void add_operator_stub(const std::string& name);
 std::vector<std::string> operator_stubs();
 
-// "needs the operator ..., which libtorch ... lacks", and the remedy.
+// Returns the error text "needs the operator ..., which libtorch ... lacks", with the remedy.
 std::string lacks_operator_clause(const std::string& name);
-// That clause, if a pass of a module has failed with it.
+// Returns the text of lacks_operator_clause() if `error` came from calling a stub.
 std::optional<std::string> lacking_operator_in(const std::exception& error);
 
 }  // namespace gossamer

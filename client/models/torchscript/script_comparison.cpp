@@ -8,7 +8,7 @@
 namespace gossamer {
 namespace {
 
-// A mask may hold infinities; one that only the candidate has counts as a wrong 0.
+// Returns the norm with infinities, as a mask may hold, taken as 0; a spurious one is then a wrong 0.
 double finite_norm(const at::Tensor& tensor) {
   return tensor.nan_to_num(0.0, 0.0, 0.0).norm().item<double>();
 }
@@ -18,12 +18,12 @@ double gap_between(const at::Tensor& a, const at::Tensor& b) {
   return (a.nan_to_num(0.0, 0.0, 0.0) - b.nan_to_num(0.0, 0.0, 0.0)).norm().item<double>();
 }
 
-// `shaken`: the reference's results for a slightly different batch, or null.
+// Describes the first differing result. `perturbed`: the reference's for a slightly changed batch, or null.
 std::optional<std::string> first_difference(const TrialResults& expected, const TrialResults& found,
                                             const TrialResults* shaken) {
   constexpr double kShare = 1e-3, kRounding = 1e-4, kShakes = 3;
   for (const auto kind : {&TrialResults::others, &TrialResults::gradients}) {
-    // Some results are nothing but rounding, such as the gradient of a bias before a batch norm.
+    // Some results are pure rounding error, such as the gradient of a bias before a batch norm.
     double squares = 0;
     for (const auto& result : expected.*kind) squares += std::pow(finite_norm(result.second), 2);
     for (std::size_t i = 0; i < (expected.*kind).size(); ++i) {

@@ -15,7 +15,7 @@ torch::jit::Value* moved(torch::jit::Value* tensor, at::Device device) {
   return tensor->owningGraph()->insert(c10::aten::to, {tensor, c10::IValue(device)});
 }
 
-// x.cuda() and x.cpu()
+// Replaces x.cuda() or x.cpu() by a move to `device`. Returns whether the node was such a call.
 bool replace_move(torch::jit::Node* node, at::Device device) {
   const std::string_view name = node->kind().toQualString();
   if (name != "aten::cuda" && (name != "aten::cpu" || device.is_cpu())) return false;
@@ -39,7 +39,7 @@ bool replace_named_device(torch::jit::Node* node, at::Device device) {
   return true;
 }
 
-// A trace computes its sizes with single integers, for which the host should not wait.
+// Moves a constant tensor to the device, except single integers, from which a trace computes sizes.
 void move_constant(torch::jit::Node* node, at::Device device) {
   if (node->kind() != c10::prim::Constant || !node->hasAttribute(c10::attr::value) ||
       node->kindOf(c10::attr::value) != torch::jit::AttributeKind::t)
@@ -49,7 +49,7 @@ void move_constant(torch::jit::Node* node, at::Device device) {
   node->t_(c10::attr::value, tensor.to(device))->output()->setType(c10::TensorType::get());
 }
 
-// Such as torch.arange(n), which would make its result on the CPU.
+// Sets the device of a factory call such as torch.arange(n), which would make its result on the CPU.
 void give_device_to_factory(torch::jit::Node* node, at::Device device) {
   const auto place = input_named(node, {"device"});
   const auto is_tensor = [](const torch::jit::Value* value) {
@@ -59,7 +59,7 @@ void give_device_to_factory(torch::jit::Node* node, at::Device device) {
     node->replaceInput(*place, node->owningGraph()->insertConstant(device));
 }
 
-// libtorch takes and gives the lengths of packed sequences on the CPU only.
+// Moves the lengths of packed sequences to and from the CPU, the only device on which libtorch handles them.
 void carry_lengths(torch::jit::Node* node, at::Device device) {
   if (node->kind() == c10::aten::_pack_padded_sequence)
     node->replaceInput(1, moved(node->input(1), at::kCPU));

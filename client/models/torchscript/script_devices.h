@@ -5,7 +5,7 @@
 
 namespace gossamer {
 
-// Lets an inlined graph keep and make its tensors on this device. A trace names the device that it was
+// Rewrites an inlined graph to keep and create its tensors on `device`. A trace names the device that it was
 // recorded on, and a script may name any. Returns whether the graph has changed.
 bool move_graph(torch::jit::Graph& graph, at::Device device);
 

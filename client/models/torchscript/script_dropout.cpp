@@ -11,7 +11,7 @@
 namespace gossamer {
 namespace {
 
-// TorchScript hands an operator nothing but its arguments.
+// Returns the thread's ScriptDraws. It is thread-local, since an operator gets nothing but its arguments.
 ScriptDraws*& draws_of_thread() {
   thread_local ScriptDraws* draws = nullptr;
   return draws;
@@ -33,7 +33,7 @@ struct DropoutNode : torch::autograd::Function<DropoutNode> {
     return y;
   }
 
-  // As a node again, for modules that differentiate twice.
+  // Applies the same mask as another autograd node, for modules that differentiate twice.
   static torch::autograd::variable_list backward(torch::autograd::AutogradContext* context,
                                                  const torch::autograd::variable_list& gradients) {
     return {apply(gradients[0], context->saved_data["key"].toInt(), context->saved_data["p"].toDouble()),

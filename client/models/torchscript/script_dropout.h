@@ -11,9 +11,9 @@
 
 namespace gossamer {
 
-// While it lasts, the random numbers of a module that runs on this thread follow from the seed. Dropout has a
-// stream of its own. All other operators draw from libtorch's only generator for processors, which all
-// replicas share: `with_generator` waits for it, seeds it, and puts it back in the end.
+// A scope in which the random numbers of a module that runs on this thread follow from `seed`. Dropout has
+// its own stream. All other operators draw from libtorch's single CPU generator, which all replicas share:
+// `with_generator` locks and seeds it, and restores it at the end.
 class ScriptDraws {
  public:
   ScriptDraws(std::uint64_t seed, bool with_generator);
@@ -21,7 +21,7 @@ class ScriptDraws {
   ScriptDraws(const ScriptDraws&) = delete;
   ScriptDraws& operator=(const ScriptDraws&) = delete;
 
-  // It draws, too, so only its first answer counts.
+  // Returns whether the module has drawn random numbers. The check draws too, so call it only once.
   bool were_used() const;
   std::int64_t keys_given() const noexcept { return keys_given_; }
 
@@ -37,10 +37,10 @@ class ScriptDraws {
   at::Tensor generator_before_;
 };
 
-// at::dropout() from the thread's ScriptDraws, or from libtorch's generator if it has none. The mask does not
-// depend on the memory layout of x.
+// Computes at::dropout() from the thread's ScriptDraws, or from libtorch's generator if it has none. The mask
+// does not depend on the memory layout of x.
 at::Tensor script_dropout(const at::Tensor& x, double p, bool train);
-// The same for at::feature_dropout(), which drops whole channels.
+// Computes at::feature_dropout(), which drops whole channels, with the random numbers of script_dropout().
 at::Tensor script_feature_dropout(const at::Tensor& x, double p, bool train);
 
 }  // namespace gossamer

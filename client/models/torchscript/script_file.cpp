@@ -20,7 +20,7 @@
 namespace gossamer {
 namespace {
 
-// Each stub costs another attempt to load.
+// The limit on operator stubs, each of which costs another attempt to load.
 constexpr std::size_t kMostStubs = 32;
 
 bool archive_has_record(const std::string& path, std::string_view ending) {
@@ -33,7 +33,7 @@ bool archive_has_record(const std::string& path, std::string_view ending) {
   }
 }
 
-// The operator's name that follows `lead` in a message of the compiler, or nothing.
+// Returns the operator's name that follows `lead` in a compiler message; empty if there is none.
 std::string operator_behind(std::string_view message, std::string_view lead) {
   const std::size_t found = message.find(lead);
   if (found == std::string_view::npos) return {};
@@ -43,18 +43,18 @@ std::string operator_behind(std::string_view message, std::string_view lead) {
 }
 
 std::string why_module_fails(const std::string& path, const std::exception& error) {
-  const std::string message = error.what();  // a copy: the compiler's errors free it at the next what()
+  const std::string message = error.what();  // copied, as the next what() of a compiler error frees it
   if (archive_has_record(path, "/data.pkl") && !is_module_file(path))
     return "is a file of torch.save(), not of torch.export.save() or TorchScript; a state_dict belongs in "
            "model.initial";
   if (const std::string unknown = operator_behind(message, "Unknown builtin op: "); !unknown.empty())
     return lacks_operator_clause(unknown);
-  // A stub has no keywords, and one result. The message quotes the lines around the call.
+  // A call of a stub fails to compile with keywords or several results; the message then quotes the call.
   for (const std::string& stub : operator_stubs()) {
     if (message.find('.' + stub.substr(stub.find("::") + 2) + '(') != std::string_view::npos)
       return lacks_operator_clause(stub);
   }
-  // The compiler begins with the schemas that it has tried.
+  // If no overload fits, the compiler's message begins with the schemas that it has tried.
   const std::string reason = torch_reason(error);
   if (reason.starts_with("Arguments for call are not valid") || reason.starts_with("aten::")) {
     if (const std::string changed = operator_behind(message, "aten::"); !changed.empty())

@@ -7,13 +7,13 @@
 
 namespace gossamer {
 
-// Loads a file of TorchScript or torch.export to the processor, with the operators of newer_operators.h.
-// Throws FileError.
+// Loads a TorchScript or torch.export file to the CPU, with the operators of newer_operators.h. Throws
+// FileError.
 torch::jit::Module load_module(const std::string& path);
-// From `bytes`, which stand for that TorchScript file.
+// Loads a TorchScript module from `bytes`, which stand in for the file `path`.
 torch::jit::Module load_module(const std::string& path, std::istream& bytes);
 
-// Returns false for a state_dict, and for a file that is no archive.
+// Returns whether the file holds a module; false for a state_dict, and for a file that is not an archive.
 bool is_module_file(const std::string& path);
 bool is_torchscript_file(const std::string& path);
 

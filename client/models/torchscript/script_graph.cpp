@@ -86,7 +86,7 @@ ScriptEffects effects_of(const torch::jit::Module& module) {
 std::unique_ptr<torch::jit::Function> with_graph(const torch::jit::Method& method,
                                                  std::shared_ptr<torch::jit::Graph> graph) {
   auto function = std::make_unique<torch::jit::GraphFunction>(method.name(), std::move(graph), nullptr);
-  function->setSchema(method.function().getSchema());  // with the defaults of further arguments
+  function->setSchema(method.function().getSchema());  // keeps the defaults of further arguments
   return function;
 }
 
@@ -95,7 +95,7 @@ c10::IValue call_with_hooks(const torch::jit::Module& module, torch::jit::Functi
   // The optimising executor rewrites a graph after its first runs, so that a result would depend on how often
   // this replica ran before. The flag is the calling thread's.
   const torch::jit::GraphOptimizerEnabledGuard plain_execution(false);
-  const at::AutoGradMode restored(at::GradMode::is_enabled());  // also if the pass fails inside no_grad()
+  const at::AutoGradMode restored(at::GradMode::is_enabled());  // also after a throw in no_grad()
   const c10::IValue self = module._ivalue();
   const c10::ClassTypePtr type = module.type();
   for (torch::jit::Function* hook : type->getForwardPreHooks()) {

@@ -12,16 +12,16 @@
 
 namespace gossamer {
 
-// An attribute of each module that comes from a file of torch.export: a text, which may be empty.
+// The name of an attribute of each module that comes from torch.export: a warning's text, possibly empty.
 inline constexpr const char* kExportWarning = "_gossamer_export_warning";
 inline bool was_exported(const torch::jit::Module& module) { return module.hasattr(kExportWarning); }
-// Lists of texts. The first is missing if it would be empty, and the second unless gossamer.torch.save() has
-// written the file.
+// The names of the attributes that list an exported module's guards. The first is absent if its list would be
+// empty, and the second unless gossamer.torch.save() has written the file.
 inline constexpr const char* kTrainingGuards = "_gossamer_training_guards";
 inline constexpr const char* kEvaluationGuards = "_gossamer_evaluation_guards";
 inline bool has_both_graphs(const torch::jit::Module& module) { return module.hasattr(kEvaluationGuards); }
 
-// In the order of execution, with those of branches and loops.
+// Returns the block's nodes in execution order, including those inside branches and loops.
 std::vector<torch::jit::Node*> nodes_in(torch::jit::Block* block);
 
 // Returns the position of the input that has one of these names in the operator's schema.
@@ -35,19 +35,19 @@ bool drops_out(const torch::jit::Node* node);
 // script_dropout.h, or null.
 const char* own_dropout_for(const torch::jit::Node* node);
 
-// The effects of a call of a module, as far as the code of forward() and its hooks shows them.
+// The side effects of calling a module, as far as the code of forward() and its hooks shows them.
 struct ScriptEffects {
-  bool may_draw = false;                                        // random numbers
-  bool needs_generator = false;                                 // libtorch's, after forward() is rewritten
-  std::set<std::pair<const c10::Type*, std::string>> assigned;  // attributes, by their class and name
+  bool may_draw = false;         // it may draw random numbers
+  bool needs_generator = false;  // it uses libtorch's generator even after the rewrite
+  std::set<std::pair<const c10::Type*, std::string>> assigned;  // assigned attributes: class and name
 };
 ScriptEffects effects_of(const torch::jit::Module& module);
 
-// The method with another graph.
+// Returns a function like `method` that runs `graph` instead.
 std::unique_ptr<torch::jit::Function> with_graph(const torch::jit::Method& method,
                                                  std::shared_ptr<torch::jit::Graph> graph);
 
-// Python's module(*inputs): the module's own hooks, with `forward` between them.
+// Calls the module as Python's module(*inputs) does: its own hooks, with `forward` between them.
 c10::IValue call_with_hooks(const torch::jit::Module& module, torch::jit::Function& forward,
                             std::vector<c10::IValue> inputs);
 

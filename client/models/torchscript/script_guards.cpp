@@ -45,7 +45,7 @@ at::Tensor ScriptGuards::run(bool training, const at::Tensor& features, const Pa
                              ? "let every batch have a size like client.batch_size = " + std::to_string(size)
                              : "export it with an example like the data") +
                         ", or train the module in a Python loop");
-    // The last example fills a part that would be too small.
+    // Pads a part that would be too small by repeating the last example.
     const at::Tensor chosen = at::arange(done, done + size).clamp_max(examples - 1);
     const at::Tensor rows = pass(features.index_select(0, chosen.to(features.device())));
     parts.push_back(rows.narrow(0, 0, rows.size(0) / size * std::min(size, left)));
@@ -54,14 +54,14 @@ at::Tensor ScriptGuards::run(bool training, const at::Tensor& features, const Pa
 }
 
 const std::string* ScriptGuards::broken_by(bool training, std::int64_t examples) {
-  sizes_.batch = std::max<std::int64_t>(examples, 2);  // the exporter assumes so, and its graphs serve for 1
+  sizes_.batch = std::max<std::int64_t>(examples, 2);  // the exporter assumes >= 2; its graphs work for 1
   for (const std::string& guard : training ? of_training_ : of_evaluation_) {
     if (!exported::guard_holds(guard, sizes_).value_or(true)) return &guard;
   }
   return nullptr;
 }
 
-// A smaller one if possible; 0 if there is none.
+// Returns the nearest batch size that the guards allow, a smaller one if possible; 0 if there is none.
 std::int64_t ScriptGuards::nearest_batch(bool training, std::int64_t examples) {
   constexpr std::int64_t kLargest = 4096;
   for (std::int64_t size = std::min(examples, kLargest); size > 1; --size) {

@@ -10,19 +10,19 @@
 
 namespace gossamer {
 
-// Keeps the batches of an exported module within its guards. Any other module has none.
+// Keeps batch sizes within the guards of a torch.export module. Other modules have no guards.
 class ScriptGuards {
  public:
   using Pass = std::function<at::Tensor(const at::Tensor& features)>;
 
   ScriptGuards() = default;
-  // `arguments` are those of forward() for any batch. `path` is for messages.
+  // `arguments` are sample arguments of forward(), of any batch size. `path` is for messages.
   ScriptGuards(const torch::jit::Module& module, const std::vector<c10::IValue>& arguments, std::string path);
 
-  // Returns the rows of `pass`. An evaluation that the guards exclude is made in parts, and training throws
-  // ConfigError.
+  // Runs `pass` and returns its rows. If the guards exclude the batch size, an evaluation is split into
+  // smaller batches, and training throws ConfigError.
   at::Tensor run(bool training, const at::Tensor& features, const Pass& pass);
-  // A clause with the module as its subject, or nothing.
+  // Returns a warning about the guards, as a clause with the module as its subject; may be empty.
   const std::string& warning() const noexcept { return warning_; }
 
  private:

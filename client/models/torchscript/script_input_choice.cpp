@@ -17,12 +17,12 @@ namespace {
 
 struct Misfit {
   std::string reason;
-  bool has_run = false;  // on some batch
+  bool has_run = false;  // forward() has run on some batch
   bool is_of_output = false;
 };
 
-// From libtorch 2 on, an LSTM runs in oneDNN, which takes an input of any shape and reads a part of it. The
-// check is in Python, and a trace leaves it out.
+// Calls `predict`, and checks the input shapes of its LSTMs. From libtorch 2 on they run in oneDNN, which
+// takes any shape and reads a part of it; PyTorch's check is in Python, and a trace leaves it out.
 at::Tensor with_checked_lstms(const InputTrial& predict, const ScriptInputs& inputs,
                               const at::Tensor& features) {
   thread_local bool fits = true;
@@ -41,7 +41,7 @@ at::Tensor with_checked_lstms(const InputTrial& predict, const ScriptInputs& inp
   return prediction;
 }
 
-// Two batch sizes, since torch.jit.trace() can write the one that it saw into the module.
+// Returns why the inputs do not fit. Tries two batch sizes, since torch.jit.trace() can hard-code one.
 std::optional<Misfit> misfit_of(const ScriptInputs& inputs, ScriptOutputs& outputs,
                                 const InputTrial& predict) {
   for (const std::int64_t examples : {2, 3}) {
@@ -64,7 +64,7 @@ std::optional<Misfit> misfit_of(const ScriptInputs& inputs, ScriptOutputs& outpu
   return std::nullopt;
 }
 
-// Nothing but the user can tell which of two different predictions is meant.
+// Returns whether two input forms give different predictions; only the user can tell which is meant.
 bool predicts_otherwise(const ScriptInputs& chosen, const ScriptInputs& other, const InputTrial& predict) {
   constexpr double kRounding = 1e-4;
   const at::Tensor features = other.random(2, at::detail::createCPUGenerator(1));

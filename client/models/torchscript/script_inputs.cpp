@@ -22,7 +22,7 @@ std::vector<std::int64_t> batch_extents(std::int64_t examples, std::vector<std::
 
 void check_arguments(const Options& options, const ExampleShape& shape, const c10::FunctionSchema& forward) {
   std::vector<std::string> names, required;
-  for (std::size_t i = 1; i < forward.arguments().size(); ++i) {  // behind self
+  for (std::size_t i = 1; i < forward.arguments().size(); ++i) {  // skips self
     names.push_back(in_lower_case(forward.arguments()[i].name()));
     if (!forward.arguments()[i].default_value()) required.push_back(names.back());
   }
@@ -73,11 +73,11 @@ std::vector<ScriptInputs::Form> ScriptInputs::forms_of(const InputArray& array, 
   if (rule == "converted") return {converted};
   const Form own = own_form_of(array), shaped{own.stored, own.given, own.moves_channels};
   std::vector<Form> forms{own, shaped, {own.stored, own.stored, false, own.type, own.factor}, converted};
-  // A module that takes a single array in its converted form gets that, as built-in models do. So do images.
+  // Prefers the converted form for a single array, as built-in models get it, and for images.
   if (is_alone || (array.type == Type::bytes && array.extents.size() >= 2))
     std::rotate(forms.begin(), forms.end() - 1, forms.end());
   if (rule == "unchanged") forms = {own};
-  if (array.type == Type::unknown) {  // a server without data: any type will do that the module takes
+  if (array.type == Type::unknown) {  // a server without data accepts any type that the module takes
     forms.insert(std::ranges::find(forms, own), shaped);
     forms.push_back({own.stored, own.given, own.moves_channels, at::kBool});
   }
@@ -102,7 +102,7 @@ std::vector<ScriptInputs> ScriptInputs::candidates(const Options& options, const
       throw ConfigError("model.arrays = unchanged: only used with data.dataset = npy; leave it out");
     return {ScriptInputs(shape, {{shape.features, shape.features}})};
   }
-  // With the number of arguments that lack their preferred form.
+  // All combinations of forms, each with the number of arguments that lack their preferred form.
   std::vector<std::pair<int, std::vector<Form>>> choices(1);
   for (const InputArray& array : shape.arrays) {
     const std::vector<Form> forms = forms_of(array, rule, shape.arrays.size() == 1);

@@ -31,7 +31,7 @@ void check_loss_node(const torch::jit::Node* node, const ScriptEffects& effects,
   if (!assigns && node->kind() != c10::prim::GetAttr) return;
   const std::string& name = node->s(c10::attr::name);
   if (assigns) throw FileError(path + ": loss() assigns the attribute " + name + "; only forward() may");
-  // Its gradient would be lost between the two calls.
+  // The attribute's gradient would be lost between forward() and loss().
   if (effects.assigned.contains({node->input(0)->type().get(), name}))
     throw FileError(path + ": loss() reads the attribute " + name +
                     ", which forward() assigns; return the value in a tuple, behind the prediction");

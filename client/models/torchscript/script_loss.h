@@ -11,11 +11,11 @@ namespace gossamer {
 // model.loss = module: the method loss(output, target) of a module.
 class ScriptLoss {
  public:
-  // `effects`: those of forward(). Throws ConfigError if the module has no such method, and FileError for one
-  // with effects of its own, or that reads those of forward().
+  // `effects` are the side effects of forward(). Throws ConfigError if the module has no loss(), and
+  // FileError if loss() has side effects or reads those of forward().
   ScriptLoss(const torch::jit::Module& module, const ScriptEffects& effects, const std::string& path);
 
-  // `output`: all that forward() has returned. Throws std::runtime_error unless the result is a single float.
+  // Returns the loss of `output`, forward()'s whole result. Throws std::runtime_error unless it is one float.
   at::Tensor operator()(const c10::IValue& output, const at::Tensor& target);
 
  private:

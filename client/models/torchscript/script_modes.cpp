@@ -21,7 +21,7 @@ bool depends_on_mode(const torch::jit::Node* node) {
   return drops_out(node) || std::string_view(node->kind().toQualString()).starts_with("aten::rrelu");
 }
 
-// Attention has no mode, only a probability, which a trace records as it was in training.
+// Makes attention's dropout follow the mode: it has only a probability, which a trace records as in training.
 void unfix_attention_dropout(torch::jit::Node* node) {
   const auto position = input_named(node, {"dropout_p"});
   if (!position || !drops_out(node) || node->input(*position)->node()->kind() != c10::prim::Constant) return;
@@ -32,8 +32,8 @@ void unfix_attention_dropout(torch::jit::Node* node) {
                                                               graph.insert(c10::aten::Float, {mode})}));
 }
 
-// Only a trace has a constant mode in a part's own methods: scripted code hands the mode, constant or not, to
-// a function of torch.nn.functional. Returns whether an operator is left in evaluation mode for good.
+// Replaces the constant modes in a traced submodule's methods; scripted code has none there, as it passes the
+// mode to torch.nn.functional. Returns whether an operator is left in evaluation mode for good.
 bool unfix_traced_modes(const torch::jit::Module& part) {
   bool never_trains = false;
   for (const torch::jit::Method& method : part.get_methods()) {

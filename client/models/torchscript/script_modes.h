@@ -8,7 +8,7 @@
 
 namespace gossamer {
 
-// Returns whether an operator that depends on the mode trains, if that is a constant.
+// Returns the `training` argument of an operator such as dropout; not set unless it is a constant.
 std::optional<bool> constant_mode_of(const torch::jit::Node* node);
 
 // Switches the parts of a TorchScript module between training and evaluation. A part that was saved in
@@ -21,7 +21,7 @@ class ScriptModes {
 
   void set(bool training) const;
   void set_as_saved() const;
-  // Surprises for the user, each a clause with the module as its subject.
+  // Returns warnings for the user, each a clause with the module as its subject.
   const std::vector<std::string>& warnings() const noexcept { return warnings_; }
 
  private:

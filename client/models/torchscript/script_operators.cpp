@@ -25,7 +25,7 @@ namespace {
 
 using OptionalTensor = c10::optional<at::Tensor>;
 
-// The kernels trust their arguments, and these come from a user's file.
+// Returns whether the kernels can read a tensor: they trust their arguments, which come from a user's file.
 bool is_host_floats(const at::Tensor& tensor, std::int64_t axes) {
   return tensor.defined() && tensor.is_cpu() && tensor.scalar_type() == at::kFloat &&
          tensor.layout() == at::kStrided && !tensor.is_nested() && tensor.dim() == axes && tensor.numel() > 0;
@@ -55,7 +55,7 @@ bool is_plain_convolution(const at::Tensor& x, const at::Tensor& weight, const O
          x.size(1) == weight.size(1) * groups && of_both_axes(dilation) == 1;
 }
 
-// Not defined if no layer fits.
+// Runs a specialized convolution kernel; returns an undefined tensor if none fits.
 at::Tensor convolve_faster(const at::Tensor& x, const at::Tensor& weight, std::int64_t stride,
                            std::int64_t padding, std::int64_t groups) {
   const std::int64_t kernel = weight.size(2), inputs = x.size(1), outputs = weight.size(0);
@@ -68,7 +68,7 @@ at::Tensor convolve_faster(const at::Tensor& x, const at::Tensor& weight, std::i
   return {};
 }
 
-// Not defined if no layer fits.
+// Runs the fastest own convolution for these arguments; returns an undefined tensor if none fits.
 at::Tensor fast_convolution(const at::Tensor& x, const at::Tensor& weight, const OptionalTensor& bias,
                             at::IntArrayRef stride, at::IntArrayRef padding, at::IntArrayRef dilation,
                             std::int64_t groups) {
@@ -89,7 +89,7 @@ at::Tensor script_convolution(const at::Tensor& x, const at::Tensor& weight, con
   at::Tensor y = fast_convolution(x, weight, bias, stride, padding, dilation, groups);
   if (y.defined()) return y;
   const bool takes_any_layout = groups == 1 && !is_narrow_shortcut(weight, of_both_axes(stride));
-  // A stem's result is many times its input, and the next layers want the channels last.
+  // Converts a first layer's input rather than its far larger result: the next layers want channels last.
   if (takes_any_layout && is_host_convolution(x, weight, bias) && x.size(1) == 3 &&
       is_multiple(weight.size(0), kPanelColumns))
     return at::conv2d(channels_last(x), weight, bias, stride, padding, dilation, groups);
@@ -97,7 +97,7 @@ at::Tensor script_convolution(const at::Tensor& x, const at::Tensor& weight, con
                     groups);
 }
 
-// A sequence [examples, channels, steps] passes the layers as an image of one row.
+// Computes conv1d() by treating a sequence [examples, channels, steps] as an image of one row.
 at::Tensor script_sequence_convolution(const at::Tensor& x, const at::Tensor& weight,
                                        const OptionalTensor& bias, at::IntArrayRef stride,
                                        at::IntArrayRef padding, at::IntArrayRef dilation,
@@ -124,7 +124,7 @@ at::Tensor script_pooled_convolution(const at::Tensor& x, const at::Tensor& weig
   const at::Tensor y = script_convolution(x, weight, bias, stride, padding, dilation, groups);
   if (is_host_floats(y, 4) && y.is_contiguous() && std::min(y.size(2), y.size(3)) >= 2)
     return max_pool2_relu(y);
-  // relu() would keep its result for the backward pass, and the module may write to it.
+  // Uses threshold(), since relu() keeps its result for the backward pass, and the module may write to it.
   return at::threshold(at::max_pool2d(y, 2), 0, 0);
 }
 
@@ -209,7 +209,7 @@ class ContiguousGradient final : public torch::autograd::FunctionPreHook {
   std::size_t output_;
 };
 
-// A hook, since the module may write to x or to its views, which the result of an autograd function forbids.
+// Makes x's gradient contiguous by a hook; an autograd function would forbid writes to x or to its views.
 at::Tensor script_contiguous_gradient(const at::Tensor& x) {
   if (at::GradMode::is_enabled() && x.requires_grad() && x.grad_fn() != nullptr)
     x.grad_fn()->add_pre_hook(std::make_unique<ContiguousGradient>(static_cast<std::size_t>(x.output_nr())));

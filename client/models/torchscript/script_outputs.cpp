@@ -12,7 +12,7 @@
 namespace gossamer {
 namespace {
 
-// Apart from axes of length 1.
+// Returns whether the tensor's shape is the concatenation of `parts`, ignoring axes of length 1.
 bool has_axes(const at::Tensor& tensor, std::initializer_list<std::vector<std::int64_t>> parts) {
   std::vector<std::int64_t> found = tensor.sizes().vec(), wanted;
   for (const auto& part : parts) wanted.insert(wanted.end(), part.begin(), part.end());

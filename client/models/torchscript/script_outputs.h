@@ -11,25 +11,25 @@
 
 namespace gossamer {
 
-// The prediction in a result of forward(): a tensor, the first of several, or `logits` of a dictionary.
-// Undefined for any other.
+// Returns the prediction in a result of forward(): a tensor, the first of several, or `logits` of a
+// dictionary. Undefined for any other result.
 at::Tensor find_prediction(const c10::IValue& result);
-// The same, but throws std::runtime_error if there is none.
+// Returns find_prediction(), but throws std::runtime_error if there is no prediction.
 at::Tensor prediction_in(const c10::IValue& result);
 
-// How the axes of a module's prediction belong to the labels.
+// Maps the axes of a module's prediction to the labels.
 class ScriptOutputs {
  public:
   ScriptOutputs(const Options& options, ExampleShape shape);
 
-  // Finds that out by the prediction for at least 2 examples. Returns why it does not fit them, if so.
+  // Infers the axes from a prediction for at least 2 examples. Returns the reason if it does not fit them.
   std::optional<std::string> learn(const at::Tensor& prediction, std::int64_t examples);
-  // For a module without a prediction: rows() then passes its output on, and target() needs none.
+  // Marks the module as having no prediction: rows() then passes its output on, and target() needs none.
   void give_up() noexcept { has_prediction_ = false; }
-  // [labels, classes], or [labels, 1] for numbers and single logits. Requires a learn() without objection.
+  // Reshapes a prediction to [labels, classes], or [labels, 1] for numbers and single logits. Needs learn().
   at::Tensor rows(const at::Tensor& prediction) const;
-  // The labels as a module's own loss gets them: classes as integers [examples, extents...]; numbers and
-  // multi_label as floats in the shape of the prediction.
+  // Returns the labels as a module's own loss gets them: classes as integers [examples, extents...]; numbers
+  // and multi_label as floats in the shape of the prediction.
   at::Tensor target(const at::Tensor& prediction, const at::Tensor& labels) const;
 
  private:
@@ -39,7 +39,7 @@ class ScriptOutputs {
   ExampleShape shape_;
   bool needs_one_logit_, allows_one_logit_;
   std::int64_t ignore_index_ = kIgnoredLabel;
-  std::int64_t width_ = 0;  // of a row, if the target is an array
+  std::int64_t width_ = 0;  // values per row, if the target is an array
   bool has_classes_first_ = false, has_prediction_ = true;
 };
 

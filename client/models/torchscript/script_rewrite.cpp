@@ -24,7 +24,7 @@ bool is_any(const jit::Node* node, std::initializer_list<std::string_view> names
   return node != nullptr && std::ranges::find(names, node->kind().toQualString()) != names.end();
 }
 
-// A `with` block, such as that of no_grad(), may; so may a call that is not inlined.
+// Returns whether a node may change the gradient mode, as a `with` block or a call that is not inlined may.
 bool may_switch_gradients(jit::Node* node) {
   return is_any(node, {"prim::Enter", "prim::Exit", "aten::set_grad_enabled", "prim::CallMethod"}) ||
          std::ranges::any_of(node->blocks(), [](jit::Block* inner) {
@@ -32,7 +32,7 @@ bool may_switch_gradients(jit::Node* node) {
          });
 }
 
-// Null unless the node's result has exactly one use, in the same block and the same gradient mode.
+// Returns the only user of the node's result; null unless it is in the same block and gradient mode.
 jit::Node* only_user(jit::Node* node) {
   if (node == nullptr || node->outputs().size() != 1 || node->output()->uses().size() != 1) return nullptr;
   jit::Node* const user = node->output()->uses().front().user;
@@ -43,7 +43,7 @@ jit::Node* only_user(jit::Node* node) {
   return user;
 }
 
-// {-1} unless it is a constant list of integers.
+// Returns the value as a list of integers; {-1} unless it is such a constant.
 std::vector<std::int64_t> constant_list(const jit::Value* value) {
   const auto constant = jit::toIValue(value);
   return constant && constant->isIntList() ? constant->toIntVector() : std::vector<std::int64_t>{-1};
@@ -58,12 +58,12 @@ bool is_pool_of_two(const jit::Node* node) {
     return std::ranges::all_of(constant_list(node->input(input)),
                                [&](std::int64_t value) { return value == expected; });
   };
-  // Kernel, stride (empty: the kernel's), padding, dilation, ceil_mode.
+  // Inputs 1 to 5 are kernel, stride (empty: the kernel's), padding, dilation and ceil_mode.
   return is_any(node, {"aten::max_pool2d"}) && all_are(1, 2) && all_are(2, 2) && all_are(3, 0) &&
          all_are(4, 1) && is_constant_false(node->input(5));
 }
 
-// The arguments of conv1d() or conv2d(), by `axes`; empty for any other node, and for a padding by name.
+// Returns the arguments of conv1d() or conv2d(), by `axes`; empty for other nodes, and for a named padding.
 std::vector<jit::Value*> convolution_arguments(jit::Node* node, std::size_t axes) {
   const auto in = node->inputs();
   if (is_any(node, {axes == 1 ? "aten::conv1d" : "aten::conv2d"}) &&
@@ -80,7 +80,7 @@ bool is_convolution(jit::Node* node) {
   return !convolution_arguments(node, 1).empty() || !convolution_arguments(node, 2).empty();
 }
 
-// Each node of `chain` is the only user of the one before.
+// Replaces `chain`, in which each node is the only user of the one before, by one call of `name`.
 void replace_chain(std::vector<jit::Node*> chain, const char* name,
                    const std::vector<jit::Value*>& arguments) {
   jit::Node* const fast = chain.front()->owningGraph()->create(c10::Symbol::fromQualString(name), arguments,
@@ -112,7 +112,7 @@ void replace_norm(jit::Node* node) {
 
 bool is_attention(const jit::Node* node) { return is_any(node, {"aten::scaled_dot_product_attention"}); }
 
-// Older versions of libtorch have no `scale` or no `enable_gqa`.
+// Returns a node's inputs, plus attention's `scale` and `enable_gqa` if an older libtorch lacks them.
 std::vector<jit::Value*> all_arguments(jit::Node* node) {
   std::vector<jit::Value*> arguments = node->inputs().vec();
   const jit::WithInsertPoint before(node);
@@ -138,24 +138,24 @@ bool replace_operators(jit::Graph& graph, const char* (*operator_for)(const jit:
 
 const char* fast_product_for(const jit::Node* node) {
   if (is_attention(node)) return kScriptFusedAttention;
-  // Not the form with out=.
+  // The form with out= has a fourth input, and is left alone.
   return is_any(node, {"aten::linear"}) && node->inputs().size() == 3 && products_beat_blas(SIZE_MAX)
              ? kScriptLinear
              : nullptr;
 }
 
-// Not the form for packed sequences.
+// Returns the operator that replaces an lstm() node; null for other nodes, and for packed sequences.
 const char* fast_lstm_for(const jit::Node* node) {
   return node->kind() == c10::aten::lstm && input_named(node, {"batch_first"}) ? kScriptLstm : nullptr;
 }
 
-// Its result may have the channels last.
+// Returns whether the node is one of the fast layers whose result may have its channels last.
 bool is_fast_layer(const jit::Node* node) {
   return is_any(node, {kScriptConvolution, kScriptPooledConvolution, kScriptSequenceConvolution, kScriptNorm,
                        kScriptNormRelu, kScriptGroupNorm, kScriptGroupNormRelu});
 }
 
-// These take any layout, and their result is a new tensor that may have the same.
+// Returns whether the operator takes any memory layout, and returns a new tensor that may have the same.
 bool passes_layout_on(const jit::Node* node) {
   if (!is_any(node, {"aten::relu", "aten::hardtanh", "aten::silu", "aten::hardswish", "aten::leaky_relu",
                      "aten::sigmoid", "aten::tanh", "aten::avg_pool2d", "aten::add", "aten::mul",
@@ -170,7 +170,7 @@ bool changes_in_place(const jit::Node* node) {
                        "aten::leaky_relu_", "aten::add_", "aten::mul_"});
 }
 
-// view() fails with another layout, and libtorch's generator would give a value another random number.
+// Returns whether a use depends on the image's memory layout, as view() and libtorch's random draws do.
 bool layout_matters(const jit::Value* image) {
   return std::ranges::any_of(image->uses(), [](const jit::Use& use) {
     if (changes_in_place(use.user)) return use.offset == 0 && layout_matters(use.user->output());
@@ -185,7 +185,7 @@ void pass_result_through(jit::Node* node, const char* name) {
   next->addInput(node->output());
 }
 
-// The gradient of the node's input becomes contiguous.
+// Inserts a node that makes the gradient of this input contiguous.
 void guard_gradient(jit::Node* node, std::size_t input) {
   jit::Node* const guard = node->owningGraph()->create(c10::Symbol::fromQualString(kScriptContiguousGradient),
                                                        {node->input(input)});
@@ -200,14 +200,14 @@ bool guard_fragile_gradients(jit::Graph& graph) {
     const bool is_norm = is_any(node, {"aten::batch_norm", "aten::instance_norm"});
     if (!is_norm && !is_any(node, {"aten::gelu", "aten::gelu_"})) continue;
     register_script_operators();
-    // The hook stays with the node of autograd, whoever uses the result.
+    // The guard's hook stays with the autograd node, whichever node uses the result.
     pass_result_through(node, is_norm ? kScriptSafeNormGradient : kScriptContiguousGradient);
     found = true;
   }
   return found;
 }
 
-// Gradients that leave the rearranged part of the graph.
+// Makes the gradients contiguous that leave the channels-last part of the graph through this node.
 void restore_gradient_layouts(jit::Node* node, const std::unordered_set<const jit::Value*>& rearranged) {
   const std::size_t images = is_fast_layer(node) ? 1 : node->inputs().size();
   for (std::size_t i = 0; i < images; ++i) {
@@ -217,7 +217,7 @@ void restore_gradient_layouts(jit::Node* node, const std::unordered_set<const ji
   }
 }
 
-// A new tensor is converted before its first use, so that all its users still see one tensor.
+// Converts channels-last tensors back if a use needs it, before their first use, so all users see one tensor.
 void restore_layouts(jit::Graph& graph) {
   std::unordered_set<const jit::Value*> rearranged;
   const auto is_rearranged = [&](const jit::Value* value) { return rearranged.contains(value); };
@@ -256,7 +256,7 @@ bool is_in_attention_layer(const jit::Node* node) {
          file.find("torch/nn/modules/activation") != std::string::npos;
 }
 
-// These layers ask for autocast for no other purpose, in every version of PyTorch.
+// Turns off an attention layer's fused inference by its autocast check, which has no other purpose.
 bool avoid_fused_inference(jit::Node* node) {
   if (std::string_view(node->kind().toQualString()) != "aten::is_autocast_enabled" ||
       !is_in_attention_layer(node))
@@ -267,8 +267,7 @@ bool avoid_fused_inference(jit::Node* node) {
   return true;
 }
 
-// In its arguments after the ninth, a trace keeps the choice of TF32 and of cuDNN's algorithms that its
-// process had.
+// Drops a traced convolution's arguments after the ninth: the tracing process's TF32 and cuDNN choices.
 void drop_traced_settings(jit::Node* node) {
   constexpr std::size_t kArguments = 9;
   if (is_any(node, {"aten::_convolution"}))

@@ -11,7 +11,7 @@
 namespace gossamer {
 namespace {
 
-// One past the last element, in its storage.
+// Returns the offset just past the tensor's last element in its storage.
 std::int64_t storage_end(const at::Tensor& tensor) {
   std::int64_t end = tensor.storage_offset() + 1;
   for (std::int64_t axis = 0; axis < tensor.dim(); ++axis)
@@ -19,7 +19,7 @@ std::int64_t storage_end(const at::Tensor& tensor) {
   return end;
 }
 
-// Requires one storage. Columns of a matrix lie between each other without sharing an element.
+// Returns whether two tensors of one storage overlap. They may interleave without, as a matrix's columns do.
 bool share_elements(const at::Tensor& a, const at::Tensor& b) {
   if (storage_end(a) <= b.storage_offset() || storage_end(b) <= a.storage_offset()) return false;
   const at::Tensor marks = at::zeros({std::max(storage_end(a), storage_end(b))}, at::kBool);
@@ -39,7 +39,7 @@ bool is_tuple_with_tensors(const c10::IValue& value) {
          });
 }
 
-// Lists and dictionaries are compared by their lengths.
+// Returns whether an attribute still has its given value. Lists and dictionaries are compared only by length.
 bool looks_unchanged(const c10::IValue& now, const c10::IValue& given) {
   if (given.isTensor())
     return is_tensor_like(now, given.toTensor()) && has_stored_values(now.toTensor(), given.toTensor());
@@ -94,10 +94,10 @@ ScriptState::ScriptState(const torch::jit::Module& module, const ScriptEffects& 
   }
 }
 
-// In the order of the module's named_parameters().
+// Appends a Slot per attribute of a module and its submodules, in the order of named_parameters().
 void ScriptState::add_slots(const c10::intrusive_ptr<c10::ivalue::Object>& object, const std::string& prefix,
                             const ScriptEffects& effects, std::vector<Slot>& slots) {
-  // A part may have two names.
+  // A submodule may have two names.
   if (std::ranges::any_of(slots, [&](const Slot& slot) { return slot.object == object; })) return;
   const c10::ClassTypePtr type = object->type();
   for (std::size_t i = 0; i < type->numAttributes(); ++i) {
@@ -126,8 +126,8 @@ void ScriptState::add_slots(const c10::intrusive_ptr<c10::ivalue::Object>& objec
   }
 }
 
-// Tied tensors come out of a file as several with one storage. Each would get a place of its own among the
-// model's values, and gather gradients of its own.
+// Ties tensors that share a storage, as tied weights do after loading. Otherwise each would get its own place
+// among the model's values, and its own gradient.
 void ScriptState::tie(std::vector<Slot>& slots) {
   std::vector<Slot*> dense;
   for (Slot& slot : slots) {
@@ -149,7 +149,7 @@ void ScriptState::tie(std::vector<Slot>& slots) {
   }
 }
 
-// Returns whether the two share memory.
+// Ties `slot` to `owner` if their tensors share memory, and returns whether they do.
 bool ScriptState::tie_to(const Slot& owner, Slot& slot) {
   const at::Tensor whole = owner.get().toTensor(), tensor = slot.get().toTensor();
   const bool is_value = owner.role <= Role::frozen;
@@ -196,7 +196,7 @@ void ScriptState::list_tensors(const std::vector<Slot>& slots) {
   }
 }
 
-// Not IValue::deepcopy(), which copies the model's values too, and takes two slices of one storage for one.
+// Deep-copies all but the model's values. IValue::deepcopy() copies those, and merges slices of a storage.
 c10::IValue ScriptState::copy_of(const c10::IValue& value, Copies& copies) const {
   if (value.isTensor()) {
     const at::Tensor& tensor = value.toTensor();
@@ -230,7 +230,7 @@ c10::IValue ScriptState::run(bool training, const std::function<c10::IValue()>& 
   for (const Copied& attribute : copied_) {
     if (training && attribute.latest) {
       attribute.slot.set(*attribute.latest);
-    } else if (attribute.is_value) {  // the backward pass may need it as it was before the assignment
+    } else if (attribute.is_value) {  // the backward pass may need the value before the assignment
       attribute.slot.set(attribute.given.toTensor().clone());
     } else {
       attribute.slot.set(copy_of(attribute.given, copies));
@@ -258,7 +258,7 @@ void ScriptState::take_back(bool keep) {
     if (attribute.is_value && is_tensor_like(now, attribute.given.toTensor())) {
       attribute.given.toTensor().copy_(now.toTensor().detach());
       attribute.latest.reset();
-    } else {  // a buffer of another shape has no room among the model's values
+    } else {  // a buffer whose shape changed does not fit among the model's values
       attribute.latest = std::move(now);
     }
   }

@@ -14,8 +14,8 @@
 
 namespace gossamer {
 
-// Returns whether a parameter or buffer can be among a model's values: dense 32-bit floats. A buffer travels
-// as a difference, so it has to be finite too, unlike a mask of attention.
+// Returns whether a parameter or buffer can be among a model's values: dense 32-bit floats. A buffer is sent
+// as a difference, so it has to be finite too, unlike an attention mask.
 bool fits_among_values(const at::Tensor& tensor, bool is_buffer);
 
 // The attributes of a TorchScript module. Parameters and buffers that fit are the model's values. All others,
@@ -23,28 +23,28 @@ bool fits_among_values(const at::Tensor& tensor, bool is_buffer);
 // passes the module holds the tensors that tensors() names, and its local attributes as they were saved.
 class ScriptState {
  public:
-  // Tensors that share memory are listed once. Local parameters and buffers are in `all` only.
+  // The module's tensors by role. Tied ones are listed once. Local parameters and buffers are in `all` only.
   struct Tensors {
     NamedTensors parameters, frozen, buffers, all;
   };
 
-  // `path` is for messages. Throws FileError for tensors that cannot be a model's.
+  // `path` is for messages. Throws FileError for unsupported tensors.
   ScriptState(const torch::jit::Module& module, const ScriptEffects& effects, std::string path);
 
   const Tensors& tensors() const noexcept { return tensors_; }
-  // Returns the result of `pass`, a call of the module. Its assignments to float buffers are copied into
-  // tensors(), but not in evaluation, which leaves local attributes alone, too.
+  // Runs `pass`, a call of the module, and returns its result. In training, its assignments to float buffers
+  // are copied into tensors(). Evaluation changes neither buffers nor local attributes.
   c10::IValue run(bool training, const std::function<c10::IValue()>& pass);
   void reset_local() noexcept;
   // The names of local attributes that training has changed since reset_local().
   std::vector<std::string> changed_local() const;
-  // Lets tied tensors share their memory as they did in the file.
+  // Makes tied tensors share their memory again, as they did in the file.
   void prepare_saving() const;
 
  private:
-  // Among tensors that share memory, the first in this order owns it.
+  // The roles of attributes. Among tensors that share memory, the first in this order owns it.
   enum class Role { parameter, buffer, frozen, local, other };
-  // An attribute, or an element of a list that is one.
+  // A reference to a module's attribute, or to one element of a list attribute.
   struct Slot {
     c10::intrusive_ptr<c10::ivalue::Object> object;
     std::size_t index;
@@ -67,12 +67,12 @@ class ScriptState {
 
     at::Tensor of(const at::Tensor& tensor) const;
   };
-  // An attribute of which a pass gets a copy.
+  // An attribute that each pass gets a copy of, so that the original stays unchanged.
   struct Copied {
     Slot slot;
     c10::IValue given;
-    bool is_value;                      // among the model's values
-    std::optional<c10::IValue> latest;  // in this task
+    bool is_value;                      // it is one of the model's values
+    std::optional<c10::IValue> latest;  // its latest value in the current task
   };
   using Copies = std::map<const at::TensorImpl*, at::Tensor>;
 
@@ -86,7 +86,7 @@ class ScriptState {
 
   std::string path_;
   Tensors tensors_;
-  std::unordered_set<const at::TensorImpl*> values_;  // the model's
+  std::unordered_set<const at::TensorImpl*> values_;  // the tensors that are the model's values
   std::vector<View> views_;
   std::vector<Copied> copied_;
 };

@@ -8,8 +8,8 @@
 
 namespace gossamer {
 
-// Model::load() for a TorchScript module with these tensors, from another such module, a state_dict or a
-// safetensors file. The file may lack tensors that are not trained, except the statistics of norms.
+// Implements Model::load() for a TorchScript module with these tensors, from another such module, a
+// state_dict or a safetensors file. The file may lack untrained tensors, except the statistics of norms.
 void load_module_weights(const std::string& path, const torch::jit::Module& module,
                          const ScriptState::Tensors& tensors);
 

@@ -117,7 +117,7 @@ std::optional<std::string> UsersModule::failure_of_pass(bool training, bool with
   }
 }
 
-// Inference mode is faster, but a loss may differentiate, as a gradient penalty does.
+// Finds out whether evaluation needs gradients, as a gradient penalty does. Inference mode is faster.
 void UsersModule::try_evaluation(const Options& options) {
   traits_.evaluates_with_gradients = failure_of_pass(false, false) || !trial_labels(1).defined();
   if (!traits_.evaluates_with_gradients) return;
@@ -125,14 +125,14 @@ void UsersModule::try_evaluation(const Options& options) {
   if (failure) refuse(*failure);
 }
 
-// Only float buffers carry a change that forward() makes to the server and into the model file.
+// Checks what forward() changes in training: only float buffers reach the server and the model file.
 void UsersModule::check_changes() {
   const Trial trial(*this, /*training=*/true, traits_.evaluates_with_gradients);
   try {
     try_output(kTrialBatch);
   } catch (const std::exception& error) {
     if (const auto clause = lacking_operator_in(error)) refuse(*clause);
-    return;  // it may need real examples
+    return;  // the module may need real examples
   }
   std::vector<std::string> lost = changed_local();
   std::erase_if(lost, [](const std::string& name) { return name.ends_with("num_batches_tracked"); });
@@ -160,7 +160,7 @@ std::vector<at::Tensor> UsersModule::gradients_of(const at::Tensor& output) {
   return gradients;
 }
 
-// A plain step skips such parameters. A private one must not, since that would show which were reached.
+// Looks for parameters that get no gradient. A plain step skips them; a private one must not reveal which.
 void UsersModule::check_reach() {
   constexpr std::size_t kMostNamed = 4;
   if (!can_try_loss()) return;
@@ -173,7 +173,7 @@ void UsersModule::check_reach() {
       if (!gradients[i].defined()) names.push_back(layout()->tensors()[i].name);
     }
   } catch (const std::exception&) {
-    return;  // it may need real examples
+    return;  // the module may need real examples
   }
   if (names.empty()) return;
   if (const std::size_t all = names.size(); all > kMostNamed) {
@@ -185,7 +185,7 @@ void UsersModule::check_reach() {
        "example reaches)");
 }
 
-// If all labels are ignored, the gradient must not depend on the features.
+// Returns whether the loss honours ignored labels: with only those, the gradient must not depend on features.
 bool UsersModule::ignores_labels() {
   if (!can_try_loss()) return true;
   const at::Tensor labels = at::full({kTrialBatch * shape_.labels}, kIgnoredLabel, at::kLong);
@@ -200,7 +200,7 @@ bool UsersModule::ignores_labels() {
   try {
     return at::equal(gradient_at(trial_features(kTrialBatch)), gradient_at(blank_features(kTrialBatch)));
   } catch (const std::exception&) {
-    return false;  // as one_hot() does
+    return false;  // one_hot(), for example, throws on ignored labels
   }
 }
 

@@ -12,8 +12,8 @@
 
 namespace gossamer {
 
-// The base of saved modules and of those in C++. Their constructors try them, so that a module which does not
-// fit the data is refused in one line, and not in the middle of a run.
+// Base class of user-supplied models, saved or written in C++. Their constructors run trial passes, so that a
+// module which does not fit the data is refused in one line, and not in the middle of a run.
 class UsersModule : public Model {
  public:
   at::Tensor trial_features(std::int64_t examples) const override;
@@ -24,7 +24,7 @@ class UsersModule : public Model {
   static constexpr std::uint64_t kFixedSeed = 1;  // for evaluations and trials
   static constexpr std::int64_t kTrialBatch = 3;
 
-  // While it lasts, the module runs on a copy of the model's values, with the random numbers of every trial.
+  // A scope in which the module runs on a copy of the model's values, with a fixed random seed.
   class Trial {
    public:
     Trial(UsersModule& module, bool training, bool with_gradients);
@@ -42,36 +42,36 @@ class UsersModule : public Model {
     at::AutoGradMode gradients_;
   };
 
-  // `name` begins the messages.
+  // `name` is the prefix of error messages.
   UsersModule(std::string name, const Options& options, const ExampleShape& shape);
 
-  // Sets inputs_ to the first candidate whose prediction fits the labels. If none does and the module
-  // `may_misfit`, to the first that runs. Returns why there is none.
+  // Sets inputs_ to the first candidate whose prediction fits the labels; failing that, with `may_misfit`, to
+  // the first that runs. Returns the reason if no candidate qualifies.
   std::optional<std::string> choose_inputs(std::span<const ScriptInputs> candidates, bool may_misfit,
                                            const std::function<at::Tensor(const at::Tensor&)>& predict);
-  // From now on the result of forward() is only for the loss.
+  // Marks the module as having no usable prediction: forward()'s result then serves only the loss.
   void give_up_prediction(std::string reason);
-  // Tries evaluation and training as a run calls them, and completes the traits. Requires inputs_.
+  // Runs trial passes of evaluation and training as a run does, and completes traits(). Requires inputs_.
   void try_passes(const Options& options);
-  // The prediction for trial_features(), or without one their loss. Requires a Trial.
+  // Returns the prediction for trial_features(), or the loss if the module has none. Requires a Trial.
   at::Tensor try_output(std::int64_t examples);
   void warn(std::string clause) { warnings_.push_back(std::move(clause)); }
 
   virtual at::Tensor try_forward(const at::Tensor& features) { return forward(features); }
-  // Features on which forward() is known to run.
+  // Returns features on which forward() is known to run.
   virtual at::Tensor blank_features(std::int64_t examples) const { return inputs_->zeros(examples); }
-  // Undefined if this process does not know the form of the targets.
+  // Returns labels for trial passes; undefined if this process does not know the form of the targets.
   virtual at::Tensor trial_labels(std::int64_t examples) const;
   // The names of the tensors outside values() that training has changed since reset_local_state().
   virtual std::vector<std::string> changed_local() const = 0;
-  // Throws the error of this kind of module.
+  // Throws `reason` as the error type that suits this kind of module.
   virtual void refuse(const std::string& reason) const = 0;
 
   std::string name_;
   ExampleShape shape_;
   ScriptOutputs outputs_;
   std::optional<ScriptInputs> inputs_;
-  std::optional<ModelLoss> loss_;  // not set: the module's own, if traits().has_loss
+  std::optional<ModelLoss> loss_;  // not set: the module's own loss, if traits().has_loss
   bool is_training_ = true;
 
  private:

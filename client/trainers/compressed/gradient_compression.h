@@ -17,49 +17,48 @@ namespace gossamer {
 
 class StateMigration;
 
-// One peer's gradients as messages of fixed length, one for each part of at most `longest` floats that the
-// backward pass gives away (GradientFlow::cut()). What the method leaves out of a message goes into the
-// part's next one. Peers gather these with compression.all_reduce = auto; otherwise they use GradientMeans.
-// Not thread-safe.
+// Compresses one peer's gradients into messages of fixed length, one per part of at most `longest` floats
+// that the backward pass emits (GradientFlow::cut()). A message's residual goes into the part's next one.
+// Peers all-gather these messages with compression.all_reduce = auto; otherwise they use GradientMeans. Not
+// thread-safe.
 class GradientCompression {
  public:
-  // Parts of layers that travel as factors have none.
+  // Layers whose gradients are sent as `factors` get no messages.
   GradientCompression(const Options& options, const Model& model, const FactorRule& factors,
                       std::size_t longest);
 
-  // A round continues with the memory that the earlier one has left in the client's state, and leaves it
-  // there. Throws ForeignState.
+  // Load the residuals from the client's state, and store them back. Throws ForeignState.
   void begin_round(ClientId client, Round round, TrainingState& state);
   void end_round(TrainingState& state);
 
-  // Parts are named by their offset among the parameters. How many floats a message takes:
+  // Returns the floats in a part's message. A part is identified by its offset among the parameters.
   std::size_t message_floats(std::size_t offset) const { return parts_.at(offset).message; }
-  // Throws RunError if a value is NaN or infinite, with the name of its tensor.
+  // Compresses a part into `message`. Throws RunError, naming the tensor, if a value is NaN or infinite.
   void encode(std::size_t offset, std::span<const float> gradient, std::span<float> message);
-  // The sum of all peers' messages, which lie one after another.
+  // Decompresses all peers' concatenated `messages` for a part, and writes their total to `sum`.
   Result<std::monostate> sum(std::size_t offset, std::span<const float> messages, std::span<float> sum) const;
 
-  // Floats of all parts, and of their messages.
+  // Returns the total floats of all parts, and of their messages.
   StepFloats floats() const noexcept { return floats_; }
 
  private:
   struct Part {
     std::unique_ptr<Compressor> compressor;
-    std::size_t message;  // floats
-    std::size_t bytes;    // of them
-    std::size_t memory;   // where its state begins
+    std::size_t message;  // message length in floats
+    std::size_t bytes;    // payload length in bytes
+    std::size_t memory;   // offset of the compressor's state in memory_
   };
   std::uint64_t seed_;
   std::size_t trained_;
   std::map<std::size_t, Part> parts_;
   StepFloats floats_;
-  FloatBuffer memory_;  // a multiple of the parameters, as checkpoints of peers want it
+  FloatBuffer memory_;  // residuals, padded to a multiple of the parameter count for checkpoints
   std::shared_ptr<StateMigration> migration_;
   Rng rng_;
   Round round_ = 0;
 };
 
-// What peers exchange in a step of this model, with messages of all of them.
+// Returns the floats that peers exchange per step of this model, if they all-gather their messages.
 StepFloats floats_of_step(const Options& options, const Model& model);
 
 }  // namespace gossamer

@@ -13,10 +13,10 @@
 // The stored form of compressed gradients' residuals, for code without libtorch.
 namespace gossamer {
 
-// Begins a memory whose stored form has changed, since its padded length may not tell.
+// The first float of residuals in the migrated format, which their padded length may not reveal.
 inline constexpr float kMigratedMark = -0x1.5a5a5ap127F;
 
-// A part of a tensor as a tensor of its own: so many rows, or a vector.
+// Returns the layout of `count` floats of a tensor: whole rows if they divide evenly, or else a vector.
 inline ParameterLayout layout_of_part(const TensorSpec& tensor, std::size_t count) {
   TensorSpec part = tensor;
   part.size = count;
@@ -32,12 +32,12 @@ inline ParameterLayout layout_of_part(const TensorSpec& tensor, std::size_t coun
   return ParameterLayout({std::move(part)});
 }
 
-// Checkpoints of peers want vectors as long as the parameters, so a memory is a multiple of that length.
+// Rounds `floats` up to a multiple of `parameters`, the length of each vector in a peer's checkpoint.
 inline std::size_t padded_memory(std::size_t floats, std::size_t parameters) {
   return (floats + parameters - 1) / parameters * parameters;
 }
 
-// Moves the first vectors of a state into the memory. Throws ForeignState.
+// Fills `memory` from the first vectors of `state`, and removes them. Throws ForeignState.
 inline void take_memory(TrainingState& state, std::span<float> memory, std::size_t parameters,
                         ClientId client) {
   for (; !memory.empty(); memory = memory.subspan(parameters)) {

@@ -65,7 +65,7 @@ ClassWeights::ClassWeights(const Options& options, const ExampleShape& shape)
   if (is_balanced_) return;
   listed_ = listed_class_weights(options, shape.classes);
   if (!has_example_noise(options) || is_split_learning(options)) return;
-  // Clipping would undo a weight above 1.
+  // Scales the largest weight down to 1, since clipping would undo a weight above 1.
   const float largest = std::max(1.0F, std::ranges::max(listed_));
   for (float& weight : listed_) weight /= largest;
 }

@@ -10,15 +10,15 @@
 
 namespace gossamer {
 
-// The loss of training if it has a teacher (Hinton, Vinyals, Dean: "Distilling the knowledge in a neural
-// network", 2015), or is aware of 8 bits. It belongs to one replica.
+// The training loss under distillation (Hinton, Vinyals, Dean: "Distilling the knowledge in a neural
+// network", 2015) or 8-bit quantization-aware training. Each replica has its own.
 class Objective {
  public:
   Objective(const Options& options, ExampleShape shape);
 
-  // Before a client's training. Reads the teacher the first time, so that a server never holds it.
+  // Prepares for a client's training. Loads the teacher on first use, so that a server never holds it.
   void begin(const FederatedData& data, ClientId client);
-  // In place of the model's functions of these names.
+  // Replace Model::forward() and Model::loss() in training.
   at::Tensor forward(Model& model, const at::Tensor& features) const;
   at::Tensor loss(Model& model, const at::Tensor& features, const at::Tensor& logits,
                   const at::Tensor& labels);
@@ -31,10 +31,10 @@ class Objective {
   std::unique_ptr<Teacher> teacher_;
 };
 
-// Gives the model its objective and the ranges of 8 bits, if the configuration has them.
+// Attaches the Objective and the 8-bit range tensors to the model, if the configuration asks for them.
 void set_up_objective(const Options& options, const ExampleShape& shape, Model& model);
 
-// T^2 times the mean Kullback-Leibler divergence of the student's from the teacher's softmax of logits / T.
+// Returns T^2 times the mean KL divergence of the student's from the teacher's softmax of logits / T.
 at::Tensor distillation_loss(const at::Tensor& student, const at::Tensor& teacher, double temperature);
 
 }  // namespace gossamer

@@ -97,7 +97,7 @@ void Teacher::expect(const Preparation& preparation) {
 
 at::Tensor Teacher::logits(const at::Tensor& features) {
   const at::NoGradGuard no_grad;
-  model_->set_randomness(Rng(0, Purpose::dropout));  // a module must not carry one batch into the next
+  model_->set_randomness(Rng(0, Purpose::dropout));  // reseeded, so a batch does not affect the next
   const at::Device device = features.device();
   const at::Tensor own =
       factor_.defined() ? at::addcmul(shift_.to(device), features, factor_.to(device)) : features;

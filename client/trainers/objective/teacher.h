@@ -15,17 +15,17 @@ namespace gossamer {
 // The model of distillation.teacher, which predicts for a student's batches. Not thread-safe.
 class Teacher {
  public:
-  // `shape`: of the student's examples. Throws FileError, and ConfigError if the teacher does not fit them.
+  // `shape` describes the student's examples. Throws FileError, and ConfigError if the teacher does not fit.
   Teacher(const Options& options, const ExampleShape& shape);
 
-  // The batches that follow are prepared like this, which need not be the teacher's way.
+  // Declares how the following batches are prepared, which may differ from the teacher's own preparation.
   void expect(const Preparation& preparation);
-  // One logit per class, [labels, classes].
+  // Returns the teacher's logits, [labels, classes].
   at::Tensor logits(const at::Tensor& features);
 
-  // Covers its weights, its code and its scale.
+  // Returns a checksum of the teacher's weights, code and feature scale.
   std::string checksum() const;
-  // Not set for a TorchScript module without one.
+  // Returns the teacher's description; a TorchScript module may have none.
   const std::optional<ModelDescription>& description() const noexcept { return description_; }
 
  private:
@@ -33,10 +33,10 @@ class Teacher {
   std::optional<ModelDescription> description_;
   std::string module_file_;  // empty for a built-in model
   std::unique_ptr<Model> model_;
-  at::Tensor factor_, shift_;  // from the student's features to its own; undefined if they are the same
+  at::Tensor factor_, shift_;  // map the student's features to the teacher's; undefined if equal
 };
 
-// Throws ConfigError unless the teacher has learned from these columns, in this order, and for these classes.
+// Throws ConfigError unless the teacher was trained on the student's columns, in order, and its classes.
 void check_teacher_data(const Options& options, const ModelDescription& teacher, const ExampleShape& student);
 
 }  // namespace gossamer

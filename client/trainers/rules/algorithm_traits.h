@@ -5,26 +5,26 @@
 
 namespace gossamer {
 
-// What an algorithm needs of the rest of the configuration, and what its clients can do. Refusals and
-// docs/combinations.md follow from it.
+// An algorithm's requirements of the configuration, and its clients' capabilities. Configuration errors and
+// docs/combinations.md are derived from them.
 struct AlgorithmTraits {
-  // A server right above its clients, peers with one model, neighbours with a model each, or either of the
-  // first two.
+  // The required topology: any; a server directly above its clients; peers that all-reduce one model; gossip
+  // neighbours with a model each; or (one_model) either `server` or `summing_peers`.
   enum class Needs { anybody, server, summing_peers, neighbours, one_model };
 
   Needs needs = Needs::anybody;
-  std::vector<std::string> sync_modes{};  // that it works with; empty: all
-  std::string why{};                      // not with the others: "... only, since `why`"
-  std::string alternative = "local_sgd";  // an algorithm that needs nothing of this
+  std::vector<std::string> sync_modes{};  // the supported values of sync.mode; empty: all
+  std::string why{};                      // the reason in error messages: "... only, since `why`"
+  std::string alternative = "local_sgd";  // an algorithm without these requirements, to suggest
 
-  bool client_state = false;          // clients keep something from round to round
-  bool exchanges_on_request = false;  // it can answer a model before it trains (sync.pull = on_request)
+  bool client_state = false;          // clients keep state between rounds
+  bool exchanges_on_request = false;  // supports sync.pull = on_request: answers before it trains
   bool reports_on_tau = false;        // updates carry a TauReport (sync.local_steps = adaptive)
-  // Peers exchange gradients in every step (TrainTask::exchange), so that their updates are one and the same.
+  // Peers exchange gradients in every step (TrainTask::exchange), so that all their updates are equal.
   bool exchanges_gradients = false;
-  bool trains_on_device = false;    // its trainers work where run.device says
-  bool keeps_partial_work = false;  // what a straggler manages of its epochs counts
-  bool adds_up = false;             // asynchronous updates are steps that the server adds as they are
+  bool trains_on_device = false;    // its trainers honour run.device
+  bool keeps_partial_work = false;  // a straggler's partial epochs count as its update
+  bool adds_up = false;             // the server adds asynchronous updates as they are, as steps
 };
 
 }  // namespace gossamer

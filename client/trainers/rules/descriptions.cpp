@@ -38,7 +38,7 @@ std::vector<OptionSpec> diloco_options() {
               .in(Mode::data_parallel)};
 }
 
-// The built-in ones get their gradients from run.device.
+// Appends the user-registered training loops to the built-in algorithms, which all train on run.device.
 std::vector<AlgorithmRules> with_added_loops(std::vector<AlgorithmRules> table) {
   for (AlgorithmRules& rules : table) rules.traits.trains_on_device = true;
   for (const AddedMethod& loop : added_methods("algorithm.name"))

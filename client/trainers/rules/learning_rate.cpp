@@ -52,7 +52,7 @@ double LearningRate::at(Round round) const {
   const auto rounds = static_cast<double>(std::max<Round>(round, 1));
   const auto warmup = static_cast<double>(warmup_);
   if (rounds <= warmup) return rate_ * rounds / (warmup + 1);
-  // A rate of 0 would be a round of work for nothing, and scaffold divides by it.
+  // A rate of 0 would waste a round, and SCAFFOLD divides by the rate.
   constexpr double kLeast = 1e-12;
   return curve_ ? rate_ * std::max(curve_(rounds - warmup - 1), kLeast) : rate_;
 }

@@ -7,14 +7,14 @@
 
 namespace gossamer {
 
-// client.lr from round to round: it rises during client.warmup_rounds and then follows client.lr_schedule.
-// It depends on the round's number alone.
+// The learning rate schedule: client.lr ramps up during client.warmup_rounds and then follows
+// client.lr_schedule. It depends only on the round's number.
 class LearningRate {
  public:
   explicit LearningRate(const Options& options);
 
   bool is_constant() const noexcept { return warmup_ == 0 && !curve_; }
-  // Always above 0. `round`: as run.rounds counts, from 1 (TrainTask::round_of_schedules()).
+  // Returns the rate, always above 0. `round` is TrainTask::round_of_schedules(), which counts from 1.
   double at(Round round) const;
 
  private:
@@ -23,10 +23,10 @@ class LearningRate {
   std::function<double(double)> curve_;  // rounds since the warm-up -> factor; empty: 1
 };
 
-// client.lr_schedule, its keys and client.warmup_rounds.
+// Declares client.lr_schedule, the settings of each schedule, and client.warmup_rounds.
 void add_learning_rate_options(OptionSchema& schema);
-// Fixes how many rounds a schedule has that ends with the run, since run.rounds may differ between processes
-// and between the parts of a resumed run.
+// Fixes the length of a schedule that ends with the run, since run.rounds may differ between processes and
+// between the parts of a resumed run.
 void settle_learning_rate(Options& options);
 
 }  // namespace gossamer

@@ -9,10 +9,10 @@
 namespace gossamer {
 namespace {
 
-// A program that uses the library may have a schema of the clients' keys only.
+// Returns whether the schema has the setting; a program that uses the library may have only the clients'.
 bool has_key(const Options& options, const char* key) { return options.schema().find(key) != nullptr; }
 
-// Names all of the keys that are changed, since a configuration for another algorithm has several.
+// Throws one error for all changed settings among `keys`: another algorithm's configuration has several.
 void refuse_changed_keys(const Options& options, std::initializer_list<const char*> keys,
                          const std::string& why) {
   std::vector<std::string> changed;
@@ -47,12 +47,12 @@ void preset_line_search(Options& options) {
   refuse_changed_keys(options,
                       {"cohort.sampler", "sync.backup_workers", "devices.dropout", "topology.min_peers"},
                       "needs all clients in every round");
-  // Slow stragglers do all their work; others are dropped.
+  // Slowed stragglers still do all their work; other stragglers would be dropped.
   if (options.real("devices.straggler_slowdown") <= 1)
     refuse_changed_keys(options, {"devices.straggler_fraction"}, "needs all clients in every round");
   refuse_changed_keys(options, {"server.shards", "model.personal"}, "needs the whole gradient in one place");
   preset_whole_cohort(options, name);
-  // At the minimum the clients' gradients cancel, and a small site's may be far longer than the others.
+  // No outlier filter: at the minimum the gradients cancel, and a small site's may be far longer than others.
   if (has_key(options, "server.outlier_factor")) options.preset("server.outlier_factor", "0", name);
 }
 

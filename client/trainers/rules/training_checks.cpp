@@ -24,7 +24,7 @@ void check_rate(const Options& options) {
          "out, or use sync.correction = none");
 }
 
-// A client's kept state belongs to successive rounds of this client alone.
+// Checks kept momentum, which is valid only over successive rounds of one client.
 void check_momentum(const Options& options) {
   if (!keeps_momentum(options)) return;
   const char* const key = "client.optimizer_state";
@@ -37,8 +37,8 @@ void check_momentum(const Options& options) {
                " checkpoints would have it from the peers without noise" + instead);
 }
 
-// With auto, which is also in the config.ini of a run without compression, peers gather messages whose length
-// they all have to know.
+// Checks that messages have a fixed length under compression.all_reduce = auto, since peers all-gather them.
+// The config.ini of a run without compression has that value too.
 void check_step_compression(const Options& options) {
   const char* const key = "compression.all_reduce";
   if (!compresses_gradients(options) || !options.given(key) || options.text(key) != "auto") return;

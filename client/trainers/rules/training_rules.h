@@ -5,17 +5,17 @@
 
 namespace gossamer {
 
-// Whether trainers keep something of a client from round to round: for the algorithm, or momentum.
+// Returns whether trainers keep per-client state between rounds, for the algorithm or for momentum.
 bool trainer_keeps_state(const Options& options);
 
-// Whether peers exchange the gradients of each step by the method compression.up.
+// Returns whether peers compress the gradients of each step with compression.up.
 bool compresses_gradients(const Options& options);
 
-// Refuses keys of local training that cannot work with the rest of the configuration. Call after the
-// algorithm's preset. Throws ConfigError.
+// Throws ConfigError for settings of local training that conflict with the rest of the configuration. Call it
+// after the algorithm's preset.
 void check_training(const Options& options, const AlgorithmTraits& algorithm);
 
-// The same for model.personal, which also chooses the default of server.evaluate.
+// Throws ConfigError if model.personal conflicts with other settings, and sets server.evaluate's default.
 void check_personal_layers(Options& options, const AlgorithmTraits& algorithm);
 
 }  // namespace gossamer

@@ -24,7 +24,7 @@ at::Tensor stand_in_loss(const at::Tensor& logits, std::int64_t examples) {
   return (rows * at::randn({rows.size(1)}, at::detail::createCPUGenerator(1))).sum();
 }
 
-// Example i counts i + 1 times in the sums.
+// Names the results of a trial. In `sums`, example i has the weight i + 1.
 TrialResults results_with(Model& model, const std::vector<at::Tensor>& sums, const at::Tensor& logits,
                           const std::vector<double>& squares) {
   TrialResults results;
@@ -84,7 +84,7 @@ TrialResults results_of_layers(Model& model, const at::Tensor& features) {
 }
 
 std::size_t kept_in_training(Model& model, const at::Tensor& features) {
-  constexpr std::int64_t kCopies = 4;  // activations between the layers, and their gradients
+  constexpr std::int64_t kCopies = 4;  // allows for activations between layers, and their gradients
   std::vector<LayerTrace> layers;
   model.forward_traced(features, layers);
   std::int64_t kept = 0;
@@ -106,7 +106,7 @@ LayerTrial try_tracing(Model& model) {
   try {
     model.set_training(true);
     trial.kept_floats = kept_in_training(model, batches.front());
-    model.set_training(false);  // a batch has other dropout masks than its examples
+    model.set_training(false);  // dropout would mask a batch differently from single examples
     std::size_t drawn = 0;
     trial.obstacle = find_difference([&](const at::Tensor& x) { return results_of_singles(model, x); },
                                      [&](const at::Tensor& x) { return results_of_layers(model, x); },

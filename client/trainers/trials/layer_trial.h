@@ -9,7 +9,7 @@
 namespace gossamer {
 
 struct LayerTrial {
-  std::optional<std::string> obstacle;  // a clause; not set if the model can trace its layers
+  std::optional<std::string> obstacle;  // why tracing fails, as a clause; not set if it works
   std::size_t kept_floats = 0;          // an estimate of a traced pass's memory, per example
 };
 

@@ -16,7 +16,7 @@
 namespace gossamer {
 namespace {
 
-constexpr std::int64_t kFewestTrialExamples = 2;  // for batch norm
+constexpr std::int64_t kFewestTrialExamples = 2;  // batch norm needs two
 
 std::int64_t largest_part_of(const BatchSettings& batches) {
   return std::max(kFewestTrialExamples,
@@ -44,7 +44,7 @@ void TrialStep::try_full_batch() const {
   if (runs_on_cpu()) try_with(batch_size_);
 }
 
-// Examples that do not suit a module may break a GPU.
+// Returns whether the trial works on the CPU, tried first since unsuitable examples may break a GPU.
 bool TrialStep::runs_on_cpu() const { return failure_on(at::kCPU, kFewestTrialExamples).empty(); }
 
 void TrialStep::try_with(std::int64_t examples) const {

@@ -12,22 +12,22 @@
 
 namespace gossamer {
 
-// A forward and backward pass on made-up examples, on run.device. It leaves the model's values alone, and its
-// outcome tells nothing about a client's data.
+// A forward and backward pass on synthetic examples, on run.device. It leaves the model's values alone, and
+// its outcome reveals nothing about a client's data.
 class TrialStep {
  public:
-  // `model` outlives it. Throws as device_of().
+  // `model` must outlive this object. Throws like device_of().
   TrialStep(const Options& options, Model& model, ExampleShape shape);
 
-  // These throw a fault of the machine, and ConfigError for a module that runs on the CPU but not on the GPU.
-  // Other failures pass, since a module may need real examples.
-  void try_gpu() const;  // with two examples; decides on train_strictly(); nothing on the CPU
+  // Both methods throw machine faults, and ConfigError for a module that runs on the CPU but not on the GPU.
+  // They ignore other failures, since a module may need real examples.
+  void try_gpu() const;  // tries two examples, and sets train_strictly(); no-op on the CPU
   void try_full_batch() const;
 
  private:
   bool runs_on_cpu() const;
   void try_with(std::int64_t examples) const;
-  // The reason; empty if the pass succeeds.
+  // Runs the pass, and returns why it failed; empty if it succeeds.
   std::string failure_on(at::Device device, std::int64_t examples) const;
 
   Model& model_;

@@ -12,7 +12,7 @@ namespace {
 constexpr std::uint32_t kBmpFileHeader = 14, kBmpOldHeader = 12, kBmpInfoHeader = 40, kBmpAlphaHeader = 56;
 constexpr std::uint32_t kBmpPlain = 0, kBmpRunsOf8 = 1, kBmpRunsOf4 = 2, kBmpMasks = 3, kBmpAlphaMasks = 6;
 
-// The bits of a mask, repeated or cut to eight.
+// Returns the bits of `pixel` that `mask` selects, repeated or cut to eight.
 std::uint32_t masked_sample(std::uint32_t pixel, std::uint32_t mask) {
   if (mask == 0) return 0;
   const std::uint64_t value = (pixel & mask) >> std::countr_zero(mask);
@@ -61,7 +61,7 @@ class BmpDecoder {
     return start_ + static_cast<std::uint64_t>(y * ((width_ * bits_ + 31) / 32 * 4));
   }
 
-  // The last row may lack its padding.
+  // Checks that the file has all rows, the last perhaps without its padding, and allocates the raster.
   void make_raster_of_rows(int channels) {
     file_.part(row_start(height_ - 1), static_cast<std::uint64_t>((width_ * bits_ + 7) / 8));
     raster_ = file_.raster(width_, height_, channels);
@@ -90,7 +90,7 @@ class BmpDecoder {
     }
   }
 
-  // Pairs of a count and an index. After a count of 0 comes a command, or the number of single indices.
+  // Decodes run lengths: pairs of count and index. A count of 0 precedes a command or a number of literals.
   void read_runs() {
     constexpr std::uint32_t kEndOfRow = 0, kEndOfPicture = 1, kMove = 2;
     raster_ = file_.raster(width_, height_, 3);
@@ -115,7 +115,7 @@ class BmpDecoder {
     }
   }
 
-  // Red, green, blue and alpha.
+  // Returns the bit masks of red, green, blue and alpha.
   std::array<std::uint32_t, 4> masks() const {
     if (coding_ == kBmpPlain && bits_ == 16) return {0x7C00, 0x3E0, 0x1F, 0};
     if (coding_ == kBmpPlain) return {0xFF0000, 0xFF00, 0xFF, 0};
@@ -139,7 +139,7 @@ class BmpDecoder {
         any_alpha |= pixel & mask[3];
       }
     }
-    // Programs declare an alpha channel and leave it empty.
+    // Some programs declare an alpha channel and leave it 0: treat the picture as opaque.
     if (channels == 4 && any_alpha == 0) {
       for (std::size_t i = 3; i < raster_.bytes.size(); i += 4) raster_.bytes[i] = 255;
     }

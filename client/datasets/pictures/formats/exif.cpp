@@ -9,7 +9,7 @@ int exif_orientation(std::span<const std::uint8_t> exif) {
   if (tiff.starts_with(kPrefix)) tiff.remove_prefix(kPrefix.size());
   const bool is_big_endian = tiff.starts_with("MM");
   if (!is_big_endian && !tiff.starts_with("II")) return 1;
-  // 0 beyond the end.
+  // Reads an integer of `count` bytes; 0 beyond the end.
   const auto field = [&](std::uint64_t at, std::size_t count) {
     std::uint64_t value = 0;
     for (std::size_t i = 0; at + count <= tiff.size() && i < count; ++i)

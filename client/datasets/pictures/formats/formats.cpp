@@ -36,7 +36,7 @@ void PictureFile::check_extents(std::int64_t width, std::int64_t height) const {
 
 void PictureFile::check_room(std::int64_t width, std::int64_t height, int channels, bool is_deep) const {
   check_extents(width, height);
-  constexpr std::int64_t kCopies = 3;  // decoders hold up to two more
+  constexpr std::int64_t kCopies = 3;  // the raster, and up to two copies in a decoder
   require_memory(
       std::string(name) + ", of " + std::to_string(width) + " x " + std::to_string(height) + " pixels",
       static_cast<std::uint64_t>(kCopies * width * height * channels * (is_deep ? 2 : 1)));

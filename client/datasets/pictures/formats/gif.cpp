@@ -17,7 +17,7 @@ int count_gif_frames(const PictureFile& file) {
     if (kind != kFrame && kind != kExtension) file.refuse("an invalid block at offset " + std::to_string(at));
     frames += kind == kFrame ? 1 : 0;
     at += kind == kFrame ? kFrameHeaderBytes + gif_palette_bytes(file.little_endian(at + 9, 1)) : 2;
-    // Pieces that begin with their length, up to an empty one.
+    // Skips the sub-blocks, which begin with their length, up to an empty one.
     while (const std::uint32_t length = file.little_endian(at++, 1)) at += length;
   }
 }

@@ -5,7 +5,7 @@
 
 #include "client/datasets/pictures/formats/formats.h"
 
-// They need FILE and size_t, and the second needs the first.
+// libjpeg's headers need FILE and size_t, and must come in this order.
 // clang-format off
 #include <jpeglib.h>
 #include <jerror.h>
@@ -14,7 +14,7 @@
 namespace gossamer {
 namespace {
 
-// JPEG files store the inks inverted: 255 is no ink.
+// Converts CMYK to RGB. JPEG files store the inks inverted: 255 is no ink.
 void inks_to_colours(Raster& raster) {
   const std::size_t pixels = raster.pixels();
   for (std::size_t pixel = 0; pixel < pixels; ++pixel) {
@@ -75,7 +75,7 @@ class JpegDecoder {
   }
 
  private:
-  // Only by 2, 4 or 8, since libjpeg-turbo has no vector code for the other factors.
+  // Makes the decoder shrink for the crop, by 2, 4 or 8: libjpeg-turbo has no vector code for other factors.
   PixelBox shrink_for_crop(int orientation) {
     auto width = static_cast<int>(jpeg_.image_width), height = static_cast<int>(jpeg_.image_height);
     if (orientation >= 5 && orientation <= 8) std::swap(width, height);
@@ -94,8 +94,8 @@ class JpegDecoder {
     return jpeg_.scale_denom == jpeg_.scale_num || jpeg_.max_h_samp_factor * jpeg_.max_v_samp_factor < 8;
   }
 
-  // Returns the number of rows to read, and moves the box into them. The margin is for a bilinear filter, and
-  // for the colours at the edge.
+  // Skips the pixels before the box, makes the box relative to the rest, and returns the rows to read. The
+  // margin is for a bilinear filter, and for the colours at the edge.
   JDIMENSION skip_to(PixelBox& box) {
     const double margin = 3 + std::max(box.width, box.height) / file_.wanted->least_extent;
     const auto within = [](double at, JDIMENSION end) {
@@ -127,7 +127,7 @@ class JpegDecoder {
     std::longjmp(self.way_out_, 1);
   }
 
-  // libjpeg only warns of damage, and makes up the pixels. These few warnings are of whole pictures.
+  // Turns warnings into errors, except harmless ones: libjpeg only warns of damage, and makes up pixels.
   static void on_message(j_common_ptr jpeg, int level) {
     const int code = jpeg->err->msg_code;
     const bool is_harmless = code == JWRN_ADOBE_XFORM || code == JWRN_EXTRANEOUS_DATA ||
@@ -135,7 +135,7 @@ class JpegDecoder {
     if (level < 0 && !is_harmless) on_error(jpeg);
   }
 
-  // Encoders write about ten scans. A small file with thousands takes minutes.
+  // Limits the number of scans: encoders write about ten, and a small file with thousands takes minutes.
   static void on_progress(j_common_ptr jpeg) {
     constexpr int kMostScans = 500;
     auto& self = *static_cast<JpegDecoder*>(jpeg->client_data);

@@ -29,7 +29,7 @@ class PngDecoder {
     constexpr std::size_t kBestDeflateRatio = 1032;
     file_.part(0, png_get_rowbytes(png_, info_) * static_cast<std::size_t>(height) / kBestDeflateRatio);
     call([&] {
-      png_set_expand(png_);  // palettes, fewer than 8 bits, a transparent colour
+      png_set_expand(png_);  // expands palettes, depths below 8 bits, and a transparent colour
       if (std::endian::native == std::endian::little) png_set_swap(png_);
       png_set_interlace_handling(png_);
       png_read_update_info(png_, info_);

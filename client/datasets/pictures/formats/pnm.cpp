@@ -22,7 +22,7 @@ class PnmScanner {
     return value;
   }
 
-  // The bytes behind the one blank that ends the header. Programs on Windows end it with two.
+  // Returns the pixel bytes after the one blank that ends the header; programs on Windows write two.
   std::span<const std::uint8_t> body(std::uint64_t size) const {
     const bool has_two =
         file_.bytes.size() == at_ + 2 + size && peek() == '\r' && file_.bytes[at_ + 1] == '\n';

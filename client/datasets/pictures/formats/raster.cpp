@@ -6,7 +6,7 @@
 namespace gossamer {
 namespace {
 
-// 255 * 257 is the white of 16 bits.
+// Reduces 16-bit samples to 8 bits if each has two equal bytes, which loses nothing.
 void drop_repeated_bytes(Raster& raster) {
   const std::size_t samples = raster.samples();
   for (std::size_t i = 0; i < samples; ++i) {

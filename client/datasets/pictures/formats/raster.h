@@ -18,29 +18,29 @@ struct PixelBox {
 
 // Lets a decoder leave out the pixels and the detail that a crop does not need.
 struct WantedPart {
-  std::function<PixelBox(int width, int height)> choose;  // within the upright picture
-  int least_extent = 0;                                   // the box is not shrunk below it
+  std::function<PixelBox(int width, int height)> choose;  // returns the crop in the upright picture
+  int least_extent = 0;                                   // the decoder shrinks the crop no further
   bool may_skip = false;                                  // damage outside the box may go unnoticed
 };
 
 // Pixels row by row from the top, with their channels side by side.
 struct Raster {
   int width = 0, height = 0;
-  int channels = 0;      // 1: grey; 3: red, green, blue; 2 and 4: the same and alpha
+  int channels = 0;      // 1: grey; 3: RGB; 2 and 4: grey or RGB with alpha
   bool is_deep = false;  // samples have 16 bits, in the byte order of the machine
   std::vector<std::uint8_t> bytes{};
 
-  // Set by decoders, and applied by as_shown().
+  // Decoders set the next members, and as_shown() applies them.
   int orientation = 1;  // as in EXIF and TIFF
   bool is_premultiplied = false;
 
-  PixelBox box{};  // where the wanted part lies, once the picture is upright; empty if all is wanted
+  PixelBox box{};  // the crop within the upright picture; empty: the whole picture
 
-  // For the log.
+  // What reading found or changed, for the log.
   bool has_more_frames = false;
   bool was_turned = false;
   bool was_transparent = false;
-  bool vanished_on_white = false;  // all of its drawing was in the alpha channel
+  bool vanished_on_white = false;  // the picture is blank on white: its content was only in the alpha channel
 
   std::size_t pixels() const { return static_cast<std::size_t>(width) * static_cast<std::size_t>(height); }
   std::size_t samples() const { return pixels() * static_cast<std::size_t>(channels); }
@@ -65,25 +65,25 @@ struct Raster {
   }
 };
 
-// All samples are 0.
+// Returns a raster whose samples are all 0.
 Raster blank_raster(int width, int height, int channels, bool is_deep);
 
-// Upright, on a white ground (1 or 3 channels), and with 8 bits if these lose nothing.
+// Returns the raster upright, blended onto white (1 or 3 channels), and in 8 bits if that is lossless.
 Raster as_shown(Raster raster);
-// Requires 1 or 3 channels.
+// Converts a raster of 1 or 3 channels to grey.
 Raster in_grey(const Raster& raster);
 // Writes `channels` planes of values from 0 to 1. Requires a raster with as many channels, or with one.
 void write_planes(const Raster& raster, int channels, float* floats);
 
 inline constexpr int kMostPictureExtent = 1 << 14;
 
-// A picture as a viewer shows it; the content decides the format. Both throw FileError, with the file's name,
-// if the format is not read, or the picture is damaged, cut short or too large.
+// Decode a picture as a viewer shows it; the content decides the format. Both throw FileError, with the
+// file's name, if the format is unsupported, or the picture is damaged, truncated or too large.
 Raster read_picture(const std::filesystem::path& file, const WantedPart* part = nullptr);
 Raster decode_picture(std::string_view name, std::span<const std::uint8_t> bytes,
                       int most_extent = kMostPictureExtent, const WantedPart* part = nullptr);
 
-// Whether the ending or the first bytes are those of a picture, even of a format that is refused.
+// Returns whether the extension or the first bytes are a picture's, even of an unsupported format.
 bool is_picture_file(const std::filesystem::path& file);
 
 }  // namespace gossamer

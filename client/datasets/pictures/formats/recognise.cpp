@@ -15,7 +15,7 @@ namespace {
 
 struct PictureFormat {
   std::string_view name;
-  Raster (*decode)(const PictureFile&) = nullptr;  // null: it is refused
+  Raster (*decode)(const PictureFile&) = nullptr;  // null: the format is recognized but unsupported
 };
 
 constexpr std::size_t kSignatureBytes = 132;

@@ -4,14 +4,14 @@
 
 namespace gossamer {
 
-// The library stb is optional. Without it, the functions below throw an error that names it.
+// Returns whether the build has the optional library stb. Without it, the functions below throw.
 bool has_stb();
 
-// stb_image takes missing bytes for zeros, so the caller checks the length first. Fills `raster`, which has
-// the extents of the file's header.
+// Decodes into `raster`, which has the extents of the file's header. stb_image reads missing bytes as zeros,
+// so the caller must check the file's length first.
 void decode_with_stb(const PictureFile& file, Raster& raster);
 
-// Fills `scaled`, which has the channels and depth of `raster`.
+// Resamples `raster` into `scaled`, which has the same channels and depth.
 void scale_with_stb(const Raster& raster, Raster& scaled);
 
 }  // namespace gossamer

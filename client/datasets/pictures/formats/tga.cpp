@@ -5,7 +5,7 @@
 namespace gossamer {
 namespace {
 
-// A packet has up to 128 pixels, or one that it repeats.
+// Checks that all run-length packets are there. Each has up to 128 pixels, or one that it repeats.
 void check_tga_packets(const PictureFile& file, std::uint64_t at, std::uint64_t pixels,
                        std::uint64_t pixel_bytes) {
   for (std::uint64_t done = 0; done < pixels;) {

@@ -42,10 +42,10 @@ struct TiffSource {
                                                     va_list values) {
     TiffSource& self = of(handle);
     if (self.fault.front() == '\0') std::vsnprintf(self.fault.data(), self.fault.size(), format, values);
-    return 1;  // libtiff does not print it
+    return 1;  // stops libtiff from printing the error
   }
 
-  // The codecs of JPEG and fax only warn of damage, and make up the pixels.
+  // Turns the warnings of the JPEG and fax codecs into errors: they only warn of damage, and make up pixels.
   [[gnu::format(printf, 4, 0)]] static int on_warning(TIFF* tiff, void* handle, const char* part,
                                                       const char* format, va_list values) {
     const std::string_view codec = part == nullptr ? "" : part;
@@ -95,7 +95,7 @@ class TiffDecoder {
     file_.refuse(source_.fault.front() == '\0' ? "it is damaged" : source_.fault.data());
   }
 
-  // The largest picture in one strip, with four channels of 16 bits.
+  // Returns the size of the largest allowed picture as one strip, with four channels of 16 bits.
   tmsize_t most_block_bytes() const { return tmsize_t{8} * file_.most_extent * file_.most_extent; }
 
   template <class Value>
@@ -107,7 +107,7 @@ class TiffDecoder {
 
   bool is_preview() const { return (field<std::uint32_t>(TIFFTAG_SUBFILETYPE) & FILETYPE_REDUCEDIMAGE) != 0; }
 
-  // The meaning of the first sample behind the colours.
+  // Returns the meaning (EXTRASAMPLE_*) of the first sample after the colours.
   std::uint16_t extra_sample() const {
     std::uint16_t count = 0;
     std::uint16_t* kinds = nullptr;
@@ -120,7 +120,7 @@ class TiffDecoder {
                         channels, is_deep);
   }
 
-  // Grey and RGB keep all their bits.
+  // Reads grey or RGB samples directly, at their full depth.
   Raster read_samples(int colours, bool is_deep) {
     const int stored = field<std::uint16_t>(TIFFTAG_SAMPLESPERPIXEL);
     const bool has_alpha = stored == colours + 1 && extra_sample() != EXTRASAMPLE_UNSPECIFIED;
@@ -143,7 +143,7 @@ class TiffDecoder {
     return raster;
   }
 
-  // A plane has `stored` samples per pixel. A strip is read as a tile of the picture's width.
+  // Reads one plane of `stored` samples per pixel. A strip is read as a tile of the picture's width.
   void read_plane(Raster& raster, std::uint16_t plane, std::size_t stored) {
     TIFF* const tiff = tiff_.get();
     const bool has_tiles = TIFFIsTiled(tiff) != 0;
@@ -177,13 +177,13 @@ class TiffDecoder {
     }
   }
 
-  // Palettes, fewer than 8 bits, CMYK, YCbCr and Lab, to 8 bits.
+  // Reads palettes, depths below 8 bits, CMYK, YCbCr and Lab through libtiff's conversion to 8 bits.
   Raster read_converted(bool is_grey) {
     std::array<char, 1024> reason{};
     if (TIFFRGBAImageOK(tiff_.get(), reason.data()) == 0) file_.refuse(reason.data());
     Raster raster = make_raster(4, false);
     std::vector<std::uint32_t> pixels(raster.pixels());
-    // With the file's own orientation nothing is turned: libtiff would only mirror.
+    // Requests the file's own orientation, so that nothing is turned: libtiff would only mirror.
     if (TIFFReadRGBAImageOriented(tiff_.get(), static_cast<std::uint32_t>(raster.width),
                                   static_cast<std::uint32_t>(raster.height), pixels.data(),
                                   field<std::uint16_t>(TIFFTAG_ORIENTATION), 1) == 0)

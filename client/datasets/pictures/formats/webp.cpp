@@ -6,7 +6,7 @@
 namespace gossamer {
 namespace {
 
-// A chunk has four letters, its size, and its content, filled up to an even length.
+// Returns the orientation in the EXIF chunk. A chunk is four letters, a size, and content padded to even.
 int webp_orientation(const PictureFile& file, std::uint64_t end) {
   constexpr std::uint64_t kFirstChunk = 12, kChunkHeader = 8;
   for (std::uint64_t at = kFirstChunk; at + kChunkHeader <= end;) {

@@ -24,10 +24,10 @@ namespace {
 
 // The bytes of a model, and of a client's update, with their headers.
 struct FrameBytes {
-  std::size_t whole = 0;  // a model for a client that has none
-  std::size_t down = 0;   // for one that has the model before
+  std::size_t whole = 0;  // a full model, for a client that has none
+  std::size_t down = 0;   // a model for a client that has the previous version
   std::size_t up = 0;
-  bool down_known = true, known = true;  // otherwise at most so many down, and up
+  bool down_known = true, known = true;  // false if `down` or `up`, respectively, is only an upper bound
 };
 
 FrameBytes frame_bytes(const Options& options, const ParameterLayout& layout) {
@@ -62,7 +62,7 @@ void write_down(std::ostream& out, const Options& options, const FrameBytes& fra
         << " bytes, the model as it is: " << frames.whole << ")";
 }
 
-// The states of all clients together, once each has taken part: the algorithm's and compression's.
+// Returns the megabytes of all clients' algorithm and compression states, once each client has taken part.
 double client_states_mb(const Options& options, const ParameterLayout& layout) {
   std::size_t floats = up_compressors().make(options, layout)->state_floats();
   if (trainer_keeps_state(options)) floats += layout.size();
@@ -77,7 +77,7 @@ void write_states(std::ostream& out, double states_mb, std::uint64_t budget) {
       << std::llround(states_mb - in_memory) << " MB in a file (run.client_state_mb)\n";
 }
 
-// One frame down and one up for each of so many below one server, at most.
+// Returns an upper bound on the time of one frame down and one up for each of `clients` below one server.
 Seconds exchange_seconds(const DeviceModel& devices, const FrameBytes& frames, std::int64_t clients) {
   const double both = static_cast<double>(frames.whole + frames.up);
   const Seconds lines =

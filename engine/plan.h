@@ -12,9 +12,9 @@ namespace gossamer {
 
 inline constexpr std::uint64_t kNoStateBudget = std::numeric_limits<std::uint64_t>::max();
 
-// The cost of a round with a server or a tree, as comment lines of an INI file: the end of --dry-run.
-// `training`: the virtual time of the slowest client. `state_budget`: bytes of clients' states beyond which a
-// process keeps them in a file.
+// Returns the cost of a round with a server or a tree, as INI comment lines for the end of --dry-run.
+// `training` is the virtual time of the slowest client. Client states beyond `state_budget` bytes are spilled
+// to a file.
 std::string plan_of_round(const Options& options, const ParameterLayout& layout, Seconds training,
                           std::uint64_t state_budget = kNoStateBudget);
 

@@ -31,7 +31,7 @@ RunServices with_host(RunServices services, const RunSetup& setup, RunKeeper& ke
     if (setup.recorded) setup.recorded(metrics);
   };
   services.second_server = second_link(setup.options, setup.stop_requested);
-  // A loop that is told no rate may have any.
+  // The learning rate of a user's loop is unknown unless the settings give one.
   const LearningRate rate(setup.options);
   const bool is_known =
       !setup.options.flag("server.tensors_only") || setup.options.chosen("client.lr") || !rate.is_constant();
@@ -51,7 +51,7 @@ RunServices with_host(RunServices services, const RunSetup& setup, RunKeeper& ke
   return services;
 }
 
-// `round`: that of the checkpoint, or 0 without one.
+// Logs where the run resumes. `round` is the checkpoint's, or 0 without a checkpoint.
 void announce_resumption(const RunFolder& folder, Round round, bool journaled) {
   std::error_code ignored;
   const bool replays = journaled && std::filesystem::exists(folder.journal(), ignored);
@@ -63,8 +63,8 @@ void announce_resumption(const RunFolder& folder, Round round, bool journaled) {
            (replays ? ", with the later updates in its journal" : ""));
 }
 
-// Each step of DP-SGD changes the model, and a client that skips or fails sends plain zeros. So the model
-// alone tells whether any real client has trained.
+// Returns the initial model's hash under DP-SGD, else nothing. Each noisy step changes the model, and a
+// client that skips or fails sends zeros, so an unchanged hash shows that no client has trained.
 std::string hash_if_steps_have_noise(const RunSetup& setup) {
   const PrivacyPlan plan = privacy_plan(setup.options);
   const bool applies = setup.initial && plan.placement == Placement::example && plan.noise_multiplier > 0;
@@ -137,15 +137,15 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
     summary = keeper.finish(subject, stopped_by);
     if (setup.written) setup.written(keeper.folder());
   } catch (const Error&) {
-    if (!failure) throw;  // else the first one says more
+    if (!failure) throw;  // otherwise the first failure is more informative
   }
   if (failure) std::rethrow_exception(failure);
-  // Patience and peers end a run without asking whether anybody has trained. A private run does not tell.
+  // Early stopping and peers end a run even if no client has trained. A private run hides its samples.
   const bool is_complete = stopped_by == RunKeeper::kOutOfPatience || stopped_by == "rounds";
   if (is_complete && summary.rounds > 0 && summary.samples_per_s == 0 &&
       options.flag("server.tensors_only") && !is_private_run(options))
     throw RunError("no update counted in " + std::to_string(summary.rounds) + " rounds");
-  // A resumed run may have been given its trained model as the first.
+  // Only new rounds count, since a resumed run's initial model may be its trained one.
   if (!untrained.empty() && summary.model_sha256 == untrained && summary.rounds > resumed &&
       stopped_by != "signal")
     throw RunError("no client has trained in " + std::to_string(summary.rounds - resumed) +

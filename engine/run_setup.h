@@ -63,11 +63,11 @@ struct RunSetup {
   std::function<std::unique_ptr<Transport>(std::unique_ptr<Transport>)> listener{};
   std::uint64_t least_payload_bytes = 0;  // for frames that may be longer than the model
 
-  // With server.strategy. The extras are appended to the parameters of `initial` when it is set up.
+  // Used with server.strategy. The extras are appended to the parameters of `initial` when it is set up.
   Strategy* strategy = nullptr;
   std::vector<TensorSpec> extras{};
 
-  // The launcher leaves no time to save after a signal, so the run writes extra checkpoints.
+  // True if the launcher leaves no time to save after a signal. The run then writes extra checkpoints.
   bool may_be_killed = false;
   // Called before the first round. If the run is resumed, the folder holds its earlier rounds.
   std::function<void(const RunFolder&)> opened{};

@@ -39,7 +39,8 @@
 namespace gossamer {
 namespace {
 
-// Commit 1b86fe9 encoded these updates otherwise. Its journals would replay as rounds without an update.
+// Returns the journal's digest. It is inverted for methods whose updates earlier versions encoded
+// differently, since their journals would replay as rounds without an update.
 std::uint64_t journal_digest(const Options& options) {
   const std::string& up = options.text("compression.up");
   const auto is_shrunk = [&](const char* method) {
@@ -52,8 +53,8 @@ std::uint64_t journal_digest(const Options& options) {
   return (is_newer ? ~options.digest() : options.digest()) + static_cast<std::uint64_t>(sites);
 }
 
-constexpr std::chrono::seconds kFarewell{20};  // for clients that hang; others go as soon as they know
-// By then shard 0 has saved its copy of the others' ranges.
+constexpr std::chrono::seconds kFarewell{20};  // wait at the end for hung clients; others leave at once
+// How long other shards wait after a stop. By then shard 0 has saved its copy of their ranges.
 constexpr std::chrono::seconds kShardGrace{kFarewell + std::chrono::seconds{10}};
 
 ZmqServerSettings listener_settings(const RunSetup& setup, const std::shared_ptr<UpdateStore>& store) {
@@ -63,13 +64,13 @@ ZmqServerSettings listener_settings(const RunSetup& setup, const std::shared_ptr
   settings.keys = server_keys(setup.options);
   settings.tls = tls_files(setup.options);
   settings.limits = zmq_limits(setup);
-  // A host's own coordinator expects its updates in memory.
+  // A coordinator that the host supplies expects its updates in memory, not in the store.
   if (!setup.coordinator)
     settings.place = [store](const FrameHeader& header) { return store->place(header); };
   return settings;
 }
 
-// For the connection to the parent, or to shard 0.
+// Returns the settings of the connection to the parent in a tree, or to shard 0.
 ZmqClientSettings upward_settings(const RunSetup& setup) {
   ZmqClientSettings settings;
   settings.connect = setup.options.text("server.connect");
@@ -85,7 +86,7 @@ std::unique_ptr<Transport> listen_for(const RunSetup& setup, std::int64_t childr
   return at_a_distance(setup.options, make_zmq_server(listener_settings(setup, store)));
 }
 
-// `folder`: empty at an aggregator, which keeps no signatures.
+// Wraps the listener to serve the run's description and sites' notices. Aggregators have no `folder`.
 std::unique_ptr<Transport> open_to_sites(const RunSetup& setup, std::unique_ptr<Transport> listener,
                                          const std::filesystem::path& folder) {
   RunDescription run = describe_run(setup.options, *setup.initial->layout, max_payload_bytes(setup));
@@ -102,7 +103,7 @@ bool wants_final_model_sent(const Options& options) {
          (whom == "sites" && (options.flag("data.own") || !options.text("model.personal").empty()));
 }
 
-// Personal layers never travel with a model, so those of model.initial are sent once.
+// Returns the personal layers of model.initial as a frame. They are sent once, since models never carry them.
 std::optional<Frame> first_layers_of(const RunSetup& setup) {
   if (setup.options.text("model.initial").empty() || setup.options.text("model.personal").empty())
     return std::nullopt;
@@ -114,7 +115,7 @@ std::optional<Frame> first_layers_of(const RunSetup& setup) {
   return encode_first_layers(setup.options.digest(), SharedFloats::of(std::move(layers)));
 }
 
-// The root's side of model.send. `model` is set once the run is driven.
+// Returns the root's outbox for model.send. `model` is set once the run has started.
 ModelOutbox root_outbox(const RunSetup& setup, Transport& transport,
                         const std::function<FinalModel()>& model) {
   const auto final_model = [&options = setup.options, &model,
@@ -126,7 +127,7 @@ ModelOutbox root_outbox(const RunSetup& setup, Transport& transport,
       return pruning_plan(options).prunes() ? encode_pruned_final_model(options.digest(), model())
                                             : encode_final_model(options.digest(), model());
     } catch (const RunError&) {
-      return std::nullopt;  // a shard is lost, which the saving of the model reports
+      return std::nullopt;  // a shard is lost; saving the model reports that
     }
   };
   return {transport, [layers = first_layers_of(setup)] { return layers; }, final_model};
@@ -189,17 +190,17 @@ RunResult serve_as_meeting_point(RunSetup& setup, Transport& transport, RunFolde
   return result;
 }
 
-// Null without server.replicas.
+// Returns the root's view of replicated shards, or null without server.replicas.
 std::shared_ptr<ReplicatedShards> replicated_shards(const RunSetup& setup, Transport& transport) {
   if (setup.options.integer("server.replicas") == 0) return nullptr;
-  // A shard that has waited for long tries to connect less often.
+  // Add reconnect_max, since a shard that has waited for long retries less often.
   const auto latecomers =
       patience(setup.options, "server.client_timeout_s") + ZmqClientSettings{}.reconnect_max;
   return std::make_shared<ReplicatedShards>(setup.options, *setup.initial->layout, transport,
                                             ReplicatedShards::Waits{latecomers, kFarewell});
 }
 
-// With fewer than cohort.min_size the run would end at once.
+// Returns server.start_clients, if set raised to cohort.min_size, below which the run would end at once.
 std::int64_t clients_to_start(const Options& options) {
   const std::int64_t given = options.integer("server.start_clients");
   return given > 0 ? std::max(given, options.integer("cohort.min_size")) : 0;
@@ -221,7 +222,7 @@ RunResult serve_as_root(RunSetup& setup, Transport& transport, RunFolder folder,
              : choose_coordinator(setup, {.aggregators_apart = true, .shards = shards});
   coordinator->spill_with(store.spill());
   std::optional<Journal> journal;
-  const RunFolder kept = folder;  // locked until the journal is closed
+  const RunFolder kept = folder;  // keeps the folder locked until the journal is closed
   Driving driving;
   driving.journaled = keeps_journal(options);
   driving.services.saved = [&](Round version) {
@@ -273,7 +274,7 @@ std::optional<RunResult> serve(RunSetup& setup, const ServerWatch& watch) {
   }
   if (evaluates_at_server(options) && !setup.evaluate)
     throw ConfigError("server.evaluate = server: this server has neither a module nor data; use never");
-  static_cast<void>(second_link(options));  // refuses its keys before there is a folder
+  static_cast<void>(second_link(options));  // validates its keys before a folder is made
   const auto store = make_update_store(setup);
   follow_change_of_clients(setup.options, RunsIn::zmq);
   auto listener = listen_for(setup, options.integer("data.clients"), store);

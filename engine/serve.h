@@ -10,16 +10,16 @@
 
 namespace gossamer {
 
-// How a host watches a server of a fleet. Both are optional.
+// Optional hooks by which the host watches a server.
 struct ServerWatch {
   // Called once clients can connect, with the address (a port * is replaced) and the run's folder, which is
-  // empty at an aggregator and a further shard.
+  // empty at an aggregator and at shards other than 0.
   std::function<void(const std::string& endpoint, const std::filesystem::path& folder)> listening{};
-  StatusBoard* board = nullptr;  // hears of the root's clients
+  StatusBoard* board = nullptr;  // receives the status of the root's clients
 };
 
 // Serves a run over ZeroMQ on the calling thread, in the role that the configuration gives this process:
-// root, aggregator, further shard, or meeting point of peers. Returns nothing for an aggregator or a further
+// root, aggregator, shard other than 0, or rendezvous of peers. Returns nothing for an aggregator or such a
 // shard, which keep no results. Throws ConfigError, FileError and RunError.
 std::optional<RunResult> serve(RunSetup& setup, const ServerWatch& watch = {});
 

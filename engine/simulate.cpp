@@ -48,7 +48,7 @@ RunResult simulate(RunSetup& setup, RunFolder folder, SimulatedClients& clients,
   const auto coordinator = loop.with_energy(choose_coordinator(setup, {.link_times = link_times(options)}));
 
   const bool saves_at_stop = CheckpointSchedule(options).enabled();
-  Round recorded = 0;  // one behind the version while clients evaluate it
+  Round recorded = 0;  // the last recorded round; lags the version while clients evaluate
   const auto can_save = [&] {
     return coordinator->can_save() && coordinator->version() == recorded && !clients.has_changed();
   };
@@ -79,7 +79,7 @@ RunResult simulate(RunSetup& setup, RunFolder folder, SimulatedClients& clients,
       if (saves_at_stop && can_save()) keeper.save_now(*coordinator);
       throw;
     } catch (const RunError&) {
-      states.drop_file();  // on a disk that is full: room for the model
+      states.drop_file();  // frees room for the model if the disk is full
       throw;
     }
     if (saves_at_stop && can_save()) keeper.save_now(*coordinator);

@@ -59,7 +59,7 @@ ModelOutline outline_of_stages(const gossamer_stages& model) {
   return outline;
 }
 
-// Room for the examples that the function gathers.
+// Buffers for the examples that the caller's function gathers.
 class GatheredExamples {
  public:
   GatheredExamples(const CalledStages& host, const gossamer_stages& model) : host_(host), model_(model) {}
@@ -88,7 +88,7 @@ class GatheredExamples {
   std::vector<std::int64_t> tokens_, labels_;
 };
 
-// The batches of Minibatches, which needs libtorch.
+// Draws the same batches as Minibatches, but without libtorch.
 class CalledSource final : public BatchSource {
  public:
   CalledSource(const Options& options, GatheredExamples room, ClientId pipeline, std::int64_t examples,
@@ -213,7 +213,7 @@ class CalledStage final : public ModelStage {
  private:
   struct Pass {
     std::int64_t examples;
-    std::shared_ptr<FloatBuffer> weights{};  // if stashed
+    std::shared_ptr<FloatBuffer> weights{};  // set if the weights are stashed
   };
 
   static void require_size(std::size_t size, std::int64_t expected) {

@@ -9,10 +9,10 @@
 
 namespace gossamer {
 
-// The stages and examples of gossamer_pipeline(). A failure of the caller's function throws RunError.
+// Supplies the stages and examples of gossamer_pipeline() through its callback. Its failure throws RunError.
 class CalledStages final : public PipelineHost {
  public:
-  // Both outlive it; `options` has to be resolved before the run. Throws CallError for an invalid model.
+  // The arguments must outlive this. Resolve `options` before the run. Throws CallError for an invalid model.
   CalledStages(const gossamer_stages& model, const Options& options);
 
   const ModelOutline& outline() const override { return outline_; }
@@ -21,11 +21,11 @@ class CalledStages final : public PipelineHost {
   Evaluation evaluate(const Predict& predict) override;
   std::string save(const Gather& gather, const std::filesystem::path& path) override;
 
-  // For a parameter server, which makes all stages for itself. The first comes first.
+  // These two serve a parameter server, which makes its own copy of all stages. Call first_values() first.
   std::shared_ptr<const Parameters> first_values();
   Evaluation evaluate_whole(const Parameters& model);
 
-  // Returns the call with its results.
+  // Invokes the caller's function, and returns `call` with its result fields filled in.
   gossamer_stage_call call(gossamer_stage_call call) const;
 
  private:

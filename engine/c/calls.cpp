@@ -17,7 +17,7 @@
 namespace gossamer {
 namespace {
 
-// Not a string, so that it can be set without memory.
+// The thread's last error. These are arrays, so that setting them needs no allocation.
 thread_local std::array<char, 2048> last_error_line{}, last_subject{};
 thread_local FailureCode last_code{};
 

@@ -14,7 +14,7 @@
 // The common parts of the functions of gossamer.h: pointers are checked, and exceptions become codes.
 namespace gossamer {
 
-// A fault of the caller of gossamer.h, after which the handle is as before.
+// A misuse of gossamer.h by its caller. It leaves the handle unchanged.
 class CallError : public std::runtime_error {
  public:
   CallError(gossamer_status status, const std::string& what) : std::runtime_error(what), status_(status) {}
@@ -32,13 +32,13 @@ Pointee* not_null(Pointee* pointer, const char* name) {
   return pointer;
 }
 
-// Throws CallError if the array is null but not empty.
+// Returns a C array as a span. Throws CallError if it is null but not empty.
 template <class Element>
 std::span<const Element> array_of(const Element* first, std::size_t count, const char* name) {
   return {count > 0 ? not_null(first, name) : first, count};
 }
 
-// A child of fork() has a handle's memory, but none of the threads that use it.
+// An object tagged with its process: a child of fork() has a handle's memory, but none of its threads.
 template <class Object>
 struct OfOneProcess : Object {
   using Object::Object;
@@ -58,7 +58,7 @@ void close_own(Handle* handle) noexcept {
   if (handle != nullptr && handle->process == getpid()) std::default_delete<Handle>()(handle);
 }
 
-// The code of the exception that is being handled. Its line becomes gossamer_last_error().
+// Returns the status code of the exception being handled, and stores its message for gossamer_last_error().
 gossamer_status status_of_exception() noexcept;
 
 template <class Call>
@@ -71,10 +71,10 @@ gossamer_status status_of(Call call) noexcept {
   }
 }
 
-// From now on the engine's log goes to the host, as gossamer_set_log() or gossamer_keep_log() has asked.
+// Redirects the engine's log to the destination chosen by gossamer_set_log() or gossamer_keep_log().
 void take_over_log();
 
-// The two sides of "KEY=VALUE". Both throw ConfigError.
+// These two parse settings of the form "NAME=VALUE", and throw ConfigError.
 std::pair<std::string, std::string> key_and_value_of(const char* setting);
 Options options_of(const char* const* settings, std::size_t count);
 

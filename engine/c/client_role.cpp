@@ -36,11 +36,11 @@ constexpr const char* kStopped = "its loop has stopped";
 
 Options checked_for_joining(Options given, bool evaluates) {
   check_joining(given, evaluates);
-  static_cast<void>(client_keys(given));  // a missing file is reported at once
+  static_cast<void>(client_keys(given));  // reports a missing key file at once
   return given;
 }
 
-// The shapes fit also if a loop prepares its examples otherwise than the built-in clients do.
+// Logs the run's preprocessing settings. A loop that prepares its examples differently would go unnoticed.
 void announce_preparation(const Options& options) {
   std::vector<std::string> keys;
   for (const char* key : {"data.columns", "data.classes", "data.merge_classes", "data.standardize",
@@ -62,8 +62,8 @@ void warn_of_unchecked_frozen(const Options& options, RunTensors run, LoopTensor
 
 ZmqClientSettings link_settings(const Options& options, const RunDescription& run, ClientHost& host) {
   ZmqClientSettings settings = client_settings(options, zmq_limits(options, run.max_payload));
-  // One buffer holds the model, then the update, and then the next model. Shards and secure sums may still
-  // ask for an update when a later frame begins.
+  // One buffer holds the model, then the update, and then the next model. It is not reused with shards or
+  // secure aggregation, which may still ask for an update after a later frame has begun.
   if (host.journey().shards().shards() == 1) {
     settings.place = [&answers = host.answers(),
                       has_sums = host.journey().sums() != nullptr](const FrameHeader& header) {
@@ -84,7 +84,7 @@ SessionSettings session_settings(const Options& options, const ServerConnection&
           .waits = waits_of_devices(options, [examples](ClientId) { return examples; })};
 }
 
-// A client from its declaration on.
+// The connection and session of a client, from GOSSAMER_DECLARE on.
 struct Membership {
   Membership(const Options& options, const RunDescription& run, std::shared_ptr<const ParameterLayout> layout,
              double examples, Site& site)
@@ -97,7 +97,7 @@ struct Membership {
         session(host, inbox,
                 session_settings(options, connection, site, static_cast<std::int64_t>(examples))) {
     if (!keeps_state(options)) host.states().expect_no_state();
-    if (journey.sums() == nullptr) reuse.emplace();  // a freed update would stay beside its masked vector
+    if (journey.sums() == nullptr) reuse.emplace();  // a cached update would stay beside its masked copy
   }
 
   std::optional<BlockReuse> reuse;
@@ -137,7 +137,7 @@ class ClientRole final : public LoopRole {
     try {
       work_ = member_->session.next(deadline);
     } catch (const Error&) {
-      member_.reset();  // no farewell to a server that is gone
+      member_.reset();  // send no goodbye to a server that is gone
       throw;
     }
     if (!work_) return member_->session.end() ? finish() : LoopRequest{};
@@ -145,7 +145,7 @@ class ClientRole final : public LoopRole {
     LoopRequest request = request_for(options_, *work_);
     request.narrow = std::exchange(work_->narrow, {});
     work_->settings = {};
-    work_->model = {};  // the update may take its memory
+    work_->model = {};  // so that the update can reuse the model's memory
     request.examples = examples_;
     return request;
   }
@@ -172,7 +172,7 @@ class ClientRole final : public LoopRole {
 
   void answer(const LoopRequest&, LoopAnswer answer) override {
     ClientSession& session = member_->session;
-    // Work that is dropped must not change the state.
+    // Cancelled work must not change the client's state.
     if (answer.state && !session.called_off(*work_))
       keep(*answer.state, std::holds_alternative<Update>(answer.content));
     if (auto* update = std::get_if<Update>(&answer.content)) {
@@ -208,7 +208,7 @@ class ClientRole final : public LoopRole {
   RunTensors tensors() const override { return run_.tensors; }
 
  private:
-  // On a thread, since the caller's time-outs may be shorter than one question takes.
+  // Asks for the run's description on a thread, since the caller's timeouts may be shorter than one attempt.
   void ask() {
     asking_ = std::async(std::launch::async,
                          [this] { return site_.next_run([this] { return is_closing_.load(); }); });
@@ -269,7 +269,7 @@ class ClientRole final : public LoopRole {
       return;
     }
     if (skipping.error) log_warning(located(work_->client, work_->round, *skipping.error));
-    // An asynchronous server asks again at once, and would send its model as fast as the link allows.
+    // Delay repeated skips: an asynchronous server asks again at once, and would flood the link with models.
     const bool is_asked_at_once = has_unbounded_staleness(options_) && !member_->journey.is_private();
     if (std::exchange(has_skipped_, true) && is_asked_at_once) {
       skip_due_ = Clock::now() + std::chrono::seconds(1);
@@ -288,7 +288,7 @@ class ClientRole final : public LoopRole {
   }
 
   LoopRequest finish() {
-    // The server waits for this, and the loop may never close its handle. An ended session uses no transport.
+    // Disconnect now: the server waits for it, and the loop may never close its handle. The session is over.
     member_->transport.reset();
     const ClientSession& session = member_->session;
     if (session.is_out()) throw RunError("this client is out of the run");
@@ -314,11 +314,11 @@ class ClientRole final : public LoopRole {
   std::atomic<bool> is_closing_ = false;
   std::future<std::optional<RunDescription>> asking_;  // its destructor waits for the thread
   RunDescription run_;
-  std::int64_t examples_ = 0;  // as declared
+  std::int64_t examples_ = 0;  // the number that the loop has declared
   std::unique_ptr<Membership> member_;
   std::optional<Assignment> work_;
   std::optional<Attackers> attackers_;
-  bool has_skipped_ = false;                   // the last training
+  bool has_skipped_ = false;                   // the last training was skipped
   std::optional<Clock::time_point> skip_due_;  // when the server is told that work_ is skipped
 };
 

@@ -18,7 +18,7 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-// Each `make` has a type of its own, and so a text of its own.
+// Sets *json to the result of `make`. Each `make` has its own type, and so its own thread-local text.
 template <class Make>
 gossamer_status return_json(const char** json, Make make) noexcept {
   return status_of([&] {

@@ -45,7 +45,7 @@ enum {
   GOSSAMER_F32 = 0,
   GOSSAMER_BF16 = 1,
   GOSSAMER_F16 = 2,
-  GOSSAMER_F64 = 3,  // travels as float32
+  GOSSAMER_F64 = 3,  // sent as float32
   GOSSAMER_I8 = 4,
   GOSSAMER_I16 = 5,
   GOSSAMER_I32 = 6,
@@ -86,31 +86,31 @@ enum {
   GOSSAMER_TRAIN = 2,     // load, train, and answer with tensors and loss
   GOSSAMER_EVALUATE = 3,  // load, test, and answer with examples, loss, accuracy and metrics
   GOSSAMER_FINISHED = 4,  // the run is over; load the final model if tensor_count is not 0
-  // The rest need no answer. A loop ignores a task that it does not know.
+  // The following tasks need no answer. A loop ignores a task that it does not know.
   GOSSAMER_LISTENING = 5,  // a server can be reached at the address in `text`
   GOSSAMER_RECORDED = 6,  // a server or simulation has completed a round; `text` is its line of metrics.jsonl
-  // Since 1.6, only after gossamer_strategy(), which describes them.
+  // Since 1.6: the tasks of a strategy. They come only after gossamer_strategy(), which describes them.
   GOSSAMER_RESTORED = 7,
   GOSSAMER_PLAN = 8,
   GOSSAMER_AGGREGATE = 9,
   GOSSAMER_UPDATE = 10,
   GOSSAMER_AFTER_ROUND = 11,
-  // Likewise after gossamer_questions().
+  // Since 1.6: the tasks of federated analytics. They come only after gossamer_questions().
   GOSSAMER_ASK = 12,
   GOSSAMER_QUESTION = 13,
   GOSSAMER_PLAN_EVALUATION = 14,  // since 1.7, after gossamer_strategy()
 };
 
-// Since 1.6: one round's steps of DP-SGD (docs/private_loops.md), which the ledgers have counted. Only
+// Since 1.6: one round's DP-SGD steps (docs/private_loops.md), already counted in the privacy ledgers. Only
 // gossamer_draw_lot() and gossamer_add_noise() may change it. A worker process may use one copy in its place.
 typedef struct gossamer_lots {
   int64_t steps;
   int64_t steps_done;
-  double clip_norm;  // of each example's whole gradient, in L2
+  double clip_norm;  // L2 bound on each example's whole gradient
   double sampling_rate;
   double lot_size;
   double noise_multiplier;
-  // The rest is the library's.
+  // The remaining fields are private to the library.
   uint64_t id;
   int64_t is_seeded;
   int64_t drawn;
@@ -124,33 +124,32 @@ typedef struct gossamer_request {
   gossamer_task task;
   int64_t client;  // -1 if it is not known yet, and for the server's own requests
   int64_t round;   // 0 in a server's GOSSAMER_EVALUATE, which is for the next GOSSAMER_RECORDED
-  // The run's model, without frozen tensors that it knows only by checksum. `data` is null: gossamer_load()
-  // copies the values.
+  // The tensors of the run's model, without frozen ones that the run knows only by checksum. `data` is null:
+  // gossamer_load() copies the values.
   const gossamer_tensor* tensors;
   size_t tensor_count;
-  const char* text;  // never null; with GOSSAMER_FINISHED the reason
-  // Advice for GOSSAMER_TRAIN:
-  double learning_rate;  // client.lr by its schedule
-  int64_t steps;         // 0: client.local_epochs passes
+  const char* text;  // never null; in GOSSAMER_FINISHED, the reason for the end
+  // Suggested hyperparameters for GOSSAMER_TRAIN:
+  double learning_rate;  // client.lr after its schedule
+  int64_t steps;         // local steps; 0: train for client.local_epochs epochs
   uint64_t seed;         // depends on run.seed, client and round alone; with `lots` it is secret instead
   // Since 1.1:
   const void* state;  // in GOSSAMER_TRAIN and _EVALUATE: the client's last state; at first empty
   size_t state_size;
   int64_t last_round;  // run.rounds; 0 until the run is known
   const char* folder;  // never null; the run folder of a server or simulation, once it exists
-  // Since 1.2:
-  // In GOSSAMER_TRAIN with a pruning.method: one byte per value of `tensors`, in their order. The steps
-  // should leave the values with a 0 as they are, since changes of these are dropped. Null: all values are
-  // trained.
+  // Since 1.2: the pruning mask, in GOSSAMER_TRAIN with a pruning.method. It has one byte per value of
+  // `tensors`, in their order. Training should leave the values marked 0 unchanged, since their changes are
+  // dropped. Null: all values are trained.
   const uint8_t* mask;
   // Since 1.5, in a client's request after gossamer_batch(), and otherwise 0:
   uint64_t model_checksum;  // equal for requests with equal models
   uint64_t batch;           // in GOSSAMER_TRAIN: equal for the requests of one batch
-  // Since 1.6, in GOSSAMER_TRAIN: this client's gossamer_order.settings. They are the server's, so check
-  // them. Since 1.7 also in GOSSAMER_EVALUATE.
+  // Since 1.6, in GOSSAMER_TRAIN: this client's gossamer_order.settings. They come from the server, so
+  // validate them. Since 1.7 also in GOSSAMER_EVALUATE.
   const void* settings;
   size_t settings_size;
-  // In GOSSAMER_TRAIN with privacy.placement = example, and otherwise null. Valid until the request's answer.
+  // The DP-SGD steps of a GOSSAMER_TRAIN with privacy.placement = example, else null. Valid until answered.
   gossamer_lots* lots;
 } gossamer_request;
 
@@ -160,11 +159,11 @@ typedef struct gossamer_request {
 typedef struct gossamer_metric {
   const char* name;
   double value;
-  double weight;  // 0: the result's examples
+  double weight;  // in the mean; 0: gossamer_result.examples
 } gossamer_metric;
 
 // Bits of gossamer_result.missing. A round's loss or accuracy is null if one of its clients lacks it, and
-// without the figure that run.metric names there is no best model. esgd, and samplers that choose by the
+// without the metric that run.metric names there is no best model. esgd, and samplers that choose by the
 // loss, refuse an update without a loss.
 enum { GOSSAMER_NO_LOSS = 1, GOSSAMER_NO_ACCURACY = 2 };
 
@@ -187,16 +186,16 @@ typedef struct gossamer_result {
   // client.state_dir, and is never sent. It must not depend on another client's data.
   const void* state;
   size_t state_size;
-  uint32_t missing;  // figures that the loop has not measured; they are recorded as null
-  // Since 1.6, after training. A run that cannot honour one of them ends with GOSSAMER_ERROR_CONFIG.
+  uint32_t missing;  // bits for metrics that the loop has not measured; they are recorded as null
+  // Since 1.6, after training. A run that does not support a given field ends with GOSSAMER_ERROR_CONFIG.
   double weight;  // replaces `examples` in the mean; 0: not given
-  // GOSSAMER_BOOL, with the names and shapes of some tensors. Only their true values are sent, and the server
-  // averages each value over the clients that have sent it.
+  // GOSSAMER_BOOL masks, with the names and shapes of some tensors. Only the values marked true are sent, and
+  // the server averages each value over the clients that have sent it.
   const gossamer_tensor* masks;
   size_t mask_count;
-  const gossamer_tensor* extras;  // GOSSAMER_F32: all that the server has given to gossamer_strategy()
+  const gossamer_tensor* extras;  // GOSSAMER_F32: all extras that the server gave to gossamer_strategy()
   size_t extra_count;
-  const gossamer_lots* lots;  // the copy that has made the steps; null: the request's own
+  const gossamer_lots* lots;  // the copy used for the DP-SGD steps; null: gossamer_request.lots
 } gossamer_result;
 
 // Flags of gossamer_join(), gossamer_serve() and gossamer_simulate().
@@ -212,8 +211,8 @@ int32_t gossamer_interface_version(void);
 
 // Returns the message of this thread's last error, valid until its next error; never null.
 const char* gossamer_last_error(void);
-// Since 1.6, likewise: its code ("setting", "unset", "tensor", "gradient" or "differs"), and the name of the
-// setting, the tensor, or the term in which a peer differs. Both are "" for an error without a code.
+// Since 1.6: these return the last error's code ("setting", "unset", "tensor", "gradient" or "differs") and
+// its subject: the setting, tensor, or term in which a peer differs. Both are "" for an error without a code.
 const char* gossamer_last_error_code(void);
 const char* gossamer_last_error_subject(void);
 
@@ -261,9 +260,9 @@ gossamer_status gossamer_load(gossamer_handle* handle, uint64_t request, const g
 // Begins a step of DP-SGD: draws each of the client's examples with the sampling rate. `indices` has room for
 // `examples` numbers, and gets *count of them, possibly none. Keep them secret. Since 1.6.
 gossamer_status gossamer_draw_lot(gossamer_lots* lots, size_t examples, int64_t* indices, size_t* count);
-// Ends the step, also that of an empty lot. Takes the sum of the lot's clipped gradients, of all trained
-// values in any order, adds noise, and divides by the lot size. An update before the last step is not sent,
-// and gives GOSSAMER_ERROR_CONFIG. After gossamer_fail() or gossamer_skip(), zeros leave without noise.
+// Ends a step of DP-SGD, even for an empty lot. Adds noise to `sum`, the lot's summed clipped gradients (all
+// trained values, in any order), and divides by the lot size. An update before the last step is not sent, and
+// gives GOSSAMER_ERROR_CONFIG. After gossamer_fail() or gossamer_skip(), zeros are sent without noise.
 gossamer_status gossamer_add_noise(gossamer_lots* lots, float* sum, size_t count);
 
 // Answers a request. After GOSSAMER_ERROR_CALL, _TENSOR or _VALUE nothing is sent and the request stays open.
@@ -321,7 +320,7 @@ gossamer_status gossamer_next_state(gossamer_handle* handle, int64_t* client, co
 // which may be null.
 void gossamer_close(gossamer_handle* handle);
 
-// The parts of a strategy. Since 1.6, like all up to gossamer_reply().
+// The `parts` of gossamer_strategy(). Since 1.6, like all declarations up to gossamer_reply().
 enum { GOSSAMER_PLANS = 1, GOSSAMER_AGGREGATES = 2, GOSSAMER_UPDATES = 4 };
 // Since 1.7: GOSSAMER_PLAN_EVALUATION comes before the clients evaluate, and is answered like GOSSAMER_PLAN.
 enum { GOSSAMER_PLANS_EVALUATIONS = 8 };
@@ -368,20 +367,20 @@ typedef struct gossamer_decision {
   size_t order_count;
   const float* values;
   size_t value_count;
-  const void* state;  // for this round's checkpoint
+  const void* state;  // the strategy's state, for this round's checkpoint
   size_t state_size;
   int32_t ends_run;
   double timeout_s;  // for GOSSAMER_ASK; 0: until each site has answered or is lost
 } gossamer_decision;
 
-// After GOSSAMER_ERROR_CALL or _VALUE the request stays open.
+// Answers a strategy's request or GOSSAMER_ASK. After GOSSAMER_ERROR_CALL or _VALUE the request stays open.
 gossamer_status gossamer_decide(gossamer_handle* handle, uint64_t request, const gossamer_decision* decision);
 
-// Makes a server or client one for questions without a model (docs/questions.md). Call it before the first
-// gossamer_next(), and answer GOSSAMER_DECLARE without tensors. Questions and answers are bytes, 1 GiB at
-// most.
+// Switches a server or client to federated analytics, without a model (docs/questions.md). Call it before the
+// first gossamer_next(), and answer GOSSAMER_DECLARE without tensors. Questions and answers are bytes, 1 GiB
+// at most.
 //
-// The server gets GOSSAMER_ASK once its sites are there, and again with their answers. `text` is a JSON
+// The server gets GOSSAMER_ASK once its sites have connected, and again with their answers. `text` is a JSON
 // object with the connected "clients", and the "answers" as pairs of a client and a length; `settings` has
 // their bytes one after another. Call gossamer_decide() with the next questions as `orders`, or with none to
 // end the run. A site gets GOSSAMER_QUESTION with the bytes in `settings`, and calls gossamer_reply().
@@ -468,20 +467,20 @@ enum {
   GOSSAMER_PEER_ASKED = 2,    // a newcomer needs the state: call gossamer_peer_give(), and wait again
   GOSSAMER_PEER_ADOPTED = 3,  // the peer is a member: call gossamer_peer_load(), and take `state`
   GOSSAMER_PEER_SUMMED = 4,   // the all-reduce counts for all members: call gossamer_peer_load()
-  GOSSAMER_PEER_LEFT = 5,     // after gossamer_peer_leave(): nobody needs this process any more
+  GOSSAMER_PEER_LEFT = 5,     // after gossamer_peer_leave(): no other peer needs this process any more
 };
 
 // An event with its details. It belongs to the peer, and is valid until its next gossamer_peer_wait(),
 // _start() or _close().
 typedef struct gossamer_news {
   gossamer_event event;
-  const void* state;  // _ADOPTED: the bytes that a member's loop has given; _SUMMED: see gossamer_peer_end()
+  const void* state;  // _ADOPTED: the state from gossamer_peer_give(); _SUMMED: see gossamer_peer_end()
   size_t state_size;
   int64_t members;              // _SUMMED: the number of peers in the all-reduce
-  const uint8_t* has_gradient;  // _SUMMED: per declared tensor, 1 if any of them had a gradient
+  const uint8_t* has_gradient;  // _SUMMED: per declared tensor, 1 if any peer had a gradient
   // Since 1.4, for _SUMMED.
   const uint8_t* ranks;  // per client.id: 0 if absent, 1 if its weight was 0, and 2 otherwise
-  int32_t is_void;       // see gossamer_peer_end()
+  int32_t is_void;       // the all-reduce is discarded; see gossamer_peer_end()
 } gossamer_news;
 
 // A peer's part in an all-reduce. `model` and `gradients` have a pointer per declared tensor, in that order
@@ -489,12 +488,12 @@ typedef struct gossamer_news {
 // peer whose terms differ is refused with that NAME.
 typedef struct gossamer_step {
   size_t size;             // sizeof(gossamer_step)
-  void* const* model;      // null for frozen tensors
-  void* const* gradients;  // null for a tensor without one; not read with local steps
+  void* const* model;      // the tensors' values; null for frozen tensors
+  void* const* gradients;  // null for a tensor without a gradient; not read with local steps
   double weight;           // in the mean, such as the number of examples; 0: the peer only receives
   double loss;             // only esgd needs it; otherwise it may be NaN
   const char* terms;       // for this step, such as the learning rate; not compared with local steps
-  int32_t is_void;         // since 1.4: as in gossamer_peer_end()
+  int32_t is_void;         // since 1.4: discards the all-reduce, as in gossamer_peer_end()
 } gossamer_step;
 
 // Opens peer client.id, whose rendezvous is at server.connect. The peer hosts the rendezvous whenever it can
@@ -531,18 +530,18 @@ void gossamer_peer_close(gossamer_peer* peer);
 typedef struct gossamer_bucket {
   size_t size;  // sizeof(gossamer_bucket)
   int64_t index;
-  // A pointer per declared tensor, of which the bucket's are read. Gradients may be null, and must stay until
-  // GOSSAMER_PEER_SUMMED or _ADOPTED. With local steps they are the parameters, and are read at once.
+  // A pointer per declared tensor; only this bucket's are read. Gradients may be null, and must stay valid
+  // until GOSSAMER_PEER_SUMMED or _ADOPTED. With local steps they are the parameters, and are read at once.
   void* const* tensors;
-  double weight;  // this and the following are equal for all buckets of an all-reduce
+  double weight;  // this field and the following must be equal for all buckets of an all-reduce
   double loss;
-  double scale;           // the factor on the loss, or 1; residuals are kept without it
+  double scale;           // the loss scale of mixed precision, or 1; residuals are kept unscaled
   int32_t is_overlapped;  // local steps go on until gossamer_peer_load(), which keeps half of their effect
 } gossamer_bucket;
 
-// As gossamer_peer_open(), for tensors without buffers, in the order of the forward pass. Buckets have about
-// `bucket_bytes`. A new group takes the state of the peer with the most `all_reduces` behind it. Unless
-// topology.min_peers is given, the group needs a majority of its last members.
+// Like gossamer_peer_open(), but for buckets of about `bucket_bytes`. Give the tensors without buffers, in
+// the order of the forward pass. A new group takes the state of the peer with the most completed
+// `all_reduces`. Unless topology.min_peers is given, the group needs a majority of its last members.
 gossamer_status gossamer_peer_open_buckets(const char* const* settings, size_t count,
                                            const gossamer_tensor* tensors, size_t tensor_count,
                                            const char* terms, size_t bucket_bytes, int64_t all_reduces,
@@ -566,10 +565,10 @@ gossamer_status gossamer_meeting_open(const char* const* settings, size_t count,
 // Closes the rendezvous, which may be null.
 void gossamer_meeting_close(gossamer_meeting* meeting);
 
-// One stage of a pipeline (docs/pipelines.md). The library has the schedule, the links and the optimizer, and
-// calls the caller's function for the rest.
+// One stage of a pipeline (docs/pipelines.md). The library runs the schedule, the connections and the
+// optimizer, and calls gossamer_stages.function for the rest.
 typedef struct gossamer_stage {
-  // All GOSSAMER_F32 and in the order of their roles, with names that no other stage has. `data` is not read.
+  // GOSSAMER_F32 tensors, sorted by role, with names that no other stage has. `data` is not read.
   const gossamer_tensor* tensors;
   size_t tensor_count;
   int64_t outputs;  // floats per example
@@ -579,7 +578,7 @@ typedef struct gossamer_stage {
 // function fills.
 typedef int32_t gossamer_stage_task;
 enum {
-  // Makes a stage, with first weights that depend on the seed alone: seed -> values, gradient.
+  // Makes a stage, with initial weights that depend on the seed alone: seed -> values, gradient.
   GOSSAMER_STAGE_OPEN = 0,
   GOSSAMER_STAGE_GATHER = 1,   // examples, indices, seed -> *output (their features), *labels
   GOSSAMER_STAGE_FORWARD = 2,  // in training: micro_batch, examples, input, seed -> *output
@@ -604,7 +603,7 @@ typedef struct gossamer_stage_call {
   const int64_t* indices;
   const void* input;  // floats; at the first stage int64_t if the model reads tokens
   void* output;
-  int64_t* labels;  // any 8 bytes each
+  int64_t* labels;  // 8 arbitrary bytes per label
   double share;
   double loss;
   double accuracy;
@@ -625,10 +624,10 @@ typedef struct gossamer_stages {
   size_t size;  // sizeof(gossamer_stages)
   const gossamer_stage* stages;
   size_t stage_count;
-  int64_t inputs;  // per example
+  int64_t inputs;  // input values per example
   int32_t reads_tokens;
-  int64_t labels;  // per example
-  // The training examples of each pipeline. A process of a run over the network has one number, its own.
+  int64_t labels;  // labels per example
+  // The number of training examples per pipeline. In a run over the network, a process gives only its own.
   const int64_t* examples;
   size_t pipelines;
   int64_t test_examples;

@@ -132,7 +132,7 @@ void LoopHandle::load(std::uint64_t id, LoopTensors tensors) {
                                    ? " has no model to load; a server sends it after a whole run, by its "
                                      "model.send"
                                    : " has no model to load");
-  // A borrowed model has gone back to its run.
+  // The run has taken back the model that it lent to a cancelled request.
   if (is_stopped_ && !request.model.owner && !request.narrow.owner && called_off(id))
     throw fault_of_request(id, " is cancelled, and has no model to load");
   load_request(role_->tensors(), request, tensors);
@@ -159,7 +159,7 @@ void LoopHandle::answer(std::uint64_t id, const gossamer_result* given) {
     LoopAnswer answer = answer_of(*role_, held.request, result);
     if (const auto* update = std::get_if<Update>(&answer.content); update != nullptr && held.request.lots)
       check_covered(made, role_->tensors(), update->values);
-    // In EASGD, for one, a client's first update is zero. In FedProto only the extras count.
+    // Zero updates can be right: EASGD's first update is zero, and in FedProto only the extras count.
     const bool may_be_zero =
         (held.request.round == 1 && strategy_has(role_->options(), "update")) || views_.empty();
     if (std::holds_alternative<Update>(answer.content) && !may_be_zero) {

@@ -12,8 +12,8 @@
 
 namespace gossamer {
 
-// The calls of gossamer.h on one handle, with exceptions. It checks their order; any other exception than a
-// CallError is final.
+// Implements the calls of gossamer.h on one handle, and checks their order. Reports errors as exceptions; any
+// exception but CallError ends the handle.
 class LoopHandle {
  public:
   explicit LoopHandle(std::unique_ptr<LoopRole> role) : role_(std::move(role)) {}
@@ -28,7 +28,7 @@ class LoopHandle {
   void decide(std::uint64_t id, const gossamer_decision& decision);
   void reply(std::uint64_t id, std::span<const std::byte> answer);
   void fail(std::uint64_t id, const std::string& reason);
-  // `answer` has a Skip.
+  // Answers a request without an update. `answer` must hold a Skip.
   void skip(std::uint64_t id, LoopAnswer answer);
   bool called_off(std::uint64_t id);
   void stop();
@@ -40,7 +40,7 @@ class LoopHandle {
   struct Held {
     LoopRequest request;
     bool is_loaded = false;
-    gossamer_lots lots{};  // the loop's copy of the request's
+    gossamer_lots lots{};  // the loop's copy of request.lots
   };
 
   template <class Step>
@@ -52,9 +52,9 @@ class LoopHandle {
   const LoopRequest& strategy_request(std::uint64_t id);
 
   std::unique_ptr<LoopRole> role_;
-  // By id: the requests that wait for their answers, and the last one if it needs none.
+  // The unanswered requests by id, plus the last request if it needs no answer.
   std::map<std::uint64_t, Held> held_;
-  gossamer_request shown_{};  // the last request, which points into the next three lines
+  gossamer_request shown_{};  // the last request; it points into the members of the next three lines
   std::vector<gossamer_tensor> views_, views_with_extras_;
   std::string text_, state_, folder_, work_settings_;
   std::shared_ptr<const Mask> mask_;
@@ -62,7 +62,7 @@ class LoopHandle {
   bool knows_run_ = false;
   bool is_stopped_ = false;
   std::exception_ptr end_;
-  std::set<std::string> settings_;  // the texts that the caller may still hold
+  std::set<std::string> settings_;  // values from setting(), whose pointers the caller may still hold
 };
 
 }  // namespace gossamer

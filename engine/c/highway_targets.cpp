@@ -1,5 +1,5 @@
-// All that the engine calls of libhwy, for the wheel from conda-forge's packages. Their libhwy needs the
-// libgcc of GCC 12, and would keep that wheel from Rocky 8 and Ubuntu 20.04.
+// Replaces the libhwy functions that the engine calls, for the wheel built from conda-forge's packages. Their
+// libhwy needs the libgcc of GCC 12, and would keep that wheel from Rocky 8 and Ubuntu 20.04.
 #include <hwy/targets.h>
 
 // NOLINTBEGIN(readability-identifier-naming): Highway's names

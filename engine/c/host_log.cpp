@@ -24,19 +24,19 @@ struct HostLog {
   std::mutex mutex;
   gossamer_log_function function = log_to_standard_error;
   void* context = nullptr;
-  std::optional<std::int32_t> least_kept;  // if set, in place of the function
+  std::optional<std::int32_t> least_kept;  // if set, lines from this level up are queued instead
   std::deque<std::pair<std::int32_t, std::string>> kept;
 };
 
 HostLog& host_log();
 
-// Another thread may have been in the middle of a line, and it does not exist in the child.
+// Resets the log in a child of fork(), since a thread of the parent may have held its mutex.
 void renew_log_after_fork() {
   std::construct_at(&host_log().mutex);
   std::construct_at(&host_log().kept);
 }
 
-// Never destroyed, since the host may exit while a run logs.
+// Returns the log's state, which is never destroyed, since the host may exit while a run logs.
 HostLog& host_log() {
   static HostLog* const log = [] {
     pthread_atfork(nullptr, nullptr, renew_log_after_fork);

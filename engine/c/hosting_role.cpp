@@ -1,4 +1,4 @@
-// Runs a server or a simulation on a thread, whose calls of its host become the loop's requests.
+// Runs a server or a simulation on a thread, and turns its callbacks into requests to the loop.
 #include "engine/c/hosting_role.h"
 
 #include <atomic>
@@ -69,7 +69,7 @@ class HostingRole final : public LoopRole {
     is_stopping_ = true;
     if (!layout_) {
       queue_.tell({.task = GOSSAMER_FINISHED, .text = "signal"});
-    } else if (hosted_.stop_calls_off && !strategy_) {  // a checkpoint needs its answers
+    } else if (hosted_.stop_calls_off && !strategy_) {  // a checkpoint needs the strategy's answers
       queue_.call_off();
     } else {
       queue_.wake();
@@ -93,7 +93,7 @@ class HostingRole final : public LoopRole {
   RunTensors tensors() const override { return layout_ ? RunTensors(layout_->tensors()) : RunTensors(); }
 
  private:
-  // The following two are called on the run's thread. The loop borrows the model while this thread waits.
+  // Lends the model to the loop, and waits for its evaluation. This and run() use the run's thread.
   Evaluation have_evaluated(const Parameters& model) {
     LoopAnswer answer =
         queue_.wait(queue_.ask({.task = GOSSAMER_EVALUATE, .model = {nullptr, model.values}}));
@@ -129,7 +129,7 @@ class HostingRole final : public LoopRole {
   std::atomic<bool> is_stopping_ = false;
   RequestQueue queue_;
   std::optional<LoopStrategy> strategy_;
-  std::jthread thread_;  // last, so that it ends first
+  std::jthread thread_;  // declared last, so that it is joined first
 };
 
 }  // namespace

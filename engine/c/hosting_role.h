@@ -9,22 +9,21 @@
 
 namespace gossamer {
 
-// The difference between a server and a simulation.
+// The parts of a hosting role that differ between a server and a simulation.
 struct HostedRun {
-  // Resolves and completes the setup, on the loop's thread, as set_up_tensor_server() does. The setup has the
-  // given options, the declared model unless model.initial is set, `evaluate`, `stop_requested` and
-  // `recorded`.
+  // Resolves and completes the setup on the loop's thread, like set_up_tensor_server(). The setup already has
+  // the options, `evaluate`, `stop_requested`, `recorded` and, without model.initial, the declared model.
   std::function<void(RunSetup&)> set_up;
-  // On a thread of the library. The first request that it makes has the `folder`.
+  // Runs the training on a thread of the library. Its first request must carry the run's `folder`.
   std::function<std::optional<RunResult>(RunSetup&, RequestQueue&)> run;
-  std::function<std::string(ClientId)> state_of;  // as LoopRole's
+  std::function<std::string(ClientId)> state_of;  // implements LoopRole::state_of()
   bool allows_several = false;
-  // Whether gossamer_stop() calls off the open and later requests. gossamer_close() always does.
+  // Whether gossamer_stop() cancels the open and later requests. gossamer_close() always does.
   bool stop_calls_off = true;
 };
 
-// A role that holds the model. It makes GOSSAMER_DECLARE, the server's _EVALUATE, _RECORDED and _FINISHED. An
-// evaluation of the server that is called off leaves its round without test figures.
+// Returns a role that holds the model, and issues GOSSAMER_DECLARE, the server's _EVALUATE, _RECORDED and
+// _FINISHED. If the server's evaluation is cancelled, its round has no test metrics.
 std::unique_ptr<LoopRole> make_hosting_role(Options given, bool evaluates, HostedRun hosted);
 
 }  // namespace gossamer

@@ -12,8 +12,8 @@
 namespace gossamer {
 namespace {
 
-// Requests beyond one per worker let the loop go on without waiting for the run's thread or for a slow
-// client. Each may hold an update, so they are limited by the size of the model.
+// Returns how many requests may be open. More than one per worker keep the loop from waiting for the run's
+// thread or a straggler. Each may hold an update, so the model's size limits their number.
 std::size_t open_requests(const Options& options, std::size_t floats) {
   constexpr std::size_t kMostRequests = 64, kMostFloats = 16'000'000;
   const std::int64_t threads = options.integer("run.threads");
@@ -32,7 +32,7 @@ LoopClients::LoopClients(const RunSetup& setup, LoopWork& loop, ClientStates sta
   share_with(setup.options, journey_);
 }
 
-// Without pass_through(): the model has not left this thread, and its checksum would be taken per client.
+// Skips pass_through(): the model has not left this thread, and its checksum would be computed per client.
 void LoopClients::begin(Work work, const Parcel& model) {
   Begun& begun = begun_.insert_or_assign(work, Begun{journey_.open(model, nullptr)}).first->second;
   Assignment* const assignment = begun.assignment();
@@ -72,7 +72,7 @@ Result<Parcel> LoopClients::close(const Assignment& assignment, LoopAnswer& answ
     return journey_.reply(assignment, take_update(answer).fault());
   try {
     return journey_.close(assignment, take_update(answer));
-  } catch (const RunError& error) {  // an update that its compressor refuses harms its client alone
+  } catch (const RunError& error) {  // an update that the compressor refuses fails only its client
     return Fault{FaultKind::failed, error.what()};
   }
 }
@@ -83,8 +83,8 @@ void LoopClients::go_on(Work, const FrameHeader&) {
   throw std::logic_error("simulation: a foreign loop is asked to train between exchanges");
 }
 
-// A late client may have begun another round. That is asked again, so that its state does not depend on
-// ahead().
+// Repeats the open requests of a client whose state has changed. A straggler may have begun another round,
+// whose state must not depend on ahead().
 void LoopClients::changed(ClientId client) {
   for (auto& [work, begun] : begun_) {
     const Assignment* const assignment = begun.assignment();

@@ -10,11 +10,11 @@
 
 namespace gossamer {
 
-// Simulated clients that a foreign loop trains. Their journeys are opened and closed on the run's thread, in
-// the order of virtual time, so no result depends on the order of the loop's answers.
+// Simulated clients that a user's loop trains. Models are decoded and updates encoded (Journey) on the run's
+// thread in the order of virtual time, so no result depends on the order of the loop's answers.
 class LoopClients final : public SimulatedClients {
  public:
-  // `loop` outlives it.
+  // `loop` must outlive this object.
   LoopClients(const RunSetup& setup, LoopWork& loop, ClientStates states);
 
   const ShardPlan& shards() const override { return journey_.shards(); }
@@ -24,16 +24,16 @@ class LoopClients final : public SimulatedClients {
   void begin(Work work, const Parcel& model) override;
   Result<Parcel> outcome(Work work) override;
   void forget(Work work) override;
-  // A foreign loop has no sync.pull = on_request.
+  // Throws std::logic_error, since a user's loop does not support sync.pull = on_request.
   void go_on(Work work, const FrameHeader& model) override;
   void wait(Work /*work*/) override {}
 
  private:
   struct Begun {
     Result<Opened> opened;
-    RequestQueue::Ticket ticket = 0;  // 0: without an assignment
+    RequestQueue::Ticket ticket = 0;  // the loop's request; 0 without an assignment
 
-    // Null if the journey has failed, or has answered by itself.
+    // Returns the work for the loop, or null if Journey::open() has failed or has replied by itself.
     Assignment* assignment() { return opened ? std::get_if<Assignment>(&opened.value()) : nullptr; }
   };
 

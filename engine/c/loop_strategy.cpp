@@ -35,7 +35,7 @@ std::vector<TensorSpec> declared_extras(LoopTensors given) {
   return extras;
 }
 
-// The first `used` of the decision's values, which are finite.
+// Returns the first `used` of the decision's values. Throws CallError unless they are finite.
 std::span<const float> decided_values(const gossamer_decision& decision, const ParameterLayout& layout,
                                       std::size_t used) {
   if (decision.value_count != layout.size())
@@ -65,8 +65,8 @@ std::string described_replies(std::span<const Strategy::Reply> replies) {
   return all.dump();
 }
 
-// A model may depend on the record, and the other fields, such as the number of clients, have no noise.
-// Private clients do not evaluate, so the test data are the server's.
+// Returns the fields of a round's record that a private run's strategy may see. The others, such as the
+// number of clients, have no noise. Test metrics are safe, since only the server evaluates.
 std::string private_record(const RoundMetrics& metrics) {
   const auto whole = nlohmann::ordered_json::parse(to_json(metrics));
   nlohmann::ordered_json kept;

@@ -8,17 +8,17 @@
 
 namespace gossamer {
 
-// Copies the settings once, however many orders point to them. `clients` are ascending. Throws CallError.
+// Turns orders into a plan, and copies shared settings once. `clients` must be sorted. Throws CallError.
 Strategy::Plan plan_of(std::span<const gossamer_order> orders, std::span<const ClientId> clients,
                        std::uint64_t most_bytes);
 
 // A strategy whose decisions are the loop's answers. Made on the loop's thread, and then used by the run's.
 class LoopStrategy final : public Strategy {
  public:
-  // `queue` outlives it; the others are the arguments of gossamer_strategy(). Throws CallError.
+  // `queue` must outlive this. The other arguments are those of gossamer_strategy(). Throws CallError.
   LoopStrategy(RequestQueue& queue, std::uint32_t parts, LoopTensors extras);
 
-  // The value of server.strategy.
+  // Returns the value for server.strategy.
   std::string setting() const;
   const std::vector<TensorSpec>& extras() const noexcept { return extras_; }
   void set_run(const Options& options, const ParameterLayout& layout);

@@ -10,13 +10,13 @@
 namespace gossamer {
 namespace {
 
-// Null unless the model begins a buffer that nobody else holds.
+// Returns the buffer that begins with the model if nobody else holds it, and otherwise null.
 FloatBuffer* own_buffer(const SharedFloats& model) {
   FloatBuffer* const buffer = reusable_buffer(model.owner);
   return buffer != nullptr && buffer->data() == model.values.data() ? buffer : nullptr;
 }
 
-// Batch norm moves its buffers without any training.
+// Returns whether a parameter has changed. Buffers do not count: batch norm changes them without training.
 bool changes_parameter(const TensorSpec& tensor, std::span<const float> difference) {
   return tensor.role == TensorRole::parameter &&
          std::ranges::any_of(difference, [](float value) { return value != 0; });

@@ -2,19 +2,19 @@
 
 #include "engine/c/role.h"
 
-// A request's model goes into the loop's tensors, and these into an update. Throws CallError.
+// Copies a request's model into the loop's tensors. Throws CallError.
 namespace gossamer {
 
 void load_request(RunTensors run, const LoopRequest& request, LoopTensors loop);
 
-// Takes two steps, so that the request stays as it is after any fault, and the loop can answer again.
+// Makes an update from the loop's tensors. It validates before it writes, so a refused answer can be retried.
 class LoopUpdate {
  public:
-  // Checks the tensors. All arguments outlive it. `may_be_narrow`: the run has_narrow_updates().
+  // Validates the tensors. The arguments must outlive this. `may_be_narrow`: the run has_narrow_updates().
   LoopUpdate(RunTensors run, LoopRequest& request, LoopTensors loop, bool may_be_narrow);
 
-  // Once. Takes the memory of the request's model, unless others hold it too. Returns whether a parameter has
-  // changed.
+  // Writes the update, in the memory of the request's model unless that is shared. Returns whether a
+  // parameter has changed. Call it once.
   bool write(Update& update);
 
  private:
@@ -25,7 +25,7 @@ class LoopUpdate {
   LoopRequest& request_;
   bool may_be_narrow_;
   std::vector<std::span<std::byte>> trained_;
-  FloatBuffer difference_;  // if the check had to compute it
+  FloatBuffer difference_;  // trained minus loaded values, if the validation had to compute them
 };
 
 }  // namespace gossamer

@@ -16,7 +16,7 @@
 namespace gossamer {
 namespace {
 
-// The ticket of a client that has nothing to train on. The queue never gives it out.
+// The ticket of a client that has no examples to train on. The queue never issues this value.
 constexpr RequestQueue::Ticket kNoExamples = std::numeric_limits<RequestQueue::Ticket>::max();
 
 }  // namespace
@@ -98,7 +98,7 @@ void LoopWork::count_skip(const Assignment& work, LoopAnswer& answer) {
   } else {
     log_warning(located(work.client, work.round, *error) + "; it misses this round");
   }
-  // Where only updates end a round, the run would never end.
+  // If only updates can end a round, clients that always skip would keep the run going forever.
   const bool waits = !in_lockstep(options_) || has_aggregator_tree(options_);
   skipped_examples_ += examples(work.client);
   if (waits && !is_private && skipped_examples_ / most_examples_ > 100 * std::ssize(examples_))

@@ -12,31 +12,31 @@
 
 namespace gossamer {
 
-// The middle of a simulated client's journey, which the loop does: an assignment goes out as a request, and
-// its answer comes back. Used by the run's thread.
+// Hands a simulated client's training or evaluation to the user's loop as a request, and collects the answer.
+// Used by the run's thread.
 class LoopWork {
  public:
-  // All arguments outlive it. `examples`: by client.
+  // The arguments must outlive this object. `examples` has each client's number of examples.
   LoopWork(const Options& options, RequestQueue& queue, std::span<const std::int64_t> examples);
 
-  // For the virtual clock. A client without examples takes as long as the smallest of the others, since an
-  // asynchronous server would otherwise ask it again and again at one instant.
+  // Returns a client's number of examples for the virtual clock. A client without any counts like the
+  // smallest other client, or an asynchronous server would ask it again and again at one instant.
   std::int64_t examples(ClientId client) const {
     return std::max(examples_[static_cast<std::size_t>(client)], fewest_examples_);
   }
-  // The model of `work` has an owner.
+  // Queues the request for `work`, whose model must own its memory.
   RequestQueue::Ticket ask(Assignment work, const ClientStates& states);
-  // A failure names client and round; so does one error too many in a row. Throws SimulationStopped if the
-  // loop closes or `gives_up`.
+  // Waits for the loop's answer. A failure, or one error too many in a row, gives a Fault that names client
+  // and round. Throws SimulationStopped if the loop closes or `gives_up` returns true.
   LoopAnswer wait(RequestQueue::Ticket ticket, const Assignment& work,
                   const std::function<bool()>& gives_up = {});
-  // If `answer` is a bad client's update, the attack changes it. It may first ask all bad clients to train on
-  // the model of `work`, and throws as wait().
+  // Applies the attack to `answer` if it is a malicious client's update. May first ask all malicious clients
+  // to train on the model of `work`. Throws like wait().
   void attack(const Assignment& work, LoopAnswer& answer, const ClientStates& states);
   bool attack_needs_model() const { return attackers_ && attackers_->attack().estimates(); }
   void call_off(RequestQueue::Ticket ticket) { queue_.call_off(ticket); }
   std::size_t least_open() const { return queue_.least_open(); }
-  // Whether each training from the first round on was skipped, or has failed.
+  // Returns whether every training from the first round on was skipped or has failed.
   bool has_nobody_trained() const noexcept { return has_first_round_ && !has_update_; }
 
  private:
@@ -47,14 +47,14 @@ class LoopWork {
   RequestQueue& queue_;
   const std::span<const std::int64_t> examples_;
   const std::int64_t most_examples_;
-  std::int64_t fewest_examples_;               // above 0
-  std::map<ClientId, std::int64_t> failures_;  // in a row
-  std::int64_t skipped_examples_ = 0;          // of all clients, since the last update
+  std::int64_t fewest_examples_;               // the smallest number above 0
+  std::map<ClientId, std::int64_t> failures_;  // consecutive errors per client
+  std::int64_t skipped_examples_ = 0;          // sum over all skips since the last update
   bool has_states_ = false, has_first_round_ = false, has_update_ = false;
   std::optional<Attackers> attackers_;
 };
 
-// The update, the skip or the failure in an answer to GOSSAMER_TRAIN.
+// Returns the update in an answer to GOSSAMER_TRAIN, or a Fault for a skip or a failure.
 Result<Update> take_update(LoopAnswer& answer);
 
 }  // namespace gossamer

@@ -17,7 +17,7 @@ namespace {
 
 constexpr std::int64_t kNoLot = -1;
 
-// A new one for each draw, so that no copy of the lots, and no fork, repeats a secret.
+// Returns a new noise source for each draw, so that no copy of the lots and no fork repeats secret noise.
 std::unique_ptr<NoiseSource> source_of_draw(const gossamer_lots& lots) {
   if (lots.is_seeded == 0) return make_secure_noise_source();
   return make_insecure_noise_source(lots.id, static_cast<std::uint64_t>(lots.steps_done),
@@ -42,7 +42,7 @@ std::size_t draw_lot(gossamer_lots& lots, std::size_t examples, std::int64_t* in
   return static_cast<std::size_t>(lots.drawn);
 }
 
-// It never fails for a loop that clips, whatever the data. The margin is for gradients of 16 bits.
+// Throws CallError if the sum shows unclipped gradients; never if the loop clips, even with 16-bit floats.
 void check_clipped(const gossamer_lots& lots, std::span<const float> sum) {
   const double norm = norm_for(NoiseKind::gaussian, sum);
   if (!std::isfinite(norm))
@@ -109,7 +109,7 @@ void check_steps(const gossamer_lots& granted, const gossamer_lots& made) {
   const std::string chosen = "privacy.placement = example: ";
   if (terms(granted) != terms(made))
     throw ConfigError(chosen + "the lots were changed, or are another request's, so the update is not sent");
-  // Fewer steps could follow from the number of examples, and the update's noise would show them.
+  // A loop could choose fewer steps by its number of examples, which the update's noise would then reveal.
   if (made.steps_done != granted.steps)
     throw ConfigError(chosen + "the loop has added noise in " + std::to_string(made.steps_done) + " of " +
                       std::to_string(granted.steps) +

@@ -8,12 +8,12 @@
 // DP-SGD in a loop: the library draws lots and noise, and counts the steps in a gossamer_lots.
 namespace gossamer {
 
-// The steps that the ledgers have counted for this training. Not set without privacy.placement = example.
+// Returns the steps that the privacy ledgers counted for `work`; nothing unless privacy.placement = example.
 std::optional<gossamer_lots> lots_for(const Options& options, const Assignment& work);
 
-// Throws ConfigError unless `made` is `granted` with all its steps done.
+// Throws ConfigError unless `made` equals `granted` with all its steps done.
 void check_steps(const gossamer_lots& granted, const gossamer_lots& made);
-// Throws ConfigError if the update changes more parameters than have got noise.
+// Throws ConfigError if the update changes more parameters than have received noise.
 void check_covered(const gossamer_lots& made, RunTensors run, std::span<const float> update);
 
 }  // namespace gossamer

@@ -1,4 +1,4 @@
-// The functions of gossamer.h for data-parallel peers and their meeting point.
+// The functions of gossamer.h for data-parallel peers and their rendezvous.
 #include <array>
 #include <cmath>
 #include <filesystem>
@@ -31,7 +31,7 @@ std::string checked_terms(std::string terms) {
 std::string lines_of(const char* terms) { return terms == nullptr ? "" : terms + std::string("\n"); }
 
 LoopReplica::Model model_of_loop(LoopTensors tensors) {
-  LoopReplica::Model model{tensors_by_name(tensors), frozen_checksum(tensors)};  // each name comes once
+  LoopReplica::Model model{tensors_by_name(tensors), frozen_checksum(tensors)};  // refuses repeated names
   for (const gossamer_tensor& tensor : tensors) {
     model.indices.emplace(tensor.name, model.data.size());
     model.data.push_back(tensor.data);
@@ -43,7 +43,7 @@ MeetingThread::Settings meeting_at(const std::string& key, const Options& option
                                    std::optional<ZmqServerKeys> keys) {
   if (keys) keys->first_server = kUnassignedClient;
   ZmqLimits limits = zmq_limits(options, membership::kMostMessageBytes);
-  // All wait for a killed peer until it is missed. One whose connection has only broken joins again.
+  // Do not wait for a reconnection, since all peers would stall. A peer that is still alive joins again.
   limits.resume_timeout = {};
   return {Options(full_schema()),
           patience(options, "client.server_timeout_s"),
@@ -53,7 +53,7 @@ MeetingThread::Settings meeting_at(const std::string& key, const Options& option
            .limits = limits}};
 }
 
-// With keys only a peer that has the server's secret can host.
+// Returns the keys for hosting the rendezvous, or nothing if this peer lacks the server's secret key.
 std::optional<ZmqServerKeys> keys_of_host(const Options& options) {
   if (!has_key_folder(options) || options.text("security.clients").empty()) return std::nullopt;
   const auto secret = std::filesystem::path(options.text("security.key_file")) / "server.key";
@@ -61,7 +61,7 @@ std::optional<ZmqServerKeys> keys_of_host(const Options& options) {
   return ZmqServerKeys{read_secret_key(secret), options.text("security.clients")};
 }
 
-// What gossamer_peer_open_buckets() adds.
+// The extra arguments of gossamer_peer_open_buckets().
 struct Bucketing {
   std::size_t bytes;
   Round first_step;
@@ -84,7 +84,7 @@ void check_size(std::size_t size, std::size_t expected, const std::string& name)
 
 }  // namespace
 
-// Checks the order of calls, and keeps the loop's memory on the loop's thread.
+// Implements gossamer_peer. Checks the order of calls, and keeps the loop's memory on the loop's thread.
 class LoopPeer {
  public:
   LoopPeer(Options given, LoopTensors tensors, const char* terms, std::optional<Bucketing> bucketing = {})
@@ -110,7 +110,7 @@ class LoopPeer {
                    [&](PeerThread::Asked) { announce(GOSSAMER_PEER_ASKED, Phase::asked); },
                    [&](PeerThread::Left) { announce(GOSSAMER_PEER_LEFT, Phase::left); },
                    [&](const ElasticAllReduce::Adopted& adopted) {
-                     phase_ = Phase::left;  // if the state is invalid
+                     phase_ = Phase::left;  // stays so if the state is invalid and the next line throws
                      const auto bytes = buckets_.loop_bytes_in(adopted.state);
                      news_.state = bytes.data();
                      news_.state_size = bytes.size();
@@ -238,7 +238,7 @@ class LoopPeer {
 
   const Options options_;
   LoopBuckets buckets_;
-  PeerThread thread_;  // after the buckets, whose inputs it reads
+  PeerThread thread_;  // declared after buckets_, whose inputs it reads
   Phase phase_ = Phase::opened;
   PeerThread::News last_;
   gossamer_news news_{};

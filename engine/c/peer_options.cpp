@@ -22,7 +22,7 @@ std::string numeric_host(const sockaddr* address, socklen_t size) {
   return address->sa_family == AF_INET6 ? '[' + std::string(text.data()) + ']' : text.data();
 }
 
-// The interface that leads there. Connecting a datagram socket sends nothing.
+// Returns the address of the local interface that reaches `target`. Connecting a UDP socket sends nothing.
 std::string own_host_towards(const addrinfo& target) {
   const int descriptor = socket(target.ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   if (descriptor < 0) return "";
@@ -35,7 +35,7 @@ std::string own_host_towards(const addrinfo& target) {
   return has_route ? numeric_host(own, size) : "";
 }
 
-// Its host is empty unless the address is tcp://HOST:PORT, with one host and one port.
+// Splits an address. The result's host is empty unless it is tcp://HOST:PORT, with one host and one port.
 HostAndPort host_and_port(const std::string& address) {
   const auto parts = address.starts_with("tcp://") ? split_host_and_port(address.substr(6)) : std::nullopt;
   const bool valid = parts && parts->host.size() <= 255 &&
@@ -44,8 +44,8 @@ HostAndPort host_and_port(const std::string& address) {
   return valid ? *parts : HostAndPort{};
 }
 
-// libzmq binds to no names, and a second process that binds ipc:// takes the path from the first. Returns
-// own_host_towards() that address.
+// Makes the address in `key` numeric, and returns own_host_towards() it. libzmq cannot bind to host names,
+// and ipc:// is refused because a second process that binds it takes the path from the first.
 std::string settle_address(Options& options, const std::string& key) {
   const std::string chosen = key + " = " + options.text(key) + ": ";
   const auto [name, port, has_brackets] = host_and_port(options.text(key));
@@ -68,7 +68,7 @@ std::string settle_address(Options& options, const std::string& key) {
   return own_host_towards(*found);
 }
 
-// Processes that are started by hand, or that load their data first, come minutes apart.
+// Sets a long default timeout: processes that are started by hand or load data first come minutes apart.
 void be_patient(Options& options) { options.set_default("client.server_timeout_s", "600"); }
 
 }  // namespace

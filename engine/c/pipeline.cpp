@@ -1,4 +1,4 @@
-// gossamer_pipeline(): a run of pipelines over the caller's stages.
+// gossamer_pipeline(): pipeline parallelism over the caller's stages.
 #include <algorithm>
 #include <optional>
 #include <string>

@@ -40,7 +40,7 @@ class QuestionPhase final : public RoundPhase {
     }};
     const LoopAnswer answer = queue_.wait(queue_.ask(next_request(present, call)));
     if (const auto* fault = std::get_if<Fault>(&answer.content)) throw RunError(fault->reason);
-    // The poll's time counts from the coordinator's last event.
+    // The timeout counts from the coordinator's last event, so add the time spent waiting for the loop.
     const std::chrono::duration<double> waited = std::chrono::steady_clock::now() - began;
     if (poll.patience_s > 0) poll.patience_s += waited.count();
     std::map<const std::byte*, SharedBytes> sent;  // sites with the same question share one copy
@@ -90,7 +90,7 @@ ReceivedQuestion read_question(const SharedBytes& payload) {
 }
 
 void set_up_questions(RunSetup& setup) {
-  // A run whose last round has no update would count as failed.
+  // Two rounds are planned, since a run whose last round has no update would count as failed.
   for (const auto& [key, value] : {std::pair{kStrategyKey, kQuestionsPart},
                                    {"run.rounds", "2"},
                                    {"cohort.fraction", "1"},

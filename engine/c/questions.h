@@ -12,8 +12,8 @@ inline constexpr std::uint64_t kMostQuestionBytes = std::uint64_t{1} << 30U;
 inline constexpr const char* kQuestionsPart = "questions";  // the value of server.strategy
 
 struct ReceivedQuestion {
-  std::string_view text;   // empty if it only tests the link
-  std::int64_t sites = 0;  // that are asked together, on the server's word
+  std::string_view text;   // empty if the question only tests the connection
+  std::int64_t sites = 0;  // how many sites get a question together, as the server claims
 };
 ReceivedQuestion read_question(const SharedBytes& payload);
 

@@ -142,7 +142,7 @@ void RequestQueue::withdraw(Ticket ticket, std::unique_lock<std::mutex> lock) {
   announce(std::move(lock));
 }
 
-// Only a change between an empty and a filled queue costs system calls.
+// Makes the descriptor reflect the queue. Only a change between empty and filled costs system calls.
 void RequestQueue::announce(std::unique_lock<std::mutex> lock) {
   if (has_news() == is_readable_) return;
   is_readable_ = !is_readable_;

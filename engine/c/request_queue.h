@@ -27,41 +27,41 @@ class RequestQueue {
   RequestQueue(const RequestQueue&) = delete;
   RequestQueue& operator=(const RequestQueue&) = delete;
 
-  // Before the run's thread starts.
+  // Call this before the run's thread starts.
   void set_batching(Batching batching) { batching_ = batching; }
   std::size_t least_open() const { return batching_ ? std::max(batching_->size, batching_->open) : 0; }
 
-  // For the run. A request that needs no answer; it goes before all questions.
+  // Called by the run: queues a request that needs no answer, ahead of all requests from ask().
   void tell(LoopRequest request);
-  // The next request gets this folder.
+  // Attaches the run folder's path to the next request.
   void tell_folder(std::string folder);
-  // A question, whose model has an owner. wait() or call_off() follows.
+  // Queues a request that needs an answer; its model must own its memory. Follow with wait() or call_off().
   Ticket ask(LoopRequest request);
-  // Moves the question before the others, and takes its answer. The answer is empty if the question is called
-  // off or `gives_up` returns true, which is asked at first and after wake(), and must not use the queue.
+  // Moves the request to the front, and waits for its answer. The answer is empty if the request is cancelled
+  // or `gives_up` returns true. `gives_up` is called at first and after wake(), and must not use the queue.
   LoopAnswer wait(Ticket ticket, const std::function<bool()>& gives_up = {});
   void call_off(Ticket ticket);
-  // pop() throws this after the waiting requests.
+  // Makes pop() throw `failure` once the queued requests are gone.
   void fail(std::exception_ptr failure);
 
-  // For the loop. GOSSAMER_IDLE at the deadline.
+  // Called by the loop: returns the next request, or GOSSAMER_IDLE at the deadline.
   LoopRequest pop(LoopRole::Clock::time_point deadline);
-  // Ignored if the request is called off.
+  // Hands an answer to wait(). It is ignored if the request is cancelled.
   void answer(Ticket ticket, LoopAnswer answer);
   bool is_called_off(Ticket ticket) const;
-  // Calls off all open and later questions.
+  // Cancels all open and later requests from ask().
   void call_off();
   void wake();
-  // Readable while pop() would not wait.
+  // Returns a file descriptor that is readable while pop() would not wait.
   int descriptor() const noexcept { return descriptor_; }
 
  private:
-  // By round, learning rate and the model's checksum.
+  // Requests grouped by round, learning rate and the model's checksum.
   using Batches = std::map<std::tuple<Round, double, std::uint64_t>, std::vector<LoopRequest>>;
 
   void release_batch_of(Ticket ticket);
   bool has_news() const { return !notices_.empty() || !questions_.empty() || failure_; }
-  // These take the held lock of mutex_.
+  // These take over a held lock of mutex_.
   void release(Batches::iterator batch, std::unique_lock<std::mutex> lock);
   void announce(std::unique_lock<std::mutex> lock);
   void withdraw(Ticket ticket, std::unique_lock<std::mutex> lock);
@@ -70,13 +70,13 @@ class RequestQueue {
   std::condition_variable requested_, answered_;
   std::deque<LoopRequest> notices_, questions_;
   std::optional<Batching> batching_;
-  // Only the run's thread releases them, so their members do not depend on the speed of the loop.
+  // Incomplete batches. Only the run's thread releases them, so they do not depend on the loop's speed.
   Batches unfilled_;
   std::map<Ticket, std::optional<LoopAnswer>> open_;
   std::exception_ptr failure_;
   std::string folder_;
   Ticket tickets_ = 0;
-  Ticket awaited_ = 0;  // other answers wake nobody
+  Ticket awaited_ = 0;  // the request in wait(); other answers wake no thread
   bool is_called_off_ = false;
   bool is_readable_ = false;
   int descriptor_;

@@ -40,7 +40,7 @@ NamedMetrics metrics_of(const Options& options, const gossamer_result& result, d
 
 Evaluation evaluation_of(const Options& options, const LoopRequest& request, const gossamer_result& result) {
   Evaluation evaluation;
-  // A client's figures count by its examples. The server's stand alone.
+  // A client's metrics are weighted by its examples, so it needs some. The server's need no weight.
   if (result.examples == 0 && request.client >= 0) return evaluation;
   evaluation.has_count = result.examples > 0;
   evaluation.has_loss = (result.missing & GOSSAMER_NO_LOSS) == 0;
@@ -57,7 +57,7 @@ Evaluation evaluation_of(const Options& options, const LoopRequest& request, con
 
 double training_loss_of(const Options& options, const gossamer_result& result) {
   if ((result.missing & GOSSAMER_NO_LOSS) == 0) {
-    if (std::isfinite(result.loss)) return result.loss == 0 ? 0.0 : result.loss;  // not kNoLoss
+    if (std::isfinite(result.loss)) return result.loss == 0 ? 0.0 : result.loss;  // -0.0 is kNoLoss
     throw CallError(GOSSAMER_ERROR_VALUE, "loss = " + shortest(result.loss) + "; expected a finite number");
   }
   const auto needed_by = [&](const std::string& key) {
@@ -90,8 +90,8 @@ void set_update(const LoopRole& role, LoopRequest& request, const gossamer_resul
 }  // namespace
 
 gossamer_result complete_result(const gossamer_result* given) {
-  constexpr std::size_t kFirstSize = offsetof(gossamer_result, state);    // in version 1.0
-  constexpr std::size_t kSecondSize = offsetof(gossamer_result, weight);  // up to 1.5
+  constexpr std::size_t kFirstSize = offsetof(gossamer_result, state);    // size in version 1.0
+  constexpr std::size_t kSecondSize = offsetof(gossamer_result, weight);  // size up to 1.5
   std::size_t size = 0;
   std::memcpy(&size, given, sizeof size);
   if (size != sizeof(gossamer_result) && size != kFirstSize && size != kSecondSize)
@@ -125,7 +125,7 @@ LoopAnswer answer_of(const LoopRole& role, LoopRequest& request, const gossamer_
   try {
     set_update(role, request, result, is_private, answer);
   } catch (const CallError& error) {
-    // A loop that ended on this error would tell the server that its data has made it diverge.
+    // In a private run, a loop that ended on this error would reveal that its data has made it diverge.
     if (error.status() != GOSSAMER_ERROR_VALUE || !is_private) throw;
     return {Fault{FaultKind::failed, error.what()}};
   }

@@ -2,24 +2,24 @@
 
 #include "engine/c/role.h"
 
-// A gossamer_result, checked and turned into the engine's types. Its faults throw CallError.
+// Validates a gossamer_result and converts it to the engine's types. An invalid result throws CallError.
 namespace gossamer {
 
-// The caller's result, which may be of an earlier minor version, with all fields of this one.
+// Returns a copy of the caller's result, which may be of an earlier minor version, with all current fields.
 gossamer_result complete_result(const gossamer_result* given);
 
-// To GOSSAMER_TRAIN or GOSSAMER_EVALUATE, whose model the loop has loaded. An update may take its memory.
+// Converts the result of a loaded GOSSAMER_TRAIN or _EVALUATE. An update may take the request's model memory.
 LoopAnswer answer_of(const LoopRole& role, LoopRequest& request, const gossamer_result& result);
 
 // Warns once if the loop has changed no parameter in a whole round, which nothing else would show.
 class ZeroUpdates {
  public:
   void add(const LoopRequest& request, bool has_change);
-  // After a round of a simulation, or each update of a site.
+  // Call this after each round of a simulation, or after each update of a site.
   void end_round();
 
  private:
-  Round round_ = 0;  // of the last update of zeros; 0: there is none
+  Round round_ = 0;  // the round of the last all-zero update; 0 if there is none
   bool has_change_ = false;
   bool has_warned_ = false;
 };

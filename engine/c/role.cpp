@@ -23,7 +23,7 @@ LoopRequest request_for(const Options& options, const Assignment& work) {
   request.lots = lots_for(options, work);
   if (request.lots) {
     request.steps = request.lots->steps;
-    // Dropout goes by an example's place in the lot, which other examples shift: so its masks are secret.
+    // Use a secret seed: dropout masks follow an example's place in the lot, which other examples shift.
     request.seed = request.lots->id;
   }
   return request;

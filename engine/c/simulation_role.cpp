@@ -30,7 +30,7 @@ class LoopPeers final : public VirtualPeers {
     Assignment assignment{.client = work.client, .round = work.round, .model = work.model};
     assignment.terms.model_round = work.model_round;
     const RequestQueue::Ticket ticket = loop_.ask(assignment, states_);
-    // The peer changes its model in place if nobody shares it.
+    // Release the model, since the peer changes it in place only if nobody shares it.
     if (!loop_.attack_needs_model()) assignment.model = {};
     begun_[work.client] = {std::move(assignment), ticket};
   }
@@ -45,7 +45,7 @@ class LoopPeers final : public VirtualPeers {
       states_.put(client, std::move(state));
     }
     Result<Update> update = take_update(answer);
-    // The others wait for this peer, so it takes part with zeros of no weight.
+    // The other peers wait for this one, so a skip becomes an update of zeros with the weight 0.
     if (!update && is_skip(update.fault())) update = zeros_for(update.fault(), journey_.layout().size());
     return journey_.privatize(assignment, std::move(update));
   }
@@ -80,7 +80,7 @@ RunResult simulate_with_loop(RunSetup& setup, RequestQueue& queue, std::span<con
   queue.tell_folder(folder.path().string());
   LoopWork loop(setup.options, queue, examples);
   states = client_states_in(folder, setup.options);
-  // A private run's server cannot tell noise from training, but a simulation has all clients.
+  // A private run's server cannot tell noise from training, but a simulation knows whether a client trained.
   const auto if_trained = [&](RunResult result) {
     if (loop.has_nobody_trained() && result.summary.epsilon && result.summary.stopped_by != "signal")
       throw RunError("no client has trained, so the model has only noise");

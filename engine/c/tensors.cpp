@@ -74,8 +74,8 @@ void require_equal(const std::string& tensor, const char* property, const Proper
                  std::string(property) + " " + text_of(here) + " here, " + text_of(there) + " in the run");
 }
 
-// The loop's bytes of each tensor of the run; empty for a frozen one unless it is needed. Frozen tensors
-// that the run does not list are left to frozen_checksum().
+// Returns the loop's bytes for each tensor of the run; empty for a frozen one unless `needs_frozen`. Frozen
+// tensors that the run does not list are left to frozen_checksum().
 std::vector<std::span<std::byte>> match(RunTensors run, LoopTensors loop, bool needs_frozen) {
   std::map<std::string, CheckedTensor> unmatched = by_name(loop, needs_frozen);
   std::vector<std::span<std::byte>> bytes(run.size());
@@ -106,7 +106,7 @@ std::vector<std::span<std::byte>> match(RunTensors run, LoopTensors loop, bool n
   return bytes;
 }
 
-// `first`: the place of these values in their tensor. `advice`: on an infinity.
+// Throws CallError for NaN or, with `advice`, an infinity. `first` is the values' offset in their tensor.
 void require_finite(const TensorSpec& tensor, std::span<const float> values, std::size_t first,
                     const char* advice = "") {
   if (all_finite(std::as_bytes(values))) return;
@@ -276,14 +276,14 @@ FloatBuffer difference_to(RunTensors run, std::span<const float> model, LoopTens
       std::ranges::fill(std::span(difference).subspan(tensor.offset, tensor.size), 0.0F);
       continue;
     }
-    // In pieces that stay in the cache, so that a large model passes through memory once.
+    // Work in pieces that fit the cache, so that a large model passes through memory once.
     const std::size_t width = element_bytes(tensor.type);
     for (std::size_t first = 0; first < tensor.size; first += kCachedFloats) {
       const std::size_t count = std::min(kCachedFloats, tensor.size - first);
       const auto elements = bytes[i].subspan(first * width, count * width);
       const auto values = std::span(difference).subspan(tensor.offset + first, count);
       if (tensor.type == TensorType::f64 || is_integer(tensor.type))
-        read_floats(tensor, elements, values);  // refuses those that float32 cannot hold
+        read_floats(tensor, elements, values);  // refuses values that float32 cannot hold
       subtract_received(tensor, elements, model.subspan(tensor.offset + first, count), values);
       require_finite(tensor, values, first);
     }

@@ -58,7 +58,7 @@ Parts extras_of(RunTensors run, LoopTensors given) {
   return extras;
 }
 
-// Not set without masks.
+// Returns the mask of the values to send, or nothing if the loop has given no masks.
 std::optional<Mask> sent_values(const Options& options, RunTensors run, LoopTensors given) {
   if (given.empty()) return std::nullopt;
   check_feature(options, "partial_update");
@@ -79,7 +79,7 @@ std::optional<Mask> sent_values(const Options& options, RunTensors run, LoopTens
 double own_weight(const Options& options, double weight) {
   if (weight == 0) return 0;
   check_feature(options, "own_weight");
-  // The sum multiplies in float32.
+  // The range is limited, since the aggregation multiplies by the weight in float32.
   if (std::isnan(weight) || weight < 1e-20 || weight > 0x1p32)
     throw CallError(GOSSAMER_ERROR_VALUE, "weight = " + shortest(weight) + "; expected 1e-20 to 2^32");
   return weight;

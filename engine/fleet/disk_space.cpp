@@ -18,7 +18,7 @@
 namespace gossamer {
 namespace {
 
-// A shard gets only its share of each.
+// Returns the number of updates that this process stores per round. A shard gets only its part of each.
 double updates_per_round(const Options& options) {
   const auto tree = topologies().make(options)->tree_plan(options.integer("data.clients"));
   const std::string& mode = options.text("sync.mode");
@@ -46,7 +46,7 @@ std::optional<std::string> why_disk_is_too_small(const Options& options, const P
       has_update_compressor(options) && aggregators().make(options)->traits().whole_rounds;
   const std::int64_t rounds =
       std::min(options.integer("server.checkpoint_every"), options.integer("run.rounds"));
-  // The last two checkpoints and a new one, or only the final model.
+  // Count three models (the last two checkpoints and a new one), or only the final model.
   const double fixed = updates * (are_decoded ? model : sent) + (rounds > 0 ? 3 : 1) * model;
   const double needed = fixed + (keeps_journal(options) ? static_cast<double>(rounds) * updates * sent : 0);
   const auto room = static_cast<double>(free_bytes);

@@ -19,7 +19,7 @@ std::chrono::nanoseconds distance(const Options& options) {
       std::chrono::duration<double, std::milli>(options.real("network.emulated_latency_ms")));
 }
 
-// As in EventLoop::pull().
+// Returns the times of a client's turn, computed as EventLoop::pull() does.
 DeviceTimes::Turn turn_of(const DeviceModel& devices, const DeviceTimes::Request& request) {
   const auto& [client, round, terms, bytes, sent, examples] = request;
   DeviceTimes::Turn turn;
@@ -31,7 +31,7 @@ DeviceTimes::Turn turn_of(const DeviceModel& devices, const DeviceTimes::Request
     turn.training = devices.training_seconds(examples, client, round, asked);
     turn.step = devices.training_seconds(examples, client, round, steps) / static_cast<double>(steps);
   }
-  // A simulated client has the scale even if it drops out of that request.
+  // The request that sends the feature scale has no dropouts, as in a simulation.
   if (terms.task != WorkTerms::kScale && devices.drops_out(client, round))
     turn.gives_up = turn.has_model + devices.dropout_point(client, round) * turn.training;
   return turn;

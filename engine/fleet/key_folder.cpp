@@ -16,7 +16,7 @@ void keep_out_of_git(const KeyFolder& folder) {
   if (!std::filesystem::exists(ignore)) write_atomically(ignore, "*\n");
 }
 
-// Makes the secret if it is missing.
+// Returns a client's public signing key, and makes the secret key if it is missing.
 secure_sum::PublicKey public_signing_key(const KeyFolder& folder, ClientId client) {
   const std::filesystem::path file = signing_key_file(folder, client);
   return secure_sum::SigningKey(std::filesystem::exists(file) ? secure_sum::read_secret_file(file)
@@ -28,7 +28,7 @@ std::string roster_line(const KeyFolder& folder, ClientId client) {
   return std::to_string(client) + ' ' + secure_sum::hex_of(public_signing_key(folder, client)) + '\n';
 }
 
-// Lines that are there stay as they are: their secrets may be at their sites.
+// Adds the missing clients to the roster, and returns how many. Old lines stay: sites may hold their secrets.
 std::int64_t fill_roster(const KeyFolder& folder, std::int64_t clients) {
   const std::filesystem::path file = roster_file(folder);
   std::string text = std::filesystem::exists(file) ? pasted_text(read_text(file)) : std::string();

@@ -1,4 +1,4 @@
-// The first server's way to the second one of privacy.secure_aggregation = two_servers.
+// The first server's connection to the second one, for privacy.secure_aggregation = two_servers.
 #pragma once
 
 #include <functional>
@@ -9,13 +9,13 @@
 
 namespace gossamer {
 
-// Takes the question of FirstServer::close(), and waits for the answer. A refusal is a fault, and so is a
+// Sends the question of FirstServer::close(), and waits for the answer. Returns a fault after a refusal or a
 // request to stop. Throws RunError if the second server is silent for client.server_timeout_s, and
-// ConfigError if it does not admit this server's key. One thread.
+// ConfigError if it does not admit this server's key. Not thread-safe.
 using SecondLink = std::function<Result<secure_sum::Bytes>(secure_sum::ByteSpan question)>;
 
-// Empty unless the run has two servers. Without server.second a stand-in in this process answers. Connects
-// with the first question. Throws ConfigError and FileError.
+// Returns the link, which connects on first use; empty unless the run has two servers. Without server.second
+// a stand-in in this process answers. Throws ConfigError and FileError.
 SecondLink second_link(const Options& options, std::function<bool()> stop_requested = {});
 
 }  // namespace gossamer

@@ -26,17 +26,17 @@
 namespace gossamer {
 namespace {
 
-constexpr std::chrono::milliseconds kSecondLooks{50};  // for a request to stop
-constexpr std::chrono::seconds kSecondGrace{2};        // a stop costs no round if the second server is there
-constexpr int kSecondAttempts = 3;  // one that dies of a question again and again makes no progress
+constexpr std::chrono::milliseconds kSecondLooks{50};  // interval of polls for a request to stop
+constexpr std::chrono::seconds kSecondGrace{2};        // wait after a stop, so that the open round can finish
+constexpr int kSecondAttempts = 3;  // limited, since a question may crash the second server each time
 
-// The second server's X25519 key serves the seeds' boxes and the connection, whose nonces differ.
+// Returns the second server's X25519 key as Z85. Sealed seeds and the connection share it; nonces differ.
 std::string curve_text(const secure_sum::PublicKey& key) {
   std::string text(kCurveKeyCharacters + 1, '\0');
   return zmq_z85_encode(text.data(), key.data(), key.size());
 }
 
-// No session: the first server repeats its question over a new connection.
+// Returns limits without session resumption: the first server repeats its question over a new connection.
 ZmqLimits second_limits(const Options& options, std::uint64_t max_payload) {
   ZmqLimits limits = zmq_limits(options, std::max<std::uint64_t>(max_payload, kMaxTextBytes));
   limits.resume_timeout = {};
@@ -123,7 +123,8 @@ class RemoteSecond {
   Round asked_ = 0;
 };
 
-// Clients have checked the shares of each sum, so the second server's own bind only if it states them.
+// Returns the second server's rules. It enforces privacy.colluding and privacy.lost only if they are given,
+// since clients have checked them for each sum.
 secure_sum::SiteRules rules_of_second(Options options) {
   options.set("privacy.secure_aggregation", "two_servers");
   secure_sum::SiteRules rules = secure_sum::settings_of(options).value_or(secure_sum::Settings{}).rules(0);
@@ -169,7 +170,7 @@ void serve_as_second(const Options& options, const std::filesystem::path& folder
                      const std::function<bool()>& stop_requested,
                      const std::function<void(const std::string&)>& listening) {
   make_folder(folder);
-  // Two processes with one key would each answer a question of the same round.
+  // Lock the folder, or two processes with one key could each answer a question of the same round.
   const auto lock = lock_folder(folder, std::chrono::seconds(1));
   if (!lock) throw ConfigError(folder.string() + ": another second server uses this folder");
   const std::filesystem::path published = make_second_key(folder);
@@ -183,7 +184,7 @@ void serve_as_second(const Options& options, const std::filesystem::path& folder
   while (!stop_requested()) {
     const Result<Message> message = transport->receive(Transport::Clock::now() + kSecondLooks);
     if (!message && message.fault().kind == FaultKind::malformed && message.fault().peer > 0)
-      transport->disconnect(message.fault().peer);  // it then asks again
+      transport->disconnect(message.fault().peer);  // the first server then asks again
     if (!message || message.value().frame.header.type != FrameType::update) continue;
     const Frame& question = message.value().frame;
     const Round number = question.header.round;

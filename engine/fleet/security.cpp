@@ -6,7 +6,7 @@
 namespace gossamer {
 namespace {
 
-// Any path of 40 ordinary characters is also a valid key.
+// Returns whether `text` is a key and not a file. Any path of 40 ordinary characters is also a valid key.
 bool is_key_itself(const std::string& text) {
   std::error_code error;
   return is_curve_key(text) && !std::filesystem::exists(text, error);
@@ -14,7 +14,7 @@ bool is_key_itself(const std::string& text) {
 
 std::string own_secret(const Options& options) {
   const std::string& file = options.text("security.key_file");
-  if (is_key_itself(file))  // not repeated: it would be in the log
+  if (is_key_itself(file))  // the message omits the secret, which would be logged
     throw ConfigError("security.key_file: expected the name of a file, not the key itself");
   if (!has_key_folder(options)) return read_secret_key(file);
   const std::int64_t client = options.integer("client.id");

@@ -9,10 +9,10 @@
 namespace gossamer {
 namespace {
 
-// A server, or an inner node of a tree, which has an aggregator of its own.
+// A server, or an inner node of a tree, that runs its own aggregator.
 struct AggregatorPlace {
   std::string name;
-  std::string mode_key;  // that chooses its sync mode
+  std::string mode_key;  // the setting that chooses its sync mode
   Options options;
 };
 
@@ -20,7 +20,7 @@ std::vector<AggregatorPlace> places_of(const Options& options, const TreePlan* t
   if (tree == nullptr) return {{"the server", "sync.mode", options}};
   std::vector<AggregatorPlace> places{
       {"the root", "sync.mode", options_of_node(options, *tree, tree->root())}};
-  // The first node of a level has as few children as any.
+  // Check only the first node of each level, which has the fewest children.
   for (std::int64_t j = 0; j < tree->aggregators(); ++j) {
     const TreeNode& node = tree->aggregator(j);
     if (j == 0 || tree->aggregator(j - 1).level != node.level)
@@ -39,7 +39,7 @@ std::string aggregators_of_any_round() {
   return enumerated(names);
 }
 
-// `chosen`: the aggregator, which looks at whole rounds.
+// Checks that `place` suits an aggregator of whole rounds. `chosen` names the aggregator in messages.
 void check_place(const AggregatorPlace& place, const AggregatorTraits& traits, const std::string& chosen) {
   const std::string& mode = place.options.text("sync.mode");
   if (sync_policies().make(place.options)->applies_single_updates())

@@ -1,4 +1,4 @@
-// The rules of whatever makes updates or models smaller.
+// The rules of compression, pruning and quantization.
 #include <algorithm>
 
 #include "compression/compressor.h"
@@ -20,7 +20,7 @@
 namespace gossamer {
 namespace {
 
-// Differences between models need receivers that hold one and the same.
+// Checks a tree for compression.down that sends model deltas, whose receivers must all hold the same model.
 void check_tree_of_differences(const Options& options, const TreePlan& tree) {
   const std::string chosen =
       with_value(options, "compression.down") + ": sends differences between models, and ";
@@ -59,7 +59,8 @@ void check_all_reduce_form(const Options& options, const Topology& topology) {
             "gather, or leave compression.error_feedback and compression.momentum_correction as they are");
 }
 
-// A client stores its state piece by piece. Only one float per value, such as a residual, fits other cuts.
+// Checks a change of server.shards on resumption. Clients store their compression state per shard, and only a
+// state of one float per value, such as a residual, can be divided anew.
 void check_resumed_shards(const Options& options) {
   const std::string& now = options.raw("server.shards");
   const std::string before = stored_setting(options, "server.shards", "1").value_or(now);
@@ -85,7 +86,7 @@ void compress_models_for_updates(Options& options) {
   options.set("compression.up", "none");
 }
 
-// A method for each way, and what each needs.
+// Checks the method of each direction, and the settings that it needs.
 void check_compression(Options& options, const Topology& topology, bool has_known_length,
                        double examples_a_client) {
   static_cast<void>(fewest_qsgd_bits(options));  // refuses an invalid schedule

@@ -6,7 +6,7 @@
 namespace gossamer {
 
 bool needs_each_site(const Options& options) {
-  // A larger cohort that is drawn by chance is one of devices, which come and go.
+  // A sampled cohort among more clients than this is taken for devices, which come and go.
   constexpr std::int64_t kMostSampledSites = 30;
   const std::int64_t clients = options.integer("data.clients");
   return options.flag("data.own") && in_lockstep(options) &&

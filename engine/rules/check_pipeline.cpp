@@ -16,7 +16,7 @@ void set_pipeline_defaults(Options& options) {
   if (!is_pipelined(options)) return;
   options.set_default("data.clients", "1");
   if (!options.changed("cohort.size")) options.set_default("cohort.fraction", "1");
-  // Stages stand in one rack.
+  // By default the simulated stages are linked as in one rack.
   options.set_default("network.up_mbps", "10000");
   options.set_default("network.down_mbps", "10000");
   options.set_default("network.latency_ms", "0.1");
@@ -25,7 +25,8 @@ void set_pipeline_defaults(Options& options) {
   const bool is_alone =
       options.integer("data.clients") == 1 && options.integer("server.shards") == 1 && averages;
   options.set_default("topology.name", is_alone ? "ring" : "parameter_server");
-  // A round is only an epoch here. set_default() would change the digest of stored runs that give the key.
+  // Keep the momentum, since a round is only an epoch here. set_default() would change the digest of stored
+  // runs that give this setting.
   if (averages && in_lockstep(options) && has_momentum(options) && !options.given("client.optimizer_state"))
     options.set("client.optimizer_state", "keep");
 }
@@ -66,11 +67,11 @@ void settle_split_learning(Options& options) {
   if (!is_split_learning(options)) return;
   refuse_if(options.text("client.class_weights") == "balanced", options, "client.class_weights",
             "with split.cut all devices have the same weights; list them");
-  // A journal would lack the edge's half of a round, and a device has no use for the whole model.
+  // A journal would lack the edge server's half of a round, and a device has no use for the whole model.
   options.set("server.journal", "false");
   options.set("model.send", "none");
   if (!is_private_run(options)) return;
-  // A run's config.ini without privacy has split.frozen = false, which is no wish.
+  // Override split.frozen: the config.ini of a run without privacy has false without the user asking for it.
   options.set("split.frozen", "true");
   // Each epoch releases the noisy activations of each example once, as a step of DP-SGD with all examples
   // would.
@@ -78,7 +79,7 @@ void settle_split_learning(Options& options) {
     if (options.real(key) == 0) options.set(key, "1");
     options.preset(key, "1", "private split learning");
   }
-  set_not_covered(options, "split", false);  // neighbours have the same number of examples
+  set_not_covered(options, "split", false);  // neighbouring data sets have equal sizes
   set_not_covered(options, "labels");
 }
 

@@ -13,7 +13,7 @@
 namespace gossamer {
 namespace {
 
-// Releases of a round are counted, so everybody's have to be known.
+// Checks that all aggregators are synchronous, so that each client's releases per round can be counted.
 void check_countable(const Options& options, const TreePlan& tree) {
   for (std::int64_t j = 0; j < tree.aggregators(); ++j)
     refuse_if(tree_sync_mode(options, tree, tree.aggregator(j)) != "bsp", options, "topology.name",
@@ -21,7 +21,7 @@ void check_countable(const Options& options, const TreePlan& tree) {
                   " the rounds of a client below it are counted, which needs topology.tree.sync = bsp");
 }
 
-// Test examples that are protected too must not decide which model is the last.
+// Keeps protected test examples from deciding which model is the last.
 void check_held_out(Options& options) {
   if (never_evaluates(options)) set_not_covered(options, "test_rows", false);
   if (!is_not_covered(options, "test_rows")) return;
@@ -39,7 +39,7 @@ void check_held_out(Options& options) {
   }
 }
 
-// Before the lots are settled.
+// Lists in privacy.not_covered the leaks that these settings cause. Call it before settle_lots().
 void list_run_limits(Options& options) {
   const bool counts_rows =
       options.real("privacy.sampling_rate") == 0 ||
@@ -53,13 +53,13 @@ void list_run_limits(Options& options) {
                       options.integer("sync.backup_workers") > 0 ||
                       compresses_with(options, UpdateMethod::automatic));
   set_not_covered(options, "repeats", options.integer("privacy.repeats") > 1);
-  // A foreign loop's first model is always given, and mostly random.
+  // A user's loop always gives the initial model, which is mostly random, so it is not listed.
   set_not_covered(options, "initial",
                   !options.text("model.initial").empty() && !options.flag("server.tensors_only"));
   set_not_covered(options, "records");
 }
 
-// Runs from before the refusal go on: their checkpoints have the states already.
+// Returns whether a resumed run's checkpoints hold the client states already, so that refusing is no use.
 bool has_stored_states(const Options& options) {
   const auto folder = stored_setting(options, "client.state_dir", "");
   return folder && folder->empty();
@@ -68,7 +68,7 @@ bool has_stored_states(const Options& options) {
 }  // namespace
 
 void check_private_states(Options& options, RunsIn place) {
-  // With placement = example a state is made of noisy gradients, and with client so is a residual.
+  // With placement = example all states come from noisy gradients; with placement = client, residuals do.
   const Placement placement = privacy_plan(options).placement;
   if (placement != Placement::client && !has_noisy_sums(placement)) return;
   const bool without_noise =
@@ -87,7 +87,7 @@ void check_private_states(Options& options, RunsIn place) {
 void check_privacy(Options& options, const TreePlan* tree, double examples_a_client) {
   if (is_private_run(options)) {
     if (tree != nullptr) check_countable(options, *tree);
-    // An exact number of examples does not leave its client.
+    // Weight clients equally, since their exact numbers of examples are not sent.
     options.preset("server.weighting", "uniform", with_value(options, "privacy.placement"));
     check_held_out(options);
     list_run_limits(options);

@@ -19,7 +19,7 @@ constexpr const char* kSumScheme = "privacy.secure_aggregation";
   refuse(with_value(options, key) + ": with " + with_value(options, kSumScheme) + ' ' + why + "; " + remedy);
 }
 
-// Everything that looks at one client's update or report.
+// Refuses the methods that need a single client's update or report, which secure aggregation hides.
 void check_summed_methods(const Options& options, const AlgorithmTraits& algorithm) {
   if (options.changed("server.outlier_factor") && options.real("server.outlier_factor") > 0)
     refuse_under_sum(options, "server.outlier_factor", "the server cannot measure an update", "leave it out");
@@ -83,7 +83,7 @@ void check_summed_cohorts(Options& options, const SumSettings& settings, const T
     }
     return std::nullopt;
   };
-  // The default share is meant for hundreds of clients.
+  // The default cohort.fraction is meant for hundreds of clients.
   if (options.integer("cohort.size") == 0 && options.integer("data.clients") <= secure_sum::kMostClients &&
       first_fault())
     options.set_default("cohort.fraction", "1");
@@ -91,7 +91,7 @@ void check_summed_cohorts(Options& options, const SumSettings& settings, const T
     refuse(with_value(options, options.integer("cohort.size") > 0 ? "cohort.size" : "cohort.fraction") +
            ": with " + with_value(options, kSumScheme) + " a cohort has " + fault->reason +
            "; change its size, privacy.lost, privacy.colluding or privacy.least_cohort");
-  // With fewer clients every round would be given up.
+  // With fewer clients every round would be aborted.
   options.set_default("cohort.min_size", std::to_string(settings.least_cohort));
   const std::int64_t first = options.integer("server.start_clients");
   if (first > 0 && first < settings.least_cohort)

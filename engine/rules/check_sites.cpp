@@ -1,4 +1,4 @@
-// A configuration for sites, in a run whose rounds cannot ask them for their sums and metrics.
+// Handles a configuration for sites in a run whose rounds cannot poll them for feature sums and metrics.
 #include "core/settings/pooled_data.h"
 #include "core/settings/run_kind.h"
 #include "core/settings/split_learning.h"
@@ -12,7 +12,7 @@ bool stand_in_for_sites(Options& options, RunsIn place) {
   if (!options.flag("data.own") || can_ask_clients(options) || options.flag("server.tensors_only") ||
       is_private_run(options) || is_pipelined(options) || is_split_learning(options))
     return false;
-  // These need each client's own evaluation, and are refused later.
+  // These settings need each client's own evaluation, and are refused later.
   const bool is_per_client = options.changed("model.personal") || options.changed("data.client_test") ||
                              options.changed("server.evaluate_fraction");
   const bool asks_for_metrics = evaluates_at_clients(options);

@@ -10,13 +10,13 @@
 namespace gossamer {
 namespace {
 
-// How many the server has at work at a time: clients, or in a tree the root's children.
+// Returns how many clients the server has training at a time, or in a tree the number of the root's children.
 std::int64_t at_work(const Options& options, const TreePlan* tree) {
   return tree != nullptr ? tree->root().children : cohort_size(options);
 }
 
-// Staleness is a momentum of its own (Mitliagkas et al. 2016). On top of the clients', whole means of small
-// buffers make the loss swing, so a cohort's updates together make one step.
+// Lowers server.lr so that a cohort's updates together make one step. Staleness acts as momentum (Mitliagkas
+// et al. 2016); on top of the clients' momentum, full steps of small buffers make the loss oscillate.
 void set_buffered_rate(Options& options, std::int64_t cohort) {
   const std::int64_t buffer = options.integer("sync.buffer");
   const std::string& optimizer = options.text("server.optimizer");
@@ -48,14 +48,12 @@ bool set_adaptive_rate(Options& options, std::int64_t steps_a_round) {
   return true;
 }
 
-// What the sync modes ask of the rest of the configuration.
 void check_sync(Options& options, const AlgorithmTraits& algorithm, const TreePlan* tree) {
   const std::string mode = options.text("sync.mode");
   const auto policy = sync_policies().make(options);
   const std::string chosen = "sync.mode = " + mode;
   if (options.text("sync.local_steps") == "adaptive" && !options.given("client.lr")) {
-    // The keys' own defaults suit linear models at low rates; with them a network makes a few steps per
-    // round.
+    // The schema's defaults suit linear models at low rates; a network would make only a few steps per round.
     options.set_default("sync.phi", "5e-5");
     options.set_default("sync.budget_s", "30");
   }
@@ -74,7 +72,7 @@ void check_sync(Options& options, const AlgorithmTraits& algorithm, const TreePl
     refuse(chosen + ": " + key_of_client_state(options) +
            " keeps a state on every client and works with sync.mode = bsp" +
            (algorithm.exchanges_on_request ? " or async" : " only"));
-  // An update counts 1 here: the cohort whose examples it would be measured by does not exist.
+  // Each update has the weight 1, since no cohort exists whose examples could normalize it.
   options.preset("server.weighting", "uniform", chosen);
   if (policy->everybody_works()) {
     preset_whole_cohort(options, chosen);
@@ -82,11 +80,11 @@ void check_sync(Options& options, const AlgorithmTraits& algorithm, const TreePl
     return;
   }
   if (mode == "buffered") set_buffered_rate(options, at_work(options, tree));
-  // A round is one model version here, so as many as the cohort's are one round's work.
+  // A round is one update here, so scale the defaults by the cohort's size.
   if (policy->applies_single_updates()) {
     const std::int64_t cohort = at_work(options, tree);
-    // Whole updates of a cohort at work would add up to many times their mean; mixing has a rate of its own.
-    // An algorithm that adds them up does so if the user has chosen a rate of the clients for it.
+    // Scale server.lr down, or a cohort's updates would add up to many times their mean. Exceptions: mixing,
+    // which has its own rate, and an algorithm that sums updates, if the user has chosen client.lr for it.
     const bool adds_up = algorithm.adds_up && options.given("client.lr");
     if (!set_adaptive_rate(options, cohort) && options.text("sync.correction") == "none" && !adds_up)
       options.set_default("server.lr", std::to_string(1.0 / static_cast<double>(cohort)));

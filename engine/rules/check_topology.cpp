@@ -25,7 +25,7 @@ void check_peers(Options& options, const Topology& topology) {
                 with_value(options, "data.clients"));
   preset_whole_cohort(options, chosen);
   preset_plain_sum(options, chosen);
-  static_cast<void>(topology.all_reduce_routes(0, static_cast<int>(clients)));  // throws where they cannot
+  static_cast<void>(topology.all_reduce_routes(0, static_cast<int>(clients)));  // validates the topology
   if (is_added(options, "topology.name")) {
     if (const auto fault = fault_of_routes(topology, static_cast<int>(clients)))
       refuse(chosen + ", with " + with_value(options, "data.clients") + ": " + *fault);
@@ -34,7 +34,7 @@ void check_peers(Options& options, const Topology& topology) {
   options.preset("server.weighting", "uniform", chosen);
   if (options.text("topology.gossip.method") == "gaia")
     options.preset("topology.graph", "complete", "topology.gossip.method = gaia");
-  static_cast<void>(topology.gossip_plan(static_cast<int>(clients)));  // throws where they cannot
+  static_cast<void>(topology.gossip_plan(static_cast<int>(clients)));  // validates the graph
 }
 
 void check_min_peers(Options& options, const AlgorithmTraits& algorithm, RunsIn place) {
@@ -45,7 +45,7 @@ void check_min_peers(Options& options, const AlgorithmTraits& algorithm, RunsIn 
             "expected at most " + with_value(options, "data.clients"));
   refuse_if(place == RunsIn::simulation || place == RunsIn::mpi, options, key,
             "only the peers of gossamer client can be lost and join again; leave it out");
-  // The number of peers decides which layers travel as factors, and who has the momentum of their rows.
+  // The number of peers may change, and it decides which layers are sent as factors and who has momentum.
   if (algorithm.exchanges_gradients)
     options.preset("algorithm.sync_sgd.factors", "never", with_value(options, key));
   refuse_if(options.integer("cohort.min_size") > least, options, "cohort.min_size",

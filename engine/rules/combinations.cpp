@@ -13,7 +13,7 @@ namespace {
 
 using Names = std::vector<std::string>;
 
-// The sync modes of a topology, and why not the others.
+// The sync modes that a topology supports, and the reason why it refuses the others.
 struct TopologyModes {
   Names modes;
   std::string why;

@@ -6,19 +6,19 @@
 
 namespace gossamer {
 
-// Where a run happens.
+// The launcher of a run: a simulation, mpirun, or processes connected by ZeroMQ.
 enum class RunsIn { anywhere, simulation, mpi, zmq };
 
-// Why this topology, sync mode and algorithm do not go together in that place, and what to use instead, in
-// one line; none where they do. The only place that knows.
+// Returns one line on why this topology, sync mode and algorithm cannot be combined in `place`, and what to
+// use instead. Returns nothing if they can. No other function has these rules.
 std::optional<std::string> refusal_of_combination(const std::string& topology, const std::string& mode,
                                                   const std::string& algorithm,
                                                   RunsIn place = RunsIn::anywhere);
 
-// "a, b or c".
+// Joins names as "a, b or c".
 std::string enumerated(const std::vector<std::string>& names, const std::string& last = "or");
 
-// docs/combinations.md: the table of features, and what the methods state.
+// Returns the text of docs/combinations.md, made from the table of features and the methods' traits.
 std::string combinations_page();
 
 }  // namespace gossamer

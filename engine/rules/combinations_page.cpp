@@ -15,7 +15,7 @@ namespace {
 
 using MethodNames = std::vector<std::string>;
 
-// "`a`, `b`"; "-" where there is none.
+// Formats names as "`a`, `b`", or as "-" if there are none.
 std::string cell_of(const MethodNames& names) {
   std::string cell;
   for (const std::string& name : names) cell += (cell.empty() ? "`" : ", `") + name + '`';
@@ -82,7 +82,7 @@ std::string table_of_features() {
 
 using SpecSet = std::set<const OptionSpec*>;
 
-// Whole sections as "section.*", and without the methods' own settings.
+// Returns the settings' names, with "section.*" for a whole section, and without the methods' own settings.
 MethodNames short_names(const OptionSchema& schema, const SpecSet& specs) {
   const auto section_of = [](const OptionSpec& spec) {
     return spec.key.substr(0, spec.key.find('.')) + ".*";
@@ -98,7 +98,7 @@ MethodNames short_names(const OptionSchema& schema, const SpecSet& specs) {
   return {names.begin(), names.end()};
 }
 
-// `listed`: those that the page has refused above, for the same topic.
+// Describes the settings that `mode` refuses. Skips and extends `listed`, those already named in this topic.
 std::string settings_outside_mode(const OptionSchema& schema, Mode mode, SpecSet& listed) {
   SpecSet refused, accepted;
   for (const OptionSpec& spec : schema.specs()) {

@@ -26,17 +26,17 @@ bool is_open(Options& options, const char* key) {
   return !options.given(key);
 }
 
-// Unlike a default, this counts in the digest as it does when it is read from config.ini.
+// Sets `rule` unless the setting has a value. Unlike a default, it enters the digest as if from config.ini.
 void choose_rule(Options& options, const char* key, const char* rule, bool applies) {
   if (is_open(options, key) && applies) options.set(key, rule);
 }
 
-// Over the whole run, of a client or of an aggregator below the root.
+// Returns how many messages a client, or an aggregator below the root, sends over the whole run.
 double messages_per_sender(const Options& options, const Topology& topology) {
   const auto rounds = static_cast<double>(options.integer("run.rounds"));
   const std::int64_t clients = options.integer("data.clients");
   if (topology.kind() == TopologyKind::gossip && !in_lockstep(options)) {
-    // Each edge has a reference of its own, and either end may ask.
+    // Each edge of the graph has its own reference model, and either end may start an exchange.
     const std::size_t degree = topology.gossip_plan(static_cast<int>(clients))->graph().largest_degree();
     return 2 * rounds * options.real("topology.gossip.probability") /
            std::max(1.0, static_cast<double>(degree));
@@ -61,14 +61,14 @@ double steps_of_run(const Options& options, double examples_a_client) {
   return number("run.rounds") * number("client.local_epochs") * epoch;
 }
 
-// A value waits 1 / density messages for its turn, so the paper's density needs thousands. Returns whether
-// the run is too short for it.
+// Raises dgc's density if the run is too short for the paper's, and returns whether it is. A value waits 1 /
+// density messages for its turn, so the paper's density needs thousands.
 bool fit_dgc(Options& options, const Topology& topology, bool has_known_length, double examples_a_client) {
   constexpr double kMostDensity = 0.25, kLeastDensityOfSigns = 0.01;
   const char *const density = "compression.dgc.density", *const warmup = "compression.dgc.warmup_rounds";
   if (!compresses_with(options, UpdateMethod::dgc) && options.text("compression.down") != "dgc") return false;
   const bool has_gradients = compresses_gradients(options);
-  // Gradients bear less delay than updates, and the messages of gossip carry the mixing too.
+  // Gradients tolerate less delay than updates, and the messages of gossip carry the mixing too.
   const double turns = has_gradients ? 30 : topology.kind() == TopologyKind::gossip ? 10 : 5;
   const double messages = std::max(
       1.0, has_gradients ? steps_of_run(options, examples_a_client) : messages_per_sender(options, topology));
@@ -87,8 +87,8 @@ bool server_has_momentum(const Options& options) {
   return options.schema().find(key) != nullptr && options.real(key) > 0;
 }
 
-// dgc's momentum is for rare messages of plain gradients. It overshoots on updates of many steps, on top of
-// another momentum, and if values hardly wait.
+// Chooses dgc's momentum correction, which is meant for rare messages of plain gradients. It overshoots on
+// updates of many steps, on top of another momentum, and if values hardly wait.
 void fit_momentum_correction(Options& options, bool is_short, bool has_own_loop) {
   const char* const key = "compression.momentum_correction";
   if (!compresses_with(options, UpdateMethod::dgc)) return;
@@ -108,7 +108,7 @@ void fit_one_bit(Options& options) {
   if (options.text(scales) == "matrix") options.set_default(block, "256");
 }
 
-// A small layer, such as a classifier's last one, costs few bytes, and suffers most from a late gradient.
+// Leaves small layers, such as a classifier's last, uncompressed: they are cheap, and suffer most from delay.
 void fit_min_size(Options& options) {
   const char* const key = "compression.min_size";
   if (compresses_gradients(options) && !is_pipelined(options) && is_open(options, key))
@@ -121,14 +121,14 @@ void fit_all_reduce(Options& options) {
     options.set_default(key, "fitted");
 }
 
-// CHOCO-SGD diverges if its step is well above the share of a difference that a message carries, and models
-// drift apart if it is far below. Few values, so that rounding does not decide.
+// Chooses CHOCO-SGD's consensus step. Well above the share of a difference that a message carries it
+// diverges, and far below it models drift apart. Only a few steps are offered, so rounding cannot decide.
 void fit_gossip(Options& options) {
   const char* const key = "topology.gossip.consensus_step";
   if (!sends_differences(options)) return;
   const bool has_no_step = is_open(options, key);
   choose_rule(options, "topology.gossip.trains_from", "shared", has_no_step);
-  // The share that these two carry depends on the size of the model's values.
+  // The share that threshold and bounded_error carry depends on the magnitude of the model's values.
   const std::string& method = options.text("compression.down");
   if (!has_consensus_step(options) || method == "threshold" || method == "bounded_error") return;
   // Most values of a sparsifier wait for many rounds, in which their steps add up.

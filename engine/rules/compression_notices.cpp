@@ -45,7 +45,7 @@ void announce_unused_memories(const Options& options) {
   }
 }
 
-// As if the whole model took one mean.
+// Returns the form that the compressed all-reduce would take, if the whole model were averaged at once.
 MeanForm form_of_run(const Options& options, const ParameterLayout& layout, const Topology& topology) {
   const auto peers = static_cast<int>(options.integer("data.clients"));
   return possible_form_of_compressed_mean(gradient_compressor_options(options), layout, topology, peers);
@@ -64,12 +64,12 @@ void announce_fitted_dgc(const Options& options, const ParameterLayout& layout) 
   log_info(line);
 }
 
-// In fewer messages, not every value can have its turn.
+// Warns if the run has too few messages for dgc to send every value once.
 void announce_short_dgc(const Options& options) {
   const char* const key = "compression.dgc.density";
   const std::int64_t messages = options.integer("run.rounds") *
                                 (compresses_gradients(options) ? options.integer("client.local_steps") : 1);
-  if (messages == 0) return;  // the steps of epochs depend on the data
+  if (messages == 0) return;  // with epochs, the number of steps depends on the data
   if (compresses_with(options, UpdateMethod::dgc) && options.chosen(key) && !options.flag("run.resume") &&
       options.real(key) * static_cast<double>(messages) < 1 && options.real(key) < 0.25)
     log_warning(with_value(options, key) + ": too low for " + with_value(options, "run.rounds") +
@@ -107,7 +107,7 @@ void announce_compressed_gossip(const Options& options) {
                 with_value(options, "run.rounds") + " use one_bit, or dgc without a density");
 }
 
-// The server's copy has to stay the exact mean of the clients' states.
+// Warns that companions are sent uncompressed: the server's copy must be the exact mean of client states.
 void announce_companions(const Options& options) {
   const ParameterLayout any_model({{"weight", {1}, 0, 0, TensorRole::parameter}});
   const auto companions = rules_of_algorithm(options).companions(any_model);
@@ -120,7 +120,7 @@ void announce_companions(const Options& options) {
   }
 }
 
-// A method that must be gathered, or that needs whole matrices, loses its gain among many peers.
+// Warns of a compressor that needs an all-gather or whole matrices, and so loses its gain among many peers.
 void announce_costly_all_reduce(const Options& options, const ParameterLayout& layout, bool has_own_loop) {
   const auto topology = topologies().make(options);
   const auto peers = static_cast<int>(options.integer("data.clients"));

@@ -1,4 +1,4 @@
-// What a real run says about the settings of simulated devices and links.
+// Warnings of a real run about the settings of simulated devices and links.
 #include <string>
 #include <vector>
 

@@ -9,7 +9,7 @@
 
 namespace gossamer {
 
-// The verdict of the rules on the examples of two features together.
+// The result of resolving the example settings of two features together.
 struct FeaturePair {
   const Feature* first = nullptr;
   const Feature* second = nullptr;
@@ -18,10 +18,10 @@ struct FeaturePair {
   std::string refusal{};                      // empty if the pair is allowed
 };
 
-// Each pair of the features with an example, once.
+// Returns each unordered pair of the features that have an example.
 std::vector<FeaturePair> feature_pairs();
 
-// `gossamer list --json`: list_as_json(), with "features" and "pairs".
+// Returns the output of `gossamer list --json`: list_as_json(), plus "features" and "pairs".
 std::string list_with_features(const OptionSchema& schema, const std::vector<MethodGroup>& groups);
 
 }  // namespace gossamer

@@ -33,7 +33,7 @@ std::string remedy(const Options& options, const Requirement& requirement, const
   if (accepted.empty()) return "; leave it out";
   if (!requirement.advised.empty()) accepted = requirement.advised;
   if (key == "algorithm.name" && requirement.is_exclusion) {
-    // Most of the other algorithms would not fit the remaining settings.
+    // Suggest only the nearest algorithm, since most others would not fit the remaining settings.
     const std::string& nearest = rules_of_algorithm(options).traits.alternative;
     if (std::ranges::count(accepted, nearest) > 0) accepted = {nearest};
   }
@@ -58,7 +58,7 @@ void check_requirements(const Options& options, const Feature& feature) {
   }
 }
 
-// Such a value asks for nothing, so it holds in any run.
+// Returns whether a value turns nothing on, and so is true of any run.
 bool is_neutral(const std::string& value) {
   constexpr auto kNeutral = std::to_array<std::string_view>({"", "0", "1", "-1", "false", "none", "auto"});
   return std::ranges::count(kNeutral, value) > 0;

@@ -17,13 +17,13 @@ namespace {
 // Fitted to a logistic model on MNIST (experiments/forecast.py).
 constexpr double kMostDirections = 7850;  // a larger model ignores the noise in most directions
 constexpr double kAgreement = 0.2;        // norm of the mean of examples' gradients, in clip norms
-constexpr double kUsefulDistance = 4;     // beyond it, updates cancel, or do not fill the clip norm
-constexpr double kFirstNorm = 1.5;        // of random weights
-constexpr double kSparseness = 3;         // L2 norm of an update, over that of an even one with its L1 norm
-// Smaller models, such as those of tables, learn with far shorter steps too.
+constexpr double kUsefulDistance = 4;     // beyond this distance, updates cancel or stay below the clip norm
+constexpr double kFirstNorm = 1.5;        // norm of random initial weights
+constexpr double kSparseness = 3;         // an update's L2 norm over that of a flat one with equal L1 norm
+// Models with fewer weights than this, such as those of tables, also learn with far shorter steps.
 constexpr std::size_t kFewWeights = 1000;
 
-// The updates that reach the model in one of run.rounds, at most.
+// Returns the largest number of updates that reach the model in one round.
 double averaged_updates(const Options& options) {
   const std::string& mode = options.text("sync.mode");
   if (!has_parameter_server(options))
@@ -33,7 +33,7 @@ double averaged_updates(const Options& options) {
   return static_cast<double>(mode == "buffered" ? options.integer("sync.buffer") : cohort_size(options));
 }
 
-// With a given multiplier, the target may end the run early.
+// Returns the rounds that the budget allows: with a given noise multiplier, the target may end a run early.
 double affordable_rounds(const Options& options, const PrivacyPlan& plan) {
   const auto rounds = static_cast<double>(options.integer("run.rounds"));
   if (!plan.target_epsilon || !options.changed("privacy.noise_multiplier")) return rounds;
@@ -42,7 +42,7 @@ double affordable_rounds(const Options& options, const PrivacyPlan& plan) {
   return rounds * std::min(1.0, static_cast<double>(steps) / static_cast<double>(planned));
 }
 
-// How decoding scales the signal (gain) and the clients' noise (norm). With error feedback both arrive whole.
+// Returns how compression scales the signal (gain) and the clients' noise (norm); 1 with error feedback.
 CompressionTrial effect_of_compression(const Options& options, const PrivacyPlan& plan) {
   if (!has_update_compressor(options) || keeps_state(options)) return {};
   const ParameterLayout any_model({{"weight", {1}, 0, 0, TensorRole::parameter}});
@@ -59,7 +59,7 @@ CompressionTrial effect_of_compression(const Options& options, const PrivacyPlan
   return trial;
 }
 
-// The deviation of the noise on each weight in the mean of one step, in clip norms, before compression.
+// Returns the noise's standard deviation per weight in one step's mean, in clip norms, before compression.
 double noise_per_step(const Options& options, const PrivacyPlan& plan) {
   const double updates = averaged_updates(options);
   const double deviation = plan.noise_multiplier * (plan.noise == NoiseKind::gaussian ? 1 : std::sqrt(2));
@@ -70,16 +70,16 @@ double noise_per_step(const Options& options, const PrivacyPlan& plan) {
   return deviation / updates * std::sqrt(static_cast<double>(shares.most_clients) / shares.honest);
 }
 
-// The L2 norm of the signal in that mean, in clip norms.
+// Returns the L2 norm of the signal in one step's mean, in clip norms.
 double signal_per_step(const Options& options, const PrivacyPlan& plan, double weights) {
   if (plan.placement == Placement::example) return kAgreement;
   if (plan.noise == NoiseKind::laplace) return std::min(1.0, kSparseness / std::sqrt(weights));
   if (plan.noise == NoiseKind::gaussian) return 1;
-  // Each value that is sent may reach the clip norm, but they share the budget.
+  // Each value that is sent may reach the clip norm, but the sent values share the privacy budget.
   return std::sqrt(weights) / std::max(1.0, options.real("privacy.selective.fraction") * weights);
 }
 
-// How far one clip norm moves a classifier, if the settings say so. A regression's weights have any scale.
+// Returns how far one clip norm moves a classifier, if the settings tell. A regression has no known scale.
 std::optional<double> known_step_length(const Options& options, const PrivacyPlan& plan,
                                         std::size_t weights) {
   const auto is = [&](const char* key, auto... values) { return ((options.raw(key) == values) || ...); };
@@ -101,8 +101,8 @@ std::optional<double> known_step_length(const Options& options, const PrivacyPla
 }  // namespace
 
 double fitted_step_length(const Options& options) {
-  // The noise of all steps adds up to this deviation per weight. With more it hides the weights, and with
-  // less the steps are too short to reach them.
+  // The standard deviation per weight that the noise of all steps should reach. More would hide the weights,
+  // and with less the steps are too short to reach them.
   constexpr double kNoisePerWeight = 0.25;
   constexpr double kLongestStep = 2;
   const PrivacyPlan plan = privacy_plan(options);

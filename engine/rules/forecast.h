@@ -1,4 +1,4 @@
-// Whether a private run can learn, judged before it begins (docs/internals/forecast.md).
+// Predicts whether a private run can learn, before it begins (docs/internals/forecast.md).
 #pragma once
 
 #include <cstddef>
@@ -11,22 +11,21 @@
 
 namespace gossamer {
 
-// Two norms, each divided by that of the signal that the whole run can add to the model.
+// The norms of the noise and of the initial weights, each relative to the signal that the whole run can add.
 struct Forecast {
   double noise = 0;
-  double first_weights = 0;  // if they are random; 0 if the length of steps is unknown
-  double rate_factor =
-      1;  // if the steps of DP-SGD do not reach far: how much longer their noise allows them to be
+  double first_weights = 0;  // assumes random weights; 0 if the step length is unknown
+  double rate_factor = 1;  // if DP-SGD's steps are too short: the factor by which their noise lets them grow
 };
 
-// The product of learning rate and clip norm that suits the noise of a resolved run with DP-SGD.
+// Returns the product of learning rate and clip norm that suits the noise of a resolved run with DP-SGD.
 double fitted_step_length(const Options& options);
 
-// From the settings of a resolved private run, and its number of trained weights.
+// Computes the forecast from the settings of a resolved private run and its number of trained weights.
 Forecast forecast_of(const Options& options, std::size_t weights);
 
 struct PlannedRun {
-  const Options& given;  // before `resolve`
+  const Options& given;  // the settings before `resolve`
   const Options& resolved;
   const ParameterLayout& layout;
   std::function<void(Options&)> resolve;  // throws ConfigError for settings that this run would refuse

@@ -25,11 +25,11 @@ double ratio_of(const Forecast& forecast) { return std::hypot(forecast.noise, fo
 
 struct ForecastAdvice {
   ExampleSettings settings;
-  std::string price{};  // empty if the guarantee stays
+  std::string price{};  // what the change costs in privacy; empty if the guarantee stays
   double ratio = INFINITY;
 };
 
-// Those that keep the guarantee come first.
+// Returns the changes of settings that might help. Those that keep the privacy guarantee come first.
 std::vector<ForecastAdvice> possible_changes(const Options& options, const ParameterLayout& layout) {
   const PrivacyPlan plan = privacy_plan(options);
   const std::string epsilon = plan.target_epsilon ? "" : "changes epsilon";
@@ -37,7 +37,7 @@ std::vector<ForecastAdvice> possible_changes(const Options& options, const Param
   if (has_update_compressor(options)) changes.push_back({{{"compression.up", "none"}}});
   const std::int64_t clients = options.integer("data.clients"), cohort = cohort_size(options);
   if (cohort < clients) {
-    // A round should stay affordable among millions of clients.
+    // Grow the cohort at most tenfold, so that a round stays affordable among millions of clients.
     const ExampleSettings::value_type larger =
         options.integer("cohort.size") > 0
             ? std::pair("cohort.size", std::to_string(std::min(clients, 10 * cohort)))
@@ -55,7 +55,7 @@ std::vector<ForecastAdvice> possible_changes(const Options& options, const Param
   add_gaussian({}, epsilon);
   if (plan.placement == Placement::client)
     add_gaussian({{"privacy.placement", "central"}}, "trusts the server");
-  // The trainer refuses these, later than resolve().
+  // DP-SGD's trainer refuses batch norm and balanced class weights, but only after resolve().
   const bool mixes_examples =
       has_running_statistics(layout) || options.text("client.class_weights") == "balanced";
   if (plan.placement != Placement::example && !mixes_examples) {
@@ -72,14 +72,14 @@ std::vector<ForecastAdvice> possible_changes(const Options& options, const Param
   const char* const key = has_multiplier ? "privacy.noise_multiplier" : "privacy.target_epsilon";
   for (const double factor : {2, 4, 10}) {
     const auto value = static_cast<float>(options.real(key) * (has_multiplier ? 1 / factor : factor));
-    // Beyond these, the guarantee would mean little.
+    // Beyond these bounds, the privacy guarantee would mean little.
     if (has_multiplier ? value >= 0.5 : value <= 16)
       changes.push_back({{{key, shortest_float(value)}}, "protects less"});
   }
   return changes;
 }
 
-// Adds the best length of steps, if the change needs another. No rule or accountant depends on it.
+// Adds the best step length to the advice, if it needs another. No rule or accountant depends on that length.
 void tune_step_length(ForecastAdvice& advice, const Options& options, std::size_t weights) {
   const ForecastAdvice alone = advice;
   const auto consider = [&](const char* key, const char* value) {
@@ -95,7 +95,7 @@ void tune_step_length(ForecastAdvice& advice, const Options& options, std::size_
   for (const char* rate : {"0.1", "0.3", "1", "3"}) consider("client.lr", rate);
 }
 
-// Settings of a compressor would be refused without it.
+// Returns `given` without the settings of the uplink's compressor, which would be refused without it.
 Options without_compressor(const Options& given) {
   Options options(full_schema());
   for (const OptionSpec& spec : given.schema().specs()) {
@@ -116,7 +116,7 @@ ForecastAdvice best_change(const PlannedRun& run) {
     Options options = drops_compressor ? without_compressor(run.given) : run.given;
     try {
       for (const auto& [key, value] : change.settings) options.set(key, value);
-      options.set("privacy.accountant", "rdp");  // quick, and never more hopeful
+      options.set("privacy.accountant", "rdp");  // fast, and never more optimistic
       run.resolve(options);
     } catch (const ConfigError&) {
       continue;
@@ -133,7 +133,7 @@ std::string ratio_text(double ratio) {
   return shortest(std::ceil(ratio * 10) / 10);
 }
 
-// The default lot size says nothing about the lots that a given rate draws.
+// Returns whether the lot size is unknown, since its default says nothing about a given sampling rate.
 bool has_unknown_lots(const Options& given) {
   return given.real("privacy.sampling_rate") > 0 && given.real("privacy.lot_size") == 0 &&
          given.integer("client.batch_size") > 0;
@@ -154,15 +154,14 @@ std::optional<std::string> warning_of_rate(const Options& options, double factor
 
 std::optional<std::string> forecast_warning(const PlannedRun& run) {
   const Options& options = run.resolved;
-  // A resumed run cannot follow advice, personal layers learn without noise, and so does a split model's
-  // edge.
+  // No forecast for a resumed run, or if personal layers or a split model's edge server learn without noise.
   if (privacy_plan(options).noise_multiplier == 0 || options.integer("run.rounds") == 0 ||
       options.flag("run.resume") || !options.text("model.personal").empty() ||
       !options.text("split.cut").empty() || has_unknown_lots(run.given))
     return std::nullopt;
   Forecast forecast = forecast_of(options, run.layout.parameter_count());
   if (options.flag("server.tensors_only") || options.changed("model.initial") || has_users_module(options))
-    forecast.first_weights = 0;  // they may be trained, or zero
+    forecast.first_weights = 0;  // the initial weights may be trained, or zero
   const double ratio = ratio_of(forecast);
   if (!(ratio > kWarnedRatio)) return warning_of_rate(options, forecast.rate_factor);
   const std::string finding =

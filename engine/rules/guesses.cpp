@@ -52,7 +52,7 @@ bool is_up_to_algorithm(Options options, const Guess& guess) {
          (guess.key != "client.local_steps" || options.given(guess.key));
 }
 
-// Momentum m makes steps 1 / (1 - m) times as long, so a guessed rate follows the momentum of the run.
+// Returns the guessed rate, adjusted to the run's momentum m, which makes steps 1 / (1 - m) times as long.
 std::string rate_for_momentum(const Options& options, const std::vector<Guess>& guesses) {
   const auto guessed = std::ranges::find_if(
       guesses, [](const Guess& guess) { return guess.condition == "sgd" && guess.key == "client.momentum"; });
@@ -66,7 +66,7 @@ std::string rate_for_momentum(const Options& options, const std::vector<Guess>& 
   return rate.str();
 }
 
-// `taken` gets the names of the settings that it sets.
+// Applies the guesses that fit and are not `withdrawn`. `taken` gets the names of their settings.
 void take_guesses(Options& options, const std::vector<Guess>& guesses, const std::set<std::string>& withdrawn,
                   std::vector<std::string>& taken) {
   const auto take = [&](const std::string& condition, const std::string& only = "") {

@@ -10,11 +10,11 @@
 // Chooses among the guesses of a configuration (Options::Guess), which gossamer init writes.
 namespace gossamer {
 
-// Sets the guesses that apply, drops all guesses, and calls `check`. If its ConfigError names a guessed
-// setting, begins again without that guess.
+// Applies the fitting guesses, removes all guesses from `options`, and calls `check`. If its ConfigError
+// names a guessed setting, retries without that guess.
 void resolve_with_guesses(Options& options, const std::function<void(Options&)>& check);
 
-// Logs the guesses of `given` that have yielded to something else than the user's own value.
+// Logs the guesses of `given` that were dropped for a reason other than the user's own value.
 void announce_guesses(const Options& given, const Options& resolved);
 
 // Returns the position of the whole name of a setting in a message, or npos: client.lr is not in

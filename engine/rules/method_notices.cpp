@@ -24,8 +24,8 @@
 namespace gossamer {
 namespace {
 
-// An aggregator that sorts each float's values cuts off those that only a few updates have. Returns the key
-// that makes updates so sparse, or nothing.
+// Returns the setting that makes updates too sparse for the aggregator, or nothing. An aggregator that sorts
+// each coordinate's values cuts off those that only a few updates have.
 std::optional<std::string> too_sparse_by(const Options& options) {
   const AggregatorTraits traits = make_aggregator(options)->traits();
   if (!traits.elementwise || !traits.whole_rounds) return std::nullopt;
@@ -39,7 +39,7 @@ std::optional<std::string> too_sparse_by(const Options& options) {
   return std::nullopt;
 }
 
-// Some aggregators are told how many updates of a round may be bad, and all need others to compare them with.
+// Warns if a round has too few updates for a robust aggregator, or more bad ones than it is set to tolerate.
 void announce_aggregator(const Options& options) {
   const std::string& name = options.text("server.aggregator");
   const std::int64_t at_once =
@@ -74,7 +74,7 @@ void announce_aggregator(const Options& options) {
     check("server.neighbour_mixing", static_cast<double>(mixing));
 }
 
-// A cosine that was fixed for a shorter run has ended at a rate of 0.
+// Warns if the cosine schedule was fixed for a shorter run, so that the last rounds have a rate of 0.
 void announce_cosine(const Options& options) {
   if (options.text("client.lr_schedule") != "cosine" || options.real("client.lr_schedule.cosine.final") > 0)
     return;
@@ -86,7 +86,7 @@ void announce_cosine(const Options& options) {
               options.raw("run.rounds") + "; give more rounds, or client.lr_schedule.cosine.final above 0");
 }
 
-// The default share is meant for hundreds of devices. Among a few sites, each round forgets the others.
+// Warns if the default cohort.fraction, meant for hundreds of devices, picks only one site per round.
 void announce_cohort(const Options& options) {
   const std::int64_t clients = options.integer("data.clients");
   if (clients < 2 || cohort_size(options) > 1 || options.given("cohort.fraction") ||
@@ -96,7 +96,7 @@ void announce_cohort(const Options& options) {
               std::to_string(clients) + " clients; cohort.fraction = 1 takes all of them");
 }
 
-// The keys that may keep a run from learning, the likeliest first.
+// Returns the settings that may keep a run from learning, the likeliest first.
 std::vector<std::string> suspects(const Options& options, Round rounds) {
   constexpr Round kFewRounds = 10;
   std::vector<std::string> keys;
@@ -124,14 +124,14 @@ std::vector<std::string> suspects(const Options& options, Round rounds) {
   return keys;
 }
 
-// Classes are seldom of one size: a model that always names MNIST's commonest digit has 11.35%.
+// Returns whether accuracy is near chance. The margin is for unequal classes: MNIST's commonest has 11.35%.
 bool is_at_chance(double accuracy, std::int64_t classes) {
   if (classes < 2) return false;
   const double chance = 1 / static_cast<double>(classes);
   return accuracy <= chance + std::min(0.2 * chance, 0.03);
 }
 
-// Guessing has a cross-entropy of ln(classes). A useful but overconfident model may have somewhat more.
+// Describes a loss far above ln(classes), that of guessing. A useful but overconfident model stays nearer.
 std::optional<std::string> excessive_loss(const Options& options, const Measures& measures,
                                           std::int64_t classes) {
   constexpr double kExcessive = 3;
@@ -147,7 +147,7 @@ std::optional<std::string> excessive_loss(const Options& options, const Measures
 
 std::string percent_text(double share) { return shortest(std::round(share * 1000) / 10) + '%'; }
 
-// The default suits clients that rarely take part, for many steps.
+// Warns if resetting optimizers each round, which suits rare turns of many steps, loses this run's momentum.
 void announce_reset_optimizers(const Options& options) {
   if (options.given("client.optimizer_state") || !has_momentum(options) || keeps_momentum(options)) return;
   if (is_added(options, "algorithm.name")) return;
@@ -182,7 +182,7 @@ void announce_advice_to_loop(const Options& options) {
   }
 }
 
-// Other values than the defaults have been refused.
+// Warns of given settings that have no effect. Values other than their defaults were refused earlier.
 void announce_unused_defaults(const Options& options) {
   for (const std::string& line : unused_defaults(options)) log_warning(line);
   if (options.changed("cohort.size") && options.chosen("cohort.fraction") &&

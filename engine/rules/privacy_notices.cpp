@@ -38,7 +38,7 @@ bool has_running_statistics(const ParameterLayout& layout) {
 std::string chosen_model_of(const Options& options) {
   const char* key = options.text("model.file").empty() ? "model.name" : "model.file";
   if (options.flag("server.tensors_only")) key = "model.initial";
-  if (options.text(key).empty()) return "the model: ";  // a loop has declared it
+  if (options.text(key).empty()) return "the model: ";  // a user's loop has declared the model
   return std::string(key) + " = " + options.text(key) + ": ";
 }
 
@@ -54,7 +54,7 @@ void announce_privacy(const Options& options, const ParameterLayout& layout, std
   if (plan.noise_multiplier == 0) log_warning("privacy.noise_multiplier = 0: no noise, so no privacy");
   if (plan.placement == Placement::distributed && plan.noise_multiplier > 0) announce_shares(options);
   for (const auto& [name, line] : privacy_limits(options)) {
-    // Every private run has records, every loop its promises, and no key changes that.
+    // These limits are only notes: every private run or loop has them, and no setting changes that.
     (name == "records" || name.starts_with("loop_") ? log_info : log_warning)(line);
   }
   if (has_running_statistics(layout) && plan.placement != Placement::example)

@@ -12,7 +12,7 @@
 namespace gossamer {
 namespace {
 
-// In a tree, the last aggregator's.
+// Returns the number of clients in one secure sum; in a tree, that of the last aggregator.
 std::size_t summed_clients(const Options& options) {
   const auto tree = topologies().make(options)->tree_plan(options.integer("data.clients"));
   return static_cast<std::size_t>(cohort_size(

@@ -29,7 +29,7 @@ bool is_of_chosen_method(const Options& options, const OptionSpec& spec) {
          });
 }
 
-// Whether the site's value only says "work it out", as the server has done.
+// Returns whether the site has left this setting to be derived, so that it takes the server's value.
 bool is_left_open(const Options& given, const OptionSpec& spec, const std::string& theirs) {
   constexpr auto kWorkedOut = std::to_array<std::string_view>(
       {"client.lr_schedule.cosine.rounds", "data.classes", "data.columns", "data.fill", "data.split",
@@ -37,7 +37,7 @@ bool is_left_open(const Options& given, const OptionSpec& spec, const std::strin
        "quantization.warmup_rounds"});
   if (!given.given(spec.key) || spec.key == kModuleChecksumKey || spec.key == "distillation.teacher_checksum")
     return true;
-  if (spec.key == "server.evaluate" && has_pooled_data(given)) return true;  // the server may stand in
+  if (spec.key == "server.evaluate" && has_pooled_data(given)) return true;  // the server may evaluate
   if (spec.key == "split.cut" || spec.key == "split.objective")
     return given.raw("split.cut") == "auto" && !theirs.empty();
   return given.raw(spec.key) == spec.default_value &&
@@ -50,7 +50,7 @@ std::string shown_value(const std::string& value) {
   return value.size() <= kMostBytes ? value : value.substr(0, kMostBytes) + "...";
 }
 
-// The keys in which a site differs from its server.
+// Collects the settings in which a site differs from its server.
 class Contradictions {
  public:
   void compare(const Options& options, const std::string& key, const std::string& theirs) {
@@ -144,7 +144,7 @@ RunDescription describe_run(const Options& options, const ParameterLayout& layou
 std::optional<RunDescription> ask_server(const Options& given, const std::function<bool()>& stop_requested,
                                          bool skips_ended_run) {
   ZmqClientSettings settings = client_settings(given, zmq_limits(given, kMostDescriptionBytes));
-  // No session, whose end the server would wait for: a lost question is asked again.
+  // Use no session, since the server would wait for its end. A lost request is simply repeated.
   settings.limits.resume_timeout = settings.limits.linger = {};
   const std::int64_t id = given.integer("client.id");
   return ask_for_description(*make_zmq_client(settings),
@@ -157,7 +157,7 @@ Options adopt(const Options& of_site, const RunDescription& run) {
   Options given = of_site;
   if (const auto topology = run.keys.find("topology.name");
       topology != run.keys.end() && topology->second == "gossip")
-    compress_models_for_updates(given);  // as the server has done
+    compress_models_for_updates(given);  // as the server did with its settings
   Options adopted = given;
   Contradictions contradictions;
   // The site's own schema decides what is adopted, whatever else the server has sent.
@@ -166,7 +166,7 @@ Options adopt(const Options& of_site, const RunDescription& run) {
     const Scope scope = scope_of(spec);
     if (theirs == run.keys.end() || scope == Scope::site) continue;
     if (!is_left_open(given, spec, theirs->second) || names_file(spec.key, theirs->second)) {
-      // The site's data completes these two, so check_agreement() compares them.
+      // The site's data completes data.columns and data.classes, so check_agreement() compares them later.
       if (scope == Scope::shared && spec.key != "data.columns" && spec.key != "data.classes")
         contradictions.compare(given, spec.key, theirs->second);
       continue;

@@ -17,23 +17,23 @@
 //   log_info(accepted_guarantee(options));  // engine/site/site_privacy.h
 namespace gossamer {
 
-// `options` are resolved.
+// Returns the description that a server sends to its sites. `options` must be resolved.
 RunDescription describe_run(const Options& options, const ParameterLayout& layout, std::uint64_t max_payload);
 
 #ifdef GOSSAMER_HAVE_ZMQ
-// ask_for_description() over a connection of its own, by server.connect, security.*, client.id and
-// client.server_timeout_s.
+// Asks the server for its run's description over a new connection, which is configured by server.connect,
+// security.*, client.id and client.server_timeout_s. See ask_for_description().
 std::optional<RunDescription> ask_server(const Options& given, const std::function<bool()>& stop_requested,
                                          bool skips_ended_run = false);
 #endif
 
-// `given` with the server's keys, each by its scope (core/settings/key_scope.h); not resolved yet. It needs
-// neither data nor module. Throws ConfigError for a contradiction, "client.lr = 0.05 here, 0.1 at the server;
-// leave it out", and as check_site_privacy() does.
+// Returns the site's settings merged with the server's by scope (core/settings/key_scope.h), unresolved.
+// Needs no data or module. Throws like check_site_privacy(), and ConfigError for a contradiction such as
+// "client.lr = 0.05 here, 0.1 at the server; leave it out".
 Options adopt(const Options& of_site, const RunDescription& run);
 
-// Throws ConfigError that names the key or the tensor in which a resolved site differs from the server.
-// Afterwards agreed_digest(options) is run.digest. Frozen values are left to the server's check of the hello.
+// Throws ConfigError that names the setting or tensor in which a resolved site differs from the server. On
+// success agreed_digest(options) is run.digest. The server checks frozen values itself, in the hello.
 void check_agreement(const Options& options, const ParameterLayout& layout, const RunDescription& run);
 
 }  // namespace gossamer

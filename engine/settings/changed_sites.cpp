@@ -32,7 +32,7 @@ void follow_change_of_clients(Options& options, RunsIn place) {
   if (first != now) options.set("data.first_clients", first);
   if (before == now || !has_sites) return;
 
-  // The others have the number in their epsilon, their rule or their stored state.
+  // With other values than these, the epsilon, update rule or stored state depends on the number of clients.
   const std::vector<std::pair<std::string, std::vector<std::string>>> independent{
       {"privacy.placement", {"none", "example", "client"}},
       {"algorithm.name", {"fedavg", "fedprox", "fednova"}},

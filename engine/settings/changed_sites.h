@@ -5,9 +5,9 @@
 
 namespace gossamer {
 
-// Lets a run resume with another data.clients, by setting data.first_clients: a server whose sites have their
-// own data, or an all-reduce that divides one data set. Throws ConfigError if a server's run rests on that
-// number.
+// Lets a run resume with another data.clients, by setting data.first_clients. Applies to a server whose sites
+// have their own data, and to an all-reduce that divides one data set. Throws ConfigError if a server's
+// settings depend on the number of clients.
 void follow_change_of_clients(Options& options, RunsIn place);
 
 }  // namespace gossamer

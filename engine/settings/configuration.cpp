@@ -26,7 +26,7 @@
 namespace gossamer {
 namespace {
 
-// Means and deviations are taken without noise, so only of examples that are protected together.
+// Refuses standardization by means and deviations, which have no noise, across separately protected examples.
 void check_measured(const Options& options, RunsIn place) {
   if (!is_private_run(options)) return;
   const bool one_site = options.flag("data.own") && place != RunsIn::simulation && place != RunsIn::mpi &&
@@ -44,7 +44,7 @@ void check_measured(const Options& options, RunsIn place) {
     refuse("data.missing = mean: uses means " + why + "give other values in data.fill");
 }
 
-// `tree`: null if there is none.
+// Checks the settings that data.clients bounds. `tree` is null without a tree.
 void check_numbers_of_clients(const Options& options, const TreePlan* tree) {
   const std::int64_t clients = options.integer("data.clients");
   const std::string all = with_value(options, "data.clients");
@@ -55,14 +55,14 @@ void check_numbers_of_clients(const Options& options, const TreePlan* tree) {
   for (std::int64_t j = 0; tree != nullptr && j < tree->aggregators(); ++j) {
     if (tree->aggregator(j).over_clients) most = std::max<std::int64_t>(most, tree->aggregator(j).children);
   }
-  // Otherwise the run would end before its first round.
+  // With a larger cohort.min_size the run would end before its first round.
   refuse_if(options.integer("cohort.min_size") > most, options, "cohort.min_size",
             "expected at most " + std::to_string(most) +
                 (tree == nullptr ? " (data.clients)" : ", the clients of one aggregator"));
 }
 
 void check_optimizers(const Options& options) {
-  // It refuses its own keys: here also in a server, which would wait for clients that have given up.
+  // Making the optimizer validates its settings, also in a server, which would wait for failed clients.
   static_cast<void>(client_optimizers().make(options, 1));
   const std::string prefix = "server." + options.text("server.optimizer");
   const std::string beta1 = prefix + ".beta1", correction = prefix + ".bias_correction";
@@ -76,8 +76,8 @@ void check_optimizers(const Options& options) {
             "no update would move the model; expected less than 1");
 }
 
-// Steps of adaptive optimizers are as long as their rate, however small gradients are: SGD's rate ruins a
-// model.
+// Sets the default client.lr of adaptive optimizers. Their steps have the length of that rate however small
+// the gradients are, so SGD's rate would ruin a model.
 void set_client_rate(Options& options) {
   const std::string& optimizer = options.text("client.optimizer");
   if (optimizer == "adagrad") options.set_default("client.lr", "0.01");
@@ -87,7 +87,8 @@ void set_client_rate(Options& options) {
     options.set_default("client.lr", "0.001");
 }
 
-// A single step of a new optimizer has no momentum. A server's clients may take part too rarely for one.
+// Keeps a peer's optimizer state if a round is one step, which would otherwise have no momentum. A server's
+// clients are exempt, since they may take part too rarely.
 void set_optimizer_state(Options& options) {
   const char* const key = "client.optimizer_state";
   if (!is_one_step(options) || !has_momentum(options) || keeps_momentum(options)) return;
@@ -98,11 +99,11 @@ void set_optimizer_state(Options& options) {
                         !is_momentum_secret(options) && !options.flag("server.tensors_only") &&
                         !is_added(options, "algorithm.name") && !is_pipelined(options) &&
                         options.text("sync.late") != "finish";
-  // set_default() would change the digest of stored runs that give the key.
+  // set_default() would change the digest of stored runs that give this setting.
   if (may_keep && !options.given(key)) options.set(key, "keep");
 }
 
-// If all clients train, the backup workers are among them.
+// If all clients train, shrinks the cohort so that the backup workers are among them.
 void leave_room_for_backups(Options& options) {
   const std::int64_t backups = options.integer("sync.backup_workers"),
                      clients = options.integer("data.clients");
@@ -112,9 +113,9 @@ void leave_room_for_backups(Options& options) {
     options.set("cohort.size", std::to_string(clients - backups));
 }
 
-// Before presets, which count as given.
+// Checks the user's own settings. Call it before presets, which count as given.
 void check_given_settings(const Options& options, RunsIn place) {
-  // The config.ini of an algorithm that trains all clients may have both.
+  // The config.ini of an algorithm that trains all clients may have both cohort.size and cohort.fraction.
   const std::int64_t others = options.integer("data.clients") - options.integer("cohort.size");
   const bool both_are_all = options.real("cohort.fraction") == 1 &&
                             (others == 0 || others == options.integer("sync.backup_workers"));
@@ -132,7 +133,7 @@ void check_given_settings(const Options& options, RunsIn place) {
             "run.overwrite is given too; a run is either resumed or replaced");
 }
 
-// Returns the algorithm's traits, with any state that clients keep.
+// Applies the presets, and returns the algorithm's traits, including any state that clients keep.
 AlgorithmTraits apply_presets(Options& options) {
   settle_split_learning(options);
   set_pipeline_defaults(options);
@@ -152,7 +153,7 @@ AlgorithmTraits apply_presets(Options& options) {
   return traits;
 }
 
-// Unlike a loop in Python or C, it has the program's data, evaluation and transports.
+// Checks a training loop added in C++. Unlike one in Python or C, it has the CLI's data and transports.
 void check_added_loop(const Options& options) {
   if (!is_added(options, "algorithm.name")) return;
   check_feature(options, "added_loop");
@@ -169,7 +170,7 @@ void check_all(Options& options, const AlgorithmTraits& traits, RunsIn place, do
   check_training(options, rules_of_algorithm(options).traits);
   check_optimizers(options);
   if (!has_parameter_server(options) && !in_lockstep(options)) {
-    // Likewise before the advice to use ssp or gossip.
+    // Check these first, since they cannot follow the advice below to use ssp or gossip.
     if (is_pipelined(options)) check_feature(options, "pipeline_ring");
     if (options.integer("topology.min_peers") > 0) check_feature(options, "elastic_peers");
   }
@@ -177,7 +178,7 @@ void check_all(Options& options, const AlgorithmTraits& traits, RunsIn place, do
                                                  options.text("algorithm.name"), place)) {
     refuse(*reason);
   }
-  check_personal_layers(options, rules_of_algorithm(options).traits);  // sets server.evaluate, for the table
+  check_personal_layers(options, rules_of_algorithm(options).traits);  // may set server.evaluate
   static_cast<void>(wanted_gpu(options));                              // refuses an invalid name
   const bool has_scale = stand_in_for_sites(options, place);
   check_features(options, Checked::after_presets);
@@ -194,17 +195,17 @@ void check_all(Options& options, const AlgorithmTraits& traits, RunsIn place, do
     check_peers(options, *topology);
   }
   check_numbers_of_clients(options, tree.get());
-  settle_learning_rate(options);  // by run.rounds, which sync modes have settled
+  settle_learning_rate(options);  // needs run.rounds, which the sync mode has settled
   check_compression(options, *topology, /*has_known_length=*/true, examples_a_client);
   check_shards(options);
-  // A site does not know yet which loop it has; the program checks again with its data.
+  // A site does not know yet whether it has a user's loop; the CLI checks again once it has the data.
   check_metric_settings(options, has_own_loop(options) || (place == RunsIn::zmq && !is_pipelined(options)));
   check_evaluation(options);
   if (!has_scale) check_scaling(options);
   check_privacy(options, tree.get(), examples_a_client);
   check_min_peers(options, traits, place);
   check_private_states(options, place);
-  static_cast<void>(cohort_samplers().make(options));  // it checks its own keys, and reads those of privacy
+  static_cast<void>(cohort_samplers().make(options));  // validates its settings, and reads privacy.*
   check_measured(options, place);
   check_pruning(options);
   check_quantization(options);
@@ -215,7 +216,7 @@ void check_all(Options& options, const AlgorithmTraits& traits, RunsIn place, do
   refuse_if(needs_every_update(options) && options.real("cohort.deadline_s") > 0, options,
             "cohort.deadline_s",
             key_of_client_state(options) + " needs every client in every round; leave the deadline out");
-  // A client without a module keeps the one that it has adopted from its server.
+  // A client without a module keeps the checksum that it has adopted from its server.
   if (place != RunsIn::zmq || !options.text("model.file").empty()) options.set("model.file_checksum", "");
 }
 
@@ -237,7 +238,7 @@ void resolve_plain(Options& options, RunsIn place, double examples_a_client) {
   compress_models_for_updates(options);
   try {
     check_all(options, traits, place, examples_a_client);
-  } catch (const ConfigError& error) {  // it is to name the setting that was given
+  } catch (const ConfigError& error) {  // name compression.up, which the user gave
     const Failure failure = failure_of(error);
     throw Coded(ConfigError(with_up_for_down(error.what())),
                 {failure.code, with_up_for_down(failure.subject)});

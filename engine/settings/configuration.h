@@ -22,7 +22,7 @@ std::shared_ptr<const OptionSchema> full_schema();
 // equal in all processes of a run. A caller with a model.file sets model.file_checksum afterwards.
 void resolve(Options& options, RunsIn place = RunsIn::anywhere, double examples_a_client = 0);
 
-// Returns whether resolve() would take run.resume for a run with these resolved options.
+// Returns whether resolve() would accept run.resume for a run with these resolved options.
 bool can_resume(const Options& options);
 
 // Sets the defaults of pipeline parallelism. Call it before reading the data, since they include

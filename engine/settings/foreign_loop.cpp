@@ -29,7 +29,7 @@ void check_foreign_loop(const Options& options, ForeignLoop loop) {
   const bool simulates = loop.side == ForeignLoop::Side::simulation;
   check_feature(options, "foreign_loop");
   if (has_example_noise(options)) check_feature(options, "foreign_loop_with_dp_sgd");
-  if (!simulates) check_feature(options, "foreign_loop_in_fleet");  // simulated peers ask the loop too
+  if (!simulates) check_feature(options, "foreign_loop_in_fleet");  // a simulation's peers do use the loop
   if (kind_of_topology(options.text("topology.name")) != TopologyKind::server)
     check_feature(options, "foreign_loop_among_peers");
   const std::string side = at_server ? "foreign_loop_server" : "foreign_loop_client";
@@ -48,7 +48,7 @@ void resolve_for_loop(Options& options, RunsIn place, bool evaluates) {
   options.set("server.tensors_only", "true");
   if (!options.given("data.own")) options.set("data.own", "true");
   if (!options.given("server.evaluate") && !evaluates) options.set("server.evaluate", "never");
-  check_foreign_loop(options, loop);  // before the general rules, whose advice would be for built-in models
+  check_foreign_loop(options, loop);  // first, since the advice of resolve() is for built-in models
   const bool has_lots = has_example_noise(options);
   for (const std::string key : {"privacy.sampling_rate", "privacy.lot_size"}) {
     if (has_lots && options.real(key) == 0)

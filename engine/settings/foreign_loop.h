@@ -10,8 +10,8 @@
 
 namespace gossamer {
 
-// A foreign loop is a training loop that is not the program's. The engine sees only the model that it
-// returns, so a key that promises something about the local steps would be a false claim.
+// A user's own training loop, as opposed to the built-in trainers. The engine sees only the model that the
+// loop returns, so it cannot honour settings that promise something about the local steps.
 
 struct ForeignLoop {
   enum class Side : std::uint8_t {
@@ -23,28 +23,28 @@ struct ForeignLoop {
   bool evaluates = false;  // this process can evaluate a model
 };
 
-// Throws ConfigError for the first key that would be a false claim, with its value, the reason and the
-// accepted values. Call after resolve(), since presets count. A call before it too gives the clearer message.
+// Throws ConfigError for the first setting that the loop cannot honour, with its value, the reason and the
+// accepted values. Call it after resolve(), since presets count. A call before too gives a clearer message.
 void check_foreign_loop(const Options& options, ForeignLoop loop);
 
-// resolve() between two such checks, for the server or the simulation of a loop.
+// Calls resolve() with check_foreign_loop() before and after it, for a loop's server or simulation.
 void resolve_for_loop(Options& options, RunsIn place, bool evaluates);
 
-// The keys of local training that apply to this run, such as client.lr. A foreign loop may follow them, and
-// nothing checks that it does.
+// Returns the settings of local training that apply to this run, such as client.lr. A user's loop may follow
+// them, and nothing checks that it does.
 std::vector<std::string> advisory_keys(const Options& options);
 
-// The meaning of a key in a run with a foreign loop.
+// The effect of a setting in a run with a user's own loop.
 enum class ForeignUse : std::uint8_t {
-  honoured,  // by the engine, whoever trains
-  advice,    // to the loop
-  built_in,  // by built-in models and data only: refused at a server, other clients' business at a client
+  honoured,  // the engine applies it, whoever trains
+  advice,    // the loop may follow it
+  built_in,  // only for built-in models and data: a server refuses it, a client leaves it to other clients
   limited,   // some of its values are refused
 };
-// Not set for a key that nobody has classified, which is refused unless it has its default.
+// Returns a setting's effect, or nothing if it is unclassified and so refused unless it has its default.
 std::optional<ForeignUse> foreign_use(const OptionSchema& schema, const OptionSpec& spec);
 
-// Under DP-SGD, adds to privacy.not_covered what only the loop can keep.
+// Under DP-SGD, adds to privacy.not_covered the conditions that only the user's loop can ensure.
 void list_loop_promises(Options& options);
 
 }  // namespace gossamer

@@ -39,11 +39,11 @@ std::function<bool()> after_grace(std::function<bool()> stop_requested, std::chr
 std::uint64_t max_payload_bytes(const RunSetup& setup) {
   constexpr std::uint64_t kSlack = 1 << 16;  // for the bytes that a compressor may add to a small model
   const Options& options = setup.options;
-  // With every float sent by its index, too: two bits a float at most (compression/sparse_indices.h). Peers
-  // show more than their models.
+  // A sparse update adds at most two bits of index per float (compression/sparse_indices.h). Peers may send
+  // more floats than their models have.
   const std::uint64_t floats = setup.initial->values.size();
   const std::uint64_t shown = are_peers(options) ? most_peer_floats(options, *setup.initial->layout) : floats;
-  // A membership has an id and a length per peer.
+  // A membership message has an id and a length per peer.
   const auto members =
       static_cast<std::uint64_t>(membership::min_peers(options) > 0 ? options.integer("data.clients") : 0);
   const std::uint64_t model = shown * sizeof(float) + floats / 4 + 16 * members + kSlack;
@@ -64,15 +64,15 @@ ZmqLimits zmq_limits(const Options& options, std::uint64_t max_payload) {
   limits.heartbeat_timeout = timeout;
   limits.heartbeat_interval = std::min<milliseconds>(timeout / 4, std::chrono::seconds(1));
   limits.crawl_timeout = std::chrono::ceil<milliseconds>(patience(options, "server.crawl_timeout_s"));
-  // A killed process looks like a broken connection, so it is missed this much later.
+  // A killed process looks like a broken connection, so it counts as lost only after this time.
   limits.resume_timeout = std::min<milliseconds>(timeout / 4, std::chrono::seconds(10));
-  // All peers wait for a missing one, and it can join again.
+  // Elastic peers wait less, since all stall for a missing peer, which can join again anyway.
   if (membership::min_peers(options) > 0)
     limits.resume_timeout = std::min(limits.resume_timeout, milliseconds(1'000));
   return limits;
 }
 
-// A server's own clients can register anew, so SiteWait waits for those.
+// Also names the processes that the run needs. A server's clients are left to SiteWait: they can re-register.
 ZmqLimits zmq_limits(const RunSetup& setup) {
   const Options& options = setup.options;
   ZmqLimits limits = zmq_limits(options, max_payload_bytes(setup));

@@ -27,7 +27,7 @@
 namespace gossamer {
 namespace {
 
-// Where and how a run happens.
+// Adds the settings of where and how a run happens.
 void add_run_options(OptionSchema& schema) {
   schema.add(
       text_option("run.name", "run", "names the folder runs/<name>").in(Mode::common | Mode::data_parallel));

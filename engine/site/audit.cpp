@@ -19,15 +19,15 @@
 namespace gossamer {
 namespace {
 
-// One site's lines of one run. Numbers are doubles, since a line may have any.
+// A summary of one site's record of one run. Numbers are doubles, since a line may hold any number.
 struct Visit {
   std::string file, run, began, ended, key;
-  RecordLine joined;                                             // its last line of kind join or refusal
+  RecordLine joined;                                             // the last line of kind join or refusal
   std::map<std::string, std::pair<std::uint64_t, double>> sent;  // by kind: frames and bytes
   std::optional<double> epsilon;
-  std::set<std::string> hashes;                       // one per line
-  std::set<std::pair<double, std::string>> received;  // round and request
-  std::map<double, std::set<std::string>> trained;    // models by round
+  std::set<std::string> hashes;                       // the hash of each line
+  std::set<std::pair<double, std::string>> received;  // round and request hash
+  std::map<double, std::set<std::string>> trained;    // model hashes by round
   std::pair<double, std::string> final_model{-1, ""};
 
   double client() const { return number_in(joined, "client", -1); }
@@ -113,7 +113,7 @@ class Audit {
     }
   }
 
-  // Returns the run's id.
+  // Compares the sites' records with a run's folder, and returns the run's id.
   std::string compare_with_run(const std::filesystem::path& folder) {
     if (!std::filesystem::exists(folder / kSentModelsFile))
       throw FileError(folder.string() + ": has no " + kSentModelsFile +
@@ -159,7 +159,7 @@ class Audit {
     return run;
   }
 
-  // Without a run, any one's will do.
+  // Compares a model file with the final model that sites recorded for `run`; if empty, for any run.
   void compare_model(const std::string& file, const std::string& run) {
     std::map<std::string, double> last_rounds;
     for (const Visit& visit : visits_) {

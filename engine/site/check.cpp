@@ -1,4 +1,4 @@
-// gossamer check: each step from a site to its server's run, until one fails.
+// gossamer check: tries each step of joining the server's run, until one fails.
 #include <array>
 
 #include "comms/joining/link_check.h"
@@ -13,7 +13,7 @@
 namespace gossamer {
 namespace {
 
-// In the order of LinkStep.
+// The names of the connection's steps, in the order of LinkStep.
 constexpr std::array kLinkSteps{"name",      "proxy",  "connection", "TLS",
                                 "WebSocket", "server", "server key", "admission"};
 
@@ -40,7 +40,7 @@ TriedSite try_loop(const Options& given, const RunDescription& run) {
   return {options, {columns_named_in(options)}};
 }
 
-// If the server is told none, each one counts.
+// Prints warnings about the site's table. Fails for grave ones, or for any if the server may not be told.
 void check_doubts(const TriedSite& site, const SiteCommand& command) {
   std::vector<std::string> failures;
   for (const Doubt& doubt : site.data.doubts) {

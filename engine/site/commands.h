@@ -13,17 +13,17 @@
 namespace gossamer {
 
 struct SiteCommand {
-  std::vector<std::string> words;  // after the command's name, without settings
+  std::vector<std::string> words;  // the arguments after the command's name, without settings
   Options options;
   std::function<void(const std::string& line)> print;
 };
 
-// A site as it would take part in the run. Throws if it cannot.
+// The settings and data with which a site would take part in a run, as `gossamer check` finds them.
 struct TriedSite {
   Options options;  // resolved
   SiteData data;
 };
-// Empty for a site with a loop of its own.
+// Sets a site up without joining the run, and throws if that fails. Empty for a site with its own loop.
 using TrySite = std::function<TriedSite(const Options& given, const RunDescription& run)>;
 
 void check_command(const SiteCommand& command, const TrySite& try_site);  // [ADDRESS]
@@ -32,7 +32,7 @@ void admit_command(const SiteCommand& command);                           // DIR
 void revoke_command(const SiteCommand& command);                          // DIR K...
 void audit_command(const SiteCommand& command);                           // FILE...
 
-// One of the five, by its name.
+// Runs one of the five commands above by its name.
 void run_site_command(const std::string& name, const SiteCommand& command, const TrySite& try_site);
 
 }  // namespace gossamer

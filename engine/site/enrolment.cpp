@@ -23,7 +23,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// Its line is site:ID:CURVE:SIGNING:CHECK, without a character that a shell or an e-mail would change.
+// A site's public keys. line() is site:ID:CURVE:SIGNING:CHECK, which no shell or e-mail would change.
 struct Enrolment {
   ClientId client = 0;
   secure_sum::PublicKey curve{}, signing{};
@@ -58,7 +58,7 @@ Enrolment read_enrolment(const std::string& given) {
   return site;
 }
 
-// The roster of the folder, with `line` in place of this client's.
+// Writes the folder's roster, with `line` in place of this client's line.
 void put_into_roster(const KeyFolder& folder, ClientId client, const std::string& line) {
   const fs::path file = roster_file(folder);
   const std::string before = fs::exists(file) ? pasted_text(read_text(file)) + '\n' : "";
@@ -124,7 +124,7 @@ Options with_earlier_settings(const Options& given, const fs::path& file) {
   return all;
 }
 
-// A policy that names the site's copy of the server's key would follow any change of it.
+// Refuses to replace the site's copy of the server's key if the policy names that file, and so would follow.
 void check_permitted_key(const Options& site, const fs::path& copy, const std::string& key) {
   const fs::path policy = site.text("site.policy");
   if (!fs::exists(policy) || !fs::exists(copy) || read_public_key(copy) == key) return;
@@ -136,7 +136,7 @@ void check_permitted_key(const Options& site, const fs::path& copy, const std::s
   }
 }
 
-// The given settings, and the files of the folder. All paths are absolute, so a service finds them.
+// Returns the site's settings with the folder's files. All paths are absolute, so that a service finds them.
 std::string settings_of_site(Options site, const KeyFolder& folder, ClientId client) {
   const fs::path top = folder.server_public().parent_path();
   site.set("security.server_key", folder.server_public().string());

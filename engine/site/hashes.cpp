@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::size_t kIdDigits = 32;
 
-// OpenSSL's uses the processor's instructions, and is several times as fast as libsodium's.
+// SHA-256 by OpenSSL, which uses CPU instructions and is several times as fast as libsodium.
 class Sha256 {
  public:
   Sha256() {
@@ -65,7 +65,7 @@ std::string sha256_of(std::vector<HashedTensor> tensors) {
     for (std::size_t begin = 0; begin < tensor.size; begin += room.size()) {
       const auto piece = std::span(room).first(std::min(room.size(), tensor.size - begin));
       tensor.read(begin, piece);
-      for (float& value : piece) value += 0.0F;  // an integer has no -0
+      for (float& value : piece) value += 0.0F;  // turns -0 into 0, which is how integer tensors store it
       hash.add(std::as_bytes(piece));
     }
   }

@@ -13,17 +13,17 @@ namespace gossamer {
 
 std::string sha256_of(std::string_view text);
 std::string sha256_of(const SharedBytes& bytes);
-// 32 digits that nobody can guess.
+// Returns 32 unpredictable hexadecimal digits.
 std::string random_id();
 bool is_random_id(std::string_view text);
 
 struct HashedTensor {
   std::string name;
   std::size_t size;
-  // Writes its values from `begin` on, as a model's file has them.
+  // Fills `values` with the tensor's values from index `begin` on, as a model file stores them.
   std::function<void(std::size_t begin, std::span<float> values)> read;
 };
-// Over the names and float32 values, in the order of the names.
+// Returns the hash of the tensors' names and float32 values, sorted by name.
 std::string sha256_of(std::vector<HashedTensor> tensors);
 
 }  // namespace gossamer

@@ -3,11 +3,11 @@
 #include "comms/joining/run_description.h"
 #include "core/options.h"
 
-// The settings of a site with a loop of its own. Both functions throw ConfigError.
+// Checks the settings of a site that has its own training loop. Throws ConfigError.
 namespace gossamer {
 
 void check_joining(const Options& options, bool evaluates);
-// `options` are adopted from `run`.
+// Resolves and checks such a site's `options`, which adopt() has made from `run`. Throws ConfigError.
 Options resolved_for_joining(Options options, const RunDescription& run, bool evaluates);
 
 }  // namespace gossamer

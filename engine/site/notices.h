@@ -6,16 +6,16 @@
 
 #include "engine/site/record.h"
 
-// What a site and its server tell each other beside the run (docs/internals/wire_format.md).
+// Notices between a site and its server, outside the training protocol (docs/internals/wire_format.md).
 namespace gossamer {
 
-// Entries of a run's description that are no settings, each a random_id(). The first stays if the run is
-// resumed and a site keeps a record or has sent kKeepRunId. The second is new at each start of the server.
+// Entries of a run's description that hold a random_id() and are not settings. run.id survives a resumption
+// if a site keeps a record or has sent kKeepRunId. run.start is new at each start of the server.
 inline constexpr const char* kRunIdKey = "run.id";
 inline constexpr const char* kStartIdKey = "run.start";
 
-// The `sequence` of a FrameType::site. The payload of a refusal is the name of a rule, and that of doubts a
-// text for the operator. That of kSetupFailed is the name of a setting, or empty.
+// The kinds of notice, in the `sequence` of a FrameType::site. The payload of kRunRefused is a rule's name,
+// that of kDoubts a text for the operator, and that of kSetupFailed a setting's name or empty.
 inline constexpr std::uint64_t kRecordEnd = 0, kRunRefused = 1, kDoubts = 2, kKeepRunId = 3, kSetupFailed = 4;
 
 // The payload of kRecordEnd.
@@ -25,8 +25,7 @@ struct RecordEnd {
 };
 static_assert(std::is_trivially_copyable_v<RecordEnd> && sizeof(RecordEnd) == 160);
 
-// In a run's folder, if a site keeps a record: the models that such sites were sent, and their last
-// RecordEnd.
+// Files in a run's folder on sites that keep a record: hashes of the models sent, and each last RecordEnd.
 inline constexpr const char* kSentModelsFile = "sent_models.jsonl";
 inline constexpr const char* kSignaturesFile = "signatures.jsonl";
 

@@ -40,7 +40,7 @@ std::vector<std::string> listed_in(const std::string& text) {
   return names;
 }
 
-// Of this site, at most.
+// Returns the largest number of updates that this site sends in the run.
 std::uint64_t planned_updates(const Options& run) {
   const PrivacyPlan plan = privacy_plan(run);
   const std::uint64_t planned = counting_plan(run).planned;
@@ -159,7 +159,7 @@ void SitePolicy::check_run(const Options& run, const std::string& id, const Used
     throw PolicyRefusal("least_cohort", "a round has " + std::to_string(cohort_size(run)) + " sites");
   if (evaluating_clients(run) < least_cohort)
     throw PolicyRefusal("least_cohort", "an evaluation asks only " + std::to_string(evaluating_clients(run)));
-  // Secure sums have their own limit, which Site::admit() sets.
+  // Secure aggregation enforces least_cohort through its own setting, which Site::admit() sets.
   if (least_cohort > 1 && !has_secure_aggregation(run) &&
       (run.integer("cohort.min_size") < least_cohort || run.text("sync.mode") != "bsp" ||
        strategy_plans(run)))

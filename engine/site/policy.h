@@ -11,13 +11,13 @@
 #include "core/options.h"
 #include "engine/site/spending.h"
 
-// The runs in which a site takes part (docs/sites.md).
+// The rules of a site's policy, which limits the runs that the site joins (docs/sites.md).
 namespace gossamer {
 
 inline constexpr auto kPolicyRules = std::to_array<std::string_view>(
     {"servers", "columns", "questions", "least_cohort", "secure_sums", "epsilon"});
 
-// The server may be told the rule, but not the reason.
+// Thrown if the site's policy refuses a run. The server may be told the rule, but not the reason.
 class PolicyRefusal : public ConfigError {
  public:
   PolicyRefusal(std::string rule, const std::string& reason)
@@ -32,19 +32,19 @@ class PolicyRefusal : public ConfigError {
 // The names of the columns that a run reads. Not set if its data has no such names.
 using UsedColumns = std::optional<std::vector<std::string>>;
 
-// The names in a value of data.columns.
+// Returns the column names in a value of data.columns.
 std::vector<std::string> columns_in(const std::string& list);
-// Those that a run asks of a loop, which reads its data itself.
+// Returns the columns in data.columns and data.label, for a user's loop that reads its data itself.
 std::vector<std::string> columns_named_in(const Options& run);
 
-// A rule that is not set allows everything.
+// The rules of a site's policy file. A rule that is not set allows everything.
 struct SitePolicy {
-  // Of site.policy, if that is set. Throws ConfigError.
+  // Reads the file site.policy, if that is set. Throws ConfigError.
   static SitePolicy of(const Options& site);
-  // The file of a new site. Each rule is a comment, but for the site's privacy.target_epsilon.
+  // Returns the policy file of a new site. All rules are commented out, except its privacy.target_epsilon.
   static std::string first_text(const Options& site);
 
-  // These throw PolicyRefusal. `run` is resolved, and `id` names it in the record that `spent` has followed.
+  // These throw PolicyRefusal. `run` must be resolved. `id` is its id in the record that `spent` has read.
   void check_server(const Options& site) const;
   void check_columns(const UsedColumns& used) const;
   void check_run(const Options& run, const std::string& id, const UsedColumns& used,

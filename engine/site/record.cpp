@@ -17,11 +17,11 @@
 namespace gossamer {
 namespace {
 
-// A line's hash is that of its text before this.
+// The start of a line's last field. A line's hash covers the text before it.
 constexpr std::string_view kSignatureField = R"(,"signature":")";
 constexpr std::size_t kSignatureDigits = 2 * sizeof(secure_sum::Signature);
 
-// The key also signs the messages of secure sums.
+// Returns the digest to sign. It is tagged, since the same key signs the messages of secure aggregation.
 secure_sum::Digest statement_of(const secure_sum::Digest& hash) { return secure_sum::hash("record", hash); }
 
 std::optional<SignedHash> signed_hash_of(std::string_view line, const secure_sum::PublicKey& key) {
@@ -57,7 +57,7 @@ std::uint64_t read_json_lines(
     const std::filesystem::path& file,
     const std::function<void(std::size_t, const RecordLine&, std::string_view)>& use) {
   constexpr std::size_t kLongestLine = 1 << 20;
-  static_cast<void>(InputFile(file));  // says why it cannot be read
+  static_cast<void>(InputFile(file));  // throws with the reason if the file is unreadable
   std::ifstream in(file, std::ios::binary);
   std::string room(kLongestLine, '\0');
   std::uint64_t bytes = 0;
@@ -132,14 +132,14 @@ RecordWriter::RecordWriter(const std::filesystem::path& file, const std::filesys
   const ReadRecord record = read_own_record(file, key_file, follow_);
   if (!record.last) return;
   last_ = *record.last;
-  // Nothing has left after a line that is not whole.
+  // Drop an incomplete last line. Its frame was never sent, since a frame is recorded first.
   std::filesystem::resize_file(file, record.whole_bytes);
   std::byte end{};
   InputFile(file).read(record.whole_bytes - 1, {&end, 1});
   if (end != std::byte{'\n'}) file_->append("\n");
 }
 
-// A fork of this process would keep the lock.
+// Unlocks explicitly, since a forked child would keep the lock after close().
 RecordWriter::~RecordWriter() { flock(lock_.get(), LOCK_UN); }
 
 void RecordWriter::require_whole() const {
@@ -162,7 +162,7 @@ void RecordWriter::append(const RecordLine& fields) {
   next.signature = key_.sign(statement_of(next.hash));
   std::array<char, kSignatureDigits + 1> digits{};
   sodium_bin2hex(digits.data(), digits.size(), next.signature.data(), next.signature.size());
-  // After a failure the file may end in half a line.
+  // file_ stays null if the write fails, since the file may then end in half a line.
   auto file = std::exchange(file_, nullptr);
   file->append(text.append(kSignatureField).append(digits.data()).append("\"}\n"));
   file->sync();

@@ -16,7 +16,7 @@ namespace gossamer {
 
 using RecordLine = nlohmann::ordered_json;
 
-// A line's hash, signed.
+// The hash of a record's line, with the site's signature and public key.
 struct SignedHash {
   secure_sum::PublicKey key{};
   secure_sum::Digest hash{};
@@ -25,43 +25,43 @@ struct SignedHash {
   bool is_valid() const;
 };
 
-// The field of a line that may be anybody's; `fallback` if it is missing or has another type.
+// These return a field of an untrusted line, or `fallback` if it is missing or has another type.
 std::string text_in(const RecordLine& line, const char* field, const std::string& fallback = "");
 double number_in(const RecordLine& line, const char* field, double fallback = 0);
 
-// Calls `use` with the number of each line, its JSON object (or else null), and its text. Returns the length
-// of the file without a last line that a crash has cut off. Throws FileError.
+// Calls `use` with each line's number, JSON object (null if invalid) and text. Returns the length of the file
+// without a last line that a crash has cut off. Throws FileError.
 std::uint64_t read_json_lines(
     const std::filesystem::path& file,
     const std::function<void(std::size_t, const RecordLine&, std::string_view)>& use);
 
 struct ReadRecord {
-  std::vector<std::string> faults;  // "line 7: ..."
+  std::vector<std::string> faults;  // messages such as "line 7: ..."
   std::optional<SignedHash> last;
   std::uint64_t whole_bytes = 0;
 };
-// Calls `use` with each line and its hash. The last signature covers all lines, but only each line's own
-// tells which one was changed. Throws FileError.
+// Verifies a record, and calls `use` with each line and its hash. The last signature covers all lines, but
+// only checking each signature tells which line was changed. Throws FileError.
 ReadRecord read_record(const std::filesystem::path& file, bool checks_each_signature,
                        const std::function<void(const RecordLine&, const std::string& hash)>& use);
 
-// For a site that goes on with its record, which may be missing. Throws FileError if it is damaged or another
-// key's.
+// Reads the record that a site continues, which may be missing. Throws FileError if it is damaged or signed
+// with another key.
 ReadRecord read_own_record(const std::filesystem::path& file, const std::filesystem::path& key_file,
                            const std::function<void(const RecordLine&)>& follow);
 
-// Appends to a record, and keeps other processes out of it.
+// Appends to a record, and locks it against other processes.
 class RecordWriter {
  public:
-  // `follow` gets the lines that are there, and each new one. Throws like read_own_record(), and
-  // ConfigError if it is in use.
+  // Calls `follow` with the existing lines, and later with each new one. Throws like read_own_record(), and
+  // ConfigError if the record is locked.
   RecordWriter(const std::filesystem::path& file, const std::filesystem::path& key_file,
                std::function<void(const RecordLine&)> follow);
   ~RecordWriter();
   RecordWriter(const RecordWriter&) = delete;
   RecordWriter& operator=(const RecordWriter&) = delete;
 
-  // Adds the time. The line is on disk afterwards. Throws RunError, and like require_whole().
+  // Appends a line with `fields` and the time, and syncs it. Throws RunError, and like require_whole().
   void append(const RecordLine& fields);
   // Throws FileError if a line could not be written, or the file is gone.
   void require_whole() const;
@@ -72,7 +72,7 @@ class RecordWriter {
   secure_sum::SigningKey key_;
   std::function<void(const RecordLine&)> follow_;
   Descriptor lock_;
-  std::unique_ptr<AppendFile> file_;  // null after a failure
+  std::unique_ptr<AppendFile> file_;  // null after a failed write
   SignedHash last_;
 };
 

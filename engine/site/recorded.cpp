@@ -1,4 +1,4 @@
-// The lines that a site's frames add to its record.
+// Writes a line into the site's record for the frames that it sends and receives.
 #include <algorithm>
 #include <cstring>
 #include <deque>
@@ -27,8 +27,8 @@ std::string kind_in_record(const FrameHeader& header) {
   return task == WorkTerms::kQuestion ? "answer" : "statistics";
 }
 
-// The Python package's questions begin with their name, and its answers with "answer" or "failure". Empty for
-// other payloads.
+// Returns the first string in a payload of the Python package: a question's name, or "answer" or "failure".
+// Empty for other payloads.
 std::string first_text_in(const SharedBytes& payload) {
   constexpr std::size_t kLengthBytes = 4, kMostBytes = 200;
   std::string start(std::min(payload.size(), kMostBytes), '\0');
@@ -38,7 +38,7 @@ std::string first_text_in(const SharedBytes& payload) {
   return start.substr(0, start.find('"'));
 }
 
-// Empty if the frame is invalid, which its reader reports.
+// Returns the hash of the model in `frame`; empty if the frame is invalid, which its reader reports.
 std::string hash_of_final_model(const Frame& frame, const std::vector<TensorSpec>& specs,
                                 bool may_be_narrow) {
   std::optional<NarrowForm> narrow;
@@ -83,7 +83,7 @@ class Site::Recorded final : public ForwardingTransport {
       requests_.push_front({header.round, task, sha256_of(frame.payload),
                             task == WorkTerms::kQuestion ? first_text_in(frame.payload) : ""});
       if (requests_.size() > kKeptRequests) requests_.pop_back();
-      // Before the work, and not within the call that submits it.
+      // Check the budget before the training, and not inside the call that submits the update.
       if (task == WorkTerms::kTrain && header.round != last_update_.first) require_budget();
     } else if (header.type == FrameType::state && !is_first_layers(header)) {
       append(header, {{"kind", "final model"},
@@ -123,7 +123,7 @@ class Site::Recorded final : public ForwardingTransport {
       if (kind == "update" && site_.trained_.first == header.round) line["model"] = site_.trained_.second;
       if (kind == "update") require_budget();
       if (kind == "update") last_update_ = sent;
-      // A private run has no answers but its updates. Infinity becomes null.
+      // A private run sends no answers but its updates. An infinite epsilon becomes null.
       if (kind == "update" || (kind != "sum step" && site_.noise_.is_null()))
         line["epsilon"] = site_.spent_.epsilon(site_.delta_, site_.noise_, 1);
     }
@@ -149,7 +149,7 @@ class Site::Recorded final : public ForwardingTransport {
     static_cast<void>(forward(0, make_frame(header, SharedBytes::of(std::move(payload)))));
   }
 
-  // The server may ask for more than its run has planned.
+  // Leaves the run if one more update would exceed the policy's epsilon. A server may exceed its plan.
   void require_budget() {
     if (!site_.policy_.epsilon ||
         site_.spent_.epsilon(site_.delta_, site_.noise_, 1) <= *site_.policy_.epsilon)
@@ -173,7 +173,7 @@ std::unique_ptr<Transport> Site::recorded(std::unique_ptr<Transport> connection)
   return std::make_unique<Recorded>(*this, *record_, std::move(connection));
 }
 
-// Requests differ from site to site, by settings, secure sums and deltas. The models in them must not.
+// Hashes the decoded model, which must be equal at all sites even if their requests differ.
 void Site::note_work(const Assignment& work) {
   if (!record_ || work.terms.task != WorkTerms::kTrain) return;
   const SharedBytes floats{work.model.owner, std::as_bytes(work.model.values)};

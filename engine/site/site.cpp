@@ -23,7 +23,7 @@
 namespace gossamer {
 namespace {
 
-// Empty if none is set.
+// Returns "NAME = VALUE" of the first site.* setting in use; empty if none is.
 std::string first_site_setting(const Options& options) {
   for (const char* key : {"site.record", "site.policy", "site.stay"}) {
     if (options.changed(key)) return key + (" = " + options.raw(key));
@@ -119,7 +119,7 @@ void Site::check_description(const RunDescription& run) {
     refuse(id_in(run, kRunIdKey), refusal);
     throw;
   }
-  // The general rules would advise a site to leave its policy out.
+  // Check this before resolve(), whose message would advise the site to drop its policy.
   check_site_settings(adopt(given_, run), run);
 }
 
@@ -144,7 +144,7 @@ void Site::report_failed_setup(const RunDescription& run, const Error& error) {
 void Site::admit(Options& options, const RunDescription& run, const SiteData& data) {
   check_site_settings(options, run);
   const std::string id = id_in(run, kRunIdKey);
-  policy_ = SitePolicy::of(given_);  // its owner may have changed it during the wait
+  policy_ = SitePolicy::of(given_);  // reread, since the file may have changed during the wait
   try {
     policy_.check_server(given_);
     policy_.check_run(options, id, data.columns, spent_);
@@ -172,7 +172,7 @@ void Site::choose_state_folder(Options& options, const RunDescription& run) {
   if (record_ || id_.empty()) return;
   tell_server(kKeepRunId, "");
   std::error_code ignored;
-  std::filesystem::rename(by_settings, top / id_, ignored);  // as version 0.2.0 has named it
+  std::filesystem::rename(by_settings, top / id_, ignored);  // moves a folder with version 0.2.0's name
 }
 
 void Site::record_joining(const Options& options, const RunDescription& run, const UsedColumns& columns) {

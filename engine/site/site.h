@@ -16,21 +16,21 @@ namespace gossamer {
 
 struct Assignment;
 
-// A way in which a site may read its table otherwise than the run means. The text is for the operator: it has
-// names of the run's columns, and no value or count.
+// A warning that a site may read its table differently than the run intends. The text is for the server's
+// operator: it may name the run's columns, but has no value or count.
 struct Doubt {
   std::string text;
   bool is_grave = false;
 };
 
-// What a site brings to a run.
+// The columns that a site would use in a run, and the warnings about its table.
 struct SiteData {
   UsedColumns columns;
   std::vector<Doubt> doubts{};
 };
 
-// The settings site.* of a client: its policy, its record, and its wait for the next run. Without them it
-// only asks the server. One thread at a time.
+// Implements a client's site.* settings: its policy, its record, and its wait for the next run. Without them
+// it only asks the server for the run. Not thread-safe.
 class Site {
  public:
   using Stop = std::function<bool()>;
@@ -42,26 +42,26 @@ class Site {
 
   const Options& given() const noexcept { return given_; }
   bool stays() const { return given_.flag("site.stay"); }
-  // Like ask_server(). A site that stays waits without a limit. After a failure it first pauses, each time
-  // longer.
+  // Asks for the next run like ask_server(), with site.stay without a time limit. After a failure it first
+  // backs off, each time longer.
   std::optional<RunDescription> next_run(const Stop& stop, bool skips_ended_run = false);
-  // Logs why the site could not take part in that run, unless that is failure() already.
+  // Notes why the site could not take part in the run, and logs the error unless it equals failure().
   void fail(const Error& error);
-  // The last failure since the server has started; empty if there was none.
+  // Returns the message of the last failure since the server's start; empty if there was none.
   const std::string& failure() const noexcept { return failure_; }
 
-  // Before data is read, so that a refusal does not tell whether a column exists. Throws like admit() and
-  // adopt().
+  // Checks the run against the policy before data is read, so that a refusal does not reveal whether a column
+  // exists. Throws like admit() and adopt().
   void check_description(const RunDescription& run);
-  // Tells the server that the site's settings, data or model have failed with this error, but only the name
-  // of the setting. Nothing is told if the run or the site's policy is private.
+  // Tells the server that the site's settings, data or model have failed, and sends only the name of the
+  // error's setting. Sends nothing if the run or the site's policy is private.
   void report_failed_setup(const RunDescription& run, const Error& error);
   // Checks the resolved options against the policy, and may tighten them. A refusal is told to the server,
   // and thrown as PolicyRefusal. Throws ConfigError if a policy or a record cannot cover the run.
   void admit(Options& options, const RunDescription& run, const SiteData& data);
-  // After admit(): the connection to the server, behind the record. This outlives it.
+  // Wraps the server connection so that its frames are recorded. Call after admit(); this must outlive it.
   std::unique_ptr<Transport> recorded(std::unique_ptr<Transport> connection);
-  // For SessionSettings::opened.
+  // Notes the hash of the model that `work` trains on, for the record. Suits SessionSettings::opened.
   void note_work(const Assignment& work);
 
   const SitePolicy& policy() const noexcept { return policy_; }
@@ -83,21 +83,21 @@ class Site {
   std::optional<RecordWriter> record_;
   std::string start_;  // the kStartIdKey of the last run
   std::string failure_;
-  bool has_failed_ = false;  // since next_run()
+  bool has_failed_ = false;  // fail() was called since next_run()
   std::chrono::milliseconds pause_{0};
 
-  // Of the admitted run:
+  // The following members describe the admitted run.
   std::string id_;
   RecordLine noise_;
   double delta_ = 0;
   std::vector<TensorSpec> tensors_;
   bool has_narrow_models_ = false;
-  std::pair<Round, std::string> trained_;  // the last training, and the hash of its model
+  std::pair<Round, std::string> trained_;  // the round of the last training, and the hash of its model
 };
 
-// Not in private runs and secure sums, in which the server learns nothing of a single site's table.
+// Returns false for private runs and secure aggregation, whose server must not learn of one site's table.
 bool may_report_doubts(const Options& options);
-// Empty if the description has none.
+// Returns the entry `key` of the description, such as kRunIdKey; empty if there is none.
 std::string id_in(const RunDescription& run, const char* key);
 
 }  // namespace gossamer

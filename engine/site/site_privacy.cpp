@@ -26,8 +26,8 @@ bool has_set_noise(const Options& given) {
   });
 }
 
-// Empty if the site has set no key of secure aggregation. A number at its default is a demand too, except in
-// a run's config.ini, which gives every key.
+// Returns the first setting of secure aggregation that the site has set; empty if none. A number given at its
+// default counts too, except in a run's config.ini, which gives every setting.
 std::string own_key_of_sums(const Options& given) {
   const bool names_scheme = given.given("privacy.secure_aggregation");
   const auto found = std::ranges::find_if(kKeysOfSums, [&](std::string_view key) {
@@ -111,8 +111,8 @@ void check_site_privacy(const Options& given, const Options& adopted) {
   needs_consent("privacy.noise_multiplier", adopted.real("privacy.noise_multiplier") == 0, weakens);
   needs_consent("privacy.delta", adopted.real("privacy.delta") > given.real("privacy.delta"), weakens);
   needs_consent("split.cut", is_split_learning(adopted), "labels would leave this site without noise");
-  if (is_split_learning(adopted)) return;  // its neighbours need data.split = position
-  // Texts have no other split.
+  if (is_split_learning(adopted)) return;  // its privacy analysis needs data.split = position
+  // Text data has no other split than position.
   needs_consent("data.split",
                 adopted.text("data.split") == "position" && adopted.text("data.dataset") != "shakespeare",
                 weakens);

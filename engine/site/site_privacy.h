@@ -6,11 +6,11 @@
 
 namespace gossamer {
 
-// Throws ConfigError if keys that the site has left to the server would undo the privacy that it has set, or
-// if the server chooses privacy.insecure_seed or an attack that the site has not given too.
+// Throws ConfigError if settings adopted from the server would undo the privacy that the site has set, or if
+// the server chooses privacy.insecure_seed or an attack that the site has not given too.
 void check_site_privacy(const Options& given, const Options& adopted);
 
-// One line for a site's log: the protection of its data under these resolved options.
+// Returns one line for a site's log, on how these resolved options protect its data.
 std::string accepted_guarantee(const Options& options);
 
 }  // namespace gossamer

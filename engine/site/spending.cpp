@@ -12,7 +12,7 @@ namespace gossamer {
 RecordLine own_noise(const Options& options) {
   const PrivacyPlan plan = privacy_plan(options);
   const bool is_added_here = plan.placement == Placement::example || plan.placement == Placement::client;
-  // Under `position`, one example more moves others between training and test.
+  // With data.split = position, adding one example moves others between the training and test sets.
   const bool moves_examples =
       plan.placement == Placement::example && options.text("data.split") == "position";
   if (!is_added_here || moves_examples || plan.noise_multiplier == 0 || plan.insecure_seed ||
@@ -45,7 +45,7 @@ double Spending::epsilon(double delta, const RecordLine& noise, std::uint64_t mo
   return total->alike ? std::min(least, tight_epsilon(*total->alike, delta)) : least;
 }
 
-// Each update asks several times.
+// Caches its results, since each update asks several times.
 double Spending::tight_epsilon(const PrivacyEvent& event, double delta) const {
   const auto key =
       std::tuple(event.mechanism, event.noise_multiplier, event.sampling_rate, event.steps, delta);

@@ -13,31 +13,32 @@
 
 namespace gossamer {
 
-// The noise that a site adds by itself to each update of this run, as a record has it; null if there is none.
+// Returns the noise that a site itself adds to each update of this run, as JSON for its record; else null.
 RecordLine own_noise(const Options& options);
 
-// The epsilon of all updates in a record, by Renyi differential privacy, which allows a server to choose
-// each run's noise from earlier results. While the noise stays the same, the runs' tighter accountant counts.
+// Accounts the epsilon of all updates in a record. Uses Renyi differential privacy, which lets a server
+// choose each run's noise from earlier results, or the tighter pld accountant while the noise stays the same.
 class Spending {
  public:
-  // Each line of the record, in order.
+  // Accounts one line of the record. Call it with each line, in order.
   void follow(const RecordLine& line);
 
-  // With `more` further updates of this noise. Infinite if any update has no noise, or protects another unit.
+  // Returns the epsilon after `more` further updates with `noise`. It is infinite if any update has no noise,
+  // or protects another unit.
   double epsilon(double delta, const RecordLine& noise = {}, std::uint64_t more = 0) const;
   std::uint64_t updates_in(const std::string& run) const;
 
  private:
   struct Cost {
-    std::string unit;                     // empty: no noise
-    std::vector<double> divergences;      // by renyi_orders()
-    std::optional<PrivacyEvent> alike{};  // all steps, if each has the same noise and the accountant pld
+    std::string unit;                     // the protected unit; empty: no noise
+    std::vector<double> divergences;      // one per order of renyi_orders()
+    std::optional<PrivacyEvent> alike{};  // all steps as one event, if they have equal noise and use pld
   };
   const Cost& cost_of(const RecordLine& noise) const;
   static void add(std::optional<Cost>& total, const Cost& cost, std::uint64_t times);
   double tight_epsilon(const PrivacyEvent& event, double delta) const;
 
-  RecordLine noise_;  // of the run that was joined last
+  RecordLine noise_;  // the noise of the run that was joined last
   std::optional<Cost> total_;
   std::map<std::string, std::uint64_t> updates_;
   mutable std::optional<std::pair<RecordLine, Cost>> known_;

@@ -82,7 +82,7 @@ class Witness final : public ForwardingTransport {
   }
 
   void take(const Message& message) {
-    // One comes before each other frame, which has its own limits.
+    // One notice may precede each other frame, which has its own rate limit. Limit any further notices.
     if (!unpaired_.insert(message.from).second) limit(message);
     const Frame& frame = message.frame;
     const ClientId client = frame.header.client;
@@ -164,14 +164,14 @@ class Witness final : public ForwardingTransport {
   std::string run_id_;
   std::int64_t clients_;
   std::optional<AppendFile> models_;
-  std::map<ClientId, std::string> signatures_;  // the lines of their file
+  std::map<ClientId, std::string> signatures_;  // each site's line of kSignaturesFile
   std::set<ClientId> recording_;
   bool has_news_ = false;
   Clock::time_point next_save_{};
-  std::uint64_t hashed_checksum_ = 0;  // a model for many is hashed once
+  std::uint64_t hashed_checksum_ = 0;  // identifies the model of hash_, so that it is hashed once
   std::string hash_;
-  std::set<Rank> unpaired_;  // their last frame was a site's
-  std::set<Rank> strays_;    // they have recorded another run
+  std::set<Rank> unpaired_;  // connections whose last frame was a FrameType::site
+  std::set<Rank> strays_;    // connections whose site has recorded another run
   FloodGuard flood_;
   ThrottledWarning warnings_{ThrottledWarning::kManyLines};
 };

@@ -9,12 +9,12 @@
 
 namespace gossamer {
 
-// The id under which sites have recorded the run in this folder; a new one if none has. Throws FileError.
+// Returns the id under which sites have recorded the run in this folder, or else a new id. Throws FileError.
 std::string run_id_of(const std::filesystem::path& folder);
 
-// `listener`, except that it takes the frames of FrameType::site: it logs refusals, and keeps in the run's
-// folder each site's last signature and the hashes of the models that such sites are sent. An aggregator has
-// neither a folder nor an id.
+// Wraps `listener` to handle frames of FrameType::site: logs refusals, and stores in the run's folder each
+// recording site's last signature and the hashes of the models that it is sent. At an aggregator, `folder`
+// and `run_id` are empty.
 std::unique_ptr<Transport> witnessing(std::unique_ptr<Transport> listener,
                                       const std::filesystem::path& folder, const std::string& run_id,
                                       std::int64_t clients);

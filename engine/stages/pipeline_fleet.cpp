@@ -49,7 +49,7 @@ bool join_pipelines(RunSetup& setup, StageHost& host, std::int64_t shard) {
   const char* const listen = shard > 0 ? "server.listen" : "client.listen";
   check_reachable(listen, options.text(listen), shard > 0 ? "the stages" : "the other stages");
   if (shard > 0) allow_connections(plan.nodes());
-  // Not in braces: if an initializer throws there, g++ 12 destroys the members before it twice.
+  // No braced initializer: if an element of one throws, g++ 12 destroys the members before it twice.
   StageConnection connection;
   connection.inbox =
       stage_listener(options, model, listen, shard > 0 ? server_keys(options) : peer_keys(options));

@@ -19,13 +19,13 @@
 namespace gossamer {
 namespace {
 
-// Whether other cuts give another model. Then they must not depend on a measurement.
+// Returns whether other cuts would give another model. If so, the cuts must not depend on a measurement.
 bool do_cuts_matter(const Options& options, const PipelinePlan& plan) {
   return plan.schedule == Schedule::pipedream || plan.compresses || !options.text("model.file").empty() ||
          has_update_compressor(options) || (plan.has_ring() && plan.pipelines > 2);
 }
 
-// `machine`: null in virtual time.
+// Returns each stage's blocks. `machine` measures their times, and is null in a simulation.
 std::vector<BlockRange> choose_stages(const Options& options, const ModelOutline& model,
                                       PipelineHost* machine) {
   const PipelinePlan plan(options);
@@ -44,7 +44,7 @@ std::vector<BlockRange> choose_stages(const Options& options, const ModelOutline
   return choose_cuts(model, plan.stages, costs);
 }
 
-// Empty unless the folder has a checkpoint, and its configuration names the cuts of so many stages.
+// Returns the run's stored pipeline.cuts; empty without a checkpoint, or if they do not give `stages` stages.
 std::string earlier_cuts(const RunFolder& folder, std::int64_t stages) {
   if (!latest_checkpoint(folder.checkpoint_dir())) return "";
   const std::vector<IniEntry> entries = parse_ini(read_text(folder.config()), folder.config().string());
@@ -69,7 +69,7 @@ class PipelineLeader {
   }
 
  private:
-  // Another measurement may choose other cuts, so they become part of the run's configuration.
+  // Stores the cuts in the run's configuration, since another measurement could choose others.
   void settle_cuts(const RunFolder& folder) {
     const ModelOutline& model = host_.outline();
     const bool resumes = options_.flag("run.resume");
@@ -78,13 +78,13 @@ class PipelineLeader {
       cuts = cut_names(model, choose_stages(options_, model, router_.is_virtual() ? nullptr : &host_));
     log_info("the model is cut as by pipeline.cuts = " + cuts);
     setup_.options.set("pipeline.cuts", cuts);
-    if (!resumes) folder.write_config(options_);  // otherwise the keeper does, if the checkpoint fits
+    if (!resumes) folder.write_config(options_);  // on resumption RunKeeper does, if the checkpoint fits
   }
 
   void begin(RunKeeper& keeper) {
     if (!group_.is_set_up()) {
       group_.set_up(cut_at(host_.outline(), "pipeline.cuts", options_.text("pipeline.cuts")));
-      // Stages on other machines have no model.initial, and may have a module with other weights.
+      // Send the weights: stages on other machines lack model.initial, and their module may have others.
       const bool has_file = !options_.text("model.initial").empty() || !options_.text("model.file").empty();
       if (has_file && !group_.plan().has_server && !router_.has_nodes()) group_.scatter_weights(host_);
     }
@@ -107,7 +107,7 @@ class PipelineLeader {
     };
     setup_.save_model = [&](const Parameters&, const std::filesystem::path& path, SpentEpsilons) {
       sha256.clear();
-      if (model.can_save())  // otherwise the summary still tells of the failure
+      if (model.can_save())  // if not, the summary still reports the failure
         sha256 = host_.save([&](const StageGroup::WeightSink& sink) { group_.gather_weights(sink); }, path);
     };
     driving_.services.remote_sha256 = [&] { return sha256; };
@@ -138,7 +138,7 @@ class PipelineLeader {
       begin(keeper);
       std::string stopped_by =
           PipelineServer(options_, group_, *coordinator, keeper).run(setup_.stop_requested);
-      // So that no message is under way when the processes end.
+      // Wait for the open work, so that no message is in flight when the processes end.
       while (!router_.is_virtual() && group_.is_at_work()) group_.next_outcome();
       write_timeline(keeper.folder());
       return stopped_by;

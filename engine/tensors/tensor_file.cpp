@@ -19,10 +19,10 @@ namespace {
 
 constexpr const char* kRolesEntry = "gossamer_roles";
 constexpr const char* kDescriptionEntry = "gossamer";
-// In the order of TensorRole.
+// The roles' names in a file, in the order of TensorRole.
 constexpr std::array<std::string_view, 3> kStoredRoles{"parameter", "frozen", "buffer"};
 
-// An empty object if there is no such entry.
+// Returns the JSON object in an entry of the metadata, or an empty object if there is no such entry.
 nlohmann::json object_in_metadata(const std::string& path, const Safetensors& content, const char* entry) {
   const auto text = content.metadata.find(entry);
   if (text == content.metadata.end()) return nlohmann::json::object();
@@ -56,7 +56,7 @@ TensorType type_of_stored(const std::string& path, const StoredTensor& tensor) {
                         "has the type " + tensor.type + "; expected F32, BF16, F16, F64, BOOL or integers");
 }
 
-// In the order of their roles, and within a role in the file's.
+// Returns the file's tensors sorted by role, and within a role in the file's order.
 std::vector<TensorSpec> specs_of_stored(const std::string& path, const Safetensors& content,
                                         const nlohmann::json& description) {
   std::map<std::string, TensorRole> roles;
@@ -97,7 +97,7 @@ FloatBuffer floats_of_stored(const std::string& path, const Safetensors& content
   return values;
 }
 
-// The format allows no gaps, so wide types come first if a tensor would otherwise be misaligned.
+// Moves wide types to the front if a tensor would otherwise be misaligned, since the format allows no gaps.
 void align_tensors(std::vector<StoredTensor>& tensors) {
   const auto width = [](const StoredTensor& tensor) {
     return element_bytes(tensor_type_named(tensor.type).value_or(TensorType::u8));
@@ -146,7 +146,7 @@ TensorFile read_tensor_file(const std::string& path) {
   TensorFileForm form{{}, content.metadata};
   form.order.reserve(content.tensors.size());
   for (const StoredTensor& tensor : content.tensors) form.order.push_back(tensor.name);
-  // Its checksum, scale and epsilon belong to the run that wrote it.
+  // Drop the description, whose checksum, scale and epsilon belong to the run that wrote the file.
   form.metadata.erase(kDescriptionEntry);
   return {std::make_shared<const Parameters>(Parameters{std::move(layout), std::move(values)}),
           std::move(form)};

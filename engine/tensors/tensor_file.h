@@ -11,7 +11,7 @@
 // A model as a safetensors file of named tensors with types and roles (docs/model_file.md).
 namespace gossamer {
 
-// The parts of such a file that a layout does not hold.
+// The parts of a safetensors file that a ParameterLayout does not hold.
 struct TensorFileForm {
   std::vector<std::string> order{};  // names of tensors; empty: the layout's order
   std::map<std::string, std::string> metadata{};
@@ -22,9 +22,9 @@ struct TensorFile {
   TensorFileForm form;
 };
 
-// The roles are those of the metadata. Otherwise integers and the statistics of batch norms are buffers, and
-// the others parameters. Warns if f64 is rounded. Throws FileError, also for values that are not finite, for
-// integer parameters, and for integers that a float cannot hold.
+// Reads a model. Roles come from the metadata; without it, integers and batch norm statistics are buffers,
+// and the other tensors parameters. Warns if f64 is rounded. Throws FileError, also for values that are not
+// finite, for integer parameters, and for integers that a float cannot hold.
 TensorFile read_tensor_file(const std::string& path);
 
 // Writes each tensor in its own type, and the roles into the metadata. Throws RunError.

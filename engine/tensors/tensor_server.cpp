@@ -45,7 +45,7 @@ TensorFileForm with_guarantee(TensorFileForm form, const Options& options, Spent
   return form;
 }
 
-// A file of adapters belongs to one base model, whose checksum it keeps.
+// Reconciles model.frozen_checksum with the file's: a file of adapters keeps the checksum of its base model.
 void agree_on_frozen(Options& options, TensorFileForm& form) {
   constexpr const char* kKey = "model.frozen_checksum";
   constexpr const char* kEntry = "gossamer_frozen";
@@ -79,7 +79,7 @@ std::shared_ptr<const Parameters> with_extras(const Parameters& model,
 std::vector<std::pair<TensorRole, std::size_t>> roles_and_sizes(const ParameterLayout& layout) {
   std::vector<std::pair<TensorRole, std::size_t>> all;
   for (const TensorSpec& tensor : layout.tensors()) all.emplace_back(tensor.role, tensor.size);
-  std::ranges::sort(all);  // a file keeps the order of its model.initial
+  std::ranges::sort(all);  // ignores the order, which a file takes from its model.initial
   return all;
 }
 
@@ -106,7 +106,7 @@ void set_up_tensor_server(RunSetup& setup, RunsIn place) {
   agree_on_frozen(options, form);
   announce_privacy(options, *setup.initial->layout);
   announce_forecast({given, options, *setup.initial->layout, settle});
-  // Nobody knows yet whether the loop keeps states, so the warning waits for the first one.
+  // List client states after announce_privacy(): the warning waits until the loop returns its first state.
   if (place == RunsIn::simulation && privacy_plan(options).is_private() &&
       CheckpointSchedule(options).enabled())
     set_not_covered(options, "states");

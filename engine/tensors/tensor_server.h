@@ -7,14 +7,14 @@
 namespace gossamer {
 
 // Completes the setup of a server that knows its model only as named tensors, and has no data. Resolves
-// `setup.options`, which are as the user gave them, and refuses the keys that only built-in models and data
-// honour. The model is `setup.initial`, or if that is null the file model.initial; the run writes it as
+// `setup.options`, which are as the user gave them, and refuses the settings that only built-in models and
+// data honour. The model is `setup.initial`, or if that is null the file model.initial; the run writes it as
 // model.safetensors. Set `setup.evaluate` before, if the host can evaluate. Throws ConfigError and FileError.
-// `place`: RunsIn::simulation if a foreign loop trains all clients in this process.
+// `place` is RunsIn::simulation if a user's loop trains all clients in this process.
 void set_up_tensor_server(RunSetup& setup, RunsIn place = RunsIn::zmq);
 
-// Checkpoints and journals hold a loop's model as one vector, in which other names or roles would exchange
-// the tensors' values. Notes the layout in the folder, or throws ConfigError if a resumed run had another.
+// Notes the layout in the folder, or throws ConfigError if a resumed run had another. Checkpoints and
+// journals hold a loop's model as one vector, so other names or roles would swap the tensors' values.
 void settle_tensors(const Options& options, const RunFolder& folder, const ParameterLayout& layout);
 
 }  // namespace gossamer

@@ -6,26 +6,26 @@
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
 
-// The terms in which the table of features is written. Several values or settings are one text with spaces
-// between them. If a feature does not work with a method by default, its accepted methods are listed, so
-// that a new one is refused until somebody has looked at it.
+// Helpers for writing the table of features. A list of values or settings is one string with spaces between
+// them. If a feature does not work with every method, the accepted methods are listed, so that a new method
+// is refused until it has been checked.
 namespace gossamer::table {
 
-// `setting` is the one that refusals name; of two conditions, that of the first.
+// A test that turns a feature on. Refusals name `setting`, which for a && b is that of `a`.
 struct Condition {
   std::string setting;
   FeatureTest test;
-  std::string text, negated{};  // for the manual
+  std::string text, negated{};  // the test and its negation in words, for the manual
 };
 Condition operator!(const Condition& a);
 Condition operator&&(const Condition& a, const Condition& b);
 
-// "`key` is `state`".
+// Returns a condition that the manual describes as "`key` is `state`".
 Condition stated(const std::string& key, FeatureTest test, const std::string& state);
 Condition is(const char* key, const std::string& values);
 Condition is_set(const char* key);
 Condition is_topology(TopologyKind kind);
-// These sync modes, and the added ones of their kinds.
+// Returns these sync modes, plus the user-added modes of the same kinds.
 std::string modes_like(const std::string& modes);
 inline Condition known_to_caller(const std::string& text) { return {"", nullptr, text}; }
 inline Condition has_noise_mechanism() { return !is("privacy.mechanism", "none"); }
@@ -40,7 +40,7 @@ inline constexpr const char* kServerTopologies = "parameter_server tree";
 inline constexpr const char* kOneServer = "topology.name = parameter_server";
 inline constexpr const char* kPlainServerOptimizers = "sgd momentum adam yogi adagrad";
 
-// Requirements belong to the feature before them.
+// Builds the table of features. Each requirement belongs to the feature that was added last.
 struct FeatureList {
   using Text = const std::string&;
 
@@ -55,9 +55,9 @@ struct FeatureList {
     require(keys, values, reason, otherwise);
     features.back().requirements.back().is_exclusion = true;
   }
-  // The values that a refusal by the last requirement names.
+  // Sets the values that a refusal by the last requirement suggests.
   void advise(Text values) { features.back().requirements.back().advised = words_in(values); }
-  // Settings that do not declare the mode must have their defaults.
+  // Requires the default for all settings that do not declare `mode`.
   void require_declared(Mode mode, Text reason, Text otherwise = {}) {
     require_default("", reason, otherwise);
     features.back().requirements.back().unless_in = mode;

@@ -57,7 +57,7 @@ void add_strategy_features(FeatureList& t) {
   t.require_default("cohort.deadline_s", "each question has its own timeout");
 }
 
-// A loop shows these only when it submits.
+// Adds the features of an update, which a user's loop reveals only when it submits one.
 void add_update_features(FeatureList& t) {
   const std::string ignores = "would ignore the weight of an update";
   t.feature("own_weight", known_to_caller("an update has a `weight`"));

@@ -156,7 +156,7 @@ void add_round_features(FeatureList& t) {
   t.require_default("split.cut", "with {} a turn is one release, and a device may send its activations again",
                     uniform);
 
-  // The rules of these three need the methods' traits or the rounds' phases.
+  // The rules of these three features are outside the table: they need the methods' traits or round phases.
   t.feature("robust_aggregation", is_set("server.aggregator"), {{"server.aggregator", "median"}});
 
   t.feature("personal_layers", is_set("model.personal"), {{"model.personal", "fc3"}});

@@ -22,7 +22,7 @@ inline double median_of(std::vector<double> values) {
   return *middle;
 }
 
-// Not open without --json. A benchmark opens it first, so that a wrong name costs no measurement.
+// Opens the file of --json, if given. Call it before measuring, so that a wrong name wastes no benchmark.
 inline std::ofstream open_json(const CommandLine& line) {
   if (!line.extra.contains("json")) return {};
   std::ofstream json(line.extra.at("json"));

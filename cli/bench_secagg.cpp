@@ -19,10 +19,10 @@ namespace {
 
 constexpr std::uint32_t kSummedValues = 100'000;
 constexpr double kColludingShare = 0.1;
-constexpr double kLeastLostShare = 0.1;  // that a plan tolerates
+constexpr double kLeastLostShare = 0.1;  // the least share of lost clients that a plan tolerates
 constexpr int kServerRepeats = 5;
 
-// Adds the processor time of its life to a number of milliseconds.
+// Adds the CPU time of its lifetime to a number of milliseconds.
 class ProcessorTimer {
  public:
   explicit ProcessorTimer(double& total_ms) : total_ms_(total_ms) { total_ms_ -= now_ms(); }
@@ -38,7 +38,7 @@ class ProcessorTimer {
   double& total_ms_;
 };
 
-// Nothing but libsodium: so many masks' bytes, into a buffer that stays in the cache, and key agreements.
+// Returns the time that libsodium alone needs for the masks, in a cached buffer, and for the key agreements.
 double primitives_ms(std::size_t masks, std::size_t agreements, std::uint32_t bits) {
   const Key key = random_key();
   const PublicKey other = public_key_of(random_key());
@@ -58,7 +58,7 @@ double primitives_ms(std::size_t masks, std::size_t agreements, std::uint32_t bi
   return total_ms;
 }
 
-// Lost clients leave after their shares are out, which costs the server most.
+// Times secure aggregation. Lost clients leave after sending their shares, which costs the server most.
 class SecureSumBench {
  public:
   SecureSumBench(std::uint32_t clients, double lost_share, std::uint32_t bits)

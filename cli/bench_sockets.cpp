@@ -55,7 +55,7 @@ std::shared_ptr<Descriptor> meet(Rank self, const std::function<int(int port)>& 
   return connection;
 }
 
-// Sends `out` and receives `in` at the same time. `arrived(bytes)` hears how many bytes of `in` are there.
+// Sends `out` and receives `in` at the same time. Calls arrived(n) once n bytes of `in` have come.
 template <class Arrived>
 void exchange(int socket, std::span<const float> out, std::span<float> in, const Arrived& arrived) {
   const std::span<const std::byte> sending = std::as_bytes(out);

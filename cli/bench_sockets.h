@@ -6,9 +6,8 @@
 
 namespace gossamer {
 
-// A sum between two ranks over one plain TCP connection on loopback, with nothing around the bytes: what a
-// ring over ZeroMQ is compared with. `share` gives rank 1 the port that rank 0 calls it with. Throws RunError
-// if a call of the system fails.
+// Returns an all-reduce of two ranks over one bare TCP connection on loopback, as the baseline for a ring
+// over ZeroMQ. `share` passes rank 0's port to rank 1. Throws RunError if a system call fails.
 SumInPlace make_socket_all_reduce(Rank self, const std::function<int(int port)>& share);
 
 }  // namespace gossamer

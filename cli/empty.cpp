@@ -1,1 +1,1 @@
-// Nothing: cmake/GossamerEmptyLibraries.cmake.
+// The source of the empty stand-in libraries of cmake/GossamerEmptyLibraries.cmake.

@@ -15,11 +15,11 @@ struct FailedExit {
 };
 FailedExit failed_exit_of(const std::exception& error);
 
-// Prints that line and returns the exit code.
+// Prints the line of failed_exit_of(), and returns its exit code.
 int report_failure(const std::exception& error);
 
-// Returns command(line). If memory runs out, throws RunError with the limit and the keys that need less.
-// Throws too if the GPU has failed meanwhile, which a private client must not show during its run.
+// Returns command(line). If memory runs out, throws RunError with the limit and the settings that save
+// memory. Also throws if the GPU has failed meanwhile, which a private client must not show during its run.
 int run_within_memory(const std::function<int(const CommandLine&)>& command, const CommandLine& line);
 
 }  // namespace gossamer

@@ -11,7 +11,7 @@
 // Checks of a command's own flags. All throw ConfigError.
 namespace gossamer {
 
-// Requires that the flag was given.
+// Parses a flag as a number from `least` to `most`. The flag must have been given.
 template <class Number>
 Number number_of_flag(const CommandLine& line, const std::string& flag, Number least, Number most,
                       const std::string& expected) {

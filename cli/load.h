@@ -4,10 +4,10 @@ namespace gossamer {
 
 using ProgramMain = int (*)(int argc, char** argv);
 
-// Settles the environment, then loads the program (libgossamer_cli), by default from beside the executable,
-// and returns its main(); null after a line to stderr if that fails. OpenBLAS chooses its kernels when it is
-// loaded, and takes AVX-512 machines that it does not know for Haswell; so what it reads must be set before
-// libtorch comes in, which is why the program is not linked but opened.
+// Sets up the environment, loads the program (libgossamer_cli), by default from beside the executable, and
+// returns its main(). On failure prints a line to stderr and returns null. The program is opened and not
+// linked because OpenBLAS chooses its kernels when it is loaded, and takes unknown AVX-512 CPUs for Haswell;
+// so its environment variables must be set before libtorch is loaded.
 ProgramMain load_program(const char* path = "libgossamer_cli.so");
 
 }  // namespace gossamer

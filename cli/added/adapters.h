@@ -16,7 +16,7 @@ namespace gossamer {
 class Work;
 }
 
-// Erases the user's types, so that all other code is compiled into the library.
+// A user's data set with its types erased, so that all other code is compiled into the library.
 namespace gossamer::detail {
 
 struct AnyDataset {
@@ -25,7 +25,7 @@ struct AnyDataset {
   std::function<ExampleBatch(std::size_t)> get;
 };
 
-// What add_dataset() knows before it makes the set.
+// The properties of a data set that add_dataset() knows before it makes the set.
 struct DatasetForm {
   std::int64_t classes;
   bool has_test;
@@ -36,7 +36,7 @@ using MakeNet = std::function<AnyNet(const ExampleShape&, const Options&)>;
 using MakeDataset = std::function<AnyDataset(const Options&, bool test)>;
 using AnyLoop = std::function<double(torch::nn::Module&, Work&)>;
 
-// Null if it is not given.
+// Returns the value of a user's setting app.NAME, or null if it is not given.
 const std::string* find_app_setting(const Options& options, const std::string& key);
 void add_module(const std::string& name, bool has_loss, const MakeNet& make);
 void add_examples(const std::string& name, const DatasetForm& form, const MakeDataset& make);
@@ -61,7 +61,7 @@ inline constexpr std::size_t kTensorsIn<at::Tensor> = 1;
 template <>
 inline constexpr std::size_t kTensorsIn<torch::data::example::NoTarget> = 0;
 
-// The form of a data set's batches.
+// Traits of a data set's batch type: whether it is stacked, and its numbers of inputs and targets.
 template <class Batch>
 struct BatchForm;
 template <class Inputs, class Targets>
@@ -84,7 +84,7 @@ struct BatchForm<std::vector<Example>> : BatchForm<Example> {
   }
 };
 
-// One example at a time, so that no transform can make it depend on the others of a batch.
+// Wraps a user's data set. Reads one example at a time, so no transform can mix the examples of a batch.
 template <class Data>
 AnyDataset adapt_dataset(Data dataset) {
   using Form = BatchForm<typename Data::BatchType>;

@@ -8,7 +8,7 @@
 
 namespace gossamer {
 
-// Such as "model.name = net, data.dataset = scans"; empty if all chosen methods are built in.
+// Returns the chosen user-added methods, such as "model.name = net, data.dataset = scans"; empty if none.
 inline std::string chosen_additions(const Options& options) {
   std::vector<std::string> chosen;
   for (const std::string key :

@@ -27,7 +27,7 @@ namespace gossamer {
 namespace {
 
 struct AddedData {
-  std::mutex turns;  // get() is not const, and two sets may share a file
+  std::mutex turns;  // serializes reads: get() is not const, and two sets may share a file
   std::map<std::string, DataSample> samples;
 };
 
@@ -81,7 +81,7 @@ class DatasetExamples final : public ExampleSet {
     return sample;
   }
 
-  // Reads every example.
+  // Reads every example, and returns the labels; empty if each example has an array of them.
   std::vector<std::int32_t> single_labels() const {
     std::vector<std::int32_t> labels(data_.size);
     for (std::int64_t index = 0; index < size(); ++index) labels[index] = read(index).second.front();
@@ -114,7 +114,7 @@ class DatasetExamples final : public ExampleSet {
                   "a target has ", target.numel(), " values; give data.target = classes or multi_label");
       return set_target_extents(options, target.sizes().vec(), shape_);
     }
-    // The targets lie one after another, as numbers.
+    // Several targets are stored one after another, as numbers.
     TORCH_CHECK(
         shape_.has_numbers() && is_added(options, "model.name"), "an example has ", first_.targets.size(),
         " targets; give add_dataset() 0 classes, and use a module of add_model() with its own loss or loop");
@@ -202,7 +202,7 @@ class DatasetExamples final : public ExampleSet {
     return values;
   }
 
-  // Splits, checksums and resumed runs rest on that.
+  // Checks that an example is the same each time it is read. Splits, checksums and resumption rely on that.
   void check_repeatable() const {
     constexpr std::int64_t kTried = 64;
     for (std::int64_t i = 0; i < kTried; ++i) {
@@ -217,16 +217,16 @@ class DatasetExamples final : public ExampleSet {
   std::string place_;
   detail::AnyDataset data_;
   std::int64_t ignored_;
-  bool gives_targets_back_;  // to the user's code, in their own type
+  bool gives_targets_back_;  // the user's code gets the targets back, in their original type
   ExampleShape shape_;
-  ExampleBatch first_;  // all examples have its shapes
+  ExampleBatch first_;  // the first example, whose shapes all others must have
 };
 
 std::unique_ptr<FederatedData> divide_added(const Options& options, bool has_test,
                                             const detail::MakeDataset& make) {
   const std::string& name = options.text("data.dataset");
   bool has_drawn = false;
-  // Data that a constructor draws is the same in all processes and runs.
+  // Seed the constructor, so that random data is the same in all processes and runs.
   const auto open = [&](const DatasetExamples* training, std::uint64_t seed) {
     const ScriptDraws draws(seed, true);
     auto examples =
@@ -237,7 +237,7 @@ std::unique_ptr<FederatedData> divide_added(const Options& options, bool has_tes
   const auto training = open(nullptr, 1);
   auto test = has_test ? open(training.get(), 2) : nullptr;
   if (test && repeats_training(*test, *training, /*is_thorough=*/has_drawn)) {
-    // A random split needs the same numbers in both calls, and generated examples other ones.
+    // Retry with the training set's seed: a random split needs equal seeds, generated data different ones.
     const auto alike = has_drawn ? open(training.get(), 1) : nullptr;
     if (alike && !repeats_training(*alike, *training, /*is_thorough=*/true)) {
       test = alike;
@@ -254,7 +254,7 @@ std::unique_ptr<FederatedData> divide_added(const Options& options, bool has_tes
     added_data().samples[name] = sample;
   }
   LabelledExamples labelled{training, {}};
-  // No later failure of a private run may depend on an example.
+  // A private run reads all examples now, since no later failure may depend on an example.
   if (options.text("data.partition") != "iid" || is_private_run(options))
     labelled.labels = training->single_labels();
   return divide_labelled(options, name, std::move(labelled), test);

@@ -7,14 +7,13 @@
 
 namespace gossamer {
 
-// A few examples of an added data set, for trials. Its tensors are undefined until this process has read that
-// set.
+// A few examples of an added data set, for trial passes. Undefined until this process has read that set.
 struct DataSample {
   at::Tensor features, labels;      // as a model gets them, with a row per example
-  std::vector<at::Tensor> targets;  // one example's, for their shapes and types
+  std::vector<at::Tensor> targets;  // the targets of one example, for their shapes and types
 };
 
-// A built-in set has one target, and no sample.
+// Returns the sample of an added data set. For an empty name (a built-in set) it has one undefined target.
 DataSample sample_of(const std::string& dataset);
 
 }  // namespace gossamer

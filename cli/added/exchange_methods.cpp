@@ -15,7 +15,7 @@ const Options& default_settings() {
   return defaults;
 }
 
-// A registry asks for a method's traits with only its own settings, but the user's may read any.
+// Makes a user's method, which may read any setting. A registry passes only a few, so defaults replace them.
 auto construct_added(const std::string& chosen, const auto& make, const Options& options) {
   const bool has_all = options.schema().find("data.clients") != nullptr;
   return run_users_code<ConfigError>(chosen, [&] { return make(has_all ? options : default_settings()); });
@@ -27,7 +27,7 @@ SyncKind kind_of_policy(const SyncPolicy& policy) {
   return policy.applies_single_updates() ? SyncKind::single_updates : SyncKind::buffered;
 }
 
-// A policy is pure, so it can be asked in advance whether it would go on without the last client.
+// Returns whether the policy would end a round without the last client. It is pure, so it can be asked now.
 bool skips_last_client(const SyncPolicy& policy, const Options& options) {
   constexpr Round kMostRounds = 10'000;
   for (Round round = 1; round <= std::min(options.integer("run.rounds"), kMostRounds); ++round) {

@@ -32,7 +32,7 @@ class LoopTrainer final : public LocalTrainer {
         loop_(std::move(loop)) {
     if (privacy_plan(options).placement == Placement::example)
       throw std::logic_error("an added loop adds no noise to its steps");
-    // Only the trainer's thread may ask for a cancellation. With a loader's workers, it comes by only here.
+    // Only the trainer's thread may check for cancellation. With loader workers, it does so in backward().
     for (const at::Tensor& parameter : model_.parameters()) {
       parameter.register_hook([this](const at::Tensor&) {
         if (worker_has_read_.exchange(false)) stop_if_called_off();
@@ -49,7 +49,7 @@ class LoopTrainer final : public LocalTrainer {
     update.values.assign(global.size(), 0.0F);
     if (task.examples->size() == 0) return update;
 
-    // Also after a failure: the loop may have left gradients, or moved the module.
+    // Restore the model even after a failure: the loop may have left gradients, or moved the module.
     const auto restore = c10::make_scope_exit([this] {
       model_.return_to_values();
       called_off_ = {};
@@ -92,7 +92,7 @@ class LoopTrainer final : public LocalTrainer {
 
   Work work_for(const TrainTask& task, std::int64_t& samples) {
     const auto examples = static_cast<std::size_t>(task.examples->size());
-    // A loader's workers call it from their threads.
+    // A data loader's workers call this from their own threads.
     const auto read = [&, examples, trainer = std::this_thread::get_id()](at::ArrayRef<std::size_t> rows) {
       if (trainer == std::this_thread::get_id()) {
         stop_if_called_off();
@@ -144,7 +144,7 @@ class LoopTrainer final : public LocalTrainer {
   std::unique_ptr<Model> owned_;
   ModuleModel& model_;
   detail::AnyLoop loop_;
-  std::function<bool()> called_off_;  // the current task's
+  std::function<bool()> called_off_;  // tells whether the current task is cancelled
   std::atomic<bool> worker_has_read_ = false;
   std::mutex reading_;
   BatchRoom room_;

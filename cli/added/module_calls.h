@@ -18,12 +18,12 @@ struct ExampleBatch {
   std::vector<at::Tensor> inputs, targets;
 };
 
-// Each is a mean over a batch.
+// Metrics by name. Each value is a mean over a batch.
 using MetricValues = std::map<std::string, double>;
 
 }  // namespace gossamer
 
-// Calls a user's forward(), loss and metrics, whatever their signatures.
+// A user's loss or metrics as a function of the batch, whatever its own signature.
 namespace gossamer::detail {
 
 template <class Result>
@@ -31,15 +31,15 @@ using OfBatch = std::function<Result(const ExampleBatch&)>;
 
 struct ForwardPass {
   at::Tensor prediction{};     // undefined if the output does not begin with a tensor
-  OfBatch<at::Tensor> loss{};  // empty without a loss of its own
+  OfBatch<at::Tensor> loss{};  // empty unless the user has given a loss
   OfBatch<MetricValues> metrics{};
 };
 
 struct AnyNet {
   std::shared_ptr<torch::nn::Module> module;
-  // Throws WrongSignature if forward() does not take so many tensors, or the loss not its result.
+  // Throws WrongSignature if forward() does not take this many tensors, or the loss does not take its result.
   std::function<ForwardPass(std::vector<at::Tensor>)> forward;
-  ForwardPass without_forward;  // the functions that take no output
+  ForwardPass without_forward;  // the loss and metrics that call the module themselves
   bool has_loss, has_metrics;
 };
 
@@ -47,7 +47,7 @@ struct WrongSignature : std::invalid_argument {
   using invalid_argument::invalid_argument;
 };
 
-// Throws unless the batch has exactly one.
+// Returns the batch's target. Throws unless it has exactly one.
 const at::Tensor& only_target(const ExampleBatch& batch);
 
 template <class Net>
@@ -73,7 +73,7 @@ OfBatch<Result> with_module(const std::shared_ptr<Net>& net,
   };
 }
 
-// By its declared arguments, since a trial call would compile the body of a generic lambda for a module.
+// True if Call takes the module. Uses its declared arguments: a trial call would compile a generic lambda.
 template <class Call, class Net>
 concept TakesModule = requires(std::shared_ptr<Net> net, Call call) {
   with_module(net, std::function(call));
@@ -132,7 +132,7 @@ at::Tensor first_tensor_of(const Output& output) {
 
 inline constexpr std::size_t kMostArguments = 8;
 
-// Calls forward() with all inputs, of which `taken` are arguments so far.
+// Calls forward() with all inputs, by recursion: `taken` are those already turned into arguments.
 template <class Net, class Loss, class Metrics, class... Taken>
 ForwardPass call_forward(const std::shared_ptr<Net>& net, const Loss& loss, const Metrics& metrics,
                          std::vector<at::Tensor>& inputs, Taken&... taken) {

@@ -20,7 +20,7 @@ namespace {
 
 constexpr const char* kClaimed = "gossamer";  // autograd's name for the tensors of a replica
 
-// The tensors that get a gradient from `output`, and that no replica has claimed.
+// Returns the tensors that get a gradient from `output`, but belong to no replica.
 std::vector<at::Tensor> unclaimed_leaves(const at::Tensor& output) {
   std::vector<at::Tensor> leaves;
   std::set<const torch::autograd::Node*> seen{nullptr};
@@ -35,7 +35,7 @@ std::vector<at::Tensor> unclaimed_leaves(const at::Tensor& output) {
   return leaves;
 }
 
-// So many rows, which repeat if there are fewer.
+// Returns the first `count` rows, and repeats them if there are fewer.
 at::Tensor first_rows(const at::Tensor& rows, std::int64_t count) {
   return rows.index_select(0, at::arange(count).remainder(rows.size(0)));
 }
@@ -68,7 +68,7 @@ ModuleModel::ModuleModel(const Options& options, const ExampleShape& shape, deta
   set_training(true);
 }
 
-// adopt() gives each tensor new memory, which a view of it would not follow.
+// Validates and marks the tensors. Refuses shared memory, since views would not follow when adopt() moves it.
 void ModuleModel::claim_tensors() const {
   if (state_.parameters.empty()) refuse("has no parameters to train; add its layers by register_module()");
   for (const auto& [name, tensor] : state_.all) {
@@ -86,7 +86,7 @@ void ModuleModel::claim_tensors() const {
   for (const auto& entry : state_.all) torch::autograd::impl::set_name(entry.second, kClaimed);
 }
 
-// As in a saved module, a part in eval() inside a module that trains stays so, as a frozen batch norm has to.
+// Records submodules whose mode differs from their parent's, so that a frozen batch norm stays in eval().
 void ModuleModel::note_modes(torch::nn::Module& part, const std::string& name, bool parent_trains) {
   if (part.is_training() != parent_trains) {
     own_modes_.emplace_back(&part, part.is_training());
@@ -151,7 +151,7 @@ void ModuleModel::learn_inputs(Options options) {
   inputs_->check_unscaled(options, name_);
 }
 
-// One replica trains many clients, so whatever it keeps in plain members would pass from one to the next.
+// Checks for unregistered weights and hidden state, which a replica would carry from one client to the next.
 void ModuleModel::check_training(const Options& options) {
   const auto pass = [&](bool training) {
     const Trial trial(*this, training, /*with_gradients=*/true);
@@ -181,7 +181,7 @@ void ModuleModel::check_augmentation(const Options& options) {
              " would not move a mask that is one of several targets; leave it out, and augment in your loss "
              "or loop");
   }
-  // A loop cannot be tried. One logit, or a target of floats, is not for a loss that ignores labels.
+  // A loop cannot be tried, so assume that it ignores labels unless it has one logit or float targets.
   if (!loss_ || !has_own_loop(options) || !shape_.may_ignore_labels() ||
       options.integer("client.random_crop") == 0 || options.chosen("data.ignore_index"))
     return;
@@ -231,7 +231,7 @@ MetricValues ModuleModel::metrics(const at::Tensor& labels) {
   if (!latest_.metrics) return {};
   ExampleBatch batch{latest_inputs_, targets_of(labels)};
   for (at::Tensor& input : batch.inputs) {
-    if (!calls_forward_) input = input.clone();  // the module may write to it, and the loss comes next
+    if (!calls_forward_) input = input.clone();  // the module may overwrite it before the loss reads it
   }
   const ThreadGenerator generator(seed_ + 1);
   return latest_.metrics(batch);
@@ -248,7 +248,7 @@ std::vector<at::Tensor> ModuleModel::targets_of(const at::Tensor& labels) const 
   std::vector<std::int64_t> extents = predicted_;
   extents[0] = extents[0] * examples / kTrialBatch;
   const at::Tensor whole = outputs_.target(at::empty({}).expand(extents), labels);
-  // The commands that open a model file read their data later.
+  // Commands that open a model file read their data later, so the sample may only exist by now.
   std::vector<at::Tensor> targets = sample_.labels.defined() ? sample_.targets : sample_of(dataset_).targets;
   std::int64_t offset = 0;
   for (at::Tensor& target : targets) {
@@ -262,7 +262,7 @@ std::vector<at::Tensor> ModuleModel::targets_of(const at::Tensor& labels) const 
   return targets;
 }
 
-// One of several inputs may be a length, which cannot be made up, and must not be 0.
+// Returns features for trial passes. Of several inputs one may be a length, so use real rows, or else ones.
 at::Tensor ModuleModel::trial_features(std::int64_t examples) const {
   if (dataset_.empty() || shape_.arrays.size() < 2) return UsersModule::trial_features(examples);
   return sample_.features.defined() ? first_rows(sample_.features, examples) : inputs_->zeros(examples) + 1;
@@ -297,7 +297,7 @@ void detail::add_module(const std::string& name, bool has_loss, const MakeNet& m
   ThreadGenerator::install();
   const auto factory = [=](const Options& options, const ExampleShape& shape) {
     return run_users_code<ConfigError>("model.name = " + name, [&] {
-      // With libtorch's own generator, so that manual_seed() works in a constructor.
+      // Use libtorch's own generator, so that manual_seed() works in a constructor.
       const ScriptDraws draws(Rng(options.integer("run.seed"), Purpose::model_init).bits64(), true);
       return std::make_unique<ModuleModel>(options, shape, make(shape, options));
     });

@@ -10,8 +10,8 @@
 
 namespace gossamer {
 
-// A module of add_model() as a model. The constructor tries it, and throws ConfigError if it does not fit the
-// data, or would not train as in a plain loop.
+// Adapts a module of add_model() to Model. The constructor runs trial passes, and throws ConfigError if the
+// module does not fit the data, or would not train as in a plain loop.
 class ModuleModel final : public UsersModule {
  public:
   ModuleModel(const Options& options, const ExampleShape& shape, detail::AnyNet net);
@@ -26,7 +26,7 @@ class ModuleModel final : public UsersModule {
   void load(const std::string& path) override;
 
   torch::nn::Module& module() { return *net_.module; }
-  // A batch as the user's code gets it.
+  // Returns a batch in the form that the user's code gets.
   ExampleBatch batch_of(const at::Tensor& features, const at::Tensor& labels) const {
     return {inputs_of(features), targets_of(labels)};
   }
@@ -47,18 +47,18 @@ class ModuleModel final : public UsersModule {
   std::vector<at::Tensor> targets_of(const at::Tensor& labels) const;
   at::Tensor predict(const at::Tensor& features);
 
-  std::string dataset_;  // empty unless it is an added one
-  DataSample sample_;    // as far as it was known at the start
+  std::string dataset_;  // the name of the added data set; empty for a built-in one
+  DataSample sample_;    // that set's sample, if it had been read at construction
   detail::AnyNet net_;
   ModuleTensors state_;
   std::vector<at::Tensor> first_local_;  // the values of state_.local at the start of each round
-  // The parts that train in another mode than their parents, outer ones first.
+  // The submodules whose train or eval mode differs from their parent's, outer ones first.
   std::vector<std::pair<torch::nn::Module*, bool>> own_modes_;
   std::vector<std::int64_t> predicted_{0};  // the extents of a prediction for kTrialBatch examples
   bool calls_forward_ = true;
   detail::ForwardPass latest_;
   std::vector<at::Tensor> latest_inputs_;
-  std::uint64_t seed_ = 0;  // the latest pass has drawn from it
+  std::uint64_t seed_ = 0;  // the seed of the latest forward pass
 };
 
 }  // namespace gossamer

@@ -19,7 +19,7 @@
 namespace gossamer {
 namespace {
 
-// torch::save() writes a TorchScript module without methods.
+// Returns the tensors of a weights file. torch::save() writes them as a TorchScript module without methods.
 NamedTensors tensors_in_file(const std::string& path) {
   if (!is_torchscript_file(path)) return read_weights(path);
   std::ifstream archive(path, std::ios::binary);
@@ -32,7 +32,7 @@ NamedTensors tensors_in_file(const std::string& path) {
   return found;
 }
 
-// A run's model.safetensors has only the tensors that travel, in their order.
+// Checks a run's model.safetensors against its hash, and warns of local tensors, which such a file lacks.
 void check_described_weights(const std::string& file, const std::string& hash, const NamedTensors& local) {
   const auto lacking =
       std::ranges::find_if_not(local, [](const auto& entry) { return counts_batches(entry.first); });

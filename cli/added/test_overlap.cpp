@@ -28,8 +28,7 @@ bool repeats_training(const ExampleSet& test, const ExampleSet& training, bool i
   const std::multiset<std::uint64_t> known(trained.begin(), trained.end());
   const auto found =
       static_cast<double>(std::ranges::count_if(tested, [&](auto one) { return known.contains(one); }));
-  // With few distinct rows, such as ids, a true test example is found as often as a training example has a
-  // twin.
+  // With few distinct rows, such as ids, test examples match by chance as often as training examples repeat.
   const auto twins = static_cast<double>(std::ranges::count_if(trained, [&](auto one) {
     const auto next = std::next(known.lower_bound(one));
     return next != known.end() && *next == one;

@@ -9,8 +9,8 @@
 namespace gossamer {
 namespace {
 
-// Every call passes this key, after autograd. Only factories such as rand() have a kernel there already, and
-// they draw through operators such as uniform_().
+// The dispatch key to hook. Every call passes it, after autograd. Only factories such as rand() have a kernel
+// there already, and they draw through operators such as uniform_().
 constexpr auto kBeforeBackend = c10::DispatchKey::BackendSelect;
 
 thread_local at::Generator generator_of_thread;

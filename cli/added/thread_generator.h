@@ -7,9 +7,8 @@
 
 namespace gossamer {
 
-// libtorch has one generator per process. While this lasts, the thread's operators draw from one of its own
-// on the CPU, so that replicas repeat their numbers without taking turns. Without a seed, they use
-// libtorch's.
+// Gives this thread's CPU operators their own random generator while it lives, so that replicas are
+// reproducible without taking turns at libtorch's global one. Without a seed they use the global one.
 class ThreadGenerator {
  public:
   explicit ThreadGenerator(std::optional<std::uint64_t> seed);
@@ -17,7 +16,7 @@ class ThreadGenerator {
   ThreadGenerator(const ThreadGenerator&) = delete;
   ThreadGenerator& operator=(const ThreadGenerator&) = delete;
 
-  // Must come first, while no other thread uses libtorch.
+  // Registers the hooks for all threads. Call it first, while no other thread uses libtorch.
   static void install();
 
  private:

@@ -12,7 +12,7 @@
 
 namespace gossamer {
 
-// Returns the setting app.NAME, or `otherwise` if it is not given. Throws ConfigError if it is no T.
+// Returns the setting app.NAME, or `otherwise` if it is not given. Throws ConfigError if it is no valid T.
 template <class T>
 T app_setting(const Options& options, const std::string& name, T otherwise) {
   const std::string* const given = detail::find_app_setting(options, "app." + name);
@@ -49,7 +49,7 @@ void add_model(const std::string& name, Make make, Loss loss = nullptr, Metrics 
                      });
 }
 
-// The same for a module or holder whose constructor needs no arguments.
+// Adds a choice of model.name for a module or holder whose constructor needs no arguments.
 template <class Net>
 void add_model(const std::string& name) {
   add_model(name, [](const ExampleShape&, const Options&) {
@@ -99,8 +99,8 @@ class WorkBatches : public torch::data::datasets::BatchDataset<WorkBatches, Exam
   Reader read_;
 };
 
-// One client's round. It is also that client's data, in stacked batches, for torch::data::make_data_loader().
-// Neither it nor a copy may outlive the call of the loop.
+// One client's work in a round. It is also that client's data set, in stacked batches, for
+// torch::data::make_data_loader(). Neither this object nor a copy may outlive the call of the loop.
 class Work : public torch::data::datasets::BatchDataset<Work, torch::data::Example<>> {
  public:
   using Reader = std::function<torch::data::Example<>(at::ArrayRef<std::size_t>)>;
@@ -108,17 +108,17 @@ class Work : public torch::data::datasets::BatchDataset<Work, torch::data::Examp
       : options(settings), examples_(examples), read_(std::move(read)), read_all_(std::move(read_all)) {}
 
   torch::optional<std::size_t> size() const override { return examples_; }
-  // Throws if the server has cancelled the round; with a loader's workers, backward() does. Let that pass.
+  // Throws if the server has cancelled the round; with a loader's workers, backward() does. Do not catch it.
   torch::data::Example<> get_batch(at::ArrayRef<std::size_t> indices) override { return read_(indices); }
-  // In place of this object, if an example has several inputs or targets.
+  // Returns the data set to use in place of this object if an example has several inputs or targets.
   WorkBatches batches() const { return {examples_, read_all_}; }
 
   const Options& options;
-  std::int64_t client = 0, round = 0;  // from 0, and from 1
+  std::int64_t client = 0, round = 0;  // clients count from 0, rounds from 1
   double lr = 0;                       // client.lr, after its schedule
   std::size_t batch_size = 0;          // client.batch_size; all examples if that is 0
   std::int64_t epochs = 0;             // client.local_epochs
-  MetricValues metrics{};              // the loop may report these; run.metric has them as train_NAME
+  MetricValues metrics{};              // set by the loop; run.metric names them as train_NAME
 
  private:
   std::size_t examples_;
@@ -140,7 +140,7 @@ void add_topology(const std::string& name) {
   detail::add_all_reduce(name, detail::construct<Method>);
 }
 
-// Likewise a choice of sync.mode, which private runs and secure sums refuse.
+// Adds a choice of sync.mode, constructed as in add_topology(). Private runs and secure sums refuse it.
 template <std::derived_from<SyncPolicy> Method>
 void add_sync_mode(const std::string& name) {
   detail::add_policy(name, detail::construct<Method>);

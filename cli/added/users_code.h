@@ -8,7 +8,7 @@
 
 namespace gossamer {
 
-// Returns call(). If the user's code throws, that becomes a `Refusal` of one line, which begins with `place`.
+// Returns call(). An exception of the user's code becomes a one-line `Refusal` that begins with `place`.
 template <class Refusal>
 auto run_users_code(const std::string& place, const auto& call) {
   try {

@@ -31,7 +31,7 @@ Provenance provenance_of(const std::vector<std::filesystem::path>& folders) {
   return source;
 }
 
-// Adds the name if it is new.
+// Returns the index of `name`, which is appended if it is new.
 std::size_t place_among(std::vector<std::string>& names, const std::string& name) {
   if (std::ranges::count(names, name) == 0) names.push_back(name);
   return static_cast<std::size_t>(std::ranges::find(names, name) - names.begin());
@@ -122,7 +122,7 @@ Figure figure_of_sweep(std::string title, const std::vector<SweepSeries>& series
   }
   panel.x_ticks.assign(ticks.begin(), ticks.end());
   panel.x_log = axes.log_x && !ticks.empty() && *ticks.begin() > 0;
-  // Every point of a sweep is a result, so none may run out of the picture.
+  // Every point of a sweep is a result, so the range must not cut any off.
   if (axes.percent) panel.y_range.reset();
   figure.picture.panels.push_back(std::move(panel));
   return figure;

@@ -11,9 +11,9 @@ namespace gossamer {
 
 // The configuration behind a curve.
 struct Provenance {
-  std::vector<std::string> runs;                           // folders
-  std::string configuration;                               // config.ini of the first; empty if there is none
-  std::map<std::string, std::vector<std::string>> values;  // per key, its different values among the runs
+  std::vector<std::string> runs;                           // the runs' folders
+  std::string configuration;                               // the first run's config.ini; empty without one
+  std::map<std::string, std::vector<std::string>> values;  // per setting, its distinct values among the runs
 };
 
 // Panels that share a legend. draw(figure.picture, "a.svg") writes them as a picture, write_page() as charts.
@@ -27,32 +27,32 @@ struct Figure {
 struct RunSeries {
   std::string name;
   std::vector<std::filesystem::path> runs;
-  std::string panel{};  // a title; series with different ones are drawn side by side, on equal axes
+  std::string panel{};  // the panel's title; different panels are drawn side by side, on equal axes
 };
 
-// A column of panels per x and a row per y; the fields are those of `gossamer plot`.
+// The fields to plot, as in `gossamer plot`. A figure has a column of panels per x, and a row per y.
 struct Axes {
   std::vector<std::string> x{"round"};
   std::vector<std::string> y{};  // empty: the runs' run.metric
   bool log_x = false;
 };
 
-// Throws ConfigError with the choices if a field is unknown. `x_key` and `y_key` name the axes in it.
+// Throws ConfigError with the choices if a field is unknown. `x_key` and `y_key` name the axes in the error.
 void check_axes(const Axes& axes, const std::string& x_key, const std::string& y_key);
 
-// Throws FileError if a folder has no readable metrics.jsonl, ConfigError if no run has a value for a field.
+// Plots runs. Throws FileError if a metrics.jsonl is unreadable, ConfigError if no run has a field's values.
 Figure figure_of_runs(std::string title, const std::vector<RunSeries>& series, const Axes& axes);
 
-// A result against a swept key, such as the best accuracy against tau.
+// The results at one value of a swept setting, such as the best accuracy at one tau.
 struct SweepPoint {
   double x;
-  std::vector<double> values;  // one per seed, in the units of metrics.jsonl; those not finite void the point
+  std::vector<double> values;  // one per seed, in the units of metrics.jsonl; if any is not finite, no point
 };
 
 struct SweepSeries {
   std::string name;
   std::vector<SweepPoint> points;
-  std::vector<std::filesystem::path> runs{};  // behind the points
+  std::vector<std::filesystem::path> runs{};  // the folders of the points' runs
 };
 
 struct SweepAxes {
@@ -62,7 +62,7 @@ struct SweepAxes {
   bool log_x = false;
 };
 
-// One panel with a tick at each x.
+// Returns a figure of one panel, with a tick at each x.
 Figure figure_of_sweep(std::string title, const std::vector<SweepSeries>& series, const SweepAxes& axes);
 
 }  // namespace gossamer

@@ -12,7 +12,7 @@ struct LabelLetter {
   std::string_view bytes;
   char32_t code;
 
-  // Combining accents take no room; East Asian scripts and emoji take twice as much.
+  // Returns the width in Latin letters: 0 for combining accents, and 2 for East Asian scripts and emoji.
   std::size_t width() const {
     if (code >= 0x300 && code < 0x370) return 0;
     return code >= 0x2E80 ? 2 : 1;
@@ -21,7 +21,7 @@ struct LabelLetter {
 
 constexpr LabelLetter kUnprintable{"\xEF\xBF\xBD", 0xFFFD};
 
-// Removes the first letter from `text`, or its first byte if that begins none.
+// Removes and returns the first UTF-8 character of `text`, or its first byte if that is invalid.
 LabelLetter take_letter(std::string_view& text) {
   const auto first = static_cast<unsigned char>(text.front());
   const std::size_t length = first < 0xC0 ? 1 : first < 0xE0 ? 2 : first < 0xF0 ? 3 : 4;

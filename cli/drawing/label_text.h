@@ -5,22 +5,22 @@
 #include <string_view>
 #include <vector>
 
-// Names of folders and series are any bytes; XML, HTML and fonts take less.
+// Makes labels safe for XML, HTML and fonts, since names of folders and series may have any bytes.
 namespace gossamer {
 
-// UTF-8 on one line. U+FFFD stands for each invalid byte, control character and character that XML forbids.
+// Returns one line of UTF-8. U+FFFD replaces invalid bytes, control characters and those that XML forbids.
 std::string printable_label(std::string_view text);
 
-// In widths of a Latin letter.
+// Returns the text's width, in widths of a Latin letter.
 std::size_t label_width(std::string_view text);
 
-// Printable, and with an ellipsis in its middle if it is wider than `width`.
+// Returns printable_label(), with an ellipsis in its middle if it is wider than `width`.
 std::string shortened_label(std::string_view text, std::size_t width);
 
-// The common beginning of the names of seeds: "a" of a-seed10 and a-seed11. The first name if there is none.
+// Returns the common prefix of runs' names, such as "a" for a-seed10 and a-seed11, or else the first name.
 std::string common_stem(const std::vector<std::string>& names);
 
-// For an element's content or a quoted attribute. Line ends stay.
+// Escapes text for an HTML element's content or a quoted attribute. Line ends stay.
 std::string html_text(std::string_view text);
 
 }  // namespace gossamer

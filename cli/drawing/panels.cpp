@@ -26,7 +26,7 @@ AxisUnit prefixed_unit(double largest, const std::string& symbol, const std::str
   return {1, plain};
 }
 
-// The unit in which the largest value reads best.
+// Returns the unit in which the largest value reads best.
 AxisUnit axis_unit(PlotUnit unit, double largest) {
   switch (unit) {
     case PlotUnit::none:
@@ -47,7 +47,7 @@ AxisUnit axis_unit(PlotUnit unit, double largest) {
   return {};
 }
 
-// "time" is virtual or wall; runs that are compared may differ.
+// Returns the x axis label. For "time" it names the clock, virtual or wall, in which the runs may differ.
 std::string x_label_of(const PlotField& field, const std::vector<Repeats>& series) {
   if (field.name != "time") return field.label;
   std::set<std::string> clocks;
@@ -58,7 +58,7 @@ std::string x_label_of(const PlotField& field, const std::vector<Repeats>& serie
   return clocks == std::set<std::string>{"virtual"} ? "virtual time" : field.label;
 }
 
-// More points than a picture has pixels only make its file large.
+// Downsamples a curve, since more points than a picture has pixels only make its file large.
 template <class T>
 void thin_out(std::vector<T>& points) {
   constexpr std::size_t kMost = 3000;
@@ -102,8 +102,8 @@ void make_level(Curve& curve, double from, double to) {
   curve.band = {{from, last.low, last.high}, {to, last.low, last.high}};
 }
 
-// Percent, on round numbers. The steep beginning of long curves runs out of the picture, or their end would
-// look flat: below the worst final value there is room for four times its distance to 100%.
+// Returns a range with round ends for a percent axis. It cuts off the steep start of long curves, whose end
+// would look flat: below the worst final value there is room for four times its distance to 100%.
 std::pair<double, double> range_in_percent(const std::vector<Curve>& curves, double low, double high) {
   std::size_t points = 0;
   double worst_final = 100;
@@ -146,7 +146,7 @@ void set_y_range(Panel& panel, PlotUnit unit) {
   } else if (low > 0 && high / low >= 50) {
     panel.y_log = true;
   } else if (low >= 0) {
-    // Counts, bytes and losses are read against zero.
+    // The axis of counts, bytes and losses begins at zero.
     panel.y_range = {0, high > 0 ? 1.05 * high : 1};
   }
 }
@@ -173,7 +173,7 @@ Panel panel_of_curves(std::vector<Curve> curves, const std::string& x_label, Plo
       largest = {std::max(largest.x, point.x), std::max(largest.y, std::abs(point.y))};
   }
   const AxisUnit x = axis_unit(x_unit, largest.x);
-  // A diverged loss must not turn the others into millionths.
+  // Do not rescale a loss, since one diverged run would shrink the others to millionths.
   const AxisUnit y = y_unit == PlotUnit::none ? AxisUnit{} : axis_unit(y_unit, largest.y);
   for (Curve& curve : curves) {
     for (Point& point : curve.points) point = {point.x / x.divisor, point.y / y.divisor};

@@ -11,15 +11,15 @@ namespace gossamer {
 // The runs behind one curve; at least one.
 using Repeats = std::vector<PlottedRun>;
 
-// Appends the mean of `values`; for two or more, also one standard deviation on both sides.
+// Appends the mean of `values` at x. For two or more it also appends a band of one standard deviation.
 void add_mean(Curve& curve, double x, const std::vector<double>& values);
 
-// A panel of curves that are in the units of metrics.jsonl: chooses units and ranges that read well.
+// Returns a panel with readable units and ranges, for curves that are in the units of metrics.jsonl.
 Panel panel_of_curves(std::vector<Curve> curves, const std::string& x_label, PlotUnit x_unit,
                       const std::string& y_label, PlotUnit y_unit);
 
-// A curve per series and y, with styles in that order. A mean covers the rounds that all its runs have. A
-// series without x (a run without privacy against epsilon) is a level line at its last value.
+// Returns a panel with a curve per series and y, styled in that order. A mean covers the rounds that all its
+// runs have. A series without x (a run without privacy against epsilon) is a level line at its last value.
 Panel panel_of_runs(const std::vector<Repeats>& series, const PlotField& x, const std::vector<PlotField>& ys,
                     const std::string& y_label);
 

@@ -17,7 +17,7 @@
 namespace gossamer {
 namespace {
 
-// As in metrics.jsonl.
+// The prefixes of a user's own metrics, as in metrics.jsonl.
 constexpr const char *kOwnOfTest = "test_metrics.", *kOwnOfTraining = "metrics.";
 
 using RoundValue = std::function<std::optional<double>(const RoundMetrics&)>;
@@ -31,7 +31,7 @@ PlotField::Values values_per_round(const PlottedRun& run, const RoundValue& valu
   return values;
 }
 
-// The sum over the rounds so far; not set from the first round without a value on.
+// Returns cumulative sums over the rounds. They are not set from the first round without a value on.
 PlotField::Values running_sums(const PlottedRun& run, const RoundValue& value) {
   std::optional<double> sum = 0.0;
   return values_per_round(run, [&](const RoundMetrics& round) {
@@ -62,10 +62,10 @@ std::optional<double> joules_in(const RoundMetrics& round) {
   return round.energy->computing_j + round.energy->radio_j + round.energy->waiting_j;
 }
 
-// Without a server one peer receives what another sends, so only the sent bytes count.
+// Returns the cumulative bytes. Among peers only sent bytes count, since the received ones are the same.
 PlotField::Values traffic_so_far(const PlottedRun& run) {
   const std::string topology = run.setting("topology.name");
-  // An unknown one is the all-reduce of another executable.
+  // An unknown topology is an all-reduce that another executable has added.
   const bool peers = !topology.empty() && (std::ranges::count(topologies().names(), topology) == 0 ||
                                            kind_of_topology(topology) != TopologyKind::server);
   return running_sums(run, [peers](const RoundMetrics& round) {
@@ -73,7 +73,7 @@ PlotField::Values traffic_so_far(const PlottedRun& run) {
   });
 }
 
-// From the samples, because a round is one update in some sync modes and one per client in others.
+// Returns cumulative steps per client. They come from the samples, since sync modes count rounds differently.
 PlotField::Values steps_so_far(const PlottedRun& run) {
   const double per_step = std::strtod(run.setting("client.batch_size").c_str(), nullptr) *
                           std::strtod(run.setting("data.clients").c_str(), nullptr);

@@ -17,34 +17,34 @@ struct PlottedRun {
   std::map<std::string, std::string> settings;  // from config.ini, if there is one
   std::vector<RoundMetrics> rounds;             // at least one
 
-  // Empty if config.ini lacks the key.
+  // Returns a setting's value; empty if config.ini lacks it.
   std::string setting(const std::string& key) const;
   // Returns whether the model predicts numbers.
   bool is_regression() const;
-  // The y field of run.metric.
+  // Returns the name of the y field that shows run.metric.
   std::string metric_field() const;
 };
 
-// Throws FileError if metrics.jsonl cannot be read or has no round.
+// Reads a run's folder. Throws FileError if metrics.jsonl cannot be read or has no round.
 PlottedRun read_plotted_run(const std::filesystem::path& folder);
 
-// A score is at most 1, and is not read against zero.
+// The unit of an axis. A score is at most 1, and its axis need not begin at zero.
 enum class PlotUnit { none, percent, score, bytes, seconds, joules };
 
 struct PlotField {
   using Values = std::vector<std::optional<double>>;
 
   std::string name;
-  std::string column;  // its heading in a CSV
-  std::string label;   // its axis, without the unit
+  std::string column;  // the heading in a CSV file
+  std::string label;   // the axis label, without the unit
   PlotUnit unit;
   std::function<Values(const PlottedRun&)> values;  // one per round, finite or not set
-  std::string needs{};                              // if not empty, a run without values is refused for this
+  std::string needs{};                              // if set, a run without values is refused as lacking this
 
   bool has_values(const PlottedRun& run) const;
 };
 
-// Throw ConfigError with the choices if the name is unknown; `key` is the flag or key that gave it.
+// These return a field by name, or throw ConfigError with the choices. `key` is the flag that gave the name.
 PlotField x_field(const std::string& name, const std::string& key = "--x");
 PlotField y_field(const std::string& name, const std::string& key = "--y");
 
@@ -53,8 +53,8 @@ struct PlotFields {
   std::vector<PlotField> y;
 };
 
-// Without names for y: each run.metric among the runs. Throws ConfigError if no run has a value for a y, or a
-// run lacks what an x needs.
+// Looks up the fields; an empty `y` means each run.metric among the runs. Throws ConfigError if no run has a
+// value for a y, or a run lacks an x that it needs.
 PlotFields fields_for(const std::vector<PlottedRun>& runs, const std::vector<std::string>& x,
                       std::vector<std::string> y);
 

@@ -22,13 +22,13 @@ std::string html_attribute(const std::string& name, const std::string& value) {
   return ' ' + name + "=\"" + html_text(value) + '"';
 }
 
-// `content` is HTML; `attributes` is empty or begins with a blank.
+// Returns an HTML element. `content` is HTML; `attributes` is empty or begins with a blank.
 std::string html_element(const std::string& tag, const std::string& content,
                          const std::string& attributes = {}) {
   return '<' + tag + attributes + '>' + content + "</" + tag + '>';
 }
 
-// Nothing for an empty text.
+// Returns an HTML element with the escaped text, or an empty string if the text is empty.
 std::string text_element(const std::string& tag, const std::string& text,
                          const std::string& attributes = {}) {
   return text.empty() ? std::string() : html_element(tag, html_text(text), attributes) + '\n';
@@ -76,7 +76,7 @@ std::string verdicts_html(const std::vector<VerdictRow>& verdicts) {
          html_element("tbody", rows) + "</table>\n";
 }
 
-// [style, [[x, y], ...], [[x, low, high], ...]] per curve.
+// Returns the curves as JSON, each as [style, [[x, y], ...], [[x, low, high], ...]].
 std::string curves_json(const Panel& panel) {
   const auto list = [](const std::vector<std::string>& items) { return '[' + joined(items, ",") + ']'; };
   const auto digits = [](double value) { return with_digits(value, 8); };
@@ -119,13 +119,13 @@ std::string legend_html(const std::vector<std::string>& names) {
   return html_element("div", buttons, R"( class="legend" role="group" aria-label="Series")") + '\n';
 }
 
-// The keys in which the runs of a figure differ, with a row per series.
+// Returns a table of the settings in which the runs of a figure differ, with a row per series.
 ReportTable differing_keys(const Figure& figure) {
   std::map<std::string, std::set<std::string>> seen;
   for (const Provenance& source : figure.sources) {
     for (const auto& [key, values] : source.values) seen[key].insert(values.begin(), values.end());
   }
-  // The keys of a method stand only in the files of runs that use it.
+  // A method's settings appear only in the config.ini of runs that use the method.
   const auto is_everywhere = [&](const std::string& key) {
     return std::ranges::all_of(figure.sources, [&](const Provenance& source) {
       return source.values.empty() || source.values.contains(key);
@@ -186,7 +186,7 @@ std::string section_html(const ReportSection& section, std::size_t index) {
   return html_element("section", html, html_attribute("id", section_id(index))) + '\n';
 }
 
-// A link to each section, with the count of each verdict in it.
+// Returns the table of contents: a link to each section, with the count of each verdict in it.
 std::string contents_html(const ReportPage& report) {
   if (report.sections.size() < 2) return {};
   std::string items;

@@ -8,16 +8,16 @@
 
 namespace gossamer {
 
-// All strings of a report are plain text, of any bytes.
+// A claim with its verdict. Like all strings of a report, these are plain text and may have any bytes.
 struct VerdictRow {
-  enum class Tone { good, bad, neutral };  // chooses colour and sign
+  enum class Tone { good, bad, neutral };  // chooses the verdict's colour and symbol
 
   std::string claim;
   std::string paper;
   std::string measured;
   std::string verdict;  // "holds", "fails", "tie", ...
   Tone tone = Tone::neutral;
-  std::string note{};  // under the claim, such as the cause of a known failure
+  std::string note{};  // shown under the claim, such as the cause of a known failure
 };
 
 struct ReportTable {
@@ -26,7 +26,7 @@ struct ReportTable {
   std::vector<std::vector<std::string>> rows;
 };
 
-// Shown in the order of its fields; empty ones are left out.
+// A section of the report, shown in the order of its fields. Empty fields are left out.
 struct ReportSection {
   std::string title{};
   std::string text{};
@@ -40,11 +40,11 @@ struct ReportPage {
   std::vector<ReportSection> sections;
 };
 
-// A row per series, with the end of its curve in each row of panels.
+// Returns a table with a row per series, and the last value of its curve in each row of panels.
 ReportTable last_values(const Figure& figure);
 
-// One HTML file that needs no network; it is whole or absent. Throws RunError if it cannot be written, or if
-// the program was built without Chart.js.
+// Writes the report atomically, as one HTML file that needs no network. Throws RunError if it cannot be
+// written, or if the program was built without Chart.js.
 void write_page(const ReportPage& report, const std::filesystem::path& out);
 bool can_write_pages();
 

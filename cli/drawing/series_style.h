@@ -5,8 +5,8 @@
 
 namespace gossamer {
 
-// The look of the n-th curve, the same in pictures and pages. The three counts have no common divisor, so 140
-// curves differ, and neighbours differ in their mark as well as in colour.
+// The style of the n-th curve, equal in pictures and pages. The numbers of colours, dashes and marks are
+// coprime, so 140 curves differ, and neighbours differ in mark as well as in colour.
 struct SeriesStyle {
   // Okabe and Ito's colours, which people with any kind of colour vision tell apart; without the yellow,
   // which is too pale for a line.

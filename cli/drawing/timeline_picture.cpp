@@ -11,11 +11,11 @@
 namespace gossamer {
 namespace {
 
-// Pixels.
+// The picture's dimensions, in pixels.
 constexpr double kSheetWidth = 1100, kLanesLeft = 200, kLanesWidth = 790, kLanesTop = 62, kLane = 46,
                  kBar = 32;
 constexpr std::size_t kMostLanes = 16;
-// More steps of one stage would be too narrow for their numbers.
+// The most steps shown per stage. More bars would be too narrow for their numbers.
 constexpr std::size_t kMostBars = 48;
 constexpr std::array<const char*, 3> kStepNames{"forward", "backward", "update"};
 constexpr const char* kIdleColour = "#ececec";
@@ -34,7 +34,7 @@ std::string svg_text(double x, double y, const std::string& text, const std::str
   return "<text x='" + pixels(x) + "' y='" + pixels(y) + "' " + attributes + ">" + inside + "</text>\n";
 }
 
-// The time at which the first lane is full.
+// Returns the time span to show, which ends once any stage has kMostBars steps.
 Seconds shown_seconds(std::span<const Timeline::Row> rows) {
   Seconds end = 0;
   for (const Timeline::Row& row : rows) end = std::max(end, row.report.totals.end);

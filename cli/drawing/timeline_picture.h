@@ -6,7 +6,7 @@
 
 namespace gossamer {
 
-// An SVG with one time line per stage, of the first pipelines, and each stage's idle share.
+// Returns an SVG with a timeline and the idle share of each stage of the first pipelines.
 std::string timeline_svg(const Timeline& timeline);
 
 }  // namespace gossamer

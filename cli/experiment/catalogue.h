@@ -1,6 +1,6 @@
 #pragma once
 
-// Which experiments there are: those that come with the program, and those that have been run.
+// Lists the experiments that come with the program, and those that have been run.
 #include <filesystem>
 #include <string>
 #include <vector>
@@ -9,10 +9,10 @@
 
 namespace gossamer::experiment {
 
-// Sorted by name. They lie beside the program, in an installation and in a build folder alike.
+// Returns the included experiments, sorted by name. They lie beside the program, installed or built.
 std::vector<std::filesystem::path> included_experiments();
 
-// A file, or the name of an included experiment. Throws ConfigError with the nearest name.
+// Returns the file for a path or an included experiment's name. Throws ConfigError with the nearest name.
 std::filesystem::path find_experiment(const std::string& word);
 
 struct Invocation {
@@ -20,9 +20,9 @@ struct Invocation {
   Request request{};
 };
 
-// Notes in the folder of runs how an experiment was run last. Throws RunError.
+// Stores the flags of an experiment's last invocation in the folder `runs`. Throws RunError.
 void remember(const Plan& plan, const std::filesystem::path& runs);
-// Sorted by name. Throws ConfigError or FileError if a note is damaged.
+// Returns the invocations that remember() stored, by name. Throws ConfigError or FileError if one is damaged.
 std::vector<Invocation> remembered(const std::filesystem::path& runs);
 
 }  // namespace gossamer::experiment

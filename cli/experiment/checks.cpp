@@ -14,7 +14,7 @@
 namespace gossamer::experiment {
 namespace {
 
-// Loading data and model takes most of a second, so only the first configuration with them does it.
+// Checks configurations. Loads each data set and model only once, since that takes most of a second.
 class ConfigurationChecker {
  public:
   explicit ConfigurationChecker(const Store& store) : store_(store) {}
@@ -39,11 +39,11 @@ class ConfigurationChecker {
 
  private:
   struct Loaded {
-    Keys settled;  // by the data
+    Keys settled;  // the settings that the data has determined
     double examples = 0;
   };
 
-  // A refusal here is only a suspicion: the data may settle further keys.
+  // Returns whether the settings resolve without loading. False is not final: the data may settle others.
   bool resolves(const Keys& keys, const Loaded& loaded) const {
     try {
       Options options = store_.options_of(keys);
@@ -63,7 +63,7 @@ std::string download_of(const Cell& cell, const Options& options) {
   return cell.download.empty() ? options.text("data.dataset") : cell.download;
 }
 
-// An experiment may have several data sets, so data.path is no advice for it.
+// Completes an error's download command, and drops its advice of data.path, which suits only one data set.
 std::string with_whole_command(const std::string& error, const Cell& cell, const Options& options) {
   const std::size_t folder = error.find(" DIR downloads it");
   if (folder == std::string::npos) return error;

@@ -1,21 +1,21 @@
 #pragma once
 
-// Finds the faults of an experiment before any of its runs starts.
+// Finds the errors of an experiment before any of its runs starts.
 #include <functional>
 
 #include "cli/experiment/store.h"
 
 namespace gossamer::experiment {
 
-// Measures, claims and pictures. Throws ConfigError with file and line.
+// Checks the plan's measures, claims and pictures. Throws ConfigError with file and line.
 void check_plan(const Plan& plan);
 
 // Calls `work`, and puts the file and the cell's name before its ConfigError or FileError.
 void in_cell(const Plan& plan, const Sweep& sweep, const Cell& cell, const Store& store,
              const std::function<void()>& work);
 
-// The data, the model and the combination of keys of each unfinished cell, as `gossamer simulate` checks
-// them. Throws ConfigError or FileError with the cell's name. Returns early if `stop_requested`.
+// Checks the data, model and settings of each unfinished cell, as `gossamer simulate` does. Throws
+// ConfigError or FileError with the cell's name. Returns early if `stop_requested`.
 void check_configurations(const Plan& plan, Store& store, const std::function<bool()>& stop_requested);
 
 // Warns once per folder whose data does not have the `test_examples` of a cell. Throws as in_cell() does.

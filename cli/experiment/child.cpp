@@ -34,7 +34,7 @@ Child::Child(std::vector<std::string> arguments, std::filesystem::path log) : lo
   process_ = ::fork();
   if (process_ < 0) throw RunError(std::string("cannot start a run: ") + std::strerror(errno));
   if (process_ > 0) return;
-  // posix_spawn() cannot tie a process to its parent. Only system calls are safe from here on.
+  // fork() is used since posix_spawn() cannot tie a child to its parent. Only system calls are safe here.
   ::prctl(PR_SET_PDEATHSIG, SIGTERM);
   sigset_t none;
   sigemptyset(&none);

@@ -9,21 +9,21 @@
 
 namespace gossamer::experiment {
 
-// This program once more, in a process that does not outlive this one.
+// A child process that runs this program, and does not outlive its parent.
 class Child {
  public:
-  // Its output goes into `log`. Throws RunError.
+  // Starts the child, whose output goes into `log`. Throws RunError.
   Child(std::vector<std::string> arguments, std::filesystem::path log);
-  // Stops it and waits.
+  // Stops the child and waits for it.
   ~Child();
   Child(const Child&) = delete;
   Child& operator=(const Child&) = delete;
 
-  // Does not wait; 128 + its number after a signal.
+  // Returns the exit code without waiting; nothing while the child runs, and 128 + N after signal N.
   std::optional<int> exit_code();
-  // Asks it to end with a checkpoint.
+  // Asks the child to end with a checkpoint.
   void stop();
-  // The last line of its output, without the program's name.
+  // Returns the last line of the child's output, without the program's name.
   std::string last_words() const;
 
  private:
@@ -33,7 +33,7 @@ class Child {
   std::optional<int> exit_code_;
 };
 
-// The running executable. Throws RunError.
+// Returns the path of the running executable. Throws RunError.
 std::filesystem::path program_path();
 
 }  // namespace gossamer::experiment

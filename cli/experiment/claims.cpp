@@ -41,7 +41,7 @@ std::pair<std::string_view, std::string_view> read_relation(const Setting& expec
   expect.refuse("expected two sides with one of > < >= <= = between them");
 }
 
-// Takes "25 *" and "+ 10%" off the right side.
+// Moves a factor such as "25 *" and an offset such as "+ 10%" into the claim, and returns the rest.
 std::string_view read_terms(const Setting& expect, std::string_view text, Claim& claim) {
   if (const std::size_t star = text.find('*'); star < text.find('(')) {
     const auto factor = number_in(text.substr(0, star));
@@ -67,7 +67,7 @@ void check_possible(const Setting& expect, const Claim& claim, bool has_number) 
     expect.refuse("no accuracy is above 100%");
 }
 
-// Returns the open coordinates of both, unless they differ on an axis.
+// Returns the union of both groups' open coordinates, or nothing if they differ on an axis.
 std::optional<std::vector<Coordinate>> paired(const Group& left, const Group& right) {
   std::vector<Coordinate> both = left.open;
   for (const Coordinate& coordinate : right.open) {
@@ -142,7 +142,7 @@ std::optional<Sample> picked(const Claim::Side& side, const Measure& measure, St
   return found;
 }
 
-// `lead`: left minus right, NaN if both have diverged. `bands`: the sum of both standard deviations.
+// Judges a claim. `lead` is left minus right, NaN if both diverged; `bands` sums both standard deviations.
 Verdict::Kind compare(const Claim& claim, double lead, double bands) {
   const double slack = claim.tolerance + kRounding;
   bool holds = false;
@@ -165,7 +165,7 @@ Verdict::Kind compare(const Claim& claim, double lead, double bands) {
   return holds ? Verdict::Kind::holds : Verdict::Kind::fails;
 }
 
-// "59.20 ± 0.41% against 2 × 25.10 ± 0.30% + 1.00%".
+// Returns a text such as "59.20 ± 0.41% against 2 × 25.10 ± 0.30% + 1.00%".
 std::string both_sides(const Claim& claim, const Sample& left, const std::optional<Sample>& right) {
   std::string text = to_text(left, claim.measure) + " against ";
   if (!right) return text + to_text(Sample{{claim.offset}}, claim.measure);
@@ -176,7 +176,7 @@ std::string both_sides(const Claim& claim, const Sample& left, const std::option
   return text;
 }
 
-// "final test accuracy: 99.00%; required: at least 97.53%". The bound includes tolerance and deviations.
+// Returns "final test accuracy: 99.00%; required: at least 97.53%". The bound includes tolerance and bands.
 std::string statement_of(const Claim& claim, const Sample& left, const std::optional<Sample>& right,
                          double bands) {
   constexpr int kMostMoreDigits = 3;

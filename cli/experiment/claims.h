@@ -10,8 +10,8 @@ namespace gossamer::experiment {
 
 enum class Relation { above, below, at_least, at_most, equal };
 
-// One comparison: left RELATION factor * right + offset. A claim with open axes makes one per value.
-// Points into the plan.
+// One comparison, left RELATION factor * right + offset, which points into the plan. A [claim] section that
+// leaves axes unspecified gives one Claim per value of them.
 struct Claim {
   struct Side {
     Selection::Pick pick = Selection::Pick::each;
@@ -22,15 +22,15 @@ struct Claim {
   std::string text{};
   Measure measure{};
   Relation relation = Relation::above;
-  Side left{};   // no cells: flags have taken them out of the plan
-  Side right{};  // no cells: the offset alone
+  Side left{};   // has no cells if flags have taken them out of the plan
+  Side right{};  // has no cells if the right side is only the offset
   double factor = 1;
   double offset = 0;
   double tolerance = 0;
-  bool is_judged = true;  // false if --quick is too short for it
+  bool is_judged = true;  // false if a run with --quick is too short to judge the claim
 };
 
-// Throws ConfigError with file and line if a claim is malformed, names no runs or cannot hold.
+// Returns all claims. Throws ConfigError with file and line if one is invalid, names no runs or cannot hold.
 std::vector<Claim> claims_of(const Plan& plan);
 
 struct Verdict {
@@ -46,7 +46,7 @@ struct Verdict {
 
 Verdict judge(const Claim& claim, Store& store);
 
-// "holds", "fails (known)".
+// Returns a verdict in words, such as "holds" or "fails (known)".
 std::string to_text(Verdict::Kind kind);
 
 }  // namespace gossamer::experiment

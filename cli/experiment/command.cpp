@@ -55,7 +55,7 @@ Store store_of(const CommandLine& line) {
   return {runs.empty() ? "runs/experiments" : runs, Options(full_schema())};
 }
 
-// The whole file is checked, also the parts that the flags leave out.
+// Returns the invocation's plan. Checks the whole file, also the parts that the flags leave out.
 Plan checked_plan(const Invocation& invocation, Store& store) {
   const Options defaults = store.options_of({});
   const Experiment experiment = read_experiment(invocation.file, defaults.schema());
@@ -66,14 +66,14 @@ Plan checked_plan(const Invocation& invocation, Store& store) {
   return plan;
 }
 
-// The warnings of a configuration are in the log of each run.
+// Checks the configurations without warnings, which each run's own log will have.
 void check_quietly(const CommandLine& line, const Plan& plan, Store& store, StopSignal& stop) {
   set_up_logging(-2);
   check_configurations(plan, store, [&] { return stop.requested(); });
   set_up_logging(line.verbosity);
 }
 
-// As Open MPI or MPICH have set it. Ranks meet in the folder of runs, so MPI itself is not needed.
+// Returns a number from Open MPI's or MPICH's environment. Ranks cooperate through files, not through MPI.
 int from_mpirun(const char* open_mpi, const char* mpich, int otherwise) {
   for (const char* name : {open_mpi, mpich}) {
     if (const char* value = std::getenv(name)) return static_cast<int>(number_in(value).value_or(otherwise));
@@ -146,7 +146,7 @@ int run_experiment(const CommandLine& line, bool reports) {
         "gossamer experiment run: expected one NAME or FILE; gossamer experiment list has the names");
   const Workers workers = workers_of(line, reports);
   Store store = store_of(line);
-  StopSignal stop;  // before libtorch starts threads
+  StopSignal stop;  // must be made before libtorch starts threads
   const Plan plan = checked_plan({find_experiment(line.positional[1]), request_of(line)}, store);
   check_quietly(line, plan, store, stop);
   if (reports) warn_of_other_data(plan, store);
@@ -169,7 +169,7 @@ int run_on_any_rank(const CommandLine& line) {
   try {
     return run_experiment(line, reports);
   } catch (const Error&) {
-    // The first rank most likely has the same error, and mpirun ends the others when it has told it.
+    // Let rank 0 print the error, which it most likely has too; mpirun then ends the other ranks.
     if (!reports) std::this_thread::sleep_for(kFirstRankReports);
     throw;
   }

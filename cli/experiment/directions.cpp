@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::chrono::hours kOtherRankProjects{1};
 
-// Returns the file with the keys of the projected data.
+// Projects the data unless that is done, and returns the file with the settings that read the result.
 std::filesystem::path projection_of(Keys source, const Directions& directions, Store& store) {
   std::erase_if(source, [](const auto& entry) {
     return !entry.first.starts_with("data.") && entry.first != "run.seed" &&
@@ -21,7 +21,7 @@ std::filesystem::path projection_of(Keys source, const Directions& directions, S
   const std::filesystem::path folder =
       store.root() / "directions" /
       (store.folder_of(source).filename().string() + "-" + directions.count + "-" + directions.noise);
-  std::filesystem::path file = folder / "data.ini";  // written last
+  std::filesystem::path file = folder / "data.ini";  // written last, so it marks a complete projection
   if (std::filesystem::exists(file)) return file;
   make_folder(folder);
   const auto lock = lock_folder(folder, kOtherRankProjects);

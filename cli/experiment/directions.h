@@ -4,8 +4,8 @@
 
 namespace gossamer::experiment {
 
-// Gives each cell that asks for principal directions the data that `gossamer pca` makes of its own. That data
-// is made once, in the folder of runs. Throws ConfigError and FileError.
+// Points each cell that asks for principal directions to its data as projected by `gossamer pca`. Each
+// projection is made once, in the folder of runs. Throws ConfigError and FileError.
 void project_data(Plan& plan, Store& store);
 
 }  // namespace gossamer::experiment

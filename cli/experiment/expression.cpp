@@ -16,7 +16,7 @@ namespace {
 constexpr std::size_t kLongestExpression = 400;  // bounds the recursion
 constexpr std::size_t kLongestValue = 4096;
 
-// The length of the name with which a text begins.
+// Returns the length of the identifier with which a text begins.
 std::size_t name_length(std::string_view text) {
   const auto is_letter = [](char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_'; };
   if (text.empty() || !is_letter(text.front())) return 0;
@@ -120,7 +120,7 @@ class Calculator {
 std::string evaluated(std::string_view inside, const Lookup& lookup) {
   if (!inside.empty() && name_length(inside) == inside.size()) return lookup(std::string(inside));
   const double value = Calculator(inside, lookup).value();
-  // Keys of integers refuse 1e+05.
+  // Write whole numbers in full, since integer settings refuse 1e+05.
   if (value == std::floor(value) && std::abs(value) < 1e15)
     return std::to_string(static_cast<std::int64_t>(value));
   return shortest(value);

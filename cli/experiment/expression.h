@@ -14,7 +14,7 @@ using Lookup = std::function<std::string(const std::string& name)>;
 // numbers, variables, + - * /, // (rounded down), parentheses, min(a, b) and max(a, b). Throws ConfigError.
 std::string expand(std::string_view text, const Lookup& lookup);
 
-// The words between the braces of a text that could be variables.
+// Returns the words between a text's braces that could be variables.
 std::vector<std::string> names_in_braces(std::string_view text);
 
 }  // namespace gossamer::experiment

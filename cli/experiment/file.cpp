@@ -20,7 +20,7 @@ bool is_among(const std::vector<std::string>& names, std::string_view name) {
   return std::ranges::find(names, name) != names.end();
 }
 
-// Takes the part before the first dot off a name; all of it if it has no dot.
+// Removes and returns the part of `name` before its first dot, or all of it if it has no dot.
 std::string take_part(std::string& name) {
   const std::size_t dot = std::min(name.find('.'), name.size());
   std::string part = name.substr(0, dot);
@@ -56,7 +56,7 @@ void add_entry(Experiment& experiment, const IniEntry& entry, const OptionSchema
   std::string rest = entry.key;
   const std::string kind = take_part(rest);
   const auto is_in_section = [&](const OptionSpec& spec) { return spec.key.starts_with(kind + "."); };
-  // [app.NAME] is a section of a variable with that name.
+  // [app] and [guess] are parts of a configuration, but [app.NAME] is a choice of a variable named app.
   const bool is_own = (kind == "app" && rest.find('.') == std::string::npos) || kind == "guess";
   if (rest.empty() || is_own || whole.kind != Setting::Kind::plain ||
       std::ranges::any_of(schema.specs(), is_in_section))
@@ -79,7 +79,7 @@ void add_entry(Experiment& experiment, const IniEntry& entry, const OptionSchema
   add_setting(section_in(sections, kind, name), make_setting(rest, entry.value, origin));
 }
 
-// Sections of pictures and claims have fixed lines.
+// Checks that a section of a picture or claim has only `known` lines, and all `required` ones.
 void check_lines(const Section& section, const std::vector<std::string>& known,
                  std::initializer_list<const char*> required) {
   for (const Setting& setting : section.settings) {

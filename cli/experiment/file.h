@@ -13,29 +13,29 @@ namespace gossamer::experiment {
 struct Setting {
   enum class Kind {
     plain,
-    each,    // each.NAME: a list that is an axis of a sweep
-    search,  // search.KEY: a list of which the best value is taken
+    each,    // each.NAME: a list of values that is an axis of a sweep
+    search,  // search.NAME: a list of values of which the best is taken
   };
 
-  std::string name;  // a key of the configuration if it has a dot, else a variable
+  std::string name;  // a setting of the configuration if it has a dot, else a variable
   std::string value;
   Kind kind = Kind::plain;
-  std::string place{};  // "file:12: each.tau = 1, 4", to begin an error with
+  std::string place{};  // the prefix of errors, such as "file:12: each.tau = 1, 4"
 
   bool is_key() const noexcept { return name.find('.') != std::string::npos; }
-  // Throws ConfigError.
+  // Throws ConfigError with `place` and the reason.
   [[noreturn]] void refuse(const std::string& reason) const;
 };
 
-// [kind.name] and its lines.
+// A section [kind.name] and its lines.
 struct Section {
   std::string kind;
   std::string name;
   std::vector<Setting> settings{};
 
-  // Null if it is not set.
+  // Returns the setting with this name, or null if it is not set.
   const Setting* find(std::string_view setting) const;
-  // Empty if it is not set.
+  // Returns the setting's value; empty if it is not set.
   std::string text(std::string_view setting) const;
 };
 
@@ -47,18 +47,18 @@ struct Experiment {
   std::vector<Section> sweeps{};
   std::vector<Section> pictures{};
   std::vector<Section> claims{};
-  std::vector<std::string> variables{};  // all that have a meaning
+  std::vector<std::string> variables{};  // all names that may be used as variables
   std::vector<std::string> in_braces{};
 
   std::string name() const { return file.stem().string(); }
 };
 
-// Checks the names of all sections, keys and variables. Throws ConfigError with file and line.
+// Parses a file, and checks the names of sections, settings and variables. Throws ConfigError with the line.
 Experiment parse_experiment(std::string_view text, const std::filesystem::path& file,
                             const OptionSchema& schema);
 Experiment read_experiment(const std::filesystem::path& file, const OptionSchema& schema);
 
-// The value of --set: "steps=2048 each.tau=4 16". Throws ConfigError.
+// Parses the value of --set, such as "steps=2048 each.tau=4 16". Throws ConfigError.
 std::vector<Setting> parse_settings(std::string_view text, const Experiment& experiment,
                                     const OptionSchema& schema);
 

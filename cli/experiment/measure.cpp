@@ -34,7 +34,7 @@ std::vector<double> column_of(const History& history, const std::string& field) 
   return found == history.columns.end() ? std::vector<double>() : found->second;
 }
 
-// At the end of each round.
+// Returns the value of `clock` (rounds, time, bytes or samples so far) at the end of each round.
 std::vector<double> clock_of(const History& history, const std::string& clock) {
   if (clock == "round" || clock == "time") return column_of(history, clock == "time" ? "time_s" : clock);
   std::vector<double> counts = column_of(history, clock == "bytes" ? "bytes_up" : clock);
@@ -46,7 +46,7 @@ std::vector<double> clock_of(const History& history, const std::string& clock) {
   return counts;
 }
 
-// Linear between evaluations of the best accuracy so far, as McMahan et al. count rounds.
+// Returns when the best accuracy so far reaches the bound, interpolated linearly as by McMahan et al.
 double needed_for(const Measure& measure, const std::vector<double>& accuracy,
                   const std::vector<double>& clock) {
   double best = kNotMeasured;
@@ -129,7 +129,7 @@ double measured(const Measure& measure, const History& history) {
   }
   if (values.empty()) return measure.worst();
   if (measure.kind == Measure::Kind::last) {
-    // A loss that is not finite is null, beside an accuracy that is there.
+    // A loss that is not finite is recorded as null, so its column ends before that of the accuracy.
     const bool ends_early =
         measure.clock.empty() && column.size() < column_of(history, "test_accuracy").size();
     return ends_early ? measure.worst() : values.back();

@@ -20,29 +20,29 @@ struct Measure {
   std::string text;
   Kind kind = Kind::last;
   std::string field = "test_accuracy";
-  std::string clock{};  // round, time, bytes, bytes_up or samples: of `needed`, and after "until"
-  double bound = 0;     // the accuracy to reach, or the end on that clock
+  std::string clock{};  // round, time, bytes, bytes_up or samples: what `needed` and "until" count
+  double bound = 0;     // the accuracy to reach, or the limit after "until"
 
   bool lower_is_better() const;
   bool is_percent() const;
-  // Minus or plus infinity: the value of a run that has diverged, or has never reached the accuracy.
+  // Returns the value of a run that has diverged or never reached the accuracy: minus or plus infinity.
   double worst() const;
 };
 
-// Throws ConfigError. The field is not checked.
+// Parses a text such as "final test_accuracy", but does not check the field's name. Throws ConfigError.
 Measure parse_measure(const std::string& text);
 
 // The numbers of a run's metrics.jsonl; NaN for null.
 struct History {
   std::map<std::string, std::vector<double>> columns{};
   bool diverged = false;
-  bool between_peers = false;  // received bytes are the sent ones
+  bool between_peers = false;  // the run has no server, so received bytes repeat the sent ones
 };
 
-// Throws FileError.
+// Reads a run's metrics.jsonl. Throws FileError.
 History read_history(const std::filesystem::path& metrics_file);
 
-// NaN if the run has not recorded the field.
+// Returns the measure's value for a run; NaN if the run has not recorded the field.
 double measured(const Measure& measure, const History& history);
 
 }  // namespace gossamer::experiment

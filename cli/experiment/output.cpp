@@ -28,7 +28,7 @@ std::string titled_markdown(const ReportTable& table) {
   return in_markdown(table.title) + "\n\n" + as_markdown(table);
 }
 
-// In the units of the axes.
+// Returns a picture's points as a table, in the units of its axes.
 ReportTable points_of(const Picture& picture) {
   ReportTable table{"", {"series", "x_axis", "y_axis", "x", "y"}, {}};
   for (const Panel& panel : picture.panels) {

@@ -12,14 +12,14 @@ namespace gossamer::experiment {
 
 std::vector<Verdict> verdicts_of(const Plan& plan, Store& store);
 
-// "gossamer experiment run NAME --quick".
+// Returns the command that runs this plan, such as "gossamer experiment run NAME --quick".
 std::string command_of(const Plan& plan);
 
-// The tables of the sweeps and searches, then the verdicts and their count.
+// Returns the tables of the sweeps and searches, then the verdicts and their count.
 std::string terminal_text(const Plan& plan, const std::vector<Verdict>& verdicts, Store& store);
 
-// Writes the pictures and tables into `folder`, and returns the same for the page. Throws RunError; without
-// gnuplot it only warns.
+// Writes the pictures and tables into `folder`, and returns them as a section of the HTML report. Throws
+// RunError; without gnuplot it only warns.
 ReportSection write_results(const Plan& plan, Store& store, const std::filesystem::path& folder);
 
 }  // namespace gossamer::experiment

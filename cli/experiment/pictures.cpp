@@ -11,7 +11,7 @@
 namespace gossamer::experiment {
 namespace {
 
-// Curves over the course of runs, or one measure against an axis of their sweep.
+// A parsed [picture]: curves over the course of runs, or one measure against an axis of their sweep.
 struct Drawing {
   Selection selection;
   Axes axes{};
@@ -19,7 +19,7 @@ struct Drawing {
   std::string panels{};  // the axis with a panel per value, or empty
 };
 
-// "file:12: x", for check_axes(), which adds the value.
+// Returns a setting's place without its value, such as "file:12: x". check_axes() adds the value.
 std::string line_of(const Section& picture, const std::string& name) {
   const Setting* setting = picture.find(name);
   return setting == nullptr ? name
@@ -65,7 +65,7 @@ std::vector<std::filesystem::path> folders_of(const Cell& cell, Store& store) {
   return folders;
 }
 
-// Axes on which all drawn cells agree, as after --quick, would only lengthen the legend.
+// Returns a series' name for the legend, without axes on which all drawn cells agree, as after --quick.
 std::string series_name(const Plan& plan, const Selection& selection, std::vector<Coordinate> open,
                         const std::string& drawn_axis) {
   std::erase_if(open, [&](const Coordinate& coordinate) {

@@ -10,7 +10,7 @@ namespace gossamer::experiment {
 // Throws ConfigError with file and line if a [picture.NAME] names unknown runs or fields.
 void check_picture(const Plan& plan, const Section& picture);
 
-// The figure of the cells that are finished; not set if there are none.
+// Returns the picture's figure of the finished cells, or nothing if there are none.
 std::optional<Figure> figure_of(const Plan& plan, const Section& picture, Store& store);
 
 // Throws ConfigError, beginning with `place`, if no run records the measure's field.

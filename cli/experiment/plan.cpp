@@ -20,7 +20,7 @@ constexpr int kMostSeeds = 1000;
 constexpr const char* kHeldOutKey = "data.validation_fraction";
 constexpr const char* kHeldOutShare = "0.1";
 
-// An error that has its place already.
+// An error whose message already names file and line.
 class PlacedError : public ConfigError {
  public:
   using ConfigError::ConfigError;
@@ -29,9 +29,9 @@ class PlacedError : public ConfigError {
 // The settings in force for one cell.
 class Scope {
  public:
-  // `fixed`: later ones replace earlier ones, and all of them those of choices and of the base.
+  // Later entries of `fixed` override earlier ones, and all of them override choices and the base.
   Scope(const Experiment& experiment, const std::vector<Setting>& fixed) {
-    // A choice may set the variable of another one.
+    // Repeat until nothing changes, since a choice may set the variable of another choice.
     std::vector<const Section*> applied;
     for (std::size_t pass = 0;; ++pass) {
       load(experiment, applied, fixed);
@@ -56,7 +56,7 @@ class Scope {
     return found == settings_.end() ? nullptr : &found->second;
   }
 
-  // The value of a setting that exists, with its braces replaced.
+  // Returns the value of a setting, which must exist, with its braces expanded.
   std::string text(const std::string& name) {
     if (const auto known = values_.find(name); known != values_.end()) return known->second;
     const Setting& setting = settings_.at(name);
@@ -229,7 +229,7 @@ class SweepPlanner {
     return options_.schema().find(setting.name) == nullptr ? value : options_.raw(setting.name);
   }
 
-  // A value without a section would silently train the base configuration.
+  // Refuses a variable's value that has no section, which would silently train the base configuration.
   void check_choice(Scope& scope, const Setting& setting) const {
     if (std::ranges::count(experiment_.in_braces, setting.name) > 0) return;
     std::vector<std::string> known;
@@ -243,7 +243,7 @@ class SweepPlanner {
                      expected_one_of(value, known));
   }
 
-  // `searched` gets the setting of the key that is searched, if there is one.
+  // Returns a cell's settings. `searched` gets the line of the setting that is searched, if there is one.
   Keys keys_in(Scope& scope, const Setting*& searched) {
     Keys keys{{"run.seed", "1"}};
     for (const auto& [name, setting] : scope.settings()) {
@@ -306,11 +306,11 @@ class SweepPlanner {
   const Experiment& experiment_;
   const Section& section_;
   std::vector<Setting> fixed_;
-  Options options_;                    // only checks values
-  std::optional<std::int64_t> seeds_;  // from a flag or from [quick]
+  Options options_;                    // used only to validate values
+  std::optional<std::int64_t> seeds_;  // the number of seeds from a flag or from [quick]
 };
 
-// The names in a list, each of which must be that of a section.
+// Returns the names in a list, and refuses any that is not that of a section.
 std::vector<std::string> names_among(const Setting& list, const std::vector<Section>& sections) {
   const std::vector<std::string> known = names_of(sections);
   std::vector<std::string> names = parts_of(list.value);

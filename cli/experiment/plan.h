@@ -1,6 +1,6 @@
 #pragma once
 
-// From an experiment's file to the configurations that it asks for.
+// Expands an experiment's file into the configurations that it asks for.
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -12,7 +12,7 @@
 
 namespace gossamer::experiment {
 
-// The keys that a run is given, each value in its canonical form.
+// The settings that a run is given, each value in its canonical form.
 using Keys = std::map<std::string, std::string>;
 
 // The flags that change an experiment.
@@ -32,7 +32,7 @@ struct Coordinate {
   std::string label;
 };
 
-// Runs on held-out training examples, one per value of a key.
+// A search for the best value of one setting: a trial run per value, on held-out training examples.
 struct Search {
   std::string key;
   Measure by;
@@ -48,14 +48,14 @@ struct Directions {
 // One configuration of a sweep, run once per seed.
 struct Cell {
   std::vector<Coordinate> coordinates{};
-  Keys keys{};  // with the first seed; with a search, its first value
+  Keys keys{};  // the settings, with the first seed and a search's first value
   std::optional<Search> search{};
   std::int64_t seeds = 1;
   std::optional<Directions> directions{};
   std::string download{};       // the data's name in get_data.sh, if it is not data.dataset
-  std::string test_examples{};  // of the data that the experiment was written for; empty for any
+  std::string test_examples{};  // the test set's size in the data that was intended; empty for any
 
-  // Null if the sweep has no such axis.
+  // Returns the cell's coordinate on an axis, or null if the sweep has no such axis.
   const Coordinate* on(const std::string& axis) const;
 };
 
@@ -63,7 +63,7 @@ struct Sweep {
   std::string name;
   std::string title{};
   std::vector<Measure> measures{};
-  std::string columns{};      // the axis across its table, or empty
+  std::string columns{};      // the axis whose values are the columns of the sweep's table, or empty
   std::vector<Cell> cells{};  // never empty; the last axis changes fastest
 };
 
@@ -73,16 +73,16 @@ struct Plan {
   std::vector<Sweep> sweeps{};
 };
 
-// Throws ConfigError with file and line. `defaults`: a configuration in which nothing is set.
+// Expands all sweeps. `defaults` is a configuration with nothing set. Throws ConfigError with file and line.
 Plan make_plan(const Experiment& experiment, const Request& request, const Options& defaults);
 
-// "undivided(method=easgd, tau=4)".
+// Returns a name such as "undivided(method=easgd, tau=4)".
 std::string cell_name(const Sweep& sweep, const Cell& cell);
 
-// The configurations of a cell's seeds. `trial`: the winner of its search, if it has one.
+// Returns one configuration per seed of a cell. `trial` is the winner of its search, if it has one.
 std::vector<Keys> runs_of(const Cell& cell, std::size_t trial);
 
-// Throws ConfigError with the setting's place.
+// Parses the measure `text`. Throws ConfigError with the place of `setting`.
 Measure measure_in(const Setting& setting, const std::string& text);
 
 }  // namespace gossamer::experiment

@@ -1,6 +1,6 @@
 #pragma once
 
-// The state of a cell's runs, and their numbers.
+// Reads the state and the results of a cell's runs.
 #include <optional>
 #include <string>
 #include <vector>
@@ -9,33 +9,33 @@
 
 namespace gossamer::experiment {
 
-// The trial that has won the cell's search, the first of equals; 0 without a search. Not set while a trial is
-// missing. Throws ConfigError if the trials have not recorded the search's measure.
+// Returns the trial that has won the cell's search, the first of equals; 0 without a search, and nothing
+// while a trial is missing. Throws ConfigError if the trials have not recorded the search's measure.
 std::optional<std::size_t> winner_of(const Cell& cell, Store& store);
 
-// One configuration per seed; empty unless all have ended.
+// Returns one configuration per seed of the cell; empty unless all its runs have ended.
 std::vector<Keys> finished_runs(const Cell& cell, Store& store);
 
-// A measure over the seeds of a cell.
+// The values of a measure over the seeds of a cell.
 struct Sample {
   std::vector<double> values{};
   std::size_t diverged = 0;
 
   double mean() const;
-  // 0 with one seed, or with a value that is not finite.
+  // Returns the standard deviation; 0 with one seed, or with a value that is not finite.
   double deviation() const;
 };
 
-// Not set unless all seeds have ended.
+// Returns a measure's values for a cell, or nothing unless the runs of all seeds have ended.
 std::optional<Sample> sample_of(const Cell& cell, const Measure& measure, Store& store);
 
-// For verdicts.csv: "59.20 ± 0.41%", "241857222", "diverged in 2 of 3".
+// Formats a sample for verdicts.csv: "59.20 ± 0.41%", "241857222", "diverged in 2 of 3".
 std::string to_text(const Sample& sample, const Measure& measure);
 
-// The same for readers, with three digits (rounds: two) and a unit: "242 MB", "12.1 s".
+// Formats a sample for readers, with three digits (two for rounds) and a unit: "242 MB", "12.1 s".
 std::string rounded(const Sample& sample, const Measure& measure, int more_digits = 0);
 
-// "final test accuracy", "rounds to 97%".
+// Returns a heading such as "final test accuracy" or "rounds to 97%".
 std::string heading_of(const Measure& measure);
 
 }  // namespace gossamer::experiment

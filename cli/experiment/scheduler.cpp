@@ -19,7 +19,7 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds kPause{20};
-constexpr std::chrono::milliseconds kBetweenLooks{500};  // at the runs of other processes
+constexpr std::chrono::milliseconds kBetweenLooks{500};  // between polls of other processes' runs
 constexpr std::chrono::seconds kTimeToStop{2};
 constexpr std::int64_t kCheckpoints = 10;  // per run
 
@@ -30,7 +30,7 @@ struct Running {
 
   Job job;
   std::shared_ptr<const Descriptor> lock;
-  Child child;  // ends before the lock is released
+  Child child;  // declared after `lock`, so that it ends before the lock is released
   Clock::time_point start = Clock::now();
 };
 
@@ -41,7 +41,7 @@ class Scheduler {
 
   bool run(const std::function<bool()>& stop_requested) {
     for (Clock::time_point next_look;; std::this_thread::sleep_for(kPause)) {
-      // Ctrl-C ends the runs too, which is no fault of theirs.
+      // Check for a stop before judging a run that has ended, since Ctrl-C ends the runs too.
       const auto ended =
           std::ranges::find_if(running_, [](Running& one) { return one.child.exit_code().has_value(); });
       if (stop_requested()) return wind_down();
@@ -69,7 +69,7 @@ class Scheduler {
     if (std::ranges::any_of(running_,
                             [&](const Running& one) { return store_.folder_of(one.job.keys) == folder; }))
       return;
-    // The run itself takes the lock of its own folder.
+    // Lock the folder of the run's log, since the run itself locks its own folder.
     const std::filesystem::path claim = store_.root() / "logs" / folder.filename();
     make_folder(claim);
     auto lock = lock_folder(claim, std::chrono::milliseconds(0));
@@ -103,7 +103,7 @@ class Scheduler {
     throw RunError(message);
   }
 
-  // A terminal has told the runs already, and a second signal would cost them their checkpoints.
+  // Waits before it stops the runs: a terminal has signalled them, and a second signal costs checkpoints.
   bool wind_down() {
     wipe();
     for (const auto end = Clock::now() + kTimeToStop; !running_.empty() && Clock::now() < end;) {
@@ -114,7 +114,7 @@ class Scheduler {
     return false;
   }
 
-  // A missing run is expected to take as long as the finished ones of its sweep, or else as all of them.
+  // Estimates the time left. A missing run counts like the finished ones of its sweep, or else of all sweeps.
   std::optional<double> seconds_left(const Backlog& backlog) {
     struct Total {
       double seconds = 0;
@@ -180,7 +180,7 @@ Backlog backlog_of(const Plan& plan, Store& store) {
         (is_ready && store.outcome_of(keys) ? backlog.finished : backlog.missing)
             .push_back({keys, cell_name(sweep, cell) + detail, &sweep, is_ready});
       };
-      // First, since other processes finish trials meanwhile.
+      // Get the winner before listing the trials, since other processes may finish trials meanwhile.
       const auto winner = winner_of(cell, store);
       if (cell.search) {
         const std::string& key = cell.search->key;

@@ -1,7 +1,7 @@
 #pragma once
 
-// Makes the runs that a plan lacks, each in a process of its own. Processes that share a folder of runs, such
-// as the ranks of mpirun, divide the work by locks in it.
+// Runs the missing runs of a plan, each in a process of its own. Processes that share a folder of runs, such
+// as the ranks of mpirun, divide the work by locks in that folder.
 #include <functional>
 #include <string>
 #include <vector>
@@ -13,9 +13,9 @@ namespace gossamer::experiment {
 
 struct Job {
   Keys keys;
-  std::string name;  // for people
+  std::string name;  // shown in messages
   const Sweep* sweep = nullptr;
-  bool is_ready = true;  // false: a search has yet to choose one of its keys
+  bool is_ready = true;  // false while a search has yet to choose one of the settings
 };
 
 struct Backlog {
@@ -27,13 +27,13 @@ Backlog backlog_of(const Plan& plan, Store& store);
 
 struct Workers {
   int jobs = 1;   // runs at a time in this process
-  int cores = 1;  // that they share
-  int ranks = 1;  // processes like this one
+  int cores = 1;  // cores that these runs share
+  int ranks = 1;  // processes that share the plan, including this one
   ProgressStyle style = ProgressStyle::quiet;
 };
 
-// Returns false if `stop_requested` has ended it. If a run fails, other than by diverging, it stops the
-// others and throws that run's error.
+// Runs the missing runs, and returns false if `stop_requested` has ended that. If a run fails, other than by
+// diverging, stops the others and throws that run's error.
 bool run_missing(const Plan& plan, Store& store, const Workers& workers,
                  const std::function<bool()>& stop_requested);
 

@@ -11,11 +11,11 @@ namespace gossamer::experiment {
 
 // One cell, or several of which the best or the worst counts.
 struct Group {
-  std::vector<Coordinate> open{};  // on the axes that tell the groups of a selection apart
+  std::vector<Coordinate> open{};  // the coordinates that tell the groups of a selection apart
   std::vector<const Cell*> cells{};
 };
 
-// Points into the plan.
+// The cells that a claim or picture names, in groups. It points into the plan.
 struct Selection {
   enum class Pick { each, best, worst };
 
@@ -24,10 +24,10 @@ struct Selection {
   std::vector<Group> groups{};  // empty if flags have taken these cells out of the plan
 };
 
-// Throws ConfigError with the setting's place; without flags also if nothing matches.
+// Parses a selection. Throws ConfigError with the setting's place; without flags also if no cell matches.
 Selection select_cells(const Plan& plan, const Setting& setting, std::string_view text);
 
-// "EAMSGD, tau = 4": values of variables with sections by their labels, others with the name of their axis.
+// Returns a label such as "EAMSGD, tau = 4": a value with a section by its label, others with their axis.
 std::string label_of(const std::vector<Coordinate>& coordinates, const Experiment& experiment);
 
 }  // namespace gossamer::experiment

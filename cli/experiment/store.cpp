@@ -23,7 +23,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// Keys that change no result; the data counts by its content.
+// Settings that change no result. data.path is among them, since the data counts by its content.
 constexpr std::array<std::string_view, 6> kWithoutEffect{
     "run.name", "run.threads", "run.timestamps", "run.client_state_mb", "server.checkpoint_every",
     "data.path"};
@@ -47,12 +47,12 @@ std::string content_of(const fs::path& path) {
   return hexadecimal(scanned.result().checksum);
 }
 
-// One file of a run's model has the description, and the other a module's code.
+// Returns a model's other file: the .safetensors has the description, and the .pt a module's code.
 fs::path twin_of(fs::path model) {
   return model.replace_extension(model.extension() == ".pt" ? ".safetensors" : ".pt");
 }
 
-// Data may lie in a folder with the experiment, its runs and its report.
+// Returns whether a path in a data folder is not data, but an experiment, its runs or its report.
 bool is_no_data(const fs::path& path, const fs::path& root) {
   std::error_code ignored;
   return path.filename().string().starts_with('.') || path.extension() == ".experiment" ||
@@ -97,7 +97,7 @@ const std::string& Store::fingerprint(const fs::path& path) {
   return fingerprints_[path] = hexadecimal(checksum_of(listing));
 }
 
-// Options::digest() would not do: it leaves out the number of rounds, the network and the data.
+// Hashes the settings itself, since Options::digest() leaves out the rounds, the network and the data.
 const fs::path& Store::folder_of(const Keys& keys) {
   if (const auto known = folders_.find(keys); known != folders_.end()) return known->second;
   const Options options = options_of(keys);
@@ -113,7 +113,7 @@ const fs::path& Store::folder_of(const Keys& keys) {
   }
   if (const std::string& dataset = options.text("data.dataset"); dataset != "digits")
     identity += fingerprint(data_path(options, dataset));
-  // The user's code decides the result too.
+  // With user-added methods, the executable decides the result too.
   if (!chosen_additions(options).empty()) identity += fingerprint("/proc/self/exe");
   return folders_[keys] = root_ / hexadecimal(checksum_of(identity));
 }
@@ -126,7 +126,7 @@ std::optional<Outcome> Store::outcome_of(const Keys& keys) {
     if (std::error_code ignored; !fs::exists(folder.summary(), ignored)) return std::nullopt;
     summary = summary_from_json(read_text(folder.summary()));
   } catch (const FileError&) {
-    return std::nullopt;  // resuming writes it again
+    return std::nullopt;  // resuming the run writes the file again
   }
   constexpr auto kEnds = std::to_array<std::string_view>(
       {"rounds", "target_accuracy", "target_metric", "patience", "target_epsilon", "budget", "energy_budget",
@@ -155,7 +155,7 @@ double Store::value_of(const Keys& keys, const Measure& measure) {
   return values_[asked] = measured(measure, history);
 }
 
-// Checkpoints lack the models of clients that ask for the centre in the middle of their training.
+// Checkpoints lack the models of clients that pull the central model in the middle of their training.
 bool Store::must_start_over(const Keys& keys) { return resolved(keys, "sync.pull") == "on_request"; }
 
 }  // namespace gossamer::experiment

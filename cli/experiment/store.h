@@ -15,8 +15,8 @@ struct Outcome {
   bool diverged = false;
 };
 
-// The runs of all experiments, each in a folder named after its keys and the content of its files.
-// Not thread-safe.
+// The runs of all experiments, each in a folder named by a hash of its settings and input files. Not
+// thread-safe.
 class Store {
  public:
   Store(std::filesystem::path root, Options defaults)
@@ -25,11 +25,11 @@ class Store {
   const std::filesystem::path& root() const noexcept { return root_; }
   Options options_of(const Keys& keys) const;
   const std::filesystem::path& folder_of(const Keys& keys);
-  // Not set if the run is missing, was interrupted or has failed.
+  // Returns how a run has ended, or nothing if it is missing, was interrupted or has failed.
   std::optional<Outcome> outcome_of(const Keys& keys);
-  // Requires an outcome. Throws FileError.
+  // Returns the measure's value for a run that has an outcome. Throws FileError.
   double value_of(const Keys& keys, const Measure& measure);
-  // Returns whether the unfinished run would end otherwise from its checkpoint than from its start.
+  // Returns whether an unfinished run must restart, since resuming it would change its result.
   bool must_start_over(const Keys& keys);
 
  private:

@@ -15,7 +15,7 @@ namespace {
 
 using Row = std::vector<std::string>;
 
-// The values across the table; numbers ascend, whatever the order in which they are run.
+// Returns the values that head the table's columns. Numbers ascend, whatever the order of their runs.
 std::vector<Coordinate> columns_of(const Sweep& sweep) {
   if (sweep.columns.empty()) return {Coordinate{}};
   std::vector<Coordinate> columns;
@@ -29,7 +29,7 @@ std::vector<Coordinate> columns_of(const Sweep& sweep) {
   return columns;
 }
 
-// A row per value of the other axes, and `fields.size()` columns per value of the sweep's `columns`.
+// Returns a table with `fields` under each value of sweep.columns, and a row per value of the other axes.
 ReportTable grid_of(const Sweep& sweep, std::string title, const Row& fields,
                     const std::function<std::string(const Cell&, std::size_t field)>& text) {
   ReportTable table{std::move(title), {}, {}};
@@ -45,7 +45,7 @@ ReportTable grid_of(const Sweep& sweep, std::string title, const Row& fields,
       table.head.push_back(std::move(name));
     }
   }
-  std::map<Row, std::size_t> rows;  // by values, since labels may repeat
+  std::map<Row, std::size_t> rows;  // indexed by values, since labels may repeat
   for (const Cell& cell : sweep.cells) {
     Row values;
     Row labels;
@@ -82,7 +82,7 @@ Row searched_keys(const Sweep& sweep) {
   return keys;
 }
 
-// A winner at an end of its list may not be the best value there is.
+// Returns the winner's value, marked if it is at an end of its list, beyond which a better one may lie.
 std::string chosen_value(const Search& search, std::size_t winner) {
   std::vector<double> numbers;
   for (const Keys& trial : search.trials) {

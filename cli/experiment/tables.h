@@ -8,25 +8,25 @@
 
 namespace gossamer::experiment {
 
-// Claim, paper, measured, verdict.
+// Returns a table with the columns claim, paper, measured and verdict.
 ReportTable verdict_table(const std::vector<Verdict>& verdicts,
                           std::string Verdict::*measured = &Verdict::statement);
 
-// Mean and deviation of a sweep's measures.
+// Returns a table with the mean and standard deviation of a sweep's measures.
 ReportTable sweep_table(const Sweep& sweep, Store& store);
 
-// The values that a sweep's searches have chosen; no rows if it has none.
+// Returns a table of the values that a sweep's searches have chosen; without rows if it has no search.
 ReportTable search_table(const Sweep& sweep, Store& store);
 
-// A row per finished run, with its folder, in the units of metrics.jsonl.
+// Returns a table with a row per finished run and its folder, in the units of metrics.jsonl.
 ReportTable run_table(const Sweep& sweep, Store& store);
 
-// All three leave the title out.
+// These three format a table without its title.
 std::string for_terminal(const ReportTable& table);
 std::string as_markdown(const ReportTable& table);
 std::string as_csv(const ReportTable& table);
 
-// Plain text that Markdown shows as it is.
+// Escapes plain text, so that Markdown shows it unchanged.
 std::string in_markdown(const std::string& text);
 
 }  // namespace gossamer::experiment

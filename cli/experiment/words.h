@@ -7,13 +7,13 @@
 
 namespace gossamer::experiment {
 
-// The parts between any of the separators, without blanks at their ends. Empty parts are left out.
+// Splits a text at any of the separators, trims the parts, and drops empty ones.
 std::vector<std::string> parts_of(std::string_view text, std::string_view separators = ", \t");
 
-// A finite number; "5%" is 0.05.
+// Parses a finite number or a percentage: "5%" is 0.05.
 std::optional<double> number_in(std::string_view text);
 
-// "expected one of a, b (nearest: a)".
+// Returns a message such as "expected one of a, b (nearest: a)".
 std::string expected_one_of(std::string_view word, const std::vector<std::string>& known);
 
 }  // namespace gossamer::experiment

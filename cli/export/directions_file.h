@@ -9,9 +9,9 @@ namespace gossamer {
 
 inline constexpr const char* kDirectionsFile = "directions.safetensors";
 
-// Throws RunError.
+// Writes kDirectionsFile into `folder`. Throws RunError.
 void write_directions(const std::filesystem::path& folder, const Projection& projection);
-// Throws FileError.
+// Reads kDirectionsFile from `folder`. Throws FileError.
 Projection read_directions(const std::filesystem::path& folder);
 
 }  // namespace gossamer

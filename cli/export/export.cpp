@@ -72,7 +72,7 @@ TrainedNetwork trained_network_of(const SavedModel& saved) {
   return trained;
 }
 
-// Data that the user has not named may be absent.
+// Returns the test sets. They are empty if the user has named no data and none can be found.
 TestSets tests_if_any(const CommandLine& line, const SavedModel& saved) {
   if (line.extra.contains("input") || !line.options.text("data.path").empty() ||
       !line.options.text("data.test_path").empty())
@@ -171,7 +171,7 @@ std::optional<Projection> chosen_projection(const CommandLine& line, const Saved
   return projection;
 }
 
-// The description with the user's own columns and classes, and with the releases that the export adds.
+// Returns the description with the original columns and classes, and the privacy releases of the export.
 ModelDescription exported_description(const SavedModel& saved, const std::optional<Projection>& projection) {
   ModelDescription description = saved.description;
   ExampleShape& shape = description.data.shape;

@@ -10,18 +10,18 @@
 
 namespace gossamer {
 
-// One column of the table that gossamer export prints.
+// One column of the table that gossamer export prints, as pairs of name and value.
 using ExportFigures = std::vector<std::pair<std::string, std::string>>;
 
 ExportFigures figures_of(const TrainedNetwork& trained, std::uintmax_t bytes);
-// Adds the model's measures on all these sets together, if they have examples.
+// Adds the model's metrics on all these sets together to `figures`, if the sets have examples.
 void add_measures(Model& model, const TestSets& tests, ExportFigures& figures);
 
-// A model that computes as the exported graph does, with the loss and the targets of `saved`.
+// Returns a model that computes as the exported graph does, with the loss and the targets of `saved`.
 std::unique_ptr<Model> model_as_exported(const Options& given, const SavedModel& saved,
                                          const TrainedNetwork& trained, const IntegerNetwork& integers);
 
-// The figures side by side, and the graph's inputs and outputs.
+// Returns the printed report: the two columns side by side, and the graph's inputs and outputs.
 std::string export_report(const ExportFigures& before, const ExportFigures& after, const OnnxGraph& graph);
 
 }  // namespace gossamer

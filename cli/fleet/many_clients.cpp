@@ -30,7 +30,7 @@ namespace {
 
 constexpr std::chrono::milliseconds kLook{50};
 
-// The errors that end clients, on their way to the process that started them.
+// A pipe that carries the errors of client processes to their parent.
 class Reasons {
  public:
   Reasons() {
@@ -43,15 +43,14 @@ class Reasons {
   Reasons(const Reasons&) = delete;
   Reasons& operator=(const Reasons&) = delete;
 
-  // False if it has to be said in another way.
+  // Sends an error to the parent. Returns false if the pipe has not taken it.
   bool tell(std::string reason) const {
-    reason.resize(
-        std::min<std::size_t>(reason.size(), PIPE_BUF - 1));  // so it is written whole or not at all
+    reason.resize(std::min<std::size_t>(reason.size(), PIPE_BUF - 1));  // so that the write is atomic
     reason += '\0';
     return write(ends_[1], reason.data(), reason.size()) == std::ssize(reason);
   }
 
-  // What has come in since, if it is new.
+  // Reads the pipe, and prints the errors that have not been printed yet.
   void print_new() {
     std::array<char, PIPE_BUF> bytes{};
     for (ssize_t count = 0; (count = read(ends_[0], bytes.data(), bytes.size())) > 0;)
@@ -70,7 +69,7 @@ class Reasons {
 
 int exit_code_of(int status) { return WIFEXITED(status) ? WEXITSTATUS(status) : 3; }
 
-// Until all have ended; the largest of their exit codes.
+// Waits until all children have ended, and returns the largest of their exit codes.
 int wait_for(std::map<pid_t, std::int64_t> running, std::int64_t first, Reasons& reasons) {
   StopSignal stop;
   bool told = false;
@@ -146,13 +145,13 @@ int run_clients(const CommandLine& line, std::int64_t count,
       running[process] = i;
       continue;
     }
-    // Ctrl-C reaches the parent alone, which tells each client once.
+    // In its own process group, the client gets Ctrl-C only from the parent, and so only once.
     setpgid(0, 0);
     prctl(PR_SET_PDEATHSIG, SIGTERM);
     CommandLine own = line;
     if (first >= 0) own.options.set("client.id", std::to_string(first + i));
     if (i > 0) set_up_logging(kErrorsOnly, line.options.flag("run.timestamps"));
-    // The parent starts new processes for the next configuration.
+    // The child must not return, since only the parent goes on to the next configuration.
     try {
       end_process(run_within_memory(run_one, own));
     } catch (const std::exception& error) {

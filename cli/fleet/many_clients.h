@@ -14,12 +14,11 @@ inline constexpr int kErrorsOnly = -2;
 // Sets client.id and client.processes by the value of --ids. Throws ConfigError.
 void choose_clients(const std::string& ids, Options& options);
 
-// client.processes: so many clients, numbered from client.id on, each in a process of its own. They share the
-// memory of what this process has loaded, until one of them writes there. Returns the largest of their exit
-// codes, when all have ended.
+// Runs `count` clients (client.processes), numbered from client.id on, each in a forked process, so that they
+// share loaded memory until one writes to it. Waits for all, and returns the largest exit code.
 //
-// An error that ends several clients is said once. All but the first log errors only until `run_one` calls
-// set_up_logging() for them: what is said of the configuration and the data is the same for all.
+// An error that ends several clients is printed once. All but the first log only errors until `run_one` calls
+// set_up_logging(), since messages about the configuration and the data are the same for all.
 int run_clients(const CommandLine& line, std::int64_t count,
                 const std::function<int(const CommandLine&)>& run_one);
 

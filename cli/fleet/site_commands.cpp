@@ -1,4 +1,4 @@
-// gossamer check, enrol, admit, revoke and audit, which the engine has.
+// gossamer check, enrol, admit, revoke and audit, which engine/site/commands.h implements.
 #include <iostream>
 
 #include "cli/commands.h"

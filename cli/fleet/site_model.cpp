@@ -24,7 +24,7 @@ std::filesystem::path default_site_file(const Options& options, ClientId client)
   return RunFolder::described(folder.model());
 }
 
-// model-1.safetensors, model-2.safetensors and so on.
+// Returns the first unused name among model-1.safetensors, model-2.safetensors and so on.
 std::filesystem::path next_numbered(const std::filesystem::path& file) {
   for (int number = 1;; ++number) {
     auto path = file.parent_path() / (file.stem().string() + '-' + std::to_string(number) + ".safetensors");
@@ -34,7 +34,7 @@ std::filesystem::path next_numbered(const std::filesystem::path& file) {
   }
 }
 
-// A server without data cannot do that.
+// Warns if the final model does worse on the site's tests than the initial one. A server may lack the data.
 void compare_with_start(const Federation& site, Model& model, const FinalModel& last, ClientId client) {
   Options options = site.options;
   options.set("model.initial", site.initial_of_site);
@@ -91,7 +91,7 @@ void keep_final_model(const Federation& federation, Model& model, const ModelInb
   try {
     if (!is_asked_for) path = default_site_file(options, client);
     save_client_model(federation, model, received.value(), client, personal, path);
-    // The next run replaces that file.
+    // Keep a numbered copy, since the next run replaces that file.
     if (options.flag("site.stay") && (is_asked_for || options.changed("run.out"))) {
       path = next_numbered(path);
       save_client_model(federation, model, received.value(), client, personal, path);

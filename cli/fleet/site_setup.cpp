@@ -37,7 +37,7 @@ void check_peer_address(const Options& options) {
                       "security.insecure = true");
 }
 
-// A module is code, so it never travels.
+// Checks that the site has a model.file if and only if the server has. A module is code, so it is never sent.
 void check_site_module(const Options& adopted) {
   const std::string& file = adopted.text("model.file");
   const std::string& theirs = adopted.text("model.file_checksum");
@@ -67,8 +67,8 @@ std::unique_ptr<Federation> under_description(CommandLine line, const RunDescrip
   return federation;
 }
 
-// The adopted key that names a column which this site's table lacks, if `error` says so. Other errors say
-// nothing of the layout: without data.label, another column might pass for the label.
+// Returns the adopted setting that names a column which this site's table lacks, if `error` says so. Other
+// errors say nothing of the layout: without data.label, another column might pass for the label.
 std::optional<std::string> missing_column_key(const Error& error, const RunDescription& run,
                                               const Options& given) {
   const std::string_view line = error.what();
@@ -91,7 +91,7 @@ UsedColumns columns_read_by(const Federation& site) {
   return names;
 }
 
-// A missing feature could be that column too.
+// Returns whether only one column can be the label: the table has no spare column, and lacks no feature.
 bool has_one_possible_label(const Federation& site) {
   const DataSource source = site.data->source();
   return source.misfits.spare_columns == 0 && std::ranges::count(source.form.features, -1) == 0;

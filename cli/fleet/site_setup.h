@@ -9,15 +9,15 @@
 
 namespace gossamer {
 
-// Throws for a site's own invalid addresses, and files that are missing or cannot be written, so that it need
-// not wait for its server to find that out.
+// Throws if a site's own addresses are invalid, or its files are missing or cannot be written, so that the
+// site need not wait for its server to find that out.
 void check_own_settings(const Options& given);
 
-// The site's data and model under the server's keys; without a description, under its own. Throws like
+// Loads the site's data and model with the server's settings, or without `run` with its own. Throws like
 // Federation, adopt() and check_agreement().
 std::unique_ptr<Federation> set_up_site(const CommandLine& line, const std::optional<RunDescription>& run);
 
-// For Site::admit(). `given`: the site's own settings.
+// Returns the columns and table warnings for Site::admit(). `given` are the site's own settings.
 SiteData data_of_site(const Federation& site, const Options& given, const RunDescription& run);
 
 }  // namespace gossamer

@@ -19,7 +19,7 @@
 namespace gossamer {
 namespace {
 
-// The descriptor of the order. The order has the secret key, so it is in memory only.
+// Names the StandbyOrder's file descriptor. The order has the secret key, so that file is in memory only.
 constexpr const char* kOrderVariable = "GOSSAMER_STANDBY_ORDER";
 
 ByteBuffer encode_order(const StandbyOrder& order) {
@@ -100,7 +100,7 @@ void enter_standby(const StandbyOrder& order, char** argv) {
   const ByteBuffer bytes = encode_order(order);
   const Descriptor file(memfd_create("standby", 0));
   std::error_code ignored;  // execv() reports it
-  // By its own name, which ps and pkill go by.
+  // Execute the program by its real name, which ps and pkill show.
   const std::filesystem::path program = std::filesystem::read_symlink("/proc/self/exe", ignored);
   if (file.get() >= 0 && write(file.get(), bytes.data(), bytes.size()) == std::ssize(bytes) &&
       setenv(kOrderVariable, std::to_string(file.get()).c_str(), 1) == 0)

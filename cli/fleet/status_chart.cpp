@@ -9,7 +9,7 @@
 namespace gossamer {
 namespace {
 
-// From `first` steps to `last` steps, each of 1, 2 or 5 times a power of ten.
+// An axis from first * step to last * step. The step is 1, 2 or 5 times a power of ten.
 struct ChartAxis {
   double step;
   int first, last;

@@ -74,7 +74,7 @@ std::string charts_of(const StatusBoard::Status& status) {
          status_chart({{"test loss", status.test_loss}, {"training loss", status.train_loss}}, false);
 }
 
-// A client may state any number.
+// Rounds a number that a client has stated, and caps it, since it may be of any size.
 std::int64_t whole_number(double stated) { return std::llround(std::min(stated, 1e15)); }
 
 std::string state_of(const StatusBoard::Client& client) {
@@ -82,7 +82,7 @@ std::string state_of(const StatusBoard::Client& client) {
   return client.is_here ? kStates.at(static_cast<std::size_t>(client.state)) : "offline";
 }
 
-// The clients in each state that needs a look, by their numbers.
+// Returns HTML that lists the ids of the slow, away, dropped and offline clients.
 std::string unusual_clients(const StatusBoard::Status& status) {
   std::string html;
   if (!status.straggler.empty())
@@ -112,7 +112,7 @@ std::string client_row(ClientId id, const StatusBoard::Client& client) {
   return row + "</tr>\n";
 }
 
-// Simulated clients and peers are not listed.
+// Returns whether the page has a list of clients. Simulated clients and peers are not listed.
 bool lists_clients(const StatusBoard::Status& status) { return !status.clients.empty() || !status.last; }
 
 std::int64_t count_here(const StatusBoard::Status& status) {

@@ -9,11 +9,11 @@
 
 namespace gossamer {
 
-// A run's status for people, for programs, and for Prometheus. What clients have said stays text in each.
+// These format a run's status as HTML, as JSON and for Prometheus. Each escapes text that comes from clients.
 std::string status_html(const std::string& run, const StatusBoard::Status& status);
 std::string status_json(const std::string& run, const StatusBoard::Status& status);
 std::string status_metrics(const StatusBoard::Status& status);
-// The one under this path: /, /status.json or /metrics.
+// Returns the response for the path /, /status.json or /metrics, and nothing for any other.
 std::optional<StatusResponse> status_page(std::string_view path, const std::string& run,
                                           const StatusBoard::Status& status);
 

@@ -23,7 +23,7 @@ constexpr std::chrono::seconds kDeadline{10};
 constexpr int kMostSessions = 32;
 constexpr std::uint32_t kMostHeaderBytes = 60'000;  // browsers send the cookies of all programs on localhost
 
-// Whether a Host header names this machine. Any port passes, because a tunnel has its own.
+// Returns whether a Host header names this machine. Any port passes, because a tunnel has its own.
 bool is_loopback_host(std::string_view host) {
   host = host.starts_with('[') ? host.substr(1, host.find(']') - 1) : host.substr(0, host.find(':'));
   boost::system::error_code error;
@@ -62,7 +62,7 @@ class Session : public std::enable_shared_from_this<Session> {
     const auto& request = parser_.get();
     const auto host = request[http::field::host];
     response_.version(request.version());
-    // A web site can point its own name at 127.0.0.1, and have its visitor's browser read the page.
+    // Prevent DNS rebinding, by which a web site has its visitor's browser read a page on 127.0.0.1.
     if (!any_host_ && !host.empty() && !is_loopback_host({host.data(), host.size()})) {
       refuse(http::status::forbidden, "ask for localhost or 127.0.0.1, or set security.insecure = true");
     } else if (request.method() != http::verb::get && request.method() != http::verb::head) {
@@ -84,7 +84,7 @@ class Session : public std::enable_shared_from_this<Session> {
     response_.keep_alive(false);
     response_.set(http::field::cache_control, "no-store");
     response_.set(http::field::content_type, type + "; charset=utf-8");
-    // Nothing on the page runs, whatever a client has managed to write there.
+    // Forbid scripts, whatever text a client has managed to get into the page.
     response_.set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'");
     response_.set("X-Content-Type-Options", "nosniff");
     response_.body() = std::move(body);
@@ -97,7 +97,7 @@ class Session : public std::enable_shared_from_this<Session> {
     });
   }
 
-  // Closing with unread bytes resets the connection, which can cost the client its response.
+  // Reads the rest of the request, since closing with unread bytes may cost the client its response.
   void drain() {
     buffer_.clear();
     stream_.async_read_some(buffer_.prepare(kMostHeaderBytes),
@@ -174,7 +174,7 @@ class StatusServer::State {
 
   Answer answer_;
   bool any_host_;
-  int sessions_ = 0;  // of the thread
+  int sessions_ = 0;  // open sessions; only the server's thread uses it
   asio::io_context context_{1};
   Tcp::acceptor acceptor_;
   std::thread thread_;

@@ -9,19 +9,19 @@
 namespace gossamer {
 
 struct StatusResponse {
-  std::string type;  // text/html, ...
+  std::string type;  // the MIME type, such as text/html
   std::string body;
 };
 
-// Answers GET requests over HTTP on a thread of its own until it is destroyed. For one page and its like: few
-// connections at a time, small requests, a deadline for each.
+// Answers HTTP GET requests on a thread of its own until it is destroyed. It is meant for a status page, and
+// so allows few connections at a time and small requests, each with a deadline.
 class StatusServer {
  public:
-  // What a path has to show; not set if there is nothing under it. Called on the server's thread.
+  // Returns the response for a path, or nothing if the path is unknown. Called on the server's thread.
   using Answer = std::function<std::optional<StatusResponse>(std::string_view path)>;
 
-  // `address`: HOST:PORT; port 0 is any free one. Throws ConfigError for one that is malformed, in use, or
-  // beyond loopback without `insecure`: whoever reaches it reads the page.
+  // Listens at HOST:PORT; port 0 is any free one. Throws ConfigError if the address is invalid, in use, or
+  // beyond loopback without `insecure`, since anybody who reaches it can read the page.
   StatusServer(const std::string& address, bool insecure, Answer answer);
   ~StatusServer();
   StatusServer(const StatusServer&) = delete;

@@ -33,7 +33,7 @@ std::string some_columns(std::vector<std::string> names) {
   return joined(names);
 }
 
-// Empty if names settle what each column is, or the site's owner has.
+// Returns a warning about the columns' meaning; empty if their names or the site's settings make it clear.
 std::string doubt_about_layout(const DataSource& table, const Options& given, const RunDescription& run) {
   const std::string label = value_in_run(run, "data.label");
   if (!table.form.has_header) {
@@ -65,7 +65,7 @@ bool fills_otherwise(const Federation& site, const RunDescription& run) {
   return fill_of(of_run, "data.fill", *rows) != fill_of(site.options, "data.fill", *rows);
 }
 
-// A public range has four deviations. The server compares the sites of a shared scale.
+// Returns the columns far off data.mean and data.deviation, which map a public range to four deviations.
 std::vector<std::string> columns_off_the_scale(const Federation& site) {
   const auto width = static_cast<std::size_t>(site.data->shape().feature_count());
   const auto is_per_feature = [&](const char* key) {

@@ -8,7 +8,7 @@
 
 namespace gossamer {
 
-// Compares a site's own data with the run (docs/joining.md). `given`: the site's own settings.
+// Returns warnings from comparing a site's data with the run (docs/joining.md). `given`: its own settings.
 std::vector<Doubt> doubts_about_table(const Federation& site, const Options& given,
                                       const RunDescription& run);
 

@@ -4,7 +4,7 @@
 namespace gossamer {
 namespace {
 
-// Text as roff prints it: a line that begins with a dot would be a macro, and a bare minus sign a hyphen.
+// Escapes text for roff, in which a leading dot would begin a macro, and a bare minus sign be a hyphen.
 std::string escaped(std::string_view text) {
   std::string roff = text.starts_with('.') || text.starts_with('\'') ? "\\&" : "";
   for (const char c : text) {
@@ -21,7 +21,7 @@ std::string escaped(std::string_view text) {
 
 std::string heading(std::string_view text) { return ".SH " + std::string(text) + '\n'; }
 
-// Words in bold, and an indented paragraph that explains them.
+// Returns `words` in bold, and `help` as an indented paragraph.
 std::string entry(std::string_view words, std::string_view help) {
   return ".TP\n\\fB" + escaped(words) + "\\fR\n" + escaped(help) + '\n';
 }

@@ -12,7 +12,7 @@ constexpr std::array<CommonFlag, 3> kCommonFlags{{{"-q, --quiet", "less output; 
                                                   {"-v, --verbose", "more output"},
                                                   {"-h, --help", "this text"}}};
 
-// With the lines above them, these fit a terminal of 80 x 24 characters.
+// The settings that --help shows. With the lines above them, they fit a terminal of 80 x 24 characters.
 constexpr std::array<CommonFlag, 17> kCommonSettings{{
     {"data.path", "your data; without it, built-in digits"},
     {"data.clients", "number of clients"},

@@ -15,7 +15,7 @@ std::string part_line(const std::string& name, bool is_built_in) {
   return (is_built_in ? "built with " : "built without ") + name + '\n';
 }
 
-// The launcher has to be of the same release.
+// Returns the MPI library's name and release, which mpirun has to match.
 std::string mpi_name() {
 #ifdef OMPI_MAJOR_VERSION
   return "Open MPI " + std::to_string(OMPI_MAJOR_VERSION) + '.' + std::to_string(OMPI_MINOR_VERSION);

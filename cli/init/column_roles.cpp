@@ -22,7 +22,7 @@ constexpr std::size_t kFewValues = 20;
 constexpr double kNearlyUnique = 1.1;  // rows per value
 constexpr double kWellRepeated = 5;
 
-// In lower case: PassengerId and passenger_id have the same two.
+// Returns the heading's words in lower case, so that PassengerId and passenger_id give the same two.
 std::vector<std::string> words_of(const ColumnProfile& column) {
   std::vector<std::string> words;
   unsigned char before = ' ';
@@ -64,7 +64,7 @@ bool is_site_name(const ColumnProfile& column) {
                                                   "institution", "facility", "silo"});
 }
 
-// Numbers that stand for things, and have no order.
+// Returns whether a column has codes without an order, such as ids or postcodes.
 bool is_code(const ColumnProfile& column) {
   return column.are_whole && ends_with_word(column, {"id", "zip", "zipcode", "postcode", "code"});
 }
@@ -72,7 +72,7 @@ bool is_code(const ColumnProfile& column) {
 bool counts_rows(const ColumnProfile& column) {
   constexpr std::int64_t kFewestRows = 20;
   if (column.words > 0 || !column.are_whole || column.numbers < kFewestRows) return false;
-  // Each site's file may count from its own beginning, and a shuffled table keeps its numbers.
+  // Row numbers mostly rise by 1, though each site's file may restart, or are a shuffled range.
   const bool counts_on =
       column.steps_of_one * 10 >= column.numbers * 9 && column.values.size() >= kFewestRows;
   return counts_on || (column.rows_per_value() == 1 &&
@@ -88,7 +88,7 @@ bool is_identifier(const ColumnProfile& column, bool first_without_header) {
          (first_without_header && column.most >= kLongNumber);
 }
 
-// As in 1.234.567,89; no date has three digits between its dots.
+// Returns whether a number is written like 1.234.567,89. No date has three digits between its dots.
 bool has_dots_between_thousands(const std::string& text) {
   const std::size_t dot = text.find('.');
   return dot != std::string::npos && text.find_first_not_of("0123456789", dot + 1) == dot + 4 &&
@@ -104,7 +104,7 @@ bool has_dates(const ColumnProfile& column) {
              (example.starts_with('-') ? 2 : 1);
 }
 
-// Empty if the column can be a feature.
+// Returns why column i cannot be a feature; empty if it can.
 std::string why_unusable(const TableProfile& table, std::size_t i) {
   const ColumnProfile& column = table.columns[i];
   if (column.present() == 0) return "empty";
@@ -123,14 +123,14 @@ bool is_price(const ColumnProfile& column) {
   return ends_with_word(column, {"price", "saleprice", "msrp", "charges", "sales"});
 }
 
-// Numbers in a form that the reader does not take. Only the name tells "USD 120" from free text.
+// Returns whether a column has numbers that the reader cannot parse. Only its name tells "USD 120" from text.
 bool is_unreadable(const ColumnProfile& column) {
   return has_unreadable_numbers(column) ||
          ((is_price(column) || is_called(column, {"y", "outcome"})) && column.is_text() &&
           !has_dates(column) && column.values.size() > kFewValues && !has_repeated_values(column));
 }
 
-// As has_classes(), had the column been saved with plain numbers.
+// Returns what has_classes() would, had the column been saved with plain numbers.
 bool means_classes(const ColumnProfile& column) {
   return has_classes(column) &&
          (!is_unreadable(column) || (column.values.size() <= kFewValues && has_repeated_values(column)));
@@ -197,7 +197,7 @@ class RoleFinder {
                       "a number from 1 to " + std::to_string(names.size()));
   }
 
-  // The columns that the user has named in this key.
+  // Returns the columns that the user has named in the setting `key`.
   std::vector<std::size_t> listed(const std::string& key) const {
     const std::string& text = given_.text(key);
     if (text.empty()) return {};
@@ -242,7 +242,7 @@ class RoleFinder {
     return i;
   }
 
-  // If several columns have a fitting name, the last one counts.
+  // Returns the column whose name suggests a label; of several, the last one.
   std::optional<std::size_t> label_by_name(const std::vector<std::size_t>& candidates) const {
     const auto last_with = [&](const auto& fits) {
       std::optional<std::size_t> last;
@@ -267,7 +267,7 @@ class RoleFinder {
     return last_with([](const auto& c) { return is_called(c, {"class", "species"}); });
   }
 
-  // Tables of measurements often begin with their class.
+  // Returns whether the first column seems to be the label, as is common in tables of measurements.
   bool begins_with_label(const std::vector<std::size_t>& candidates) const {
     const ColumnProfile &first = column(candidates.front()), &last = column(candidates.back());
     if (!means_classes(first) || is_called(first, {"sex", "gender"}) || candidates.size() < 3) return false;
@@ -275,7 +275,7 @@ class RoleFinder {
       return std::count_if(candidates.begin() + 1, candidates.end(),
                            [&](std::size_t i) { return fits(column(i)); });
     };
-    // A count at the end of fractions is rather the target.
+    // If only the last of the other columns has integers, it is more likely the target.
     if (last.are_whole && others([](const auto& c) { return c.are_whole; }) == 1) return false;
     return others(means_classes) == 0 || (!table_.has_header && first.is_text() && last.values.size() > 2 &&
                                           others([](const auto& c) { return c.is_text(); }) == 0);
@@ -286,7 +286,7 @@ class RoleFinder {
     std::vector<std::size_t> named, varying;
     for (std::size_t i = 0; i < table_.columns.size(); ++i) {
       if (found_.roles[i] == Role::site || found_.reasons[i] == "data.drop") continue;
-      // The form of its numbers must not hand the label's role to another column.
+      // A column of unreadable numbers still competes, or another column would become the label.
       const bool competes =
           is_feature(i) || (is_unreadable(column(i)) && found_.reasons[i] != "an identifier");
       if (competes || (is_called_label(column(i)) && column(i).present() > 0)) named.push_back(i);
@@ -296,11 +296,11 @@ class RoleFinder {
       throw FileError(file_ + ": " + counted(table_.rows, "row") +
                       " without a column of numbers or categories that vary; expected features and a label");
     if (const auto i = label_by_name(named)) return chosen(*i, "by its name");
-    // One site may have seen a single class.
+    // Without a header even a constant last column counts, since one site may have seen a single class.
     const std::size_t last = table_.has_header ? varying.back() : named.back();
     for (std::size_t at = varying.size(); at-- > 0;) {
       const ColumnProfile& candidate = column(varying[at]);
-      // Elsewhere than in the first column, and after other words, mpg is the unit of a feature.
+      // mpg is a label only as the first column's whole name; otherwise it is the unit of a feature.
       const bool fits = is_price(candidate) || (at == 0 && is_called(candidate, {"mpg"}));
       if (fits && !means_classes(column(last))) return chosen(varying[at], "by its name");
     }

@@ -31,7 +31,7 @@ bool needs_no_quotes(unsigned char c) {
   return std::isalnum(c) != 0 || c >= 0x80 || c == '_' || c == '-' || c == '.';
 }
 
-// The name of the folder, or of the file without its endings.
+// Returns a name for the run: that of the folder, or of the file without its extensions.
 std::string name_after(const fs::path& place) {
   fs::path path = fs::absolute(place).lexically_normal();
   if (!path.has_filename()) path = path.parent_path();
@@ -66,7 +66,7 @@ void check_given(const CommandLine& line, const std::string& place) {
                       "; leave it out");
 }
 
-// Withdraws guesses until the configuration is valid. If none is to blame, the error is the user's.
+// Resolves the draft, and withdraws guesses until it is valid. Rethrows an error that no guess has caused.
 Options settled(Draft& draft, const Options& loaded) {
   for (;;) {
     Options options = loaded;
@@ -99,7 +99,7 @@ Options from_data(Draft& draft, const std::string& place) {
   return options;
 }
 
-// Whole numbers may be classes or quantities. If they do not fit the module as classes, they are quantities.
+// Like from_data(), but if integer targets do not fit the module as classes, retries them as quantities.
 Options with_fitting_target(Draft& draft, const std::string& place) {
   try {
     return from_data(draft, place);
@@ -199,7 +199,7 @@ namespace gossamer {
 int init_command(const CommandLine& line) {
   const std::string& place = line.positional.at(0);
   init::check_given(line, place);
-  // The findings replace the readers' lines of information.
+  // Hide the readers' information lines, which the printed findings replace.
   if (line.verbosity == 0) set_up_logging(-1, line.options.flag("run.timestamps"));
 
   Options given = line.options;

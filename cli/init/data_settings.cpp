@@ -34,7 +34,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// Plain, or packed with gzip.
+// Returns whether the folder has this file, plain or gzipped.
 bool has_file(const fs::path& folder, const std::string& name) {
   std::error_code ignored;
   return fs::exists(folder / name, ignored) || fs::exists(folder / (name + ".gz"), ignored);
@@ -54,14 +54,14 @@ std::optional<std::string> emnist_split_at(const fs::path& place) {
   return std::nullopt;
 }
 
-// Data sets that are known by the names of their files.
+// Returns the name of the published data set at `place`, if its file names identify one.
 std::optional<std::string> published_at(const fs::path& place) {
   const bool is_fashion = in_lower_case(place.string()).find("fashion") != std::string::npos;
   if (!is_fashion && has_idx_images(place, "train", "MNIST")) return "mnist";
   if (has_idx_images(place, "train", "FashionMNIST")) return "fashion_mnist";
   if (has_idx_images(place, "train", "MNIST")) return "mnist";
   if (emnist_split_at(place)) return "emnist";
-  // The reader explains that it needs the binary version.
+  // Recognize the Python version too, so that the reader can explain that it needs the binary one.
   for (const char* name :
        {"data_batch_1.bin", "cifar-10-batches-bin", "data_batch_1", "cifar-10-batches-py"}) {
     if (has_file(place, name)) return "cifar10";
@@ -82,7 +82,7 @@ std::string kind_at(const fs::path& place) {
       "folder of images per class, IDX files, CIFAR-10 or LEAF (--data.dataset NAME settles the kind)");
 }
 
-// One of several files that belong together stands for its folder.
+// Returns the folder if `place` is one of several files that belong together, and otherwise `place`.
 fs::path whole_of(const fs::path& place) {
   const std::string name = in_lower_case(place.filename().string());
   const bool is_part = ending_of(place) == ".npy" || name.find("-ubyte") != std::string::npos ||
@@ -101,13 +101,13 @@ bool has_quantities(const ArrayFile& labels) {
     if (value != std::floor(value)) return true;
     values.insert(value);
   }
-  // Many classes are numbered without gaps.
+  // Many distinct values are quantities if they have gaps or rarely repeat, unlike class numbers.
   constexpr std::size_t kFewClasses = 20;
   return values.size() > kFewClasses &&
          (*values.rbegin() > static_cast<float>(values.size()) || values.size() * 3 > all.size());
 }
 
-// In masks, 255 marks pixels without a class, or is the lightest of a few shades.
+// Chooses the meaning of 255 in masks: pixels without a class, or the lightest of a few shades.
 void choose_for_255(Draft& draft, const std::vector<float>& values) {
   constexpr float kWhite = 255;
   constexpr std::size_t kMostShades = 8;
@@ -128,7 +128,7 @@ void choose_for_255(Draft& draft, const std::vector<float>& values) {
   }
 }
 
-// The value of data.target for several values per example.
+// Returns the value of data.target for targets with several values per example.
 std::string kind_of_targets(const Draft& draft, std::vector<float> values,
                             const std::vector<std::int64_t>& extents) {
   bool is_one_hot = extents.size() == 2;
@@ -143,7 +143,7 @@ std::string kind_of_targets(const Draft& draft, std::vector<float> values,
     return "number";
   if (extents.size() == 2 && std::ranges::all_of(values, [](float value) { return value <= 1; }))
     return "multi_label";
-  // Only a module gives a class per pixel or token.
+  // Only a user's module predicts a class per pixel or token.
   return extents.size() > 2 || has_users_module(draft.given()) ? "classes" : "number";
 }
 
@@ -169,7 +169,7 @@ void choose_array_target(Draft& draft, const ArrayFile& labels) {
         labels.file +
         ": no built-in model gives a class per pixel or token; give --model.file, or --data.target "
         "number if these are quantities");
-  // A module for several numbers within 1 may end with a sigmoid or tanh.
+  // Do not standardize several targets within [-1, 1], since the module may end with a sigmoid or tanh.
   const bool is_large = std::ranges::any_of(values, [](float value) { return std::abs(value) > 1; });
   if (target == "number" && (!are_several || is_large))
     draft.guess("data.standardize_target", "true", "Scaled for training; predictions have the file's units.");
@@ -179,7 +179,7 @@ void choose_array_target(Draft& draft, const ArrayFile& labels) {
                                                : "a number");
 }
 
-// A sample tells the kind of large targets with several values per example.
+// Returns the targets, or a sample that tells their kind if they are large and have several values each.
 ArrayFile sample_of_targets(ArrayFiles& arrays) {
   const std::vector<std::string> names{"y_train", "y"};
   const auto stored = StoredArray::open(arrays.path_of(names));
@@ -196,7 +196,7 @@ ArrayFile sample_of_targets(ArrayFiles& arrays) {
   return {stored->name(), {text.begin(), text.end()}};
 }
 
-// Empty unless the module is exported.
+// Returns the inputs of model.file; empty unless it is an exported module.
 std::vector<exported::Input> inputs_of_module(const Draft& draft) {
   const std::string& file = draft.given().text("model.file");
   if (!exported::is_exported_file(file)) return {};
@@ -237,13 +237,13 @@ void choose_for_arrays(Draft& draft, const fs::path& place) {
   choose_for_sites(draft, npy_has_owners(place), bytes >= kLargeSetBytes);
 }
 
-// Empty unless the module is exported, and has one input.
+// Returns the shape of the module's input; empty unless it is exported and has one input.
 std::vector<std::int64_t> sizes_of_module_input(const Draft& draft) {
   const std::vector<exported::Input> inputs = inputs_of_module(draft);
   return inputs.size() == 1 ? inputs[0].sizes : std::vector<std::int64_t>{};
 }
 
-// Returns whether it has set their size.
+// Guesses the pictures' channels and size from the module's input. Returns whether it has set the size.
 bool fit_pictures_to_module(Draft& draft) {
   const std::vector<std::int64_t> sizes = sizes_of_module_input(draft);
   if (sizes.size() != 4) return false;
@@ -286,7 +286,7 @@ void choose_for_pictures(Draft& draft, const fs::path& place) {
       draft.guess("data.pictures.channels", sample.has_colour ? "3" : "1");
     draft.guess("data.pictures.scaler", "fast");
   } else {
-    // Pictures of another size would be refused, so every one counts; large ones end the search early.
+    // Read all sizes, since a run would refuse an odd one. A large picture ends the search early.
     for (ClassFolder& folder : folders.test) std::ranges::move(folder.pictures, std::back_inserter(files));
     for (std::size_t i = 1; i < files.size() && sample.longest <= kLargestPicture; ++i) sample.add(files[i]);
   }

@@ -12,7 +12,7 @@
 namespace gossamer::init {
 namespace {
 
-// [guess.NAME] has two parts.
+// Returns a setting's INI section: its first part, or its first two for [guess.NAME].
 std::string section_of(const std::string& key) {
   return key.substr(0, key.find('.', Options::is_guess_key(key) ? key.find('.') + 1 : 0));
 }
@@ -52,7 +52,7 @@ void Draft::prefer(const std::string& key, std::string value, std::string commen
 }
 
 void Draft::leave_to_run(Options::Guess guess, std::string comment) {
-  // The guessed rate is relative to the guessed momentum.
+  // Keep the guessed momentum even if the user gives one, since the guessed rate is relative to it.
   if (given_.given(guess.key) && guess.key != "client.momentum") return;
   const std::string name =
       guess.condition.empty() ? guess.key : guess.condition + guess.key.substr(guess.key.find('.'));

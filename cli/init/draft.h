@@ -10,35 +10,35 @@
 
 namespace gossamer::init {
 
-// A configuration in the making, and the findings behind it. The user's keys win over guesses.
+// The configuration that gossamer init builds, and the findings behind it. The user's settings beat guesses.
 class Draft {
  public:
   explicit Draft(Options given);
 
   const Options& given() const noexcept { return given_; }
 
-  // Sets a key unless the user has. `comment` may hold text from the data.
+  // Sets a setting unless the user has given it. `comment` may hold text from the data.
   void guess(const std::string& key, std::string value, std::string comment = "");
-  // Sets a key to a value that takes the user's into account.
+  // Sets a setting even if the user has given it. `value` must take the user's value into account.
   void settle(const std::string& key, std::string value, std::string comment = "");
-  // A line that is commented out.
+  // Adds a setting as a line that is commented out.
   void suggest(const std::string& key, std::string value, std::string comment);
-  // Like guess(), but the key yields if the user's keys do not go with it: to `fallback`, or to its default.
+  // Like guess(), but if the user's settings conflict with it, it becomes `fallback` or else the default.
   void prefer(const std::string& key, std::string value, std::string comment = "", std::string fallback = "");
-  // A guess that the run weighs against its own flags (Options::Guess), unless the user has set the key.
+  // Adds a guess that each run applies only if its flags allow (Options::Guess), unless the user has set it.
   void leave_to_run(Options::Guess guess, std::string comment = "");
-  // Withdraws the first preferred key that an error names, and returns it. Not set if the error names none.
+  // Withdraws the first setting of prefer() that an error names, and returns its name; nothing if none.
   std::optional<std::string> yield_to(std::string_view error);
 
-  // The user's keys and all that are set.
+  // Returns the user's settings plus all that this draft has set.
   Options options() const;
-  // Sets the preferred keys or their fallbacks, and the guesses for the run.
+  // Applies the settings of prefer() or their fallbacks, and those of leave_to_run().
   void apply_preferred(Options& options) const;
-  // As INI, with `heading` as its first comment.
+  // Returns the configuration as INI text, with `heading` as its first comment.
   std::string text(const std::string& heading) const;
 
   void note(const std::string& topic, const std::string& finding);
-  // One line each, fit for a terminal.
+  // Returns the findings from note(), one line each, safe for a terminal.
   const std::string& findings() const noexcept { return findings_; }
 
  private:
@@ -56,9 +56,9 @@ class Draft {
   std::string findings_;
 };
 
-// "a, b, c and 7 more".
+// Returns a shortened list, such as "a, b, c and 7 more".
 std::string first_few(std::vector<std::string> words);
-// "1 row", "2 rows".
+// Returns a count with its noun, such as "1 row" or "2 rows".
 std::string counted(std::int64_t count, const std::string& noun);
 
 }  // namespace gossamer::init

@@ -23,16 +23,16 @@
 namespace gossamer::init {
 namespace {
 
-// Such a model may not fit into one process.
+// Returns whether the model is cut into parts, and so may not fit into one process.
 bool is_cut(const Options& options) { return is_pipelined(options) || is_split_learning(options); }
 
-// The scales of a new norm are all alike.
+// Returns whether a tensor has the scales of a trained norm layer. Those of a new one are all equal.
 bool is_trained_norm(const TensorSpec& tensor, const at::Tensor& values) {
   return values.dim() == 1 && values.numel() > 1 && tensor.name.ends_with("weight") &&
          values.max().item<float>() > values.min().item<float>();
 }
 
-// New weights are uniform or normal, with a kurtosis of at most 3. Long training gives them heavy tails.
+// Returns whether weights have the heavy tails of long training. New ones have a kurtosis of at most 3.
 bool has_heavy_tails(const at::Tensor& values) {
   constexpr std::int64_t kFewest = 4096, kEnough = 1 << 20;
   constexpr double kHeavy = 3.5;

@@ -3,15 +3,15 @@
 #include "client/datasets/dataset.h"
 #include "core/options.h"
 
-// gossamer init looks at the model before it writes a file. Both functions throw ConfigError and FileError,
-// as a run would.
+// Tries the model before gossamer init writes a file. Both functions throw ConfigError and FileError, as a
+// run would.
 namespace gossamer::init {
 
-// What the weights of a user's module tell about its recipe.
+// The properties of a user's module from which gossamer init chooses hyperparameters.
 struct ModuleTraits {
-  bool is_trained = false;                 // frozen weights do not count
-  bool is_convolutional = false;           // mostly, with kernels of two or three axes
-  bool is_tiny = false;                    // frozen weights count
+  bool is_trained = false;                 // its weights look pretrained; frozen ones do not count
+  bool is_convolutional = false;           // it has mostly convolutions, with kernels of two or three axes
+  bool is_tiny = false;                    // it has very few weights, frozen ones included
   bool predicts = true, is_scored = true;  // as in ModelTraits
 };
 ModuleTraits traits_of_module(Options options, const ExampleShape& shape);

@@ -36,7 +36,7 @@ void check_kind(const Options& options) {
   }
 }
 
-// With any of these the stated guarantee would be false, or that of another run.
+// Refuses the settings with which the stated guarantee would be false, or that of another run.
 void check_guarantee(const Options& given) {
   const auto refuse_if = [&](bool applies, const std::string& key) {
     if (applies)
@@ -50,7 +50,7 @@ void check_guarantee(const Options& given) {
   constexpr std::array kFixed{std::pair{"privacy.mechanism", "gaussian"},
                               std::pair{"privacy.placement", "example"}, std::pair{"data.own", "true"}};
   for (const auto& [key, value] : kFixed) refuse_if(given.given(key) && given.raw(key) != value, key);
-  // A run would take these from the number of rows.
+  // At 0, a run would derive these settings from the number of rows.
   for (const char* key : {"privacy.sampling_rate", "privacy.lot_size"})
     refuse_if(given.given(key) && given.real(key) == 0, key);
   refuse_if(given.text("data.split") == "position", "data.split");

@@ -22,11 +22,11 @@ void add_feature(PublicColumns& all, double mean, double deviation) {
   all.deviation.push_back(shortest_float(static_cast<float>(deviation)));
 }
 
-// The range becomes -2 to 2, as it would for a standardized feature.
+// Adds a column NAME=LOW..HIGH, with a scale that maps its range to -2 to 2, like a standardized feature.
 void add_range(PublicColumns& all, const std::string& entry) {
   const std::string_view range = std::string_view(entry).substr(entry.find('=') + 1);
   const std::size_t dots = range.find("..");
-  // 0...5 could end at 5 or at .5.
+  // Refuse 0...5, which could end at 5 or at .5.
   const bool has_two_ends = dots != range.npos && dots == range.rfind("..");
   const std::optional<double> low = finite_number(range.substr(0, dots));
   const std::optional<double> high = has_two_ends ? finite_number(range.substr(dots + 2)) : std::nullopt;

@@ -5,7 +5,7 @@
 
 namespace gossamer::init {
 
-// The columns of a table as the user describes them, and the scale that follows.
+// The columns of a table as the user describes them, and the feature scale that follows from their ranges.
 struct PublicColumns {
   std::vector<std::string> columns;          // as data.columns lists them, without ranges
   std::vector<std::string> mean, deviation;  // per feature; incomplete if any column is bare

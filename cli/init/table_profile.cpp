@@ -19,7 +19,7 @@
 namespace gossamer::init {
 namespace {
 
-// The profile's column for each field of a file's first row. New headings get new columns.
+// Returns the profile's column for each field of a file's first row. New headings get new columns.
 std::vector<std::size_t> match_columns(TableProfile& table, const std::vector<std::string_view>& first) {
   std::multimap<std::string, std::size_t> unmatched;
   for (std::size_t i = 0; i < table.columns.size(); ++i) unmatched.emplace(table.columns[i].name, i);

@@ -1,4 +1,4 @@
-// The keys that read a table, or a folder with one per site.
+// Guesses the settings that read a table, or a folder with one table per site.
 #include <algorithm>
 #include <string>
 #include <vector>
@@ -20,7 +20,7 @@ bool is_named(const std::filesystem::path& file, const std::string& name) {
   return in_lower_case(file.filename().string()).starts_with(name + '.');
 }
 
-// A folder with train.csv holds the parts of one table, and no sites.
+// Chooses the table's files. A folder with train.csv holds the parts of one table, and no sites.
 CsvFiles choose_files(Draft& draft, const std::filesystem::path& place) {
   CsvFiles files = find_tables(place);
   if (const std::string& test = draft.given().text("data.test_path"); !test.empty()) {
@@ -49,7 +49,7 @@ void choose_test_file(Draft& draft, const CsvFiles& files, const ColumnProfile& 
   }
 }
 
-// By number if its name is not unique.
+// Returns how settings name column i: by its name if that is unique, else by its number.
 std::string key_for(const TableProfile& table, std::size_t i) {
   const std::string& name = table.columns[i].name;
   const bool unique = !name.empty() && std::ranges::count(table.columns, name, &ColumnProfile::name) == 1;
@@ -65,7 +65,7 @@ void suggest_merging(Draft& draft, const std::vector<std::string>& classes) {
 }
 
 void choose_classes(Draft& draft, const ColumnProfile& label, bool has_all_sites) {
-  if (!label.has_all_values()) return;  // the reader lists them
+  if (!label.has_all_values()) return;  // too many; the reader lists the classes
   const std::vector<std::string> classes = label.distinct();
   const auto with_comma =
       std::ranges::find_if(classes, [](const auto& name) { return name.find(',') != name.npos; });
@@ -132,7 +132,7 @@ std::string listed_column(const ColumnProfile& column, Role role) {
   return column_text(feature);
 }
 
-// A model would learn nothing else.
+// Warns of features that copy the label, since a model would learn nothing else.
 void warn_of_copies(const TableProfile& table, const ColumnRoles& found) {
   const ColumnProfile& label = table.columns[found.label];
   for (std::size_t i = 0; i < table.columns.size(); ++i) {

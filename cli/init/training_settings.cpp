@@ -20,10 +20,10 @@ namespace gossamer::init {
 namespace {
 
 constexpr std::int64_t kLargestFullCohort = 20;
-constexpr std::int64_t kBatchOfNorms = 16;  // the least with which batch norm works well
+constexpr std::int64_t kBatchOfNorms = 16;  // the smallest batch with which batch norm works well
 
 struct Sizes {
-  std::int64_t examples = 0;  // for training
+  std::int64_t examples = 0;  // training examples
   std::int64_t clients = 0;
   std::int64_t cohort = 0;
 
@@ -31,7 +31,7 @@ struct Sizes {
   std::int64_t per_round() const { return per_client() * cohort; }
 };
 
-// Over training and test examples.
+// Returns the count of each class over the training and test examples.
 std::vector<std::int64_t> count_classes_in(const FederatedData& data) {
   std::vector<std::int64_t> counts(static_cast<std::size_t>(data.shape().classes));
   const auto add = [&](const ExampleSet& examples) {
@@ -52,7 +52,7 @@ void describe_shape(Draft& draft, const Options& loaded, const FederatedData& da
     if (const std::string name = data.name_of(client); !name.empty())
       sites.push_back(std::to_string(client) + " = " + name);
   }
-  // The split that the configuration gets holds out about that many.
+  // The count is approximate, since the written configuration may have another split.
   draft.note("examples", std::to_string(sizes.examples + data.test()->size()) +
                              (data.source().held_out ? ", about " : ", ") + std::to_string(tests) +
                              " of them to test on, each of " + joined(extents, " x ") + " values");
@@ -101,20 +101,20 @@ void choose_metric(Draft& draft, const Options& loaded, const FederatedData& dat
   const bool uneven = commonest > 3 * rarest;
   const bool by_auc = shape.classes == 2 || (uneven && shape.classes <= kMostAucClasses);
   draft.prefer("run.metric", by_auc ? "auc" : uneven ? "balanced_accuracy" : "accuracy", comment);
-  // Weights distort the probabilities and gain no AUC, so they are only offered.
+  // Class weights distort the probabilities and gain no AUC, so they are only suggested.
   if (counts.size() > 1 && commonest * 100 >= all * 85)
     draft.suggest(
         "client.class_weights", "balanced",
         "Without the #, rare classes are predicted more often, but their probabilities are too high.");
 }
 
-// A power of two that gives a client about so many steps per epoch.
+// Returns a batch size, a power of two, that gives a client about `steps` steps per epoch.
 std::int64_t batch_for(const Sizes& sizes, std::int64_t steps, std::int64_t least, std::int64_t most) {
   return static_cast<std::int64_t>(
       std::bit_floor(static_cast<std::uint64_t>(std::clamp(sizes.per_client() / steps, least, most))));
 }
 
-// As many as process about `budget` examples.
+// Returns the number of rounds that process about `budget` examples.
 std::string rounds_for(const Sizes& sizes, std::int64_t budget, std::int64_t most) {
   constexpr std::int64_t kFewest = 10;
   return std::to_string(std::clamp(budget / sizes.per_round() / kFewest * kFewest, kFewest, most));
@@ -124,14 +124,14 @@ void choose_model(Draft& draft, const std::string& name) {
   if (!has_users_module(draft.given())) draft.prefer("model.name", name);
 }
 
-// The settings of [client], of which the run takes those for its optimizer. Empty values are left out.
+// Guesses for [client], of which a run takes those for its optimizer. Empty values are left out.
 struct Recipe {
   std::int64_t batch_size = 0;
   std::string optimizer{};
   std::string sgd_rate{}, momentum{}, adam_rate{};
   std::string penalty{};  // L2, for sgd and adam
   std::string schedule = "cosine", clip = "5";
-  std::int64_t most_steps = 0;  // per round; 0: an epoch
+  std::int64_t most_steps = 0;  // steps per round; 0: an epoch
 };
 
 void write_recipe(Draft& draft, const Recipe& recipe, const Sizes& sizes) {
@@ -162,7 +162,7 @@ void write_recipe(Draft& draft, const Recipe& recipe, const Sizes& sizes) {
           "An epoch, for algorithms that count steps, such as easgd.");
 }
 
-// With weight decay a small network is as good as a linear model on small tables, and better on others.
+// Chooses an mlp: with weight decay it is as good as a linear model on small tables, and better on others.
 Recipe train_on_vectors(Draft& draft, const ExampleShape& shape, const Sizes& sizes) {
   constexpr std::int64_t kSmall = 2000, kLarge = 20'000;
   choose_model(draft, "mlp");
@@ -195,7 +195,7 @@ Recipe train_on_pictures(Draft& draft, const ExampleShape& shape, const Sizes& s
   if (sizes.examples < kFewPictures && draft.options().text("data.dataset") == "pictures" && is_built_in)
     draft.note("advice",
                "so few photos learn far better from a pretrained network; docs/images.md has a recipe");
-  // A few images give a deep network few steps per epoch.
+  // With few images an epoch has few steps, so a deep network needs more rounds.
   constexpr std::int64_t kFewestSteps = 500;
   const std::int64_t for_steps = is_built_in ? 0 : kFewestSteps / (1 + sizes.per_client() / kBatchOfNorms);
   draft.prefer("run.rounds",
@@ -208,7 +208,7 @@ Recipe train_on_pictures(Draft& draft, const ExampleShape& shape, const Sizes& s
           "0.9", adam_rate};
 }
 
-// A fifth of a corpus is far more than a test needs. Returns the number of test examples.
+// Shrinks the test split of a corpus, of which a fifth is far too much. Returns the number of test examples.
 std::int64_t fit_to_corpus(Draft& draft, const FederatedData& data, const Sizes& sizes) {
   constexpr std::int64_t kTestTokens = 200'000;
   const Options& given = draft.given();
@@ -220,7 +220,7 @@ std::int64_t fit_to_corpus(Draft& draft, const FederatedData& data, const Sizes&
   return enough;
 }
 
-// A module that takes input_ids is most likely a transformer, and those learn little by plain SGD.
+// Chooses AdamW: a module that takes input_ids is most likely a transformer, which learns little by SGD.
 Recipe train_on_token_arrays(Draft& draft, const Sizes& sizes) {
   draft.prefer("run.rounds", rounds_for(sizes, 100'000, 50));
   return {batch_for(sizes, 10, 4, 32), "adamw", "0.02", "0.9", "0.001", "", "cosine", "1"};
@@ -237,7 +237,7 @@ Recipe train_on_text(Draft& draft) {
   return {10, "", "1", "", "0.003", "", "", "5", most_steps};
 }
 
-// The usual rates for new weights destroy trained ones.
+// Lowers the learning rates for fine-tuning, since those for new weights destroy trained ones.
 void fit_to_trained_weights(Draft& draft, Recipe& recipe, bool has_convolutions) {
   draft.note("module", "its weights look trained, so the learning rates are those of fine-tuning");
   recipe.sgd_rate = has_convolutions ? "0.01" : "0.001";
@@ -271,7 +271,7 @@ void choose_training(Draft& draft, const Options& loaded, const FederatedData& d
   }
   const ExampleShape& shape = data.shape();
   const std::vector<std::int64_t>& extents = shape.features;
-  constexpr std::int64_t kSmallestPicture = 16;  // lenet's
+  constexpr std::int64_t kSmallestPicture = 16;  // lenet's smallest input
   const bool are_pictures =
       extents.size() > 1 && std::min(extents.back(), extents[extents.size() - 2]) >= kSmallestPicture;
   Recipe recipe;

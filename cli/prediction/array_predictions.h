@@ -12,18 +12,18 @@ namespace gossamer {
 // The predictions of gossamer predict for a model whose target is an array.
 class ArrayPredictions {
  public:
-  // Throws ConfigError for probabilities of numbers.
+  // Throws ConfigError if probabilities are wanted of a model that predicts numbers.
   ArrayPredictions(const DataDescription& data, bool wants_probabilities);
 
-  // The outputs for the next example: one row per label. Returns false, and adds an example without a
-  // prediction, if they are not finite.
+  // Adds the next example from its outputs, one row per label. If they are not finite, adds it without a
+  // prediction and returns false.
   bool add(std::span<const float> outputs);
   void add_empty();
   std::size_t lines() const noexcept { return is_empty_.size(); }
 
-  // One line per example, with the labels in C's order. `files`: empty, or the fields of a last column.
+  // Returns CSV with a line per example, labels in row-major order. `files`, if not empty, is a last column.
   std::string table(const std::vector<std::string>& files) const;
-  // A .npy file. An example without a prediction has NaN, or the class -1.
+  // Returns the bytes of a .npy file. An example without a prediction has NaN, or the class -1.
   std::string array() const;
 
  private:

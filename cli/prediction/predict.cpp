@@ -31,7 +31,7 @@ class PredictionTable {
   PredictionTable(const CommandLine& line, const SavedModel& saved, std::vector<std::string> files)
       : data_(saved.description.data),
         files_(std::move(files)),
-        // Scripts that read the predictions of an earlier release's run find the same text.
+        // Keep four decimals for models of earlier releases, so that scripts find the same text.
         decimals_(saved.is_described ? 7 : 4),
         has_all_classes_(line.extra.contains("probabilities")),
         is_for_terminal_(!line.extra.contains("out") && ::isatty(STDOUT_FILENO) != 0) {
@@ -43,7 +43,7 @@ class PredictionTable {
     text_ += files_.empty() ? "\n" : ",file\n";
   }
 
-  // Returns false, and adds a line without a class, if the outputs are not finite.
+  // Adds an example's line. If the outputs are not finite, the line has no class and it returns false.
   bool add(std::span<const float> outputs) {
     // The logarithm of a probability may be -inf.
     const auto best = std::ranges::max_element(outputs);
@@ -54,7 +54,7 @@ class PredictionTable {
     if (data_.shape.has_numbers()) {
       text_ += shortest(data_.preparation.target.in_units(static_cast<double>(outputs[0])));
     } else {
-      // The softmax, which leaves probabilities' logarithms as they are.
+      // Apply the softmax, which is also right if the outputs are log-probabilities.
       const auto share = [&](float output) { return std::exp(static_cast<double>(output - *best)); };
       double sum = 0;
       for (const float output : outputs) sum += share(output);
@@ -76,7 +76,7 @@ class PredictionTable {
   const std::string& text() const noexcept { return text_; }
 
  private:
-  // With a column of their own.
+  // Returns the number of classes that have a probability column.
   std::size_t classes() const { return has_all_classes_ ? static_cast<std::size_t>(data_.shape.classes) : 0; }
   std::string name_of(std::size_t label) const {
     return label < data_.shape.class_names.size() ? data_.shape.class_names[label] : std::to_string(label);

@@ -18,7 +18,7 @@
 namespace gossamer {
 namespace {
 
-// The file of a TorchScript module's code.
+// Returns the file that has the code of a saved TorchScript module.
 std::string module_of(const Options& given, const SavedModel& saved) {
   if (!saved.is_safetensors) return saved.file;
   const auto beside = std::filesystem::path(saved.file).replace_extension(".pt");
@@ -33,7 +33,7 @@ std::unique_ptr<Model> build_described(const Options& given, const SavedModel& s
                               saved.description.is_torchscript ? module_of(given, saved) : "");
 }
 
-// A state_dict has no description, but the run has written one beside it.
+// Describes a state_dict by the .safetensors file beside it. Returns false unless that has the same weights.
 bool describe_by_neighbour(const Options& given, SavedModel& saved) {
   const std::filesystem::path beside = RunFolder::described(saved.file);
   if (std::error_code ignored; !std::filesystem::exists(beside, ignored)) return false;
@@ -45,7 +45,7 @@ bool describe_by_neighbour(const Options& given, SavedModel& saved) {
     if (weights_sha256(*saved.model->layout(), saved.model->values()) == saved.description.weights_sha256)
       return true;
   } catch (const FileError&) {
-    // The configuration's model may fit, or its refusal says what does not.
+    // Fall back to the configuration's model, which fits or gives a clearer error.
   }
   log_warning(beside.string() + " has other weights than " + saved.file +
               ", so columns and scale come from the configuration and its training data");
@@ -99,7 +99,7 @@ void describe_by_configuration(const CommandLine& line, SavedModel& saved) {
   }
 }
 
-// Without the keys of its run, several inputs or an array of targets could not be read.
+// Adds the saved run's settings to `line` for a model with several inputs or array targets, which need them.
 CommandLine with_keys_of_arrays(CommandLine line, const SavedModel& saved) {
   const ExampleShape& shape = saved.description.data.shape;
   if (!shape.has_label_array() && shape.arrays.size() < 2) return line;
@@ -110,7 +110,7 @@ CommandLine with_keys_of_arrays(CommandLine line, const SavedModel& saved) {
   return line;
 }
 
-// The user has the last word on missing values.
+// Completes the saved preprocessing from the command line, whose settings for missing values win.
 void complete_description(const CommandLine& line, SavedModel& saved) {
   const Options& given = line.options;
   ModelDescription& description = saved.description;

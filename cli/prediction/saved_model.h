@@ -11,9 +11,9 @@ namespace gossamer {
 // The model of --model FILE, for predict and evaluate.
 struct SavedModel {
   std::string file;
-  ModelDescription description;  // with all that is needed to prepare examples, but for `lacks_fill`
+  ModelDescription description;  // has all that preprocessing needs, unless it `lacks_fill`
   std::unique_ptr<Model> model;
-  bool is_described = false;  // by a file; otherwise by the configuration and its training files
+  bool is_described = false;  // a file had the description; else it is from the configuration and its data
   bool is_safetensors = false;
   // The configuration with its data, if the scale or the fill values had to be taken from there.
   std::unique_ptr<Federation> federation{};
@@ -23,21 +23,19 @@ struct SavedModel {
   }
 };
 
-// Takes the description from the file, or for a model.pt from the .safetensors file beside it that has the
-// same weights; what these lack comes from the command line's configuration. Throws FileError and
-// ConfigError.
+// Loads a model with the description in its file, or for a model.pt in the .safetensors file beside it that
+// has the same weights. The configuration supplies what is missing. Throws FileError and ConfigError.
 SavedModel open_saved_model(const CommandLine& line, const std::string& file);
 
-// The same without `model`, from a file that has its description. `for_examples`: completes their
-// preparation.
+// Reads only the description, which the file must have. `for_examples` also completes the preprocessing.
 SavedModel describe_saved_model(const CommandLine& line, const std::string& file, bool for_examples = true);
-// The configuration from which its model is made.
+// Returns the configuration from which the saved model is built.
 Options options_of_saved_model(const Options& given, const SavedModel& saved);
 
-// One line for a model that lacks_personal_layers().
+// Returns the one-line message for a model that lacks_personal_layers().
 std::string lack_of_personal_layers(const SavedModel& saved);
 
-// A site's own configuration reads its file as that site does.
+// Returns as whom the data is read: as one client for a site's own configuration, else as all clients.
 DataUser reader_of_configuration(const Options& options);
 
 // Throws ConfigError if the model has an added data set, which the built-in readers would bypass.

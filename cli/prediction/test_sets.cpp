@@ -22,7 +22,7 @@ namespace {
 
 constexpr std::int64_t kMostListedSites = 10'000;
 
-// Only the folder of a model's run tells which examples it has held out.
+// Warns if the test split differs from that in the config.ini beside the model, its only record.
 void warn_of_another_split(Options given, const SavedModel& saved, const FederatedData& data) {
   const std::string config = RunFolder(std::filesystem::path(saved.file).parent_path()).config().string();
   std::vector<IniEntry> entries;
@@ -50,7 +50,7 @@ std::string dataset_of(const SavedModel& saved) {
   return found == saved.description.keys.end() ? "" : found->second;
 }
 
-// A path without any other key of the data is no configuration, but a file of test examples.
+// Returns the test files: those of --input, or else a data path that comes without other data.* settings.
 std::vector<std::string> inputs_of(const CommandLine& line, const SavedModel& saved) {
   if (const auto inputs = line.all_extra.find("input"); inputs != line.all_extra.end()) return inputs->second;
   if (!saved.is_described || (dataset_of(saved) != "csv" && dataset_of(saved) != "pictures")) return {};
@@ -63,7 +63,7 @@ std::vector<std::string> inputs_of(const CommandLine& line, const SavedModel& sa
   return paths;
 }
 
-// Those of the examples that have all their values after the model's fill values; `owner` -1: of anybody.
+// Returns the examples of `owner` (-1: of all) that are complete after applying the model's fill values.
 TestSet test_set_of(const SavedModel& saved, std::string name, const LabelledExamples& raw,
                     std::int32_t owner = -1) {
   const Preparation& preparation = saved.description.data.preparation;
@@ -115,7 +115,7 @@ void add_input(const SavedModel& saved, const std::string& input, bool by_site, 
     sets.push_back(test_set_of(saved, raw.owner_names[owner], raw, static_cast<std::int32_t>(owner)));
 }
 
-// The configuration, so that it gives the values of its files in the model's columns and classes.
+// Returns the configuration changed to read its files' raw values, in the model's columns and classes.
 Options reading_plainly(Options options, const SavedModel& saved) {
   const DataDescription& data = saved.description.data;
   const std::string kind = dataset_of(saved);
@@ -173,7 +173,7 @@ void check_fits(const SavedModel& saved, const ExampleShape& found) {
                       std::to_string(shape.feature_count()) + " and " + std::to_string(shape.classes));
 }
 
-// No client stands for all test examples.
+// Returns the sites to test one by one. A single entry without a client means all test examples.
 std::vector<std::optional<ClientId>> tested_sites(const CommandLine& line, const FederatedData& data) {
   if (!line.extra.contains("by_site") || reader_of_configuration(line.options) == DataUser::client)
     return {std::nullopt};
@@ -196,7 +196,7 @@ TestSets test_sets_for(const CommandLine& line, const SavedModel& saved) {
 
   if (!saved.federation) {
     Options options = reading_plainly(line.options, saved);
-    // The reader would advise to scale features that the model scales.
+    // Silence the reader, which would advise scaling features that the model already scales.
     const Preparation& steps = saved.description.data.preparation;
     const bool timestamps = options.flag("run.timestamps");
     if (!steps.scales.empty() || !steps.target.is_identity()) set_up_logging(-2, timestamps);

@@ -18,20 +18,20 @@ struct TestSet {
 
 struct TestSets {
   std::vector<TestSet> sets;
-  std::unique_ptr<FederatedData> data{};  // which they may need
+  std::unique_ptr<FederatedData> data{};  // keeps alive the data on which `sets` may depend
 };
 
-// The examples on which gossamer evaluate tests a model: those of each --input, or else the test examples of
-// the configuration; with --by_site divided by their sites. Throws ConfigError and FileError.
+// Returns the examples on which gossamer evaluate tests a model: those of each --input, or else the test
+// examples of the configuration; with --by_site one set per site. Throws ConfigError and FileError.
 TestSets test_sets_for(const CommandLine& line, const SavedModel& saved);
 
-// The prepared training examples of at most so many of the configuration's clients, evenly spaced; empty if
-// `tests` came without a configuration. The sets may need `tests`. Throws as above.
+// Returns the preprocessed training examples of at most `most_clients` evenly spaced clients; empty if
+// `tests` came without a configuration. `tests` must outlive the result. Throws like test_sets_for().
 std::vector<std::shared_ptr<const ExampleSet>> training_sets_for(const SavedModel& saved,
                                                                  const TestSets& tests,
                                                                  std::int64_t most_clients);
 
-// The complete examples of a file without classes, prepared. Throws as above.
+// Returns the preprocessed examples of an unlabelled file, without incomplete ones. Throws like the above.
 std::shared_ptr<const ExampleSet> unlabelled_set_for(const SavedModel& saved, const std::string& file);
 
 }  // namespace gossamer

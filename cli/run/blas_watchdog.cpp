@@ -1,6 +1,6 @@
-// OpenBLAS takes a large buffer for each thread that multiplies, and retries for ever if ulimit denies it.
-// A check beforehand cannot know how many buffers a run needs, nor what else it allocates first. So the
-// dynamic linker finds this file's function before OpenBLAS's, and it ends a process that spins there.
+// Ends a process in which OpenBLAS spins. OpenBLAS takes a large buffer per thread, and retries forever if
+// ulimit denies it. No earlier check can know how many buffers a run needs, or what else it allocates first.
+// So the dynamic linker finds this file's function, which times the call, before that of OpenBLAS.
 #include <dlfcn.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -28,7 +28,7 @@ void end_without_blas_buffer(int /*signal*/) {
   _exit(3);
 }
 
-// Counts the calling thread's CPU time, so a busy machine or a stopped process does not set it off.
+// A timer on the calling thread's CPU time, so that a busy machine or a stopped process does not set it off.
 class BlasWatchdog {
  public:
   BlasWatchdog() {

@@ -16,7 +16,7 @@ namespace gossamer {
 int print_plan(const Federation& federation, std::uint64_t state_budget) {
   const Options& options = federation.options;
   announce_choices(options);
-  // Pipelines and split learning have not read it yet.
+  // Validate model.initial, which pipelines and split learning have not read yet.
   if (const std::string& file = options.text("model.initial"); !file.empty())
     static_cast<void>(inspect_model_file(file));
   if (is_pipelined(options)) return print_pipeline_plan(federation);

@@ -7,8 +7,8 @@
 
 namespace gossamer {
 
-// --dry-run: prints the resolved configuration and the cost of a round, and returns the exit code.
-// `state_budget`: see plan_of_round().
+// Prints the resolved configuration and the cost of a round for --dry-run, and returns the exit code.
+// `state_budget` is as in plan_of_round().
 int print_plan(const Federation& federation, std::uint64_t state_budget = kNoStateBudget);
 
 }  // namespace gossamer

@@ -36,7 +36,7 @@ void take_described_keys(const ModelDescription& description, std::string_view s
   }
 }
 
-// The weights fit only examples that are scaled as in the file's run.
+// Adopts the file's feature scale unless one is given, since its weights fit only examples scaled so.
 void take_described_scale(const ModelDescription& description, Options& options) {
   if (gives_any_of(options, {"data.standardize", "data.standardize_target", "data.mean", "data.deviation"}))
     return;
@@ -53,7 +53,7 @@ void take_described_scale(const ModelDescription& description, Options& options)
   }
 }
 
-// For a server whose sites have files of their own.
+// Adopts the file's description of the data, for a server whose sites have files of their own.
 void take_described_examples(const DataDescription& data, Options& options) {
   take_unless_given(options, "data.own", "true");
   take_unless_given(options, "server.evaluate", "never");
@@ -79,7 +79,7 @@ void take_described_examples(const DataDescription& data, Options& options) {
     take_unless_given(options, "data.fill", fill_text(data.preparation.fill));
 }
 
-// Every process takes them from its own model.file.
+// Checks that the file has the frozen values of model.file, from which every process takes them.
 void check_frozen_values(const std::string& file, const Model& model) {
   const ParameterLayout& layout = *model.layout();
   for (const TensorSpec& tensor : layout.tensors()) {

@@ -13,9 +13,9 @@ namespace gossamer {
 // built-in architecture, and the configuration names neither a model nor data. Throws FileError.
 bool serves_bare_tensors(const Options& options);
 
-// Unless model.name is given, sets the keys of the model that model.initial describes. A server that names no
-// data also takes the kind of data, the columns, classes and scale. Given keys stay. Throws ConfigError and
-// FileError.
+// Unless model.name is given, adopts the model's settings from the description in model.initial. A server
+// that names no data also takes the kind of data, the columns, classes and scale. Given settings stay. Throws
+// ConfigError and FileError.
 void take_keys_of_initial_model(Options& options, DataUser user);
 
 // Loads model.initial. Returns the kind of features that it describes.

@@ -15,10 +15,10 @@
 namespace gossamer {
 namespace {
 
-// In deviations. Another split of the same rows stays within it.
+// The tolerated change of a scale, in standard deviations. Another split of the same rows stays within it.
 constexpr float kScaleTolerance = 0.2F;
 
-// Both have the means, and then the deviations. A feature that was constant has no scale to compare.
+// Returns whether two scales (means, then deviations) differ. Features that were constant are skipped.
 bool scales_differ(const std::vector<float>& then, const std::vector<float>& now) {
   const std::size_t width = then.size() / 2;
   for (std::size_t i = 0; i < then.size(); ++i) {
@@ -51,7 +51,7 @@ bool is_scaled_by_channel(const DataDescription& data) {
 }
 
 void set_mean_and_deviation(const DataDescription& data, Options& options) {
-  constexpr float kVast = 1e30F;  // makes a feature 0 that was constant
+  constexpr float kVast = 1e30F;  // a deviation that maps a formerly constant feature to 0
   const std::size_t channels = channels_of(data.shape);
   const std::vector<float> scale = combined_scale(data.preparation, channels);
   std::vector<std::string> means(channels), deviations(channels);
@@ -83,7 +83,7 @@ InitialScale InitialScale::of(const Options& options) {
   const std::string& file = options.text(key);
   InitialScale found;
   std::error_code ignored;
-  if (!std::filesystem::is_regular_file(file, ignored)) return found;  // the model's loader says why
+  if (!std::filesystem::is_regular_file(file, ignored)) return found;  // the model's loader reports the error
   found.setting_ = key + " = " + file + ": ";
   found.description_ = inspect_model_file(file).description;
   // The state_dict of a run has its description beside it.

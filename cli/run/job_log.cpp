@@ -15,7 +15,7 @@
 namespace gossamer {
 namespace {
 
-// The log is the process's, and so is its filter.
+// Warnings that a rank holds back. They are global, like the log and its filter.
 struct HeldWarnings {
   std::mutex mutex;
   std::string lines;

@@ -6,8 +6,8 @@
 
 namespace gossamer {
 
-// All ranks of a job call this with the same work, and so would log the same lines. Only rank 0 logs its
-// information. Another rank logs its warnings afterwards, unless rank 0 has had them too.
+// Runs `work`, which all ranks of an MPI job call, without repeated log lines. Only rank 0 logs information.
+// Another rank logs its warnings afterwards, unless rank 0 has had them too.
 void log_once_per_job(const MpiSession& session, const std::function<void()>& work);
 
 }  // namespace gossamer

@@ -18,7 +18,7 @@
 namespace gossamer {
 namespace {
 
-// Beyond these, the models of simulated clients are written only with model.send = all.
+// Beyond these limits, the models of simulated clients are written only with model.send = all.
 constexpr std::int64_t kMostClientModels = 100;
 constexpr double kMostClientModelBytes = 1e9;
 
@@ -59,7 +59,7 @@ ModelDescription describe_model(const Federation& federation, std::optional<Clie
   description.is_torchscript = !options.text("model.file").empty();
   for (const OptionSpec& spec : options.schema().specs()) {
     if (!is_key_of_model_file(spec)) continue;
-    // Earlier releases read a file without these.
+    // Omit these settings at their defaults, so that earlier releases can read the file.
     const bool is_newer = spec.key == "model.resnet18.channels" || spec.key == "model.arrays" ||
                           spec.key == "data.inputs" || spec.key == "data.ignore_index" ||
                           spec.key == "data.pictures.crop";

@@ -18,7 +18,7 @@
 namespace gossamer {
 namespace {
 
-// The noise has to hide the rounding to its own grid too, which grows with it.
+// Refuses noise so large that it cannot also hide the rounding to its own grid, which grows with it.
 void check_grid(const Options& options, const PrivacyPlan& plan, std::size_t parameters) {
   try {
     static_cast<void>(gaussian_deviation_for(plan.noise_multiplier, plan.clip_norm, parameters));
@@ -86,7 +86,7 @@ void warn_of_overfitting(const Options& options, const RunFolder& folder, bool h
   try {
     rounds = read_metrics(folder.metrics());
   } catch (const FileError&) {
-    return;  // the curve's warning has named the fault
+    return;  // drawing the curve has reported the error
   }
   std::erase_if(rounds, [](const RoundMetrics& round) {
     return !std::isfinite(round.test_loss.value_or(NAN)) || !std::isfinite(round.train_loss);
@@ -95,7 +95,7 @@ void warn_of_overfitting(const Options& options, const RunFolder& folder, bool h
   const RoundMetrics &best = *std::ranges::min_element(rounds, {}, &RoundMetrics::test_loss),
                      &last = rounds.back();
   const double least = best.test_loss.value_or(0), now = last.test_loss.value_or(0);
-  // A small loss doubles by one more wrong example.
+  // Require an absolute rise too, since one more wrong example can double a small loss.
   if (now < 1.5 * least || now < least + 0.1 || last.train_loss > 0.5 * best.train_loss) return;
   log_warning("the model has overfitted: since round " + std::to_string(best.round) + " the test loss rose " +
               from_and_to(least, now) + ", while the training loss fell " +

@@ -14,7 +14,7 @@ void check_example_gradients(const Options& options, Model& model);
 // Warns of the limits of a private run, before any of its budget is spent.
 void announce_privacy(const Options& options, const FederatedData& data, const ParameterLayout& layout);
 
-// With a line search, warns of whatever makes its result differ from that of all sites' pooled rows.
+// With a line search, warns of anything that makes the result differ from a fit to all sites' pooled rows.
 void warn_of_unpooled_rows(const Options& options, const FederatedData& data, bool is_fill_given);
 
 // Warns if the test loss of the run in this folder has risen far above its minimum while its training loss

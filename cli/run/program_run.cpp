@@ -30,7 +30,7 @@ std::string as_shell_word(const std::string& text) {
   return word + "'";
 }
 
-// Sites with different examples all but never have the same loss to the last bit.
+// Warns if all sites seem to have the same data: different data almost never gives bit-equal losses.
 void warn_of_equal_sites(const Options& options, const std::vector<SiteMeasures>& sites) {
   const Measures& first = sites.front().measures;
   if (!options.flag("data.own") || has_pooled_data(options) || options.changed("data.test_path") ||
@@ -107,7 +107,7 @@ void ProgramRun::open_page(const RunFolder& folder) {
     throw ConfigError("server.status_listen: not in a build without ZeroMQ");
 #endif
   } catch (const ConfigError& error) {
-    // A server's configuration may be simulated on another machine, or beside that server.
+    // Only a server fails: its configuration may also be simulated on another machine, or beside it.
     if (command_ == "server") throw;
     log_warning(std::string(error.what()) + "; the run goes on without its page");
   }

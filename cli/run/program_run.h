@@ -14,19 +14,18 @@ namespace gossamer {
 
 class StatusServer;
 
-// The program as the host of a run: it stops at a signal, prints the rounds, serves the status page and draws
-// the curve.
+// The CLI's RunSetup: it stops at a signal, prints the rounds, serves the status page and draws the curve.
 class ProgramRun : public RunSetup {
  public:
-  // Takes the options as they are given. Threads that start later inherit the blocked signals.
+  // Takes the options unresolved, and blocks the stop signals, which threads that start later inherit.
   explicit ProgramRun(const CommandLine& line);
 
-  // To be called once the options are resolved.
+  // Starts printing a line per round. Call it once the options are resolved.
   void print_rounds();
-  // `models`: the names of the model's files.
+  // Prints the run's result. `models` names the model's files.
   void print_outcome(const RunResult& result, std::string_view models) const;
 
-  // After print_rounds(); null without server.status_listen.
+  // Returns the board of the status page; null without server.status_listen. Call it after print_rounds().
   StatusBoard* board() noexcept { return board_ ? &*board_ : nullptr; }
 
   StopSignal stop;

@@ -6,8 +6,8 @@
 
 namespace gossamer {
 
-// run.seeds: the configurations of the runs that one command makes, each with a seed and a folder of its own.
-// One, as it is given, unless run.seeds is above 1.
+// Returns one configuration per seed of run.seeds, each with a folder of its own. Unless run.seeds is above
+// 1, that is `options` unchanged.
 std::vector<Options> runs_by_seed(const Options& options);
 
 }  // namespace gossamer

@@ -77,7 +77,7 @@ Evaluation SharedEvaluation::evaluate(std::span<const float> values) {
   return sum;
 }
 
-// Returns how many ranks take part: each must save more time than its copy of the model costs.
+// Sends the model to the ranks that save more time than their copy costs. Returns how many ranks take part.
 int SharedEvaluation::deal(std::span<const float> values, Clock::duration alone) {
   constexpr double kLatency = 0.05, kBytesPerSecond = 1e8;
   const std::chrono::duration<double> cost(kLatency +
@@ -106,7 +106,7 @@ void SharedEvaluation::collect(Parts& parts, Clock::duration patience) {
   }
 }
 
-// Only the newest frame counts.
+// Polls for a request from rank 0, and keeps only the newest frame.
 bool SharedEvaluation::has_request() {
   last_look_ = Clock::now();
   while (auto message = transport_->receive(last_look_)) request_ = std::move(message.value().frame);
@@ -119,7 +119,7 @@ void SharedEvaluation::help() {
   if (request.header.type != FrameType::model || request.header.run_id != data_checksum_) return;
   try {
     answer(request);
-  } catch (const std::exception& error) {  // rank 0 meets a damaged file itself, and ends the run in order
+  } catch (const std::exception& error) {  // rank 0 will hit the same error, and end the run cleanly
     log_debug("the evaluation is left to rank 0: " + torch_reason(error));
   }
 }

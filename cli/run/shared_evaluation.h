@@ -9,17 +9,17 @@
 
 namespace gossamer {
 
-// Rank 0 deals the batches of an evaluation out to other ranks, and adds their sums in the order of one pass.
-// It also takes the batches that nobody has answered, so a slow or failing rank only costs its share.
+// Spreads the batches of an evaluation over MPI ranks. Rank 0 adds their sums in the order of a single pass,
+// and evaluates unanswered batches itself, so a slow or failing rank only costs its share.
 class SharedEvaluation {
  public:
-  // `transport` serves nothing else. Only ranks with rank 0's `data_checksum` take part.
+  // `transport` must not be used for anything else. Only ranks with rank 0's `data_checksum` take part.
   SharedEvaluation(Evaluator evaluator, std::unique_ptr<Transport> transport, int ranks,
                    std::uint64_t data_checksum);
 
-  // On rank 0.
+  // Evaluates a model with the help of other ranks. Call it on rank 0.
   Evaluation evaluate(std::span<const float> values);
-  // On the others, as often as they can; their evaluator needs a replica that does not train.
+  // Answers rank 0's request, if any. Other ranks call it often, and need a replica that does not train.
   void help();
 
  private:
@@ -35,7 +35,7 @@ class SharedEvaluation {
   std::unique_ptr<Transport> transport_;
   int ranks_;
   std::uint64_t data_checksum_;
-  Round number_ = 0;  // of the evaluation
+  Round number_ = 0;  // the number of the current evaluation
   std::optional<Frame> request_;
   Clock::time_point last_look_;
 };

@@ -8,9 +8,9 @@
 
 namespace gossamer {
 
-// Before a run: checks distillation.teacher against the data, and sets its checksum. `adopted`: a checksum in
-// the options is the server's. Returns the guarantee that the student inherits, if any. Throws ConfigError
-// and FileError.
+// Checks distillation.teacher against the data before a run, and sets its checksum. If `adopted`, a checksum
+// in the options is the server's. Returns the privacy guarantee that the student inherits, if any. Throws
+// ConfigError and FileError.
 std::optional<PrivacyGuarantee> set_up_teacher(Options& options, const FederatedData& data, bool adopted);
 
 }  // namespace gossamer

@@ -19,7 +19,7 @@
 namespace gossamer {
 namespace {
 
-// Returns whether the fall is 3 points or more, and twice the standard error of a share of so many examples.
+// Returns whether a score fell by 3 points or more, and by twice its standard error for `examples`.
 bool is_clear_fall(double first, double last, std::int64_t examples) {
   constexpr double kLeast = 0.03;
   const double share = std::clamp((first + last) / 2, 0.01, 0.99);
@@ -49,7 +49,7 @@ void warn_of_lost_start(Options options, const std::shared_ptr<const ExampleSet>
                         const Measures& last) {
   Measures first;
   try {
-    if (has_users_module(options)) options.set("model.fast_layers", "false");  // their trial takes longer
+    if (has_users_module(options)) options.set("model.fast_layers", "false");  // verifying them is slow
     const auto model = make_model(options, tests->shape());
     if (!options.text("model.initial").empty()) load_initial_model(options, *model);
     first = measure_sample(*model, options, tests);

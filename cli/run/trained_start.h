@@ -9,13 +9,13 @@
 
 namespace gossamer {
 
-// Measures the weights that `model` has, on a sample if the examples are many.
+// Evaluates `model` with its current weights, on a sample if the examples are many.
 Measures measure_sample(Model& model, const Options& options, const std::shared_ptr<const ExampleSet>& tests);
 
 // Returns whether the run begins with the user's weights, and may compare its result with them.
 bool may_compare_with_start(const Options& options);
 
-// Reads these weights again, and warns if they do clearly better on `tests` than the run's `last` ones.
+// Reloads the initial weights, and warns if they do clearly better on `tests` than the run's `last` metrics.
 void warn_of_lost_start(Options options, const std::shared_ptr<const ExampleSet>& tests,
                         const Measures& last);
 

@@ -48,13 +48,13 @@ Options options_at_cut(const CommandLine& line, const SavedModel& saved,
   return options;
 }
 
-// A file whose weights were edited has no checksum of them.
+// Returns the weights' SHA-256, or a checksum of the file if it has none since its weights were edited.
 std::string mark_of_weights(const SavedModel& saved) {
   const std::string& sha256 = saved.description.weights_sha256;
   return sha256.empty() ? std::to_string(checksum_of(read_text(saved.file))) : sha256;
 }
 
-// forward() crosses the cut.
+// The device's layers as a model, whose forward() asks the edge server for the rest.
 class DeviceSide final : public NativeModel {
  public:
   DeviceSide(const CutModel& cut, const std::string& address)

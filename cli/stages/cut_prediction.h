@@ -9,13 +9,13 @@
 #include "cli/stages/early_exit.h"
 #include "pipeline/split/prediction.h"
 
-// Prediction across a cut: gossamer edge, gossamer exits, and --edge of predict and evaluate.
+// Prediction with a model split between device and edge server: gossamer edge, gossamer exits, and --edge.
 namespace gossamer {
 
-// A saved model with its cut and its exit. Each side loads only its own layers.
+// A saved model with its cut layer and its early exit. Each side loads only its own layers.
 class CutModel {
  public:
-  // The cut is split.cut, or else that of the exit beside the file. Throws ConfigError and FileError.
+  // The cut is split.cut, or else that of the ExitFile beside the model. Throws ConfigError and FileError.
   CutModel(const CommandLine& line, const SavedModel& saved);
 
   const Options& options() const noexcept { return options_; }
@@ -24,7 +24,7 @@ class CutModel {
   std::uint64_t most_payload_bytes() const { return plan_.most_payload_bytes(SplitPlan::kMostExamples); }
 
   EdgePredictor edge() const;
-  // Its edge listens at `address`, or is in this process if that is empty.
+  // Returns the device's side. Its edge server is at `address`, or in this process if that is empty.
   DevicePredictor device(const std::string& address) const;
 
  private:
@@ -36,10 +36,10 @@ class CutModel {
   std::uint64_t identity_;
 };
 
-// open_saved_model(); with --edge its model is a device's side.
+// Like open_saved_model(), but with --edge the model is only the device's side.
 SavedModel open_model_or_device(const CommandLine& line, const std::string& file);
 
-// In edge.cpp, which needs ZeroMQ. Throws RunError if the edge is silent for client.server_timeout_s.
+// Returns a query function that throws RunError after client.server_timeout_s of silence. Needs ZeroMQ.
 DevicePredictor::Ask connect_to_edge(const Options& options, const std::string& address,
                                      std::uint64_t most_payload_bytes);
 

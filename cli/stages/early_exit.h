@@ -11,21 +11,21 @@
 
 namespace gossamer {
 
-// With its first values. Requires plan.exit.
+// Returns the layers of the early exit, with initial weights. Requires plan.exit.
 std::unique_ptr<ModelStage> make_exit_stage(const Options& options, const SplitPlan& plan);
 
-// NAME.exit.safetensors beside a model's file.
+// An early exit, stored as NAME.exit.safetensors beside a model's file.
 struct ExitFile {
   std::string cut;             // the last layer in front of the exit
-  std::string weights_sha256;  // names the model with which it was trained
+  std::string weights_sha256;  // identifies the model with which the exit was trained
   double threshold = 0;        // an entropy; 0 until gossamer exits has chosen one
   Parameters tensors;
 };
 
 std::filesystem::path exit_file_of(std::filesystem::path model);
-// Throws RunError.
+// Writes an early exit's file. Throws RunError.
 void write_exit_file(const std::filesystem::path& path, const ExitFile& exit);
-// Not set if there is no such file. Throws FileError.
+// Reads an early exit's file; nothing if there is no such file. Throws FileError.
 std::optional<ExitFile> read_exit_file(const std::filesystem::path& path);
 
 }  // namespace gossamer

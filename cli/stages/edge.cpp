@@ -22,7 +22,7 @@ DevicePredictor::Ask connect_to_edge(const Options& options, const std::string& 
   settings.connect = address;
   settings.keys = client_keys(options);
   settings.limits = zmq_limits(options, most_payload_bytes);
-  // No session, since a question may be repeated.
+  // Use no session resumption, since a query can simply be repeated.
   settings.limits.resume_timeout = {};
   const std::shared_ptr<Transport> transport = at_a_distance(options, make_zmq_client(settings));
   return [transport, timeout = patience(options, "client.server_timeout_s"),
@@ -44,7 +44,7 @@ DevicePredictor::Ask connect_to_edge(const Options& options, const std::string& 
 }
 
 int edge_command(const CommandLine& line) {
-  StopSignal stop;  // before the first thread
+  StopSignal stop;  // must be made before the first thread
   const CutModel cut(line, describe_saved_model(line, line.extra.at("model"), false));
   const Options& options = cut.options();
   EdgePredictor edge = cut.edge();

@@ -19,7 +19,7 @@
 namespace gossamer {
 namespace {
 
-// One example on both ways.
+// One example's result and times, both through the early exit and through the edge server.
 struct TimedTrial {
   ExitTrial trial;
   Seconds lower = 0, exit = 0, edge = 0;
@@ -36,7 +36,7 @@ double number_flag(const CommandLine& line, const std::string& name, double fall
   return value;
 }
 
-// One at a time, as a device gets them. `link`: null if the edge is real.
+// Runs the examples one at a time, as a device gets them. `link` is null if the edge server is real.
 void try_examples(DevicePredictor& device, const ExampleSet& examples, const DeviceModel* link,
                   std::vector<TimedTrial>& trials) {
   using Clock = std::chrono::steady_clock;
@@ -75,7 +75,7 @@ void try_examples(DevicePredictor& device, const ExampleSet& examples, const Dev
   }
 }
 
-// `threshold`: not set for a device without an exit.
+// Returns one row of the report. `threshold` is not set for a device without an exit.
 std::string exits_row(const char* way, const std::vector<TimedTrial>& trials,
                       std::optional<double> threshold) {
   double right = 0, exits = 0, bytes = 0;
@@ -119,7 +119,7 @@ int exits_command(const CommandLine& line) {
     try_examples(device, *set.examples, is_real ? nullptr : &link, trials);
   if (trials.size() < 2) throw FileError(tests.sets.front().name + ": expected at least two test examples");
 
-  // One of each pair, at random: files may alternate their classes.
+  // Hold out a random one of each pair, since files may alternate their classes.
   std::vector<ExitTrial> held_out;
   Rng coins(0, Purpose::partition);
   for (std::size_t i = 0, heads = 0; i < trials.size(); ++i) {

@@ -18,7 +18,7 @@ namespace {
 
 [[maybe_unused]] constexpr int kLargeBlockMebibytes = 32;
 
-// A parameter server has the whole model, and evaluates it itself.
+// Calls `run` as the leader of pipelines. A parameter server has the whole model, and evaluates it itself.
 template <class Run>
 void lead_run(Federation& federation, const Run& run) {
   std::optional<Evaluator> evaluator;

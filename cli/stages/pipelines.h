@@ -3,12 +3,12 @@
 #include "cli/federation.h"
 #include "pipeline/plan.h"
 
-// The commands, if the model is cut into stages.
+// The CLI's commands for pipeline parallelism.
 namespace gossamer {
 
 class MpiSession;
 
-// For Federation's constructor: checks the model and its cuts, and gives `initial` the layout alone.
+// Checks the model and its cuts, and sets `initial` to a layout without values. For Federation's constructor.
 void outline_pipelines(Federation& federation);
 
 int print_pipeline_plan(const Federation& federation);

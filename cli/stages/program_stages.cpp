@@ -62,7 +62,7 @@ class ClientSource final : public BatchSource {
   }
 
  private:
-  // A micro-batch may lie across two parts of a long batch, and a part overwrites the one before it.
+  // Appends the batch's next part to the unused rows, which it copies since each part overwrites the last.
   void draw() {
     const bool has_rest = features_.defined() && features_.size(0) > 0;
     const at::Tensor features = has_rest ? features_.clone() : at::Tensor();
@@ -77,10 +77,10 @@ class ClientSource final : public BatchSource {
   ClientId client_;
   std::int64_t smallest_;
   Minibatches batches_;
-  at::Tensor features_, labels_;  // drawn, and not given out yet
+  at::Tensor features_, labels_;  // rows that are drawn, but not returned yet
 };
 
-// For an Evaluator: a model whose weights lie in the stages.
+// A model for an Evaluator, whose weights are in the pipeline's stages.
 class RemoteModel final : public Model {
  public:
   RemoteModel(const Options& options, const ModelOutline& outline, const PipelineHost::Predict& predict)

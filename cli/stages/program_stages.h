@@ -7,15 +7,15 @@
 
 namespace gossamer {
 
-// `features` is contiguous.
+// Returns a view of `features`, which must be contiguous, as a stage's input.
 StageInput stage_input_of(const at::Tensor& features);
 
-// The batches of one client, in the order and with the augmentation of any other training. `smallest_batch`:
-// as Model::smallest_batch(). `options` outlive the result.
+// Returns one client's batches, with the order and augmentation of any other training. `smallest_batch` is as
+// in Model::smallest_batch(). `options` must outlive the result.
 std::unique_ptr<BatchSource> make_batch_source(const Options& options, const FederatedData& data,
                                                ClientId client, std::int64_t smallest_batch);
 
-// Stages of the program's own models and data. `federation` outlives the result.
+// Returns the pipeline host for built-in models and data. `federation` must outlive the result.
 std::unique_ptr<PipelineHost> make_program_stages(Federation& federation);
 
 }  // namespace gossamer

@@ -46,8 +46,8 @@ void run_edge_rank(Federation& federation, std::unique_ptr<Transport> ranks, std
 }  // namespace
 
 void train_split(Federation& federation, MpiSession& session) {
-  constexpr std::chrono::hours kForever{24 * 365};  // mpirun watches over the ranks
-  constexpr std::chrono::seconds kForRankZero{5};   // which ends the run for all after a signal
+  constexpr std::chrono::hours kForever{24 * 365};  // no timeout: mpirun watches over the ranks
+  constexpr std::chrono::seconds kForRankZero{5};   // after a signal, rank 0 ends the run for all
   std::vector<ClientId> clients = devices_on_rank(federation.options, session);
   auto transport =
       at_a_distance(federation.options, make_mpi_transport(session, max_payload_bytes(federation)));

@@ -36,18 +36,18 @@ SplitPlan split_plan_of(const Federation& federation) {
   return {federation.options, outline_model(federation.options, shape), shape};
 }
 
-// Its values come with each round's model.
+// Returns a stage with these blocks. Its weights come with each round's model, not from model.initial.
 std::unique_ptr<ModelStage> stage_of_split(const Federation& federation, BlockRange blocks) {
   Options options = federation.options;
   options.set("model.initial", "");
   const ExampleShape& shape = federation.data->shape();
   std::unique_ptr<ModelStage> stage = make_stage(options, shape, blocks);
-  if (!options.text("client.class_weights").empty())  // listed, and so the same for all examples
+  if (!options.text("client.class_weights").empty())  // a fixed list, so any examples will do
     stage->set_class_weights(ClassWeights(options, shape).of(0, *federation.data->test()));
   return stage;
 }
 
-// The exit travels as companions of the model, so the coordinator averages it and checkpoints have it.
+// Adds the early exit as companion tensors of the model, so that it is averaged and checkpointed.
 void add_exit(Federation& federation, const SplitPlan& plan) {
   Model& model = *federation.model;
   model.add_companions(exit_tensors(plan));
@@ -83,14 +83,14 @@ std::string cheapest_cut(const Options& options, const ModelOutline& model, cons
     return text.str() + " per round";
   };
   log_info("the model is cut as by split.cut = " + choice.cut + ": " + shown(choice.cost));
-  // Frozen layers would be trained without a cut, which is another run.
+  // Do not advise this with split.frozen: without a cut the frozen layers would be trained.
   if (choice.cost_without_cut < choice.cost && !options.flag("split.frozen"))
     log_warning("split.cut = auto: training without a cut is cheaper, " + shown(choice.cost_without_cut) +
                 "; leave [split] out if the devices can hold the model");
   return choice.cut;
 }
 
-// From here on the run is the one with that cut named. It keeps the cut if it resumes on other links.
+// Replaces split.cut = auto by the chosen layer, which the run keeps if it resumes on other links.
 void settle_cut(Options& options, const FederatedData& data) {
   const ModelOutline model = outline_model(options, data.shape());
   if (!is_cut_open(options, model)) {
@@ -154,7 +154,7 @@ std::unique_ptr<SplitDevice> make_split_device(const Federation& federation) {
   if (plan.exit) stages.exit = make_exit_stage(federation.options, plan);
   const std::int64_t smallest = smallest_micro_batch(outline_model(federation.options, plan.shape));
   const auto make_source = [&federation, smallest](ClientId client) {
-    if (at::get_num_threads() != 1) at::set_num_threads(1);  // the setting belongs to the calling thread
+    if (at::get_num_threads() != 1) at::set_num_threads(1);  // libtorch keeps this per thread
     auto source = make_batch_source(federation.options, *federation.data, client, smallest);
     if (source->examples() == 1 && smallest > 1)
       throw RunError("it has one example, and the model's batch norm needs 2 or more to train on");

@@ -12,24 +12,24 @@ namespace gossamer {
 
 class MpiSession;
 
-// The last step of a Federation's constructor in place of the whole model: `initial` has a device's tensors.
+// Ends Federation's constructor for split learning: `initial` gets a device's tensors, not the whole model.
 void set_up_split(Federation& federation);
 
-// Makes this process the edge: it gets the whole model, and its coordinator and listener serve devices.
+// Makes this process the edge server, with the whole model and a coordinator and listener for devices.
 std::shared_ptr<SplitEdge> become_edge(Federation& federation);
 
-// `federation` outlives the device.
+// Returns the device's side of split learning. `federation` must outlive it.
 std::unique_ptr<SplitDevice> make_split_device(const Federation& federation);
 
-// Takes part in the run with these clients.
+// Runs the devices of `settings` as clients of the edge server.
 DeviceEnd run_devices(const Federation& federation, Transport& transport, SessionSettings settings,
                       const std::function<bool()>& stop_requested);
 
 void simulate_split(Federation& federation);
-// In split_ranks.cpp. Rank 0 is the edge.
+// Runs split learning under mpirun, with rank 0 as the edge server.
 void train_split(Federation& federation, MpiSession& session);
 
-// The end of --dry-run: the costs of a device beside those of the whole model.
+// Returns the end of --dry-run's output: the costs of a device beside those of the whole model.
 std::string plan_of_split(const Federation& federation);
 
 }  // namespace gossamer

@@ -13,7 +13,7 @@ std::vector<std::string> cut_methods() { return {"none", "fp16", "bf16", "int8",
 
 CutCodec::CutCodec(Options options, const std::string& method, double density)
     : options_(std::move(options)) {
-  // The keys of compression.up are about updates.
+  // Reset compression.*, since the user's values are meant for updates.
   for (const OptionSpec& spec : options_.schema().specs()) {
     if (spec.key.starts_with("compression.")) options_.set(spec.key, spec.default_value);
   }

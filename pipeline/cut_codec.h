@@ -11,19 +11,19 @@
 
 namespace gossamer {
 
-// The methods for values at a cut, "none" first. They keep no residual, since the next vector is of other
-// examples.
+// Returns the compressors for activations and gradients at a cut, "none" first. They keep no residual, since
+// the next vector belongs to other examples.
 std::vector<std::string> cut_methods();
 
-// Activations or their gradients, of any length, to bytes and back. Not thread-safe.
+// Compresses and decompresses activations or their gradients, of any length. Not thread-safe.
 class CutCodec {
  public:
-  // `method`: one of cut_methods(). `density`: of top_k.
+  // `method` is one of cut_methods(). `density` applies only to top_k.
   CutCodec(Options options, const std::string& method, double density);
 
-  // Copies the values. Throws RunError if one of them is not finite.
+  // Compresses a copy of the values. Throws RunError if one of them is not finite.
   Compressed encode(std::span<const float> values, Rng& rng);
-  // `floats` is the receiver's own count, not the sender's.
+  // Decompresses exactly `floats` values. That count must be the receiver's own, not the sender's claim.
   Result<SharedFloats> decode(const Compressed& content, std::size_t floats);
 
  private:

@@ -12,11 +12,11 @@
 #include "core/update.h"
 #include "pipeline/plan.h"
 
-// The messages of a run of pipelines (docs/internals/wire_format.md). A frame's `client` is the sender's
+// The messages of a pipeline-parallel run (docs/internals/wire_format.md). A frame's `client` is the sender's
 // node.
 namespace gossamer {
 
-// A stage's vectors. The state is the optimizer's and the residual, if they outlast a round.
+// A stage's two vectors: its weights, and its state (optimizer state and residual, if kept across rounds).
 enum class StageVector : std::uint8_t { values, state };
 // The most floats of one CopyFloats.
 inline constexpr std::size_t kChunkFloats = std::size_t{1} << 20U;
@@ -30,7 +30,7 @@ struct SetUpStage {
 };
 
 struct CopyFloats {
-  bool to_stage = false;  // then the floats precede it
+  bool to_stage = false;  // if true, a Subject::floats message precedes this one
   StageVector vector{};
   std::uint64_t offset = 0, size = 0;
   template <class Archive>
@@ -39,17 +39,17 @@ struct CopyFloats {
   }
 };
 
-// A server's weights precede it.
+// The command to train one round. With a parameter server, the weights precede it.
 struct TrainStage {
-  std::int64_t steps = 0;  // 0: as configured
-  Round rate_round = 0;    // selects the learning rate
+  std::int64_t steps = 0;  // local steps; 0: as configured
+  Round rate_round = 0;    // the round that selects the learning rate
   template <class Archive>
   void serialize(Archive& archive) {
     archive(steps, rate_round);
   }
 };
 
-// Answers SetUpStage, and CopyFloats to the stage.
+// A stage's answer to SetUpStage, and to a CopyFloats with `to_stage`.
 struct StageReady {
   std::uint64_t state_floats = 0;
   template <class Archive>
@@ -69,7 +69,7 @@ struct WorkSpan {
   }
 };
 
-// Answers TrainStage.
+// A stage's answer to TrainStage: its traffic, times and loss in that round.
 struct StageReport {
   static constexpr std::size_t kMostSpans = 512;
 
@@ -79,7 +79,7 @@ struct StageReport {
     double peak_rss_mb = 0;
   };
   Totals totals{};
-  std::vector<WorkSpan> spans{};      // the first ones of the round
+  std::vector<WorkSpan> spans{};      // the round's first kMostSpans steps
   double weight = 0, train_loss = 0;  // as in UpdateInfo; only the last stage knows the loss
   std::int64_t samples = 0;
 
@@ -101,19 +101,19 @@ enum class Subject : std::uint8_t {
   ready,
   report,
   // Tensors:
-  weights,     // from a server
-  update,      // to it: their compressed change
-  tokens,      // to the first stage, for a prediction
-  features,    // likewise, and on from there
+  weights,     // weights from a parameter server
+  update,      // the weights' compressed change, to that server
+  tokens,      // token ids to the first stage, for a prediction
+  features,    // a prediction's float input, to the first stage and from stage to stage
   floats,      // for CopyFloats in either direction, or the last stage's prediction
   batches,     // the sizes of the round's batches; `weight`: the pipeline's examples
   labels,      // for micro-batch `index`
   activation,  // for micro-batch `index`
-  gradient,    // for that activation
-  segment,     // hop `index` of a mean over the ring; `weight`: that of the sum so far
-  // Between the leader and a further shard:
+  gradient,    // the gradient of that activation
+  segment,     // hop `index` of a ring all-reduce; `weight`: the total weight of the partial sum
+  // Between the leader and a shard other than 0:
   orders,
-  section,  // number `index`, of the kind `samples`
+  section,  // ShardSection number `index`; `samples`: its kind
   notice,   // the shard has all pieces of the update of pipeline `index`; `samples`: their bytes
 };
 inline constexpr std::size_t kSubjects = static_cast<std::size_t>(Subject::notice) + 1;
@@ -123,38 +123,38 @@ struct StageMessage {
   Node from = 0;
   Round round = 0;
   StageControl control{};
-  // For a tensor:
+  // These fields describe a tensor; see Subject for their meanings.
   std::int64_t index = 0;
-  std::int64_t samples = 0;  // in a prediction
+  std::int64_t samples = 0;  // the number of examples in a prediction
   double weight = 0;
   Compressed content{};
-  // In virtual time; these two do not travel.
+  // The times of sending and arrival in a simulation. They are not part of the frame.
   Seconds sent = 0, arrives = 0;
 
   bool is_control() const noexcept { return subject <= Subject::report; }
-  // A tensor's whole frame. A control message counts its header and any blocks, totals and spans.
+  // Returns the bytes for traffic statistics: the header plus the tensor, block range, or totals and spans.
   std::size_t counted_bytes() const;
 };
 StageMessage control_message(StageControl control, Round round = 0);
 StageMessage section_message(ShardSection section);
-// Throws RunError if the section is invalid.
+// Decodes the ShardSection in a message. Throws RunError if it is invalid.
 ShardSection section_in(const PipelinePlan& plan, const StageMessage& message);
 
 inline bool is_stage_frame(FrameType type) { return type == FrameType::stage || type == FrameType::pipeline; }
 Frame encode_stage_message(std::uint64_t run_id, const StageMessage& message);
-// The receiver checks the values in a control message.
+// Decodes a frame, but leaves it to the receiver to validate the values in a control message.
 Result<StageMessage> decode_stage_message(Frame frame);
-// Returns whether `to` takes this subject from this sender.
+// Returns whether node `to` accepts the message's subject from its sender.
 bool is_expected(const PipelinePlan& plan, const StageMessage& message, Node to);
 
-// A copy of these values as they lie in memory.
+// Returns an uncompressed copy of the values' bytes.
 template <class T>
 Compressed pack(std::span<const T> values) {
   static_assert(std::is_trivially_copyable_v<T>);
   const auto bytes = std::as_bytes(values);
   return {values.size(), SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end()))};
 }
-// Returns false, and copies nothing, unless the payload has exactly these values.
+// Copies the payload into `values`. Returns false, and copies nothing, if their sizes differ.
 template <class T>
 bool unpack(const Compressed& content, std::span<T> values) {
   if (content.payload.size() != values.size_bytes()) return false;
@@ -167,7 +167,7 @@ bool unpack_all(const Compressed& content, std::vector<T>& values) {
   return unpack(content, std::span(values));
 }
 
-// Throws RunError: the run cannot go on without any of its stages.
+// Throws RunError for an invalid message, since the run cannot go on without the sender.
 [[noreturn]] void reject(const PipelinePlan& plan, const StageMessage& message, const std::string& reason);
 
 }  // namespace gossamer

@@ -6,8 +6,8 @@
 
 namespace gossamer {
 
-// A stage may clear its gradient to this. The optimizer then skips a tensor to which nothing was added, as
-// PyTorch's does. Adding any other number replaces it, +0 included, so it also holds for a ring's mean.
+// Marks a gradient to which nothing was added; the optimizer then skips the tensor, as PyTorch's does. Adding
+// any other number replaces the mark, +0 included, so it also works through a ring all-reduce.
 inline constexpr float kNoGradient = -0.0F;
 
 inline bool is_no_gradient(std::span<const float> gradient) {

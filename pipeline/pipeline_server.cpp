@@ -25,7 +25,7 @@ PipelineServer::PipelineServer(const Options& options, StageGroup& group, Coordi
 }
 
 std::string PipelineServer::run(const std::function<bool()>& stop_requested) {
-  if (keeper_.end() != nullptr) return keeper_.end();  // resumed after its end
+  if (keeper_.end() != nullptr) return keeper_.end();  // the run was resumed after its end
   for (ClientId pipeline = 0; pipeline < group_.plan().pipelines; ++pipeline)
     perform(coordinator_.joined(pipeline, group_.now()));
   const auto stops = [&] { return stop_requested() && keeper_.try_to_stop(coordinator_); };
@@ -70,7 +70,7 @@ void PipelineServer::start(const SendModel& send) {
   const std::vector<Compressed> weights = range_.split(send.model);
   for (const ClientId pipeline : send.clients) {
     const std::uint64_t bytes = group_.train(pipeline, send.round, send.terms, send.since, weights);
-    if (!send.again) keeper_.count_down(bytes + further_bytes_);  // a resumed run has counted them
+    if (!send.again) keeper_.count_down(bytes + further_bytes_);  // a resumed run has already counted them
   }
 }
 

@@ -16,10 +16,10 @@ namespace gossamer {
 // Drives a coordinator whose clients are pipelines.
 class PipelineServer {
  public:
-  // All references outlive it. The group is set up, and the coordinator has with_plain_updates(options).
+  // The references must outlive this. `group` is set up, and `coordinator` uses with_plain_updates(options).
   PipelineServer(const Options& options, StageGroup& group, Coordinator& coordinator, RunKeeper& keeper);
 
-  // Returns the reason for the end. Throws RunError if the run has failed.
+  // Trains to the end, and returns the reason for it. Throws RunError if the run has failed.
   std::string run(const std::function<bool()>& stop_requested);
 
  private:
@@ -30,7 +30,7 @@ class PipelineServer {
   Coordinator& coordinator_;
   RunKeeper& keeper_;
   ServedRange range_;
-  std::uint64_t further_bytes_ = 0;  // of the weights that the further shards send to one pipeline
+  std::uint64_t further_bytes_ = 0;  // bytes of weights that the other shards send to one pipeline
   std::optional<Finish> finish_;
 };
 

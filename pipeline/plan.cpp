@@ -136,7 +136,7 @@ std::int64_t smallest_micro_batch(const ModelOutline& model) {
 }
 
 std::uint64_t most_pipeline_bytes(const Options& options, const ModelOutline& model) {
-  constexpr std::uint64_t kSlack = 1 << 23;  // for chunks of states, and the batch sizes of a round
+  constexpr std::uint64_t kSlack = 1 << 23;  // room for state chunks and a round's batch sizes
   std::size_t widest = floats_in(model.input);
   for (const BlockOutline& block : model.blocks) widest = std::max(widest, floats_in(block.output));
   const auto rows =

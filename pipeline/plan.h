@@ -13,18 +13,18 @@
 
 namespace gossamer {
 
-// One stage of one pipeline: pipeline * stages + stage. The leader has the number after the last one.
-// It is also shard 0 of a parameter server, and the further shards follow it.
+// The id of one stage of one pipeline: pipeline * stages + stage. The leader has the next id after the last
+// stage. It is also shard 0 of a parameter server, and the other ("further") shards follow it.
 using Node = ClientId;
 
 MethodGroup schedule_descriptions();
-// The keys pipeline.*.
+// Adds the settings pipeline.*.
 void add_pipeline_options(OptionSchema& schema);
 bool is_pipelined(const Options& options);
-// The stages of each pipeline, by pipeline.cuts or pipeline.stages; 1 without either.
+// Returns the number of stages per pipeline, from pipeline.cuts or pipeline.stages; 1 without either.
 std::int64_t stage_count(const Options& options);
 
-// Who takes part in a run of pipelines, from resolved options.
+// The nodes of a pipeline-parallel run and their roles, from resolved options.
 struct PipelinePlan {
   explicit PipelinePlan(const Options& options);
 
@@ -35,7 +35,7 @@ struct PipelinePlan {
   std::int64_t stage_of(Node node) const noexcept { return node % stages; }
   bool is_first(Node node) const noexcept { return stage_of(node) == 0; }
   bool is_last(Node node) const noexcept { return stage_of(node) + 1 == stages; }
-  // The same stage of the next pipeline in the ring, and of the previous one.
+  // These return the same stage of the next, and of the previous pipeline in the ring.
   Node ring_next(Node node) const noexcept { return (node + stages) % nodes(); }
   Node ring_previous(Node node) const noexcept { return (node + nodes() - stages) % nodes(); }
   bool has_ring() const noexcept { return !has_server && pipelines > 1; }
@@ -44,30 +44,30 @@ struct PipelinePlan {
   bool is_stage(Node node) const noexcept { return node >= 0 && node < nodes(); }
   bool is_further_shard(Node node) const noexcept { return node > leader() && node < leader() + shards; }
   std::vector<Node> further_shards() const;
-  // All stages, then the further shards.
+  // Returns all nodes but the leader: the stages, then the shards other than 0.
   std::vector<Node> followers() const;
-  // The followers to which this one connects. A shard answers over the stages' connections.
+  // Returns the followers to which `node` connects. Shards connect to none; they answer over these links.
   std::vector<Node> neighbours(Node node) const;
-  // "stage 1", "stage 1 of pipeline 0" or "shard 2".
+  // Returns a name such as "stage 1", "stage 1 of pipeline 0" or "shard 2".
   std::string name_of(Node node) const;
 
   std::int64_t stages, pipelines, shards, micro_batches;
   Schedule schedule;
-  // The leader is a parameter server. Otherwise the weights stay in the stages, and nobody has them all.
+  // True if the leader is a parameter server. Otherwise the weights stay in the stages, and no node has all.
   bool has_server;
-  bool sums_gradients;  // in each step; otherwise a ring takes the mean of the weights after each round
+  bool sums_gradients;  // the ring all-reduces gradients in each step, not weights after each round
   bool weighs_by_examples;
-  bool compresses;  // at the cuts
+  bool compresses;  // activations or gradients are compressed at the cuts
 };
 
-// Floats per example.
+// Returns the number of floats in one example of this shape.
 std::size_t floats_in(const std::vector<std::int64_t>& shape);
-// 2 for a model with batch norm, else 1.
+// Returns 2 for a model with batch norm, else 1.
 std::int64_t smallest_micro_batch(const ModelOutline& model);
-// The longest payload between the processes of the run.
+// Returns the longest payload between the processes of the run.
 std::uint64_t most_pipeline_bytes(const Options& options, const ModelOutline& model);
 
-// A model with these tensors, whose layout takes the frozen ones' values from `values`.
+// Returns a model with the tensors of `outline`. Its layout takes the frozen ones' values from `values`.
 std::shared_ptr<const Parameters> parameters_of(const ParameterLayout& outline, FloatBuffer values);
 
 // Copies tensors between a part of a model and the whole, by their names.
@@ -77,7 +77,7 @@ class TensorMap {
 
   void to_part(std::span<const float> whole, std::span<float> part) const;
   void to_whole(std::span<const float> part, std::span<float> whole) const;
-  // update = part - base, at the part's places in the whole.
+  // Writes part - base into `update`. `base` and `update` are vectors of the whole model.
   void difference(std::span<const float> part, std::span<const float> base, std::span<float> update) const;
 
  private:

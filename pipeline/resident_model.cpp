@@ -29,7 +29,7 @@ void ResidentModel::restore(const CheckpointReader& reader) {
 }
 
 std::string ResidentModel::train(RunKeeper& keeper, const std::function<bool()>& stop_requested) {
-  if (keeper.end() != nullptr) return keeper.end();  // resumed after its end
+  if (keeper.end() != nullptr) return keeper.end();  // the run was resumed after its end
   const double target = options_.real("run.target_accuracy");
   while (version_ < options_.integer("run.rounds")) {
     if (stop_requested()) return "signal";
@@ -51,7 +51,7 @@ RoundMetrics ResidentModel::train_round(RunKeeper& keeper) {
   metrics.clients = group_.plan().pipelines;
   for (ClientId pipeline = 0; pipeline < metrics.clients; ++pipeline)
     group_.train(pipeline, metrics.round, {}, group_.now());
-  std::map<ClientId, UpdateInfo> infos;  // summed in their order, whoever ends first
+  std::map<ClientId, UpdateInfo> infos;  // sorted, so that sums do not depend on who ends first
   while (group_.is_at_work()) {
     const PipelineOutcome outcome = *group_.next_outcome();
     keeper.count_up(outcome.bytes_up);

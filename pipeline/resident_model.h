@@ -10,21 +10,21 @@
 
 namespace gossamer {
 
-// A model that stays in the stages of one pipeline, or of a ring of them.
+// A model without a parameter server, whose weights stay in the stages of one pipeline or a ring of them.
 class ResidentModel final : public VersionedModel {
  public:
-  // `options` and `group` outlive it.
+  // `options` and `group` must outlive this object.
   ResidentModel(const Options& options, const ModelOutline& model, StageGroup& group);
 
   Round version() const noexcept override { return version_; }
-  // Has the layout alone.
+  // Returns a model with a layout but no values.
   const std::shared_ptr<const Parameters>& model() const override { return outline_; }
-  // False during a round, and after the loss of a stage.
+  // Returns false during a round, and after the loss of a stage.
   bool can_save() const noexcept override { return is_whole_ && group_.is_intact(); }
   void save(CheckpointWriter& writer) override;
   void restore(const CheckpointReader& reader) override;
 
-  // Trains until the end, and returns its reason. A stop completes the open round.
+  // Trains to the end, and returns the reason for it. A request to stop first completes the open round.
   std::string train(RunKeeper& keeper, const std::function<bool()>& stop_requested);
 
  private:

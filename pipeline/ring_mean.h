@@ -7,11 +7,11 @@
 
 namespace gossamer {
 
-// The weighted mean of a vector over one stage of all pipelines: a reduce-scatter and an all-gather around
-// the ring. All get the same bits. It never blocks, so one thread can run many nodes.
+// A ring all-reduce (reduce-scatter, all-gather) for the weighted mean of a vector over the same stage of all
+// pipelines. All get the same bits. It never blocks, so one thread can run many nodes.
 class RingMean {
  public:
-  // `inbox` and `values` outlive it. `weight` is above 0.
+  // `inbox` and `values` must outlive this object. `weight` must be above 0.
   RingMean(StageInbox& inbox, Round round, std::span<float> values, double weight);
 
   // Takes the segments that have arrived. Returns whether `values` has the mean. Throws RunError.
@@ -19,7 +19,7 @@ class RingMean {
   std::uint64_t sent_bytes() const noexcept { return sent_bytes_; }
 
  private:
-  // The segment that this node sends in a hop, which is the one that it has received in the hop before.
+  // Returns the segment that this node sends in a hop, which it has received in the hop before.
   std::span<float> segment_of(std::int64_t hop) const;
   void send(double weight);
 

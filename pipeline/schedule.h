@@ -15,18 +15,18 @@ enum class Schedule : std::uint8_t { gpipe, one_f_one_b, pipedream };
 struct StageStep {
   enum class Kind : std::uint8_t { forward, backward, update };
   Kind kind;
-  std::int64_t micro_batch;  // an update has the last one whose gradient it uses
+  std::int64_t micro_batch;  // for an update, the last micro-batch whose gradient it uses
 
   bool operator==(const StageStep&) const = default;
 };
 
-// The steps of `stage`, from 0, between two flushes. Gradients are added in the order of the micro-batches,
-// so gpipe and 1f1b give the same bits.
+// Returns the steps of `stage` (from 0) between two flushes. Gradients are added in the order of the
+// micro-batches, so gpipe and 1f1b give the same bits.
 std::vector<StageStep> steps_between_flushes(Schedule schedule, std::int64_t stage, std::int64_t stages,
                                              std::int64_t micro_batches);
 
-// The sizes of a batch's micro-batches, which differ by one at most. There are `wanted` of them; fewer if one
-// would be below `smallest`, and more if one would be above kLargestMicroBatch.
+// cut_batch() returns the sizes of a batch's micro-batches, which differ by one at most. There are `wanted`
+// of them; fewer if one would be below `smallest`, and more if one would be above kLargestMicroBatch.
 inline constexpr std::int64_t kLargestMicroBatch = 1000;
 std::vector<std::int64_t> cut_batch(std::int64_t examples, std::int64_t wanted, std::int64_t smallest);
 

@@ -7,15 +7,15 @@
 
 namespace gossamer {
 
-// The further shards as the leader's coordinator sees them. Throws like StageGroup.
+// The leader's proxy for the shards other than 0. Throws like StageGroup.
 class ShardGroup final : public ShardPort {
  public:
-  // Gives each shard the cuts and its range of `initial`. `group` outlives it, and is set up later.
+  // Gives each shard the cuts and its range of `initial`. `group` must outlive this, and is set up later.
   ShardGroup(StageGroup& group, std::span<const BlockRange> stages, const Parameters& initial);
 
   void tell(const std::vector<ShardOrder>& orders) override { tell_at(orders, 0); }
   void serve(SendModel& send) override { tell_at(orders_of(send), send.since); }
-  // A pipeline has an outcome only after every shard's notice.
+  // Always succeeds, since a pipeline's update is reported only once every shard has its piece.
   bool take(const CompressedUpdate&) override { return true; }
   std::vector<std::vector<ShardSection>> show(std::vector<ShardOrder> orders) override;
   void restore(std::size_t shard, std::vector<ShardSection> sections) override;

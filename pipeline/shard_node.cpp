@@ -23,7 +23,7 @@ void ShardNode::deliver(const StageMessage& message) {
   }
 }
 
-// The blocks of each stage come first, and then the range's initial weights.
+// Handles the set-up messages: first the blocks of each stage, then the range's initial weights.
 void ShardNode::set_up(const StageMessage& message) {
   const std::size_t end = stages_.empty() ? 0 : stages_.back().end;
   if (message.subject == Subject::set_up) {

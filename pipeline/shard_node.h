@@ -13,14 +13,14 @@
 // 2014: each machine of a model replica talks to the shards that hold its weights.
 namespace gossamer {
 
-// A further shard of the pipelines' server. It has no I/O, never blocks, and never has the whole model.
+// A shard other than 0 of the pipelines' server. It has no I/O, never blocks, and never has the whole model.
 class ShardNode {
  public:
-  // `options` and `model` outlive it.
+  // `options` and `model` must outlive this object.
   ShardNode(const Options& options, const ModelOutline& model, Node self, StageInbox::Send send)
       : options_(options), model_(model), plan_(options), self_(self), send_(std::move(send)) {}
 
-  // Acts at once. Throws RunError for a message that it does not expect.
+  // Handles a message at once. Throws RunError for an unexpected one.
   void deliver(const StageMessage& message);
 
  private:

@@ -104,7 +104,7 @@ std::uint64_t StageGroup::train(ClientId pipeline, Round round, const WorkTerms&
   return bytes;
 }
 
-// In virtual time all work is done first, since any of it may end earliest.
+// Returns the leader's next message. In virtual time all work is done first, since any may end earliest.
 std::optional<StageMessage> StageGroup::next_result(const std::function<bool()>& gives_up) {
   std::deque<StageMessage>& messages = router_.leader_inbox();
   while (router_.is_virtual() || messages.empty()) {
@@ -184,7 +184,7 @@ void StageGroup::get(Node node, StageVector vector, std::size_t offset, std::spa
   if (!unpack(message.content, into)) reject(plan_, message, "another number of floats");
 }
 
-// Weights go to this stage of all pipelines.
+// Sends a chunk to a node. Weights go to the same stage of all pipelines.
 void StageGroup::put(Node node, StageVector vector, std::size_t offset, std::span<const float> values) {
   const StageMessage floats{.subject = Subject::floats, .content = pack(values)};
   const Node end = vector == StageVector::values ? plan_.nodes() : node + 1;
@@ -217,7 +217,7 @@ void StageGroup::scatter_weights(StageHost& host) {
   }
 }
 
-// All pipelines of a ring have the weights of the first.
+// Lists the chunks of a checkpoint. Only the first pipeline's weights count, since a ring's are all equal.
 std::vector<StageGroup::Chunk> StageGroup::chunks() const {
   std::vector<Chunk> all;
   const auto add = [&](Node node, StageVector vector, const std::string& name, std::size_t floats) {

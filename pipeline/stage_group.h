@@ -21,14 +21,14 @@ struct PipelineOutcome {
   std::vector<Compressed> updates{};  // by stage, if there is a server
 };
 
-// All stages as the leader sees them. Its calls wait for their answers, and run the nodes of this process
+// The leader's proxy for all stages. Its calls wait for their answers, and run the nodes of this process
 // meanwhile. All throw RunError if a stage has failed or is lost.
 class StageGroup {
  public:
-  // All references outlive it.
+  // The arguments must outlive this object.
   StageGroup(const Options& options, const ModelOutline& model, StageRouter& router);
 
-  // Comes first, once.
+  // Gives each stage its blocks. Call it once, before all other commands.
   void set_up(std::vector<BlockRange> stages);
   bool is_set_up() const noexcept { return !stages_.empty(); }
   bool is_intact() const noexcept {
@@ -42,40 +42,40 @@ class StageGroup {
     return layouts_[static_cast<std::size_t>(stage)];
   }
 
-  // `weights`: by stage, if there is a server. `since`: when the work began, in virtual time. Returns the
-  // bytes of these weights.
+  // Starts a pipeline's round, and returns the bytes of `weights`, which a parameter server gives per stage.
+  // `since` is when the work began, in virtual time.
   std::uint64_t train(ClientId pipeline, Round round, const WorkTerms& terms, Seconds since,
                       std::span<const Compressed> weights = {});
   bool is_at_work() const noexcept { return !at_work_.empty(); }
-  // The next pipeline that ends its work. Not set if `gives_up` returns true before.
+  // Waits for the next pipeline to finish its round. Returns nothing if `gives_up` returns true first.
   std::optional<PipelineOutcome> next_outcome(const std::function<bool()>& gives_up = {});
 
-  // The logits of the first pipeline, in evaluation mode.
+  // Returns the logits of the first pipeline, in evaluation mode.
   FloatBuffer predict(const StageInput& input);
-  // Its weights, chunk by chunk. `offset` is the chunk's place in its stage.
+  // Receives the first pipeline's weights, chunk by chunk. `offset` is the chunk's place in its stage.
   using WeightSink = std::function<void(BlockRange stage, std::size_t offset, std::span<const float> values)>;
   void gather_weights(const WeightSink& sink);
-  // Gives all pipelines the first weights of this process's stages, one stage at a time.
+  // Makes each stage in this process, one at a time, and sends its initial weights to all pipelines.
   void scatter_weights(StageHost& host);
 
-  // The cuts, the nodes' states, and without a server the weights. They are fetched in chunks while the file
-  // is written.
+  // Saves the cuts, the nodes' states, and without a server the weights. They are fetched in chunks while the
+  // file is written.
   void save(CheckpointWriter& writer);
-  // In place of set_up(). Returns false if save() had no part in the checkpoint.
+  // Sets the stages up from a checkpoint, in place of set_up(). Returns false if it has nothing from save().
   bool restore(const CheckpointReader& reader);
 
-  // Both count as control bytes.
+  // These send a command and wait for an answer. Both count as control bytes.
   void command(Node to, StageMessage message, Seconds since = 0) {
     control_bytes_ += send(to, std::move(message), since);
   }
   StageMessage answer(Node from, Subject subject);
 
-  // The run's clock, which starts at `offset`.
+  // Starts the run's clock at `offset`.
   void start_clock(Seconds offset);
   Seconds now() const;
-  // The bytes of commands, answers, evaluations and checkpoints since the last call.
+  // Returns the bytes of commands, answers, evaluations and checkpoints since the last call.
   std::uint64_t take_control_bytes() noexcept { return std::exchange(control_bytes_, 0); }
-  // Null before the first outcome.
+  // Returns the timeline of the newest rounds; null before any pipeline has finished one.
   const Timeline* timeline() const noexcept { return has_trained_ ? &timeline_ : nullptr; }
 
  private:
@@ -90,7 +90,7 @@ class StageGroup {
     std::size_t offset, size;
   };
 
-  // Returns its counted bytes. A command that follows its tensor is not counted as a frame of its own.
+  // Sends a message, and returns its counted bytes. A command that follows its tensor counts no extra frame.
   std::uint64_t send(Node to, StageMessage message, Seconds since = 0);
   void get(Node node, StageVector vector, std::size_t offset, std::span<float> into);
   void put(Node node, StageVector vector, std::size_t offset, std::span<const float> values);
@@ -111,7 +111,7 @@ class StageGroup {
   Timeline timeline_;
   bool has_trained_ = false;
   std::uint64_t control_bytes_ = 0;
-  Seconds time_ = 0;  // virtual: now; otherwise the time at start_
+  Seconds time_ = 0;  // the virtual time now, or with a wall clock the run's time at start_
   std::chrono::steady_clock::time_point start_{};
 };
 

@@ -13,22 +13,22 @@
 
 namespace gossamer {
 
-// Valid until the next call of its source.
+// Examples with their labels. They are valid until the next call of their BatchSource.
 struct LabelledInput {
   StageInput input;
-  std::span<const std::int64_t> labels;  // as many for each example
+  std::span<const std::int64_t> labels;  // the same number for each example
 };
 
 // The training examples of one pipeline, at its first stage. Labels travel from there to the last stage.
 class BatchSource {
  public:
   virtual ~BatchSource() = default;
-  // The pipeline's weight in a mean.
+  // Returns the number of training examples, which is the pipeline's weight in a mean.
   virtual std::int64_t examples() const = 0;
-  // Begins a round of work and returns the size of each of its batches. `steps`: so many batches; 0: as
-  // configured.
+  // Begins a round, and returns the size of each of its batches. `steps` is their number, or 0 for the
+  // configured one.
   virtual std::vector<std::int64_t> begin(Round round, std::int64_t steps) = 0;
-  // The next examples, all of one batch.
+  // Returns the next examples, which must all belong to one batch.
   virtual LabelledInput next(std::int64_t examples) = 0;
 };
 
@@ -37,10 +37,10 @@ class StageHost {
  public:
   virtual ~StageHost() = default;
   virtual const ModelOutline& outline() const = 0;
-  // With its class weights, if it is the last stage.
+  // Makes a stage of these blocks. The last stage also gets the pipeline's class weights.
   virtual std::unique_ptr<ModelStage> make_stage(ClientId pipeline, BlockRange blocks) = 0;
   virtual std::unique_ptr<BatchSource> make_source(ClientId pipeline) = 0;
-  // For people: an exception of a stage or a source that is no Error.
+  // Returns a readable message for an exception of a stage or source that is not a gossamer::Error.
   virtual std::string reason_of(const std::exception& error) const { return error.what(); }
 };
 

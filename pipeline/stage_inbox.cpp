@@ -28,7 +28,7 @@ StageMessage StageInbox::take(Subject subject) {
 std::optional<StageMessage> StageInbox::take_command() {
   if (!has(Subject::train)) return std::nullopt;
   StageMessage message = take(Subject::train);
-  // A resumed run repeats work that began before its checkpoint.
+  // This may set the clock back: a resumed run repeats work that began before its checkpoint.
   if (message.subject == Subject::train) virtual_now_ = message.arrives;
   return message;
 }

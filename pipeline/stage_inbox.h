@@ -10,21 +10,21 @@
 
 namespace gossamer {
 
-// A node's messages, and its clock. In virtual time the clock moves by pass(), and to the arrival of each
-// message that is taken, so no result depends on the order in which nodes run.
+// A node's message queues and its clock. In virtual time the clock advances by pass(), and to the arrival of
+// each message that is taken, so no result depends on the order in which nodes run.
 class StageInbox {
  public:
   using Send = std::function<void(Node to, StageMessage message)>;
   StageInbox(const PipelinePlan& run, Node node, bool is_virtual, Send send);
 
-  // Throws RunError for a message that this node does not expect.
+  // Queues a message. Throws RunError if this node does not expect it.
   void deliver(StageMessage message);
   bool has(Subject subject) const { return !queue_of(subject).empty(); }
-  // The oldest message of that subject, which has() one.
+  // Removes and returns the oldest message of this subject. Requires has(subject).
   StageMessage take(Subject subject);
-  // The oldest control message or input of a prediction.
+  // Removes and returns the oldest control message or input of a prediction, if there is one.
   std::optional<StageMessage> take_command();
-  // Sets `from` and `sent`.
+  // Sends a message, after setting its `from` and `sent`.
   void send(Node to, StageMessage message);
 
   Seconds now() const;
@@ -34,7 +34,7 @@ class StageInbox {
   const Node self;
 
  private:
-  // Commands keep their order, so they share a queue.
+  // Returns the index of a subject's queue. All commands share one, so that they keep their order.
   static std::size_t place_of(Subject subject) noexcept {
     const bool is_command =
         subject <= Subject::train || subject == Subject::tokens || subject == Subject::features;

@@ -70,7 +70,7 @@ bool StageNode::take_weights() {
     if (!unpack(weights.content, values.subspan(piece.offset, piece.size)))
       reject(inbox_.plan, weights, "weights of another size");
   }
-  // Only a further shard's weights can come after the command.
+  // The leader's weights must precede its command. Only those of other shards can come later.
   if (awaited_.contains(command_.from))
     reject(inbox_.plan, command_,
            "a command without its " + std::to_string(pieces_.at(command_.from).size) + " floats");

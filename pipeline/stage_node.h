@@ -14,20 +14,20 @@ namespace gossamer {
 // One stage of one pipeline: it carries out its leader's commands. It has no I/O and never blocks.
 class StageNode {
  public:
-  // `options`, `host` and `virtual_time` (null on the wall clock) outlive it.
+  // `options`, `host` and `virtual_time` (null on the wall clock) must outlive this object.
   StageNode(const Options& options, StageHost& host, Node self, const VirtualStages* virtual_time,
             StageInbox::Send send);
 
-  // Throws RunError for a message that it does not expect.
+  // Queues a message. Throws RunError if this node does not expect it.
   void deliver(StageMessage message) { inbox_.deliver(std::move(message)); }
-  // Makes one step. Returns false if it waits for a message. Throws RunError with the stage's name.
+  // Makes one step, or returns false if it has to wait for a message. Throws RunError with the stage's name.
   bool advance();
 
  private:
-  // The weights that one shard holds.
+  // The part of this stage's weights that one shard holds.
   struct Piece {
     std::size_t offset, size;
-    std::unique_ptr<Compressor> up;  // null without floats
+    std::unique_ptr<Compressor> up;  // compresses the piece's update; null if it is empty
   };
 
   bool step();
@@ -51,13 +51,13 @@ class StageNode {
   std::optional<StageContext> context_;
   std::optional<StageRound> work_;
   Round round_ = 0, rate_round_ = 0;
-  float optimizer_steps_ = 0;  // as a part of the state
+  float optimizer_steps_ = 0;  // a float, so that it can be part of the state vector
 
-  // With a server:
-  std::map<Node, Piece> pieces_;  // the leader's may be empty
+  // These members are used only with a parameter server.
+  std::map<Node, Piece> pieces_;  // by shard; the leader's piece may be empty
   std::set<Node> awaited_;        // the shards whose weights `command_` waits for
   StageMessage command_;
-  FloatBuffer residual_;  // piece after piece
+  FloatBuffer residual_;  // the compressors' states, piece after piece
   FloatBuffer received_;
 };
 

@@ -13,7 +13,7 @@ namespace gossamer {
 namespace {
 
 constexpr double kForwardShare = 1.0 / 3;  // in virtual time, a backward pass takes twice as long
-// Apart from the streams of updates, which have the nodes' own numbers.
+// The first random stream for the cuts, clear of the updates' streams, which have the nodes' numbers.
 constexpr std::uint64_t kCutStreams = std::uint64_t{1} << 40U;
 constexpr std::int64_t kLargestBatch = 1 << 25;
 
@@ -97,7 +97,7 @@ StageRound::Progress StageRound::follow(const StageStep& step) {
   using Kind = StageStep::Kind;
   const PipelinePlan& plan = inbox_.plan;
   const Piece& work = piece(step.micro_batch);
-  // Labels are sent in front of their activation.
+  // Labels need no check, since they are sent before their activation.
   if (step.kind == Kind::forward && !plan.is_first(inbox_.self) && !inbox_.has(Subject::activation))
     return Progress::waits;
   if (step.kind == Kind::backward && !plan.is_last(inbox_.self) && !inbox_.has(Subject::gradient))
@@ -116,7 +116,7 @@ StageRound::Progress StageRound::follow(const StageStep& step) {
                (is_forward ? kForwardShare : 1 - kForwardShare);
     is_forward ? forward(step.micro_batch, modelled) : backward(step.micro_batch, modelled);
   }
-  // In virtual time the step has also waited for its input.
+  // In virtual time use the modelled duration, since the clock has also waited for the step's input.
   const Seconds end = inbox_.now(), busy = context_.virtual_time != nullptr ? modelled : end - before;
   report_.totals.busy += busy;
   if (report_.spans.size() < StageReport::kMostSpans && busy > 0) {
@@ -199,7 +199,7 @@ bool StageRound::take_mean(std::span<float> values, double weight) {
   return true;
 }
 
-// Frozen tensors lie between parameters and buffers, and keep their bits.
+// Averages parameters and buffers, but not frozen tensors, over the ring. Returns whether it is done.
 bool StageRound::mix_weights() {
   const PipelinePlan& plan = inbox_.plan;
   const ParameterLayout& layout = *stage_.layout();

@@ -20,7 +20,7 @@ struct StageContext {
   std::int64_t smallest_micro_batch;
   BlockRange blocks;
   std::unique_ptr<ModelStage> stage;
-  std::unique_ptr<BatchSource> source;  // at the first stage
+  std::unique_ptr<BatchSource> source;  // null except at the first stage
   std::unique_ptr<ClientOptimizer> optimizer;
   CutCodec activations, gradients;
   const VirtualStages* virtual_time;  // null on the wall clock
@@ -31,12 +31,12 @@ class StageRound {
  public:
   enum class Progress : std::uint8_t { moved, waits, done };
 
-  // `inbox` and `context` outlive it.
+  // `inbox` and `context` must outlive this object.
   StageRound(StageInbox& inbox, StageContext& context, const StageMessage& command);
 
-  // Throws RunError for invalid data of a neighbour and for numbers that are not finite.
+  // Makes the next step. Throws RunError for invalid data of a neighbour and for numbers that are not finite.
   Progress advance();
-  // Once it is done.
+  // Returns the round's report. Call it once advance() has returned `done`.
   StageReport report();
 
  private:
@@ -66,10 +66,10 @@ class StageRound {
   const Seconds origin_;
   Rng rounding_;
 
-  std::optional<std::deque<std::int64_t>> batches_;  // the sizes of those that are not planned yet
-  double examples_ = 0;                              // the pipeline's
+  std::optional<std::deque<std::int64_t>> batches_;  // sizes of the batches not yet scheduled
+  double examples_ = 0;                              // the pipeline's training examples
   Seconds example_seconds_ = 0;
-  // Up to the next flush. Micro-batches are numbered through the round, and pieces_ begins with first_.
+  // The micro-batches up to the next flush. They are numbered through the round; pieces_[0] is number first_.
   std::vector<Piece> pieces_;
   std::int64_t first_ = 0;
   std::deque<StageStep> steps_;

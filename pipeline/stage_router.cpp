@@ -86,7 +86,7 @@ bool StageRouter::turn() {
 
 bool StageRouter::step() {
   if (network_ != nullptr) {
-    // Also between steps, so that transfers go on meanwhile.
+    // Poll the network between steps too, so that transfers go on meanwhile.
     const auto now = StageNetwork::Clock::now();
     if (auto frame = network_->receive(runnable_.empty() ? now + kPollInterval : now)) {
       take(std::move(*frame));
@@ -99,7 +99,7 @@ bool StageRouter::step() {
   return true;
 }
 
-// A process with a network has one node at most.
+// Handles a frame from the network. A process with a network has at most one node.
 void StageRouter::take(Frame frame) {
   const FrameHeader header = frame.header;
   if (header.type == FrameType::leave && has_leader_)
@@ -122,7 +122,7 @@ void StageRouter::finish(const std::string& reason, bool success) noexcept {
   for (const Node node : plan_.followers()) {
     try {
       if (!nodes_.contains(node)) network_->send(node, encode_finish(run_id_, node, reason, success));
-    } catch (const Error&) {  // it is lost, and the others still need the message
+    } catch (const Error&) {  // that node is lost, and the others still need the message
     }
   }
   try {

@@ -14,47 +14,47 @@
 
 namespace gossamer {
 
-// Frames between the processes of a run of pipelines, by node. One thread.
+// Carries frames between the processes of a pipeline-parallel run, addressed by node. Not thread-safe.
 class StageNetwork {
  public:
   using Clock = Transport::Clock;
   virtual ~StageNetwork() = default;
-  // Never waits. Throws RunError if the frame cannot be queued.
+  // Queues a frame without waiting. Throws RunError if that is impossible.
   virtual void send(Node to, const Frame& frame) = 0;
-  // The next frame, whose sender is checked as far as the transport can tell. Not set at the deadline. Throws
-  // RunError, with its name, if a process is lost.
+  // Returns the next frame, or nothing at the deadline. Its sender is checked as far as the transport can
+  // tell. Throws RunError, with the process's name, if one is lost.
   virtual std::optional<Frame> receive(Clock::time_point deadline) = 0;
   virtual void flush(Clock::time_point deadline) = 0;
 };
 
-// For a transport that reaches every rank, and outlives the result. The leader is on rank 0, with node 0
-// unless it is a parameter server. Shard s is on rank s.
+// Returns a StageNetwork over a transport that reaches every rank and outlives it. Rank 0 has the leader, and
+// also node 0 unless the leader is a parameter server. Shard s is on rank s.
 std::unique_ptr<StageNetwork> make_rank_stages(Transport& transport, const PipelinePlan& plan);
 Rank rank_of_node(const PipelinePlan& plan, Node node);
 
-// The nodes of one process, and their messages to one another, to the leader and to the network.
+// Runs the nodes of one process, and routes their messages to one another, to the leader and to the network.
 class StageRouter {
  public:
   struct Parts {
     std::vector<Node> nodes{};
     bool has_leader = false;
-    StageNetwork* network = nullptr;        // null if everybody is here
+    StageNetwork* network = nullptr;        // null if all nodes are in this process
     VirtualStages* virtual_time = nullptr;  // null on the wall clock
   };
-  // All references and parts outlive it.
+  // The arguments, and the objects that `parts` points to, must outlive this object.
   StageRouter(const Options& options, StageHost& host, const Parts& parts);
   StageRouter(const StageRouter&) = delete;
   StageRouter& operator=(const StageRouter&) = delete;
 
   void send(Node to, StageMessage message);
-  // One step of a node; if none can move, a short wait for the network. Returns false if nothing is left to
-  // happen. Throws RunError if the run has failed, here or elsewhere, and again in each later call.
+  // Makes one step of a node, or if none can move waits briefly for the network. Returns false if nothing is
+  // left to happen. Throws RunError if the run has failed, here or elsewhere, and again in each later call.
   bool turn();
   // Tells the other processes of the end, which is a failure unless `success`. Does not throw.
   void finish(const std::string& reason, bool success) noexcept;
 
-  // Without the leader: serves it until it ends the run. Throws like turn(), after telling it the reason.
-  // Returns false after a request to stop.
+  // In a process without the leader, runs the nodes until the leader ends the run. Returns false after a
+  // request to stop. Throws like turn(), after telling the leader the reason.
   bool follow(const std::function<bool()>& stop_requested);
 
   std::deque<StageMessage>& leader_inbox() noexcept { return leader_inbox_; }

@@ -9,7 +9,7 @@
 
 namespace gossamer {
 
-// Each block's share of a forward pass, by its multiplications; if these are unknown, by its weights.
+// Returns each block's share of a forward pass, by its multiplications, or if they are unknown its weights.
 std::vector<double> counted_shares(const ModelOutline& model);
 
 // Stages and their links in virtual time. Each node is a device of [devices] and [network].
@@ -17,12 +17,12 @@ class VirtualStages {
  public:
   VirtualStages(const Options& options, const ModelOutline& model);
 
-  // The time of one example's forward and backward pass through these blocks.
+  // Returns the time of one example's forward and backward pass through these blocks.
   Seconds example_seconds(Node node, BlockRange blocks, Round round, std::int64_t examples) const;
-  // A link carries one message at a time in each direction. Only weights, labels, activations and gradients
-  // take time.
+  // Returns when a message arrives. A link carries one message at a time in each direction. Only weights,
+  // labels, activations and gradients take time.
   Seconds arrival(const StageMessage& message, Node to);
-  // For choose_cuts(), of the first pipeline.
+  // Returns the modelled costs of the first pipeline, for choose_cuts().
   CutCosts costs(std::int64_t examples) const;
 
  private:

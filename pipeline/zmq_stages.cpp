@@ -18,7 +18,7 @@
 namespace gossamer {
 namespace {
 
-// Orders and sections come in bursts that may fill a queue. The next receive() reports any other fault.
+// Sends a frame, and waits if a burst has filled the queue. The next receive() reports any other fault.
 void send_between_shards(Transport& transport, Rank to, const Frame& frame) {
   if (const auto sent = send_patiently(transport, to, frame);
       !sent && sent.fault().kind == FaultKind::timeout)
@@ -35,10 +35,10 @@ class LeaderLinks final : public StageNetwork {
         connections_(agreed_, layout, listener,
                      {.population = plan_.followers().back() + 1,
                       .answers = {FrameType::stage, FrameType::pipeline}}) {
-    agreed_.set("server.shards", "1");  // as in a peer's hello; followers check the roster's length instead
+    agreed_.set("server.shards", "1");  // as in a peer's hello; followers check the roster's length
   }
 
-  // Returns whether all followers have registered.
+  // Waits for the followers to register. Returns whether all have.
   bool gather(const std::function<bool()>& stop_requested) {
     const std::vector<Node> followers = plan_.followers();
     const auto is_here = [&](Node node) { return addresses_.contains(node); };
@@ -67,10 +67,10 @@ class LeaderLinks final : public StageNetwork {
 
   void send(Node to, const Frame& frame) override {
     if (const auto rank = connections_.rank_of(to); rank && plan_.is_further_shard(to)) {
-      connections_.ask(to, std::ssize(frame.payload.bytes));  // an order has fewer answers than bytes
+      connections_.ask(to, std::ssize(frame.payload.bytes));  // a safe bound on the answers to expect
       return send_between_shards(listener_, *rank, frame);
     }
-    // A round has two answers, and a prediction is answered by the last stage.
+    // Expect two answers to a round, and one from the last stage to a prediction.
     if (frame.header.type == FrameType::pipeline) connections_.ask(to, 2);
     if (frame.header.type == FrameType::stage && to == 0) connections_.ask(plan_.stages - 1, 1);
     connections_.send(to, frame);
@@ -119,8 +119,8 @@ class LeaderLinks final : public StageNetwork {
   bool has_begun_ = false;
 };
 
-// The hub's rank 0 is the leader, and the next ones are this stage's connections to its neighbours. A
-// stage's frames come in over its own connection, and a shard answers over that.
+// A follower's network. The hub's rank 0 is the leader, and the next ranks are the connections to its
+// neighbours. A stage sends over the connections that it has opened, and a shard answers over those.
 class StageLinks final : public StageNetwork {
  public:
   StageLinks(const Options& options, std::unique_ptr<Transport> hub, Node self, std::vector<Node> neighbours)
@@ -133,7 +133,7 @@ class StageLinks final : public StageNetwork {
     for (const Node node : neighbours_) ranks_[node] = ++rank;
   }
 
-  // A connection that is never made reports no fault, so the stage waits for each here.
+  // Waits for the connection to each neighbour, since one that is never made reports no fault.
   void connect(std::chrono::duration<double> patience, const std::map<Node, std::string>& addresses,
                const std::function<bool()>& stop_requested) {
     for (const Node node : neighbours_) send(node, encode_hello(run_id_, self_, {}));
@@ -163,7 +163,7 @@ class StageLinks final : public StageNetwork {
     }
     const FrameHeader& header = message.value().frame.header;
     const Rank from = message.value().from;
-    // A shard that was still registering has missed the first hello. It is ready before any stage is set up.
+    // Repeat the hello, which a shard that was still registering has missed. All shards are ready by now.
     if (from == 0 && header.type == FrameType::pipeline && plan_.is_stage(self_) &&
         !std::exchange(is_set_up_, true)) {
       for (const Node shard : plan_.further_shards()) send(shard, encode_hello(run_id_, self_, {}));
@@ -191,7 +191,7 @@ class StageLinks final : public StageNetwork {
     report_fault(plan_.name_of(node) + " is lost (" + fault.reason + ")");
   }
 
-  // The neighbour may only have learned of the run's end first, so the leader decides.
+  // Reports a lost neighbour to the leader, which decides: it may just have seen the run's end first.
   void report_fault(const std::string& reason) {
     if (std::exchange(has_reported_fault_, true)) return;
     static_cast<void>(hub_->send(0, encode_text(FrameType::leave, run_id_, self_, reason)));
@@ -203,8 +203,8 @@ class StageLinks final : public StageNetwork {
   Node self_;
   std::vector<Node> neighbours_;
   std::map<Rank, Node> senders_;
-  std::map<Node, Rank> ranks_;                 // for sending
-  std::map<Node, std::vector<Frame>> unsent_;  // from a shard to stages whose hello has not come
+  std::map<Node, Rank> ranks_;                 // the hub's rank for sending to each node
+  std::map<Node, std::vector<Frame>> unsent_;  // a shard's frames for stages whose hello has not come
   bool is_set_up_ = false, has_reported_fault_ = false;
 };
 

@@ -46,7 +46,7 @@ class SplitCoordinator final : public WrappingCoordinator {
   }
 
  private:
-  // Without compression.down and phases, the model that is sent is the newest version.
+  // Opens the devices' rounds and sends only their layers. Relies on the model being the newest version.
   void cut(SendModel& send) {
     const std::shared_ptr<const Parameters>& model = trains_->model();
     for (const ClientId client : send.clients) edge_->open(client, send.round, {model, model->values});
@@ -55,7 +55,7 @@ class SplitCoordinator final : public WrappingCoordinator {
     send.model = as_they_are(SharedFloats::of(std::move(part)));
   }
 
-  // An update that cannot be joined loses its values, so the coordinator refuses it.
+  // Adds the edge's half to a device's update. On failure drops its values, so the coordinator refuses it.
   void join(CompressedUpdate& update) {
     auto joined = joined_values(update);
     if (!joined && joined.fault().kind != FaultKind::timeout)

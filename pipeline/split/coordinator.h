@@ -7,8 +7,8 @@
 
 namespace gossamer {
 
-// Makes a device and its work at the edge look like one client to `whole`, a coordinator in lockstep of the
-// whole model. Drivers see only the device's tensors. `options` outlive the result.
+// Wraps `whole`, a synchronous coordinator of the whole model, so that a device and its layers at the edge
+// server look like one client to it. Drivers see only the device's tensors. `options` must outlive it.
 std::unique_ptr<Coordinator> make_split_coordinator(const Options& options,
                                                     std::unique_ptr<Coordinator> whole,
                                                     std::shared_ptr<SplitEdge> edge);

@@ -24,7 +24,7 @@ class RoundForecast {
         batch_(options.integer("client.batch_size")),
         counts_joules_(options.text("split.objective") == "energy") {}
 
-  // The mean over cohorts of successive clients, which hold so many floats. `plan` is null without a cut.
+  // Returns a round's mean cost over successive cohorts, whose clients hold `floats`. No `plan`: no cut.
   double cost(std::size_t floats, const SplitPlan* plan) {
     const std::int64_t cohorts = std::ssize(examples_) / cohort_;
     EnergyMeter meter(devices_);
@@ -81,7 +81,7 @@ class RoundForecast {
     return trips;
   }
 
-  // By a trial, since the length of a sparse code depends on the values.
+  // Returns a frame's length. It is found by a trial, since that of a sparse code depends on the values.
   std::size_t frame_bytes(CutWire::Coding coding, std::size_t floats) {
     constexpr std::size_t kMostTried = 1U << 14U;
     if (floats == 0) return kFrameHeaderBytes;
@@ -104,7 +104,7 @@ class RoundForecast {
   std::map<std::pair<CutWire::Coding, std::size_t>, std::size_t> tried_bytes_;
 };
 
-// A device without weights in front of the cut would send its examples.
+// Returns the cuts that leave weights in front of them. Without any, a device would send its raw examples.
 std::vector<std::string> candidate_cuts(const ModelOutline& model, bool in_pairs) {
   const std::vector<std::string> names = model.possible_cuts();
   std::vector<std::string> cuts = in_pairs ? std::vector<std::string>() : names;

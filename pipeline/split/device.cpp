@@ -16,7 +16,7 @@ namespace {
 
 struct EdgeCalledOff : std::exception {};
 
-// No part has a single example unless its batch has, since batch norm cannot train on one.
+// Returns the size of a batch's next part. It avoids a part of one example, which batch norm cannot train on.
 std::int64_t next_part_of(std::int64_t left) {
   return left == SplitPlan::kMostExamples + 1 ? left - 2 : std::min(left, SplitPlan::kMostExamples);
 }
@@ -39,7 +39,7 @@ FloatBuffer private_activations(ModelStage& lower, const StageInput& input, std:
           lower.evaluate({1, row_of(input.floats, i, examples), row_of(input.tokens, i, examples)});
       if (output.size() == floats) std::ranges::copy(output, row.begin());
     } catch (const std::exception&) {
-      // A failure would tell about the example.
+      // Keep the zeros, since a failure would reveal something about the example.
     }
     clip_to(NoiseKind::gaussian, privacy.clip_norm, row);
   }
@@ -48,13 +48,13 @@ FloatBuffer private_activations(ModelStage& lower, const StageInput& input, std:
   return values;
 }
 
-// One round with the edge.
+// The state of one round of training with the edge server.
 struct SplitDevice::Conversation {
   const Assignment& work;
   const AskEdge& ask;
-  std::unique_ptr<NoiseSource> noise{};  // in a private run
+  std::unique_ptr<NoiseSource> noise{};  // set in a private run
   std::uint64_t sequence = 0;
-  double loss = 0;  // the last answer's
+  double loss = 0;  // the loss in the last answer
   bool is_asking = false;
 };
 
@@ -115,7 +115,7 @@ Update SplitDevice::train_batches(const Assignment& work, Conversation& edge) {
   const std::unique_ptr<BatchSource> source = make_source_(work.client);
   Update update{{{}, FloatBuffer(plan_.device_layout->size(), 0.0F)}};
   double loss_sum = 0;
-  // A request's number of steps is not followed: epsilon counts the configured ones.
+  // Ignore the request's number of steps, since epsilon counts the configured number.
   const auto batches = source->examples() > 0 ? source->begin(work.round, 0) : std::vector<std::int64_t>();
   for (const std::int64_t batch : batches) {
     for (std::int64_t left = batch; left > 0;) {
@@ -136,7 +136,7 @@ Update SplitDevice::train_batches(const Assignment& work, Conversation& edge) {
   return update;
 }
 
-// Returns the mean loss of the model's own output.
+// Trains on one part of a batch. Returns the mean loss of the model's own output, not the early exit's.
 float SplitDevice::train_part(const LabelledInput& part, const MicroBatch& place, std::int64_t batch,
                               Conversation& edge) {
   const std::int64_t examples = part.input.examples;

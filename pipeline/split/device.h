@@ -12,16 +12,16 @@
 
 namespace gossamer {
 
-// Sends a frame to the edge and waits for the answer. Not set if the work is called off meanwhile.
+// Sends a frame to the edge server and waits for the answer. Returns nothing if the work is cancelled.
 using AskEdge = std::function<std::optional<Frame>(const Frame&)>;
 
-// `head` and `exit` are null unless the plan has them.
+// The layers on a device. `head` and `exit` are null unless the SplitPlan has them.
 struct DeviceStages {
   std::unique_ptr<ModelStage> lower, head, exit;
 };
 
-// Mao et al.'s release of activations: each example's are clipped to privacy.clip_norm and noised, for a
-// sensitivity of twice that norm. `lower` sees one example at a time, so that none can influence another's.
+// Returns noisy activations as in Mao et al.: each example's are clipped to privacy.clip_norm and noised, for
+// a sensitivity of twice that norm. `lower` sees one example at a time, so that none can influence another's.
 // Values that fail or are not finite become zeros before the noise.
 FloatBuffer private_activations(ModelStage& lower, const StageInput& input, std::size_t floats,
                                 const PrivacyPlan& privacy, NoiseSource& noise);
@@ -33,11 +33,11 @@ class SplitDevice {
 
   SplitDevice(const Options& options, SplitPlan plan, DeviceStages stages, MakeSource make_source);
 
-  // Before and after train(), with the device's tensors.
+  // Returns the Journey that decodes models before train() and encodes updates after it, for device tensors.
   Journey& journey() noexcept { return journey_; }
-  // Not set if the work was called off. Exceptions of `ask` pass.
+  // Trains one round with the edge server. Returns nothing if it is cancelled. Exceptions of `ask` propagate.
   std::optional<Result<Update>> train(const Assignment& work, const AskEdge& ask);
-  // The whole journey, for a device in the edge's own process.
+  // Decodes the model, trains and encodes the update, for a device in the edge server's own process.
   Result<Parcel> take_part(const Parcel& model, const AskEdge& ask);
 
  private:
@@ -48,7 +48,7 @@ class SplitDevice {
                    Conversation& edge);
   CutContent exchange(Conversation& edge, FrameHeader header, std::span<const float> values,
                       std::span<const std::int64_t> labels, FrameType expected, std::size_t floats);
-  // Those that are trained.
+  // Returns the parts of the device's model that are trained.
   std::vector<SplitLearner*> learners();
 
   const SplitPlan plan_;

@@ -17,11 +17,11 @@ struct SplitEdge::Trainer {
 struct SplitEdge::Session {
   Round round = 0;
   SharedFloats model;
-  std::unique_ptr<Trainer> trainer;  // from the first frame on
-  std::uint64_t sequence = 0;        // the next frame's
+  std::unique_ptr<Trainer> trainer;  // set from the first frame on
+  std::uint64_t sequence = 0;        // the number that the next frame must have
   std::int64_t batch = 0;            // examples of the open batch
-  std::int64_t left = 0;             // those of them that have not come yet
-  std::int64_t awaited = 0;          // examples whose gradient the device's head owes
+  std::int64_t left = 0;             // examples of the open batch that have not come yet
+  std::int64_t awaited = 0;          // examples whose gradient is due from the device's head
   std::string failure;
   EdgeWork work;
 };
@@ -50,7 +50,7 @@ Frame SplitEdge::answer(const Frame& question) {
     const std::scoped_lock lock(mutex_);
     if (const auto found = sessions_.find(header.client); found != sessions_.end()) session = found->second;
   }
-  // Another sequence is of an attempt that began before the model was sent again.
+  // A frame with another sequence number belongs to an attempt from before the model was sent again.
   if (!session || session->round != header.round || session->sequence != header.sequence)
     return edge_refusal(header);
   if (!session->failure.empty()) return edge_refusal(header, session->failure);

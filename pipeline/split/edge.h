@@ -14,30 +14,30 @@
 
 namespace gossamer {
 
-// The edge's work for one device in one round.
+// The edge server's counts for one device in one round.
 struct EdgeWork {
-  std::int64_t samples = 0;                    // in whole batches
+  std::int64_t samples = 0;                    // examples of completed batches
   std::uint64_t bytes_up = 0, bytes_down = 0;  // across the cut
 };
 
-// Trains a copy of the upper layers for each device of a round (SplitFed's first variant). No I/O and no
-// clock. Thread-safe, as long as one device's frames come one after another and before its close().
+// The edge server: trains a copy of the upper layers per device and round (SplitFed's first variant). No I/O
+// and no clock. Thread-safe, as long as one device's frames come one after another and before its close().
 class SplitEdge {
  public:
   using MakeStage = std::function<std::unique_ptr<ModelStage>()>;
 
-  // `options` outlive it. `whole`: the layout of the coordinator's model.
+  // `options` must outlive this object. `whole` is the layout of the coordinator's model.
   SplitEdge(const Options& options, SplitPlan plan, std::shared_ptr<const ParameterLayout> whole,
             MakeStage make_upper);
   ~SplitEdge();
 
   const SplitPlan& plan() const noexcept { return plan_; }
 
-  // The device begins this round, or begins it again, from the whole `model`.
+  // Begins or restarts a device's round, from the whole `model`.
   void open(ClientId client, Round round, SharedFloats model);
   // Answers any frame. One that is invalid, or on which the training fails, ends the device's round.
   Frame answer(const Frame& question);
-  // Writes the update of the upper layers into the whole model's `update`.
+  // Ends a device's round, and writes the update of the upper layers into the whole model's `update`.
   Result<EdgeWork> close(ClientId client, Round round, std::span<float> update);
   void forget(ClientId client);
   void forget_all();

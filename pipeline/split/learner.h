@@ -10,18 +10,18 @@
 
 namespace gossamer {
 
-// A stage with its client.optimizer, for one device's round after another. Not thread-safe.
+// A part of a split model with its client.optimizer, reused for one round after another. Not thread-safe.
 class SplitLearner {
  public:
-  // `whole`: the layout of the models and updates below, which has the stage's tensors among others.
+  // `whole` is the layout of the models and updates below, and has the stage's tensors among others.
   SplitLearner(const Options& options, std::unique_ptr<ModelStage> stage, const ParameterLayout& whole);
 
   ModelStage& stage() noexcept { return *stage_; }
-  // Takes its weights from `model`, with a fresh optimizer and the random stream of an uncut client.
+  // Loads the weights from `model`, with a fresh optimizer and the random stream of an unsplit client.
   void begin(std::span<const float> model, ClientId client, Round round);
-  // One step by the gradient since the last one.
+  // Makes one optimizer step with the gradient accumulated since the last step.
   void step();
-  // Writes its weights less those of `model`.
+  // Writes the stage's weights minus those of `model` into `update`.
   void write_update(std::span<const float> model, std::span<float> update);
 
  private:

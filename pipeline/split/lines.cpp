@@ -62,7 +62,7 @@ DeviceLine::DeviceLine(Transport& transport, std::chrono::seconds patience,
     : ForwardingTransport(transport), patience_(patience), stop_requested_(std::move(stop_requested)) {}
 
 std::optional<Frame> DeviceLine::ask(const Frame& question) {
-  // These came after the model, while an earlier work was waiting.
+  // Kept messages came after the model, during an earlier wait, and may already end this one.
   if (std::ranges::any_of(kept_, [&](const auto& kept) { return ends_the_wait(kept, question.header); }) ||
       !forward(0, question))
     return std::nullopt;
@@ -103,7 +103,7 @@ DeviceEnd serve_as_device(const Options& options, SplitDevice& device, Transport
     }
     const auto work = session.next(Transport::Clock::now() + kPollInterval);
     if (!work) continue;
-    // Not session.called_off(): it would set a lost connection aside, and ask() would wait on the next one.
+    // Do not poll session.called_off(): it would hide a lost connection, and ask() would wait on a new one.
     auto update = device.train(*work, [&](const Frame& question) { return line.ask(question); });
     if (update) session.submit(*work, *std::move(update));
     host.forget_updates();

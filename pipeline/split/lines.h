@@ -12,21 +12,21 @@
 #include "pipeline/split/device.h"
 #include "pipeline/split/edge.h"
 
-// Both ends of a cut on the connection that a client has to its server anyway.
+// Carries activations and gradients between device and edge server, over the client's usual connection.
 namespace gossamer {
 
-// Has `edge` answer the frames of devices within receive(), which hands on all others. A device is heard only
-// on the connection to which its last model went.
+// Wraps the server's transport so that receive() has `edge` answer the frames that cross the cut, and returns
+// all others. A device is heard only on the connection to which its last model went.
 std::unique_ptr<Transport> make_edge_line(std::unique_ptr<Transport> transport,
                                           std::shared_ptr<SplitEdge> edge);
 
-// A device's transport, on which it can wait for the edge while other messages are kept for receive().
+// A device's transport that can wait for the edge server's answer, and keeps other messages for receive().
 class DeviceLine final : public ForwardingTransport {
  public:
-  // `patience`: without a byte from the edge.
+  // `patience` is the longest time to wait without a byte from the edge server.
   DeviceLine(Transport& transport, std::chrono::seconds patience, std::function<bool()> stop_requested);
 
-  // Not set after a stop, a lost connection, or the end of the run. Throws RunError once patience is over.
+  // Returns the edge's answer; nothing after a stop, disconnection or the run's end. Timeouts throw RunError.
   std::optional<Frame> ask(const Frame& question);
   Result<Message> receive(Clock::time_point deadline) override;
 
@@ -38,10 +38,10 @@ class DeviceLine final : public ForwardingTransport {
 
 struct DeviceEnd {
   std::string reason;   // "signal" after a stop
-  bool is_out = false;  // the last of its clients has failed or was thrown out
+  bool is_out = false;  // the last of its clients has failed or was excluded
 };
 
-// Takes part in a run until its end. Throws like ClientSession::next().
+// Takes part in a run as a device until the run ends. Throws like ClientSession::next().
 DeviceEnd serve_as_device(const Options& options, SplitDevice& device, Transport& transport,
                           SessionSettings settings, HostedData data,
                           const std::function<bool()>& stop_requested);

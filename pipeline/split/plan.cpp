@@ -26,10 +26,10 @@ std::vector<BlockRange> parts_of_split(const Options& options, const ModelOutlin
   return cut_at(model, "split.cut", cuts + ',' + last);
 }
 
-// One dense layer. Large images are pooled first, so that the exit stays small beside the lower layers.
+// Returns an early exit of one dense layer. Large images are pooled first, so that the exit stays small.
 Network exit_behind(const std::vector<std::int64_t>& cut, std::int64_t classes) {
   constexpr std::int64_t kMostInputs = 4096;
-  constexpr std::uint64_t kFirstStream = 1'000'000;  // beyond those of any model
+  constexpr std::uint64_t kFirstStream = 1'000'000;  // a random stream that no model's layer uses
   NetworkBuilder builder(cut, false, kFirstStream);
   builder.block("split.exit");
   std::int64_t pool = 1;
@@ -40,12 +40,12 @@ Network exit_behind(const std::vector<std::int64_t>& cut, std::int64_t classes) 
   return builder.flatten().dense("split.exit", classes).finish();
 }
 
-// As among pipelines, a backward pass takes twice as long as a forward pass.
+// Returns the device's share of training time. As in pipelines, a backward pass costs two forward passes.
 double share_of_device(const SplitPlan& plan, ModelOutline model) {
   const std::size_t blocks = model.blocks.size();
   if (plan.exit) {
     BlockOutline exit = outline_of(*plan.exit, "the exit").blocks.front();
-    if (plan.edge_multiplications == 0) exit.multiplications = 0;  // the model is counted by its weights
+    if (plan.edge_multiplications == 0) exit.multiplications = 0;  // count weights, as for the model
     model.blocks.push_back(std::move(exit));
   }
   const std::vector<double> shares = counted_shares(model);

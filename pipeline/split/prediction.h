@@ -10,23 +10,23 @@
 // Prediction across a cut, with an early exit (Teerapittayanon, McDanel, Kung: BranchyNet, 2016; DDNN, 2017).
 namespace gossamer {
 
-// The entropy of the softmax, in natural logarithms; infinite unless the logits are finite.
+// Returns the entropy of the softmax in nats; infinite unless the logits are finite.
 double entropy_of(std::span<const float> logits);
 
-// An example with a known class, at the exit and at the model's own output.
+// One labelled example's results at the early exit and at the model's own output.
 struct ExitTrial {
   double entropy = 0;
   bool exit_is_right = false, model_is_right = false;
 };
 
-// The threshold below which most of these examples exit, while their accuracy is at most `most_loss` (0 .. 1)
-// below the model's own. It lies halfway between two entropies. 0: no example exits.
+// Returns the entropy threshold at which most examples exit while accuracy is at most `most_loss` (0 to 1)
+// below the model's own. It lies halfway between two entropies, and is 0 if no example exits.
 double choose_threshold(std::vector<ExitTrial> trials, double most_loss);
 
-// The edge's side. It keeps nothing between frames. Not thread-safe.
+// The edge server's side of a prediction. It keeps nothing between frames. Not thread-safe.
 class EdgePredictor {
  public:
-  // `identity` stands for the model, its cuts and the coding; a device with another one is refused.
+  // `identity` identifies the model, its cuts and the compression; a device with another one is refused.
   EdgePredictor(const Options& options, SplitPlan plan, std::unique_ptr<ModelStage> upper,
                 std::uint64_t identity);
 
@@ -39,8 +39,8 @@ class EdgePredictor {
   std::uint64_t identity_;
 };
 
-// The device's side, for at most SplitPlan::kMostExamples at a time. Throws RunError if the edge fails or
-// refuses. Not thread-safe.
+// The device's side of a prediction, for at most SplitPlan::kMostExamples at a time. Throws RunError if the
+// edge server fails or refuses. Not thread-safe.
 class DevicePredictor {
  public:
   using Ask = std::function<Frame(const Frame&)>;
@@ -52,7 +52,7 @@ class DevicePredictor {
   DevicePredictor(const Options& options, SplitPlan plan, DeviceStages stages, std::uint64_t identity,
                   Ask ask);
 
-  // The logits: the exit's if their entropy is below `threshold`, and otherwise the whole model's.
+  // Returns the early exit's logits if their entropy is below `threshold`, and otherwise the whole model's.
   FloatBuffer predict(const StageInput& input, double threshold);
   const Counts& counts() const noexcept { return counts_; }
 
@@ -66,7 +66,7 @@ class DevicePredictor {
   DeviceStages stages_;
   CutWire wire_;
   Ask ask_;
-  bool mixes_rows_;  // the compression would let one example change the result of another, so each goes alone
+  bool mixes_rows_;  // compression would couple the examples of a frame, so each is sent alone
   FrameHeader header_;
   Counts counts_;
 };

@@ -50,7 +50,7 @@ Result<Parcel> SimulatedDevices::outcome(Work work) {
   std::future<Trained>& result = running_.at(work).result;
   while (result.wait_for(kPollInterval) != std::future_status::ready) {
     if (!should_stop()) continue;
-    edge_->forget_all();  // which calls all work off
+    edge_->forget_all();  // cancels all work
     throw SimulationStopped();
   }
   Trained trained = result.get();

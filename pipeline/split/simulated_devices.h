@@ -12,11 +12,11 @@
 
 namespace gossamer {
 
-// The devices of a simulation. Each round of work has a thread, which also does the edge's half of it. Its
-// frames take virtual time on the device's link; the edge's computing takes no time.
+// The devices of a simulation. Each device's round has a thread, which also does the edge server's half.
+// Frames take virtual time on the device's link; the edge server's computing takes no time.
 class SimulatedDevices final : public SimulatedClients {
  public:
-  // As many rounds of work run at a time as there are `devices`.
+  // Each of `devices` serves one client's round at a time.
   SimulatedDevices(const Options& options, std::shared_ptr<SplitEdge> edge,
                    std::vector<std::unique_ptr<SplitDevice>> devices,
                    std::function<std::int64_t(ClientId)> examples);
@@ -53,7 +53,7 @@ class SimulatedDevices final : public SimulatedClients {
   const std::function<std::int64_t(ClientId)> examples_;
   std::map<Work, Seconds> seconds_;
   std::map<Work, std::vector<RoundTrip>> trips_;
-  std::map<Work, Running> running_;  // the last member: a future waits for its thread when it is destroyed
+  std::map<Work, Running> running_;  // declared last, since destroying a future waits for its thread
 };
 
 }  // namespace gossamer

@@ -19,20 +19,19 @@ struct CutContent {
   std::vector<std::int64_t> labels;
 };
 
-// Values and labels to frames and back. Not thread-safe.
+// Encodes and decodes the frames that cross the cut. Not thread-safe.
 class CutWire {
  public:
   enum class Side : std::uint8_t { device, edge };
-  // split.compression, split.gradient_compression, or no compression.
+  // Chooses split.compression, split.gradient_compression, or no compression.
   enum class Coding : std::uint8_t { activations, gradients, plain };
 
   CutWire(const Options& options, ExampleShape shape, Side side);
 
-  // Sets the header's `elements`. Throws RunError if a value is not finite.
+  // Encodes a frame, and sets the header's `elements`. Throws RunError if a value is not finite.
   Frame pack(FrameHeader header, Coding coding, std::span<const float> values,
              std::span<const std::int64_t> labels = {});
-  // `malformed` unless the frame has `floats` finite values per example, and valid labels if it is
-  // `labelled`.
+  // Decodes a frame. Fails as `malformed` without `floats` finite values per example, or with invalid labels.
   Result<CutContent> unpack(const Frame& frame, Coding coding, std::size_t floats, bool labelled = false);
 
  private:
@@ -47,12 +46,12 @@ class CutWire {
 bool crosses_cut(FrameType type) noexcept;
 bool is_answer_to(const FrameHeader& answer, const FrameHeader& question) noexcept;
 
-// An answer without examples. Without a reason it says that nobody waits for this work any more.
+// Returns a refusal: an answer without examples. An empty reason means that the work is cancelled.
 Frame edge_refusal(const FrameHeader& question, const std::string& reason = {});
-// Not set unless the frame is such an answer.
+// Returns the reason in an edge_refusal(), and nothing for any other frame.
 std::optional<std::string> reason_of_refusal(const Frame& answer);
 
-// The first line of an exception's text, since libtorch adds a backtrace.
+// Returns the first line of an exception's text, since libtorch adds a backtrace.
 std::string first_line_of(const std::exception& error);
 
 }  // namespace gossamer

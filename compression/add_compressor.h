@@ -9,23 +9,23 @@
 
 namespace gossamer {
 
-// Whether a method has a memory (a residual, a velocity) put around it: only if the configuration says so,
-// unless it says otherwise, always, or never since it has one of its own.
+// When a method is wrapped with a residual or a velocity: only if the configuration asks, unless the
+// configuration declines, always, or never because the method has its own.
 enum class Memory { on_demand, by_default, required, own };
 
 // One method of compression.up and compression.down.
 struct CompressorEntry {
   MethodInfo info;
-  // For pieces of a shape (MakeMethod); a method that only counts the values ignores it.
+  // Makes the method for pieces of this shape (MakeMethod). A method may ignore the shape.
   std::unique_ptr<Method> (*make)(const Options&, std::span<const std::int64_t> shape);
-  Memory feedback = Memory::on_demand;  // of what it leaves out
-  bool fits_models = false;             // whole ones: numbers of any size, and no memory
-  Memory momentum = Memory::on_demand;  // of what is waiting to be sent
-  bool spreads = false;                 // its error may be larger than the vector
+  Memory feedback = Memory::on_demand;  // error feedback (a residual)
+  bool fits_models = false;             // can compress whole models: any magnitude, and no state
+  Memory momentum = Memory::on_demand;  // momentum correction (a velocity)
+  bool spreads = false;                 // the error's norm may exceed the vector's
 };
 
-// Adds a method to those of the library. Throws std::logic_error if there is one of that name, or once the
-// program has started.
+// Adds a compression method. Throws std::logic_error if there is one of that name, or once the program has
+// started.
 void add_compressor(CompressorEntry entry);
 
 }  // namespace gossamer

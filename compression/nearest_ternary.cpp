@@ -20,7 +20,7 @@ class NearestTernary final : public Method {
 
   std::optional<std::size_t> encode(std::span<const float> values, std::span<float> state,
                                     EncodeContext context, std::span<std::byte> payload) const override {
-    constexpr double kThreshold = 0.75;  // of the mean magnitude; the best one for normal values
+    constexpr double kThreshold = 0.75;  // times the mean magnitude; the best for normal values
     const std::size_t n = values.size();
     double all = 0, of_large = 0, large = 0;
     for (const float x : values) all += static_cast<double>(std::abs(x));

@@ -6,11 +6,11 @@
 
 namespace gossamer {
 
-// Returns whether these are the differences of terngrad that gossiping peers train from.
+// Returns whether terngrad rounds to the nearest value: for model deltas that gossiping peers train from.
 bool rounds_to_nearest(const Options& options);
 
-// terngrad's payload, with each value rounded to the nearest of 0, s and -s. The next difference makes up for
-// the bias, so random rounding would only add noise to the shared models.
+// Returns a method with terngrad's payload that rounds each value to the nearest of 0, s and -s. The next
+// delta makes up for the bias, so random rounding would only add noise to the shared models.
 std::unique_ptr<Method> make_nearest_ternary(Options options);
 
 }  // namespace gossamer

@@ -38,7 +38,7 @@ GOSSAMER_MULTIVERSION const float* add_to_residual(const float* __restrict row, 
   return residual;
 }
 
-// In a fixed order, so that all CPUs get the same bits.
+// Returns the mean absolute value. It sums in a fixed order, so that all CPUs get the same bits.
 GOSSAMER_MULTIVERSION double mean_magnitude(const float* row, std::size_t n) {
   std::array<double, 16> lanes{};
   const std::size_t whole = n - n % lanes.size();

@@ -1,5 +1,5 @@
-// The values that are sent, a byte per tensor that is 0 if it has none of them, and the code of a mask in
-// which such tensors are whole.
+// The payload has the sent values, a byte per tensor that is 0 if none of its values is sent, and an encoded
+// mask in which such tensors count as whole.
 #include "compression/partial_update.h"
 
 #include <algorithm>

@@ -9,7 +9,7 @@
 // The payload of an update with a PartialNote (docs/internals/wire_format.md).
 namespace gossamer {
 
-// `sent` has at least one value, and none of a tensor that does not travel.
+// Encodes the values inside `sent`, which must have at least one, and none of a tensor that is never sent.
 SharedBytes encode_partial_update(const ParameterLayout& layout, std::span<const float> values,
                                   const Mask& sent);
 
@@ -17,7 +17,7 @@ struct PartialUpdate {
   FloatBuffer values;  // the whole layout, with zeros outside the mask
   Mask sent;
 };
-// `count` is the note's. Both it and the bytes are untrusted.
+// Decodes a payload. `count` comes from the PartialNote. Both it and the bytes are untrusted.
 Result<PartialUpdate> decode_partial_update(const ParameterLayout& layout, std::uint64_t count,
                                             std::span<const std::byte> bytes);
 

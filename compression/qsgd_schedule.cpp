@@ -14,7 +14,7 @@ namespace {
 
 constexpr const char* kQsgdSchedule = "compression.qsgd.schedule";
 
-// The bits by their first round.
+// Returns the schedule as a map from a first round to its bit width.
 std::map<Round, int> qsgd_stages(const Options& options) {
   std::map<Round, int> stages{{1, std::stoi(options.text("compression.qsgd.bits"))}};
   if (!has_qsgd_schedule(options)) return stages;
@@ -32,7 +32,7 @@ std::map<Round, int> qsgd_stages(const Options& options) {
   return stages;
 }
 
-// A message's length tells its width, so a receiver need not know the sender's round.
+// QSGD by a schedule. A message's length tells its bit width, so a receiver need not know the round.
 class ScheduledQsgd final : public Compressor {
  public:
   ScheduledQsgd(Options options, const MakeFixedQsgd& make) {
@@ -42,7 +42,7 @@ class ScheduledQsgd final : public Compressor {
     for (auto& [bits, length] : lengths) {
       options.set("compression.qsgd.bits", std::to_string(bits));
       std::unique_ptr<Compressor> fixed = make(options);
-      if (by_length_.empty()) traits_ = fixed->traits();  // the fewest bits promise least
+      if (by_length_.empty()) traits_ = fixed->traits();  // the narrowest has the weakest traits
       length = fixed->payload_bytes().value();
       // A few floats may take the same length in two widths. Then the wider one serves for both.
       by_length_[length] = std::move(fixed);
@@ -70,7 +70,7 @@ class ScheduledQsgd final : public Compressor {
   const Compressor& in_round(Round round) const {
     return *std::prev(by_round_.upper_bound(std::max<Round>(round, 1)))->second;
   }
-  // Any of them refuses an unknown length.
+  // Returns the compressor for a payload's length, or for an unknown length any one, which will refuse it.
   const Compressor& reader_of(const Compressed& content) const {
     const auto found = by_length_.find(content.payload.size());
     return found == by_length_.end() ? in_round(1) : *found->second;

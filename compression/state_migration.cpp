@@ -8,7 +8,7 @@
 namespace gossamer {
 namespace {
 
-// Null if it is the same as today's.
+// Returns the compressor whose state has the older format; null if it equals the current one.
 std::unique_ptr<Compressor> old_compressor(const Options& options, const ParameterLayout& part) {
   const TensorWays ways(options);
   std::vector<TensorSpec> tensors = part.tensors();
@@ -49,7 +49,7 @@ void StateMigration::add(const Options& options, const ParameterLayout& part, co
   new_floats_ += floats;
 }
 
-// A piece's state begins with vectors of its length: the velocity, if any, and then the residual.
+// Plans the copy of two pieces' overlap. A piece's state begins with its velocity, if any, and its residual.
 void StateMigration::copy_overlap(const StatePiece& before, const StatePiece& now) {
   const std::size_t begin = std::max(before.begin, now.begin);
   const std::size_t end = std::min(before.begin + before.size, now.begin + now.size);

@@ -8,20 +8,20 @@
 
 namespace gossamer {
 
-// Up to commit e41dd70c, a piece of a tensor below compression.min_size travelled uncompressed, and had no
-// residual. This converts such a stored state of several compressors, which lie one after another.
+// Converts the stored states of several compressors, one after another, from the older format in which a
+// piece of a tensor below compression.min_size was sent uncompressed and had no residual.
 class StateMigration {
  public:
   StateMigration() = default;
-  // Instead of add(): between any two cuts of one vector, into a state of `floats`.
+  // Converts between any two divisions of one vector into pieces, to a state of `floats`. Replaces add().
   StateMigration(std::span<const StatePiece> before, std::span<const StatePiece> now, std::size_t floats);
 
-  // `compressor` is that of compression.up for `part`.
+  // Appends the state of `compressor`, which is compression.up for `part`.
   void add(const Options& options, const ParameterLayout& part, const Compressor& compressor);
 
   bool is_needed() const noexcept { return old_floats_ != new_floats_; }
   std::size_t old_floats() const noexcept { return old_floats_; }
-  // Requires at least old_floats(). Pieces without a stored residual get zeros.
+  // Returns the new state, with zeros for pieces without a stored residual. `stored` needs old_floats().
   FloatBuffer convert(std::span<const float> stored) const;
 
  private:

@@ -11,7 +11,7 @@
 namespace gossamer {
 namespace {
 
-// The tag is the mask's seed.
+// Draws a new mask for each message, whose tag is the mask's seed.
 class RandomMaskCompressor final : public PackedCompressor {
  public:
   RandomMaskCompressor(const Options& options, const ParameterLayout& layout, RandomMasks masks)
@@ -34,7 +34,7 @@ RandomMasks::RandomMasks(const Options& options, const ParameterLayout& layout)
       floats_(layout.size()),
       sparsity_(pruning_plan(options).sparsity) {}
 
-// Floyd's sampling.
+// Draws the kept values by Floyd's sampling algorithm.
 Mask RandomMasks::draw(std::uint64_t seed) const {
   Rng rng(seed, Purpose::update_mask);
   Mask::Flags flags(floats_, 1);

@@ -19,7 +19,7 @@ class RandomMasks {
   RandomMasks(const Options& options, const ParameterLayout& layout);
 
   Mask draw(std::uint64_t seed) const;
-  // The mask that the compressor takes if it is given this stream.
+  // Returns the mask that the compressor uses if it is given this random stream.
   Mask of(Rng rng) const { return draw(rng.bits64()); }
 
  private:
@@ -28,7 +28,7 @@ class RandomMasks {
   double sparsity_;
 };
 
-// compression.up; with pruning.method = structured_updates for the values inside each message's mask.
+// Returns compression.up; with pruning.method = structured_updates it sends only a random mask's values.
 std::unique_ptr<Compressor> make_update_compressor(const Options& options, const ParameterLayout& layout);
 
 }  // namespace gossamer

@@ -13,7 +13,7 @@
 namespace gossamer {
 namespace {
 
-constexpr std::uint64_t kEveryClient = ~std::uint64_t{0};  // in place of a client's number
+constexpr std::uint64_t kEveryClient = ~std::uint64_t{0};  // stands for the client's id in shared draws
 
 class WholeUpdates final : public SummedForm {
  public:
@@ -31,7 +31,7 @@ class WholeUpdates final : public SummedForm {
 struct SummedTensor {
   TensorSpec whole;
   std::unique_ptr<Method> method;  // with its residual and momentum
-  std::size_t packed;              // floats
+  std::size_t packed;              // the number of packed floats
 };
 
 std::vector<SummedTensor> summed_tensors(const Options& options, const ParameterLayout& layout) {

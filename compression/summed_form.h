@@ -1,5 +1,5 @@
-// Compression under a secure sum. If all clients use the same draws, the payloads of a linear method add up
-// to the payload of the updates' sum.
+// Compression under secure aggregation. If all clients use the same random draws, the payloads of a linear
+// method add up to the payload of the updates' sum.
 #pragma once
 
 #include <memory>
@@ -13,28 +13,28 @@
 
 namespace gossamer {
 
-// The floats of an update that go into a secure sum: those that travel, compressed by compression.up.
-// Immutable.
+// Packs an update into the floats that go into a secure sum: the tensors that are sent, compressed by
+// compression.up. Immutable.
 class SummedForm {
  public:
   virtual ~SummedForm() = default;
 
-  // The layout of packed vectors.
+  // Returns the layout of packed vectors.
   virtual const ParameterLayout& layout() const noexcept = 0;
-  // The client's residual and momentum, as Compressor::state_floats().
+  // Returns the size of the client's residual and momentum, like Compressor::state_floats().
   virtual std::size_t state_floats() const = 0;
 
-  // `round` keys the draws, and must be the same for all clients of a sum and for unpack(). Throws RunError
-  // as Compressor::compress().
+  // Compresses an update. `round` seeds the random draws, and must be the same for all clients of a sum and
+  // for unpack(). Throws RunError like Compressor::compress().
   virtual FloatBuffer pack(FloatBuffer update, std::span<float> state, Round round) const = 0;
-  // The mean of packed vectors as an update of the model, with zeros at tensors that do not travel.
+  // Turns the mean of packed vectors into an update of the model, with zeros at tensors that are not sent.
   virtual FloatBuffer unpack(FloatBuffer mean, Round round) const = 0;
 };
 
-// Why compression.up does not work under a secure sum, in a line that names the methods that do.
+// Returns why compression.up fails under secure aggregation and which methods work; nothing if it works.
 std::optional<std::string> why_not_summable(const Options& options);
 
-// Throws ConfigError with that line. With compression.up = none, pack() and unpack() copy nothing.
+// Throws ConfigError for why_not_summable(). With compression.up = none, pack() and unpack() copy nothing.
 std::unique_ptr<SummedForm> make_summed_form(const Options& options, const ParameterLayout& layout);
 
 }  // namespace gossamer

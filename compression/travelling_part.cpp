@@ -8,13 +8,13 @@
 namespace gossamer {
 namespace {
 
-// Floats side by side that stay, and what a receiver finds there.
+// A range of floats that is not sent, and the values that a receiver writes there.
 struct Gap {
   std::size_t begin;
   FloatBuffer values;
 };
 
-// Extras are zero in a whole model.
+// Returns whether a tensor is sent. A strategy's extras are left out of models, in which they are zero.
 bool is_sent(const TensorSpec& tensor, FrozenAs received) {
   return tensor.travels() && !(received == FrozenAs::values && is_extra(tensor));
 }
@@ -83,7 +83,7 @@ class TravellingPart final : public Compressor {
   }
 
  private:
-  // visit(where it begins in the whole vector, where in the travelling part, its length)
+  // Calls visit(offset in the whole vector, offset in the sent part, length) for each sent range.
   template <class Visit>
   void each_part(const Visit& visit) const {
     std::size_t whole = 0, part = 0;

@@ -7,10 +7,10 @@
 
 namespace gossamer {
 
-// What a receiver finds at frozen tensors, which do not travel. At personal ones it finds zeros.
+// What decompression writes for frozen tensors, which are not sent. For personal tensors it writes zeros.
 enum class FrozenAs { zeros, values };
 
-// The compressor that `make` makes for the part of the layout that travels, for vectors of the whole layout.
+// Returns a compressor for vectors of the whole layout that uses `make` for the tensors that are sent.
 using MakeCompressor = std::function<std::unique_ptr<Compressor>(const ParameterLayout& layout)>;
 std::unique_ptr<Compressor> make_for_travelling_part(const ParameterLayout& layout, FrozenAs received,
                                                      const MakeCompressor& make);

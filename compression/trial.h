@@ -8,13 +8,13 @@
 
 namespace gossamer {
 
-// What arrives of a matrix of typical values.
+// The effect of compressing and decompressing a random matrix of typical values.
 struct CompressionTrial {
-  double values = 1;  // the share that is not zero
-  double energy = 1;  // 1 less the squared error's share of the squared norm
-  double gain = 1;    // the factor along the matrix itself
-  double norm = 1;    // the factor of its norm
-  double bytes = 1;   // the payload's share of the floats' bytes
+  double values = 1;  // the share of decoded values that are not zero
+  double energy = 1;  // 1 - squared error / squared norm of the input
+  double gain = 1;    // the decoded matrix's projection on the input, relative to the input
+  double norm = 1;    // decoded norm / input norm
+  double bytes = 1;   // payload bytes / uncompressed bytes
 };
 
 inline constexpr Round kAfterWarmUp = 1'000'000'000;
@@ -29,7 +29,7 @@ inline CompressionTrial try_compressor(Options options, const CompressorRegistry
   Rng rng(0, Purpose::compression);
   FloatBuffer values(layout.size()), decoded(layout.size()), state(compressor->state_floats(), 0.0F);
   for (float& value : values) value = static_cast<float>(kTypical * rng.normal());
-  // The last of several choices leaves out most.
+  // Of a compressor's several methods, try the last, which compresses most.
   const MessageContext context{.round = std::max<Round>(1, round), .method = compressor->choices() - 1};
   const Compressed sent = compressor->compress(SharedFloats::of(FloatBuffer(values)), state, context, rng);
   if (!compressor->decompress(sent, decoded)) return {};

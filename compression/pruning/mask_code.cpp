@@ -13,7 +13,7 @@ namespace {
 
 enum class MaskForm : std::uint8_t { whole, lines };
 
-// The cells are the crossings of kept rows and kept columns. The rarer kind of them is listed.
+// The header of a list of cells (kept rows by kept columns). It lists the rarer kind, kept or pruned.
 struct CellList {
   std::uint32_t kept = 0, bytes = 0;
 
@@ -29,7 +29,7 @@ std::size_t count_flags(std::span<const std::uint8_t> flags) {
   return static_cast<std::size_t>(std::ranges::count(flags, 1));
 }
 
-// visit(the cell's number, its place in the tensor)
+// Calls visit(the cell's number, its offset in the tensor) for each crossing of a kept row and column.
 template <class Visit>
 void each_cell(const Mask::Flags& rows, const Mask::Flags& columns, Visit visit) {
   std::uint32_t cell = 0;
@@ -68,7 +68,7 @@ class MaskReader {
   explicit MaskReader(std::span<const std::byte> bytes) : rest_(bytes) {}
 
   bool is_at_end() const noexcept { return rest_.empty(); }
-  // `flags` are the tensor's, and 1 so far.
+  // Reads one tensor's mask into `flags`, which must be all 1. Returns false if the bytes are invalid.
   bool read(const TensorSpec& tensor, std::span<std::uint8_t> flags) {
     const auto form = take(1);
     if (!form) return false;

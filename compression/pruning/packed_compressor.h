@@ -12,7 +12,7 @@
 
 namespace gossamer {
 
-// Base of the compressors that send the values inside a mask by compression.up, behind a tag that names it.
+// Base of the compressors that send only the values inside a mask, by compression.up, after the mask's tag.
 class PackedCompressor : public Compressor {
  public:
   CompressorTraits traits() const noexcept final { return {}; }
@@ -57,7 +57,7 @@ class PackedCompressor : public Compressor {
 
  private:
   virtual std::uint64_t next_tag(Rng& rng) const = 0;
-  // Null for a tag that names no mask here.
+  // Returns the mask with this tag, or null if there is none.
   virtual std::shared_ptr<const Mask> mask_of(std::uint64_t tag) const = 0;
 
   std::unique_ptr<Compressor> packed_;

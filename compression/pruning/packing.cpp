@@ -33,7 +33,7 @@ std::shared_ptr<const ParameterLayout> layout_of_kept(const ParameterLayout& who
                                                  FloatBuffer(whole.frozen().begin(), whole.frozen().end()));
 }
 
-// After a server has gone back, a client may repeat an update that it made under another mask of this size.
+// Tags updates with the mask's id: after a server's rollback, a client may repeat one under another mask.
 class FixedMaskCompressor final : public PackedCompressor {
  public:
   FixedMaskCompressor(const Options& options, const Packing& packing)

@@ -20,7 +20,7 @@ TARGET = 0.9
 DEFAULT_KEYS = ["algorithm.name", "compression.up", "client.optimizer", "server.optimizer", "server.aggregator"]
 COMMON = ["--data.dataset", "mnist", "--model.name", "mlp", "--run.target_accuracy", str(TARGET),
           "--server.checkpoint_every", "0", "--run.overwrite", "-q"]
-# Methods that are slow by their nature, and the keys with which they reach the target (docs/algorithms.md).
+# Methods that are slow by nature, and the settings with which they reach the target (docs/algorithms.md).
 SLOW = {"algorithm.name=codistillation": "--data.clients 4"}
 
 
@@ -39,7 +39,7 @@ def simulate(folder: Path, keys: list[str]) -> subprocess.CompletedProcess[str]:
 
 
 def learns(method: str, out: Path) -> bool:
-    """Runs KEY=NAME and prints its line."""
+    """Runs the method KEY=NAME, prints its line, and returns whether it has passed."""
     folder = out / method.replace("=", "-")
     more = SLOW.get(method, "").split()
     run = simulate(folder, [f"--{method}", *more])

@@ -43,7 +43,7 @@ def verdict_table(results: str) -> str:
 
 
 def write_runs(folder: pathlib.Path) -> None:
-    """One row per run of all sweeps."""
+    """Writes a CSV file with one row per run of all sweeps."""
     runs = [{"sweep": table.stem, **row} for table in sorted(folder.glob("*.md"))
             if table.with_suffix(".csv").exists() for row in rows_in(table.with_suffix(".csv"))]
     columns = [name for name in dict.fromkeys(itertools.chain(*runs)) if name != "folder"]

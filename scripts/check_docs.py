@@ -27,7 +27,7 @@ MOST_CELL = 160
 MOST_README_WORDS = 1000
 
 GENERATED_PAGES = {"docs/combinations.md", "docs/commands.md"}
-# Written by `gossamer list --reference` and by experiments/publish.py. A part without its end counts as written.
+# Matches the parts that `gossamer list --reference` and experiments/publish.py generate, if they have an end mark.
 GENERATED_PART = re.compile(r"^<!-- (?:keys|experiment [^\n]*) -->$(?:(?!<!--).)*^<!-- end(?: of keys)? -->$",
                             re.MULTILINE | re.DOTALL)
 
@@ -36,7 +36,7 @@ MADE = {"build", "runs", "dist", ".git", ".venv", ".mypy_cache"}
 SOURCES = {".c", ".cpp", ".h", ".cu", ".sh", ".py", ".md", ".cmake"}
 OTHER_FILES = {".ini", ".json", ".jsonl", ".csv", ".svg", ".png", ".pt", ".npy", ".ckpt", ".txt", ".yml", ".tsv",
                ".bin", ".safetensors", ".key", ".pub"}
-# Flags of mpirun that a page names alone.
+# Flags of mpirun that a page may name without the command.
 MPIRUN_FLAGS = {"--map-by", "--bind-to", "--oversubscribe", "--hostfile", "--mca", "--report-bindings",
                 "--allow-run-as-root"}
 FLOWER_FLAGS = {"--engine", "--executor", "--join", "--workers"}  # for python -m gossamer.flower
@@ -64,7 +64,7 @@ class Block:
     kind: str  # heading, paragraph, row or code
     line: int
     lines: list[str]
-    info: str = ""  # behind the fence of a code block
+    info: str = ""  # the text after a code block's opening fence
 
     @property
     def text(self) -> str:
@@ -75,7 +75,7 @@ class Block:
 class Page:
     name: str
     blocks: list[Block]
-    # Defined by the page's own code blocks.
+    # The files and settings that the page's own code blocks define.
     files: set[str] = field(default_factory=set)
     keys: set[str] = field(default_factory=set)
     has_python: bool = False
@@ -87,9 +87,9 @@ class Names:
     sections: set[str]
     flags: set[str]
     files: set[str]
-    folders: set[str]  # the uppermost
+    folders: set[str]  # the top-level folders
     made: set[str]
-    attributes: set[str]  # in the Python package's classes: run.metrics for Run.metrics
+    attributes: set[str]  # of the Python package's classes, such as run.metrics for Run.metrics
 
     def has_key(self, key: str) -> bool:
         return key in self.keys or any(known.startswith(key + ".") for known in self.keys)
@@ -157,7 +157,7 @@ def attributes_of(package: Path) -> Iterator[str]:
 
 
 def files_of(root: Path) -> set[str]:
-    """Files and folders. In a clone only those that git tracks, since another clone would lack the others."""
+    """Returns all files and folders. In a clone only those that git tracks, since another clone lacks the others."""
     files: set[str] = set()
     if (root / ".git").exists():
         for name in subprocess.check_output(["git", "-C", root, "ls-files", "-z"], encoding="utf-8").split("\0"):
@@ -252,7 +252,7 @@ class Checker:
 
     def names_in_code(self, page: Page, block: Block) -> Iterator[str]:
         if block.info.split()[:1] not in ([], ["ini"], ["sh"], ["text"]):
-            return  # a program's text
+            return  # source code is not checked
         section = ""
         for line in block.lines:
             if heading := re.match(r"\[(\w+)\]\s*$", line):
@@ -284,11 +284,11 @@ class Checker:
                 yield f"no such flag: --{flag}"
 
     def is_file(self, page: Page, name: str) -> bool:
-        """Whether it exists, stands for several that do, or is no file of the project."""
+        """Returns whether `name` exists, is a pattern for files that do, or is no file of the project."""
         name = name.rstrip("/")
         if name in page.files | self.names.files | self.names.made or name.split("/")[0] in MADE:
             return True
-        name = re.sub(r"\b[A-Z]{2,}\b", "*", name)  # a placeholder
+        name = re.sub(r"\b[A-Z]{2,}\b", "*", name)  # a word in capitals is a placeholder
         if name.split("/")[0] not in self.names.folders and Path(name).suffix not in SOURCES:
             return True
         if "*" in name:

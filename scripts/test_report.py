@@ -21,7 +21,7 @@ REPORTS = Path(__file__).resolve().parent.parent / "build" / "reports"
 RESULTS = ("passed", "failed", "skipped")
 # Labels of tests that start processes or wait for sockets.
 MAY_RACE = "mpi|zmq|integration"
-# Their findings count even if they are rare.
+# Tests that are never retried, since even a rare failure of theirs is a real finding.
 ORACLES = r"oracle|^python\.(combinations|planted_values|secure_means|secure_secrets)$"
 MOST_FLAKY = 3
 SHOWN_LINES = 40
@@ -32,10 +32,10 @@ class Test:
     result: str
     seconds: float
     name: str  # FILE or FILE:CASE
-    output: list[str] = field(default_factory=list)  # its end, if the test has failed or is flaky
+    output: list[str] = field(default_factory=list)  # an excerpt, if the test has failed or is flaky
     flaky: bool = False
-    command: str = ""  # repeats it, if not the suite's
-    cpu_seconds: float | None = None  # with its processes; None for a script, which writes no report
+    command: str = ""  # reruns the test; empty if the suite's command does
+    cpu_seconds: float | None = None  # including child processes; None for a script, which writes no report
 
 
 @dataclass
@@ -43,7 +43,7 @@ class Suite:
     name: str
     building_s: int = 0
     testing_s: int = 0
-    command: str = ""  # repeats it
+    command: str = ""  # reruns the suite
     tests: list[Test] = field(default_factory=list)
     lacking: list[str] = field(default_factory=list)  # per skipped file, its line "skipped: REASON" or ""
 
@@ -66,7 +66,7 @@ def saved_suites() -> Iterator[Suite]:
 
 
 def excerpt(output: str, case: str) -> list[str]:
-    """The end of a GoogleTest case's output, the beginning of a failed compiler's, or else the end of all."""
+    """Returns the end of a GoogleTest case's output, the start of a failed compiler's, or else the output's end."""
     name = re.escape(case)
     if own := re.search(rf"^\[ RUN +\] {name}$.*?^failed \S+ \S+ {name}$", output, re.MULTILINE | re.DOTALL):
         output = own[0]
@@ -78,7 +78,7 @@ def excerpt(output: str, case: str) -> list[str]:
 
 
 def read_file(suite: Suite, whole: Test, report: Path, output: str) -> None:
-    """Adds the tests in a report, and the whole as a test if the report is empty or does not explain its result."""
+    """Adds a report's tests to the suite, and `whole` too if the report is empty or does not explain its result."""
     lines = report.read_text(encoding="utf-8", errors="replace").splitlines() if report.exists() else []
     # Each failed subtest has a line.
     cases = {(words[0], words[3]): (float(words[1]), float(words[2])) for words in map(str.split, lines)}
@@ -105,7 +105,7 @@ def read_ctest(suite: Suite, build: Path, status: int) -> None:
             result = "passed" if case.get("status") == "run" else "failed"
         read_file(suite, Test(result, float(case.attrib["time"]), name), build / "results" / name,
                   case.findtext("system-out") or "")
-    # --only has neither the other presets nor the seeds of the part `chaos`.
+    # Suggest --only just for the release preset, and not for `chaos`, whose seeds it lacks.
     for test in suite.with_result("failed") if build.name == "release" and suite.name != "chaos" else []:
         file, _, name = test.name.partition(":")
         cases = name if re.fullmatch(r"[\w./]+", name) else os.environ.get("GOSSAMER_TEST_CASES")
@@ -129,7 +129,7 @@ def run_alone(build: Path, name: str) -> Suite:
 
 
 def retry(suite: Suite, build: Path) -> None:
-    """Counts the failed tests that may race, and then pass twice, as flaky. Stops once the suite's failure is sure."""
+    """Reruns failed tests that may race, and marks those that pass twice as flaky. Stops once the suite must fail."""
     listed = subprocess.check_output(
         ["ctest", "--test-dir", build, "--show-only=json-v1", "-L", MAY_RACE, "-E", ORACLES])
     commands = {test["name"]: test.get("command", []) for test in json.loads(listed)["tests"]}

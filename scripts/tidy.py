@@ -22,18 +22,18 @@ from pathlib import Path
 from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parent.parent
-# From version 22 on the checks pass over the libraries' headers, in a third of the time.
+# From version 22 on, clang-tidy skips the libraries' headers, and takes a third of the time.
 CLANG_TIDY = shutil.which("clang-tidy-22") or "clang-tidy"
 REMEMBERED = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "gossamer-lint"
 REMEMBERED_SECONDS = 60 * 24 * 3600
-# A quarter of the time, for rare faults.
+# Checks that only --all runs: they take a quarter of the time, and find rare faults.
 SLOW_CHECKS = ["bugprone-reserved-identifier", "bugprone-stringview-nullptr", "bugprone-undelegated-constructor"]
 # Clang cannot read this header of libtorch 1.13 after ATen/core/Tensor.h.
 TORCH_FIRST = ("-include", "ATen/core/ivalue.h")
 
 
 class Build(NamedTuple):
-    """Files with equal values can be compiled together."""
+    """How a file is compiled. Files with equal values can be compiled together."""
     group: str
     flags: tuple[str, ...]
 
@@ -60,9 +60,9 @@ def read_builds(folder: Path) -> dict[str, Build]:
 
 
 def build_of(file: str, builds: dict[str, Build], folder: Path) -> Build:
-    if file.endswith(".c"):  # sees gossamer.h alone
+    if file.endswith(".c"):  # a C file includes only gossamer.h
         return Build(file, ("-std=c99", f"-I{ROOT}/engine/c"))
-    if file.startswith("examples/"):  # another project's, which sees the headers of the library
+    if file.startswith("examples/"):  # a separate project, which includes the library's headers
         torch = (flag for flag in builds["core/model.cpp"].flags if not flag.startswith("-I"))
         return Build(file, (*torch, f"-I{folder}/include", *TORCH_FIRST))
     if file.startswith(("tests/fuzz/", "engine/c/highway_targets")):  # compiled by the preset asan, or for a wheel
@@ -84,7 +84,7 @@ class Checker:
         self.version = subprocess.check_output([CLANG_TIDY, "--version"], text=True)
 
     def mark(self, unit: str, flags: tuple[str, ...]) -> Path | None:
-        """The file that exists once a group was clean: a hash of the tool, the checks, the flags and all sources."""
+        """Returns the file that marks a group as clean, named by a hash of the tool, checks, flags and sources."""
         listed = subprocess.run(["clang", *flags, "-M", unit], capture_output=True, text=True)
         if listed.returncode != 0:
             return None

@@ -21,7 +21,7 @@ struct Training {
   double rate;
   size_t batch_size;  // 0: all examples
   size_t epochs;
-  size_t steps;  // 0: `epochs` decides
+  size_t steps;  // 0: train for `epochs` epochs
   uint64_t seed;
 };
 

@@ -13,7 +13,7 @@ struct Table {
 
 // Prints one line and ends the program with code 4.
 void refuse_file(const char* path, const char* format, ...);
-// Zeroed memory; without it the program ends.
+// Returns zeroed memory, or ends the program if there is none.
 void* allocate(size_t count, size_t size);
 
 struct Table read_table(const char* path);

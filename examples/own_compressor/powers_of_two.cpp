@@ -1,4 +1,4 @@
-// Each value travels as a byte: its sign, and the exponent of a power of two close to it.
+// Each value is sent as a byte: its sign, and the exponent of a power of two close to it.
 #include "powers_of_two.h"
 
 #include <algorithm>
@@ -10,7 +10,7 @@ using gossamer::Options;
 
 class PowersOfTwo final : public gossamer::Method {
  public:
-  // A mantissa lies in [0.5, 1). One from `round_up` on counts as the next power of two.
+  // A value whose mantissa, in [0.5, 1), is at least `round_up` is rounded up to the next power of two.
   explicit PowersOfTwo(float round_up) : round_up_(round_up) {}
 
   gossamer::CompressorTraits traits() const noexcept override { return {}; }
@@ -42,7 +42,7 @@ class PowersOfTwo final : public gossamer::Method {
   static constexpr std::byte kSign{0x80};
   static constexpr int kBias = 64;
 
-  // 0, or 1 to 127 for 2^-63 to 2^63.
+  // Returns a value's byte. Its low seven bits are 0 for zero, or 1 to 127 for 2^-63 to 2^63.
   std::byte code_of(float value) const {
     int exponent = 0;
     const float mantissa = std::frexp(std::abs(value), &exponent);

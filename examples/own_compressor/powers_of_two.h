@@ -2,5 +2,5 @@
 
 #include <gossamer/compression/add_compressor.h>
 
-// What `gossamer list` says of the method, its key, and how to make it.
+// Returns the method's entry: its text in `gossamer list`, its setting, and how to make it.
 gossamer::CompressorEntry powers_of_two();

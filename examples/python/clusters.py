@@ -40,7 +40,7 @@ class Clusters(gossamer.Strategy):
         return mean_of(list(updates.values()))  # for the global model, which no client uses
 
     def split(self, updates: dict[int, Any]) -> None:
-        """Cuts the cluster with the most opposed updates, so that no two similar clients are parted."""
+        """Splits the cluster with the most opposed updates, so that similar clients stay together."""
         clients = np.array(list(updates))
         own = self.cluster[clients]
         directions = np.array([np.concatenate(list(update.values()), None) for update in updates.values()])
@@ -59,7 +59,7 @@ def main() -> None:
     pixels, digits = load_digits(return_X_y=True)
     images, labels = torch.tensor(pixels / 16).float(), torch.tensor(digits)
     own = torch.randperm(len(labels))[:199 * CLIENTS].view(CLIENTS, -1)
-    labels[own] = (labels[own] + torch.arange(CLIENTS)[:, None] % GROUPS) % 10  # each group names the digits its way
+    labels[own] = (labels[own] + torch.arange(CLIENTS)[:, None] % GROUPS) % 10  # each group has its own labels
     trained, held_out = own[:, :150], own[:, 150:]
     net = nn.Sequential(nn.Linear(64, 128), nn.Tanh(), nn.Linear(128, 10))
 

@@ -15,7 +15,7 @@ CONTEXT, BATCH = 64, 4
 
 
 class Transformer(nn.Module):
-    """3.2 M parameters."""
+    """A causal transformer with 3.2 M parameters."""
 
     def __init__(self, width: int = 256, layers: int = 4) -> None:
         super().__init__()

@@ -16,8 +16,8 @@ CLIENTS, RANK = 4, 4
 
 class ExactLora(gossamer.Strategy):
     def __init__(self) -> None:
-        self.residuals: list[list[Any]] = []  # per round, two factors
-        self.known: dict[int, int] = {}  # the number of them that each client has merged
+        self.residuals: list[list[Any]] = []  # per round, the two factors of a residual
+        self.known: dict[int, int] = {}  # per client, the number of residuals that it has merged
 
     def plan(self, round: int, clients: list[int]) -> dict[int, dict[str, Any]]:
         first = {client: self.known.get(client, 0) for client in clients}
@@ -46,7 +46,7 @@ def main() -> None:
     images, labels = torch.tensor(pixels / 16).float(), torch.tensor(digits)
     held_out, rest = torch.randperm(len(labels)).split([297, 1500])  # type: ignore[no-untyped-call, unused-ignore]
     own = rest[labels[rest].argsort(stable=True)].view(CLIENTS, -1)
-    base, strategy = torch.randn(10, 64) / 8, ExactLora()  # it stands for a pretrained layer
+    base, strategy = torch.randn(10, 64) / 8, ExactLora()  # base stands for a pretrained layer
     adapter = nn.ParameterDict({"a": torch.randn(RANK, 64) / 8, "b": torch.zeros(10, RANK)})
 
     def train_client(work: gossamer.Work) -> None:

@@ -10,7 +10,7 @@ from torch import nn
 import gossamer
 
 HIDDEN = 64
-WIDTHS = (1, 1 / 2, 1 / 4) * 4  # per client
+WIDTHS = (1, 1 / 2, 1 / 4) * 4  # each client's share of the hidden units
 
 
 def network(width: float) -> nn.Module:

@@ -11,13 +11,13 @@ from sklearn.metrics import log_loss  # type: ignore[import-untyped]
 import gossamer
 
 HOSPITALS = ["cleveland", "hungarian", "switzerland", "va"]
-# Round figures for the first ten findings, on which the hospitals agree beforehand.
+# Rough means and deviations of the first ten features, on which the hospitals agree beforehand.
 TYPICAL = np.array([55, 0.5, 3, 130, 240, 0, 0.5, 140, 0.5, 1])
 SPREAD = np.array([10, 0.5, 1, 20, 60, 0.5, 1, 25, 0.5, 1])
 
 
 def read(folder: Path, client: int, held_out: bool) -> tuple[np.ndarray, np.ndarray]:
-    """Returns one hospital's scaled findings and diagnoses. Every fifth row is held out."""
+    """Returns one hospital's scaled features and diagnoses. Every fifth row is held out."""
     file = folder / f"processed.{HOSPITALS[client]}.data"
     if not file.is_file():
         sys.exit(f"{file} is missing; it is in the Heart Disease set of the UCI Machine Learning Repository")

@@ -36,7 +36,7 @@ def main() -> None:
     own, held_out = [rows[:-1] for rows in pieces], torch.stack([rows[-1] for rows in pieces])
 
     torch.manual_seed(0)
-    # peft freezes the base model, and frozen tensors stay at home.
+    # peft freezes the base model, and frozen tensors are never sent.
     net = peft.get_peft_model(transformers.AutoModelForCausalLM.from_pretrained(BASE),
                               peft.LoraConfig(r=8, lora_alpha=32, target_modules=["c_attn"], fan_in_fan_out=True))
 

@@ -21,7 +21,7 @@ def build() -> nn.Module:
 
 
 def train(work: gossamer.Work) -> None:
-    net, rows = build(), own[work.client]  # a new one, since Opacus wraps a module only once
+    net, rows = build(), own[work.client]  # a new net, since Opacus wraps a module only once
     engine = opacus.PrivacyEngine(accountant="rdp")
     engine.accountant.history = work.state.setdefault("history", [])  # epsilon counts all of this client's rounds
     model, optimizer, loader = engine.make_private(
@@ -32,7 +32,7 @@ def train(work: gossamer.Work) -> None:
         optimizer.zero_grad()
         nn.functional.cross_entropy(model(x), y).backward()  # type: ignore[no-untyped-call]
         optimizer.step()
-    work.submit(model, metrics={"epsilon": engine.get_epsilon(1e-5)})  # no loss: it has no noise
+    work.submit(model, metrics={"epsilon": engine.get_epsilon(1e-5)})  # the loss has no noise, so omit it
 
 
 def test(model: nn.Module) -> dict[str, float]:

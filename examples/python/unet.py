@@ -61,7 +61,7 @@ def main() -> None:
     def train(work: gossamer.Work) -> None:
         work.load(net)
         optimizer = torch.optim.Adam(net.parameters(), lr=work.lr)
-        if "optimizer" in work.state:  # each site keeps its moments
+        if "optimizer" in work.state:  # each site keeps Adam's moments
             optimizer.load_state_dict(work.state["optimizer"])
         pictures, masks = own[work.client]
         losses = []

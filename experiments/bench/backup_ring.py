@@ -20,7 +20,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAM = os.environ.get("GOSSAMER", str(ROOT / "build/release/gossamer"))
 RANKS, SLOWDOWN, ROUNDS = 4, 4, 10
-RUNNING_S = 0.002  # between two stops
+RUNNING_S = 0.002  # how long the slow rank runs between two stops
 MPIRUN = ["env", "OMPI_MCA_oob_tcp_if_include=lo", "mpirun", "-n", str(RANKS), "--allow-run-as-root",
           "--oversubscribe", "--bind-to", "none", "--mca", "btl_tcp_if_include", "lo"]
 SETTINGS = ["--data.dataset", "mnist", "--model.name", "mlp", "--topology.name", "ring", "--client.batch_size", "10",
@@ -28,7 +28,7 @@ SETTINGS = ["--data.dataset", "mnist", "--model.name", "mlp", "--topology.name",
 
 
 def run_slowly(command: list[str]) -> int:
-    """Ranks that share a core are slower already, so this one gets a quarter of their share."""
+    """Runs a rank at a quarter of the CPU share of the others, which are slower already if they share a core."""
     share = min(1, len(os.sched_getaffinity(0)) / RANKS) / SLOWDOWN
     with subprocess.Popen(command) as rank:
         while rank.poll() is None:

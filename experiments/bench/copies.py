@@ -19,7 +19,7 @@ COLUMNS = ("bytes_down", "bytes_up", "bytes_control", "wall_s", "processor_s")
 
 
 def take_part(folder: str, floats: int, replicas: int, number: int) -> None:
-    """The first numbers are shards, the others clients."""
+    """Runs one process: a shard if `number` is below SHARDS, else a client."""
     address = f"ipc://{folder}/shard0"
     if number >= SHARDS:
         for work in gossamer.join(address, config={"client.id": number - SHARDS}):
@@ -38,7 +38,7 @@ def processor_seconds() -> float:
 
 
 def measure(floats: int, replicas: int) -> dict[str, float]:
-    """Per round. The wall time leaves out the first round, which waits for the processes."""
+    """Returns bytes and times per round. The wall time leaves out the first round, which waits for the processes."""
     before = processor_seconds()
     with tempfile.TemporaryDirectory() as folder:
         with concurrent.futures.ProcessPoolExecutor(SHARDS + CLIENTS, multiprocessing.get_context("fork")) as pool:

@@ -65,7 +65,7 @@ class Subject:
             size = 100 if name == HOOK else (DDP | FP16)[name]
             self.module = torch.nn.parallel.DistributedDataParallel(self.net, gradient_as_bucket_view=True,
                                                                     bucket_cap_mb=size)
-            if name == HOOK:  # our rank, and its earliest start
+            if name == HOOK:  # the same PowerSGD rank as Gossamer's, and the hook's earliest start
                 state = powerSGD_hook.PowerSGDState(None, matrix_approximation_rank=4, start_powerSGD_iter=2)
                 self.module.register_comm_hook(state, powerSGD_hook.powerSGD_hook)
             elif name in FP16:
@@ -106,7 +106,7 @@ def with_torchft(net: Any, optimizer: Any, lighthouse: str, rank: int) -> Any:
         min_replica_size=2, rank=0, world_size=1, store_addr="127.0.0.1", store_port=net.store.port,
         lighthouse_addr=lighthouse, replica_id=f"replica{rank}", init_sync=False)
 
-    # The DistributedDataParallel of torchft 0.2.0 fails an assertion if a sum breaks, so its manager sums directly.
+    # torchft 0.2.0's DistributedDataParallel fails an assertion if an all-reduce breaks, so use its manager.
     class Averaging(torchft.Optimizer):
         def step(self) -> None:
             gradients = [parameter.grad for parameter in net.parameters()]
@@ -119,7 +119,7 @@ def with_torchft(net: Any, optimizer: Any, lighthouse: str, rank: int) -> Any:
 
 
 def race(args: argparse.Namespace) -> None:
-    """One of the two processes of a part."""
+    """Runs one of the two processes of a part, and times all its subjects."""
     import torch
     from data_parallel import batch_of, read
     part, rank = args.part, args.rank
@@ -136,7 +136,7 @@ def race(args: argparse.Namespace) -> None:
             return steps < args.steps
         return steps < 2 * args.steps and min(subject.losses) > subjects[SUBJECTS[part][0]].losses[-1]
 
-    # So no all-reduce is under way between two blocks, where its time would not count.
+    # Shift the steps so that no all-reduce is in flight between two blocks, where its time would not count.
     for subject in subjects.values() if part == "diloco" else ():
         for _ in range(OVERLAP):
             subject.step(text)
@@ -174,7 +174,7 @@ def mortal(args: argparse.Namespace, name: str, address: str, rank: int, start: 
             ends.append(time.perf_counter())
     waits = [after - before for before, after in zip(ends[2:], ends[3:])]
     pauses.put(max(waits) - statistics.median(waits))
-    time.sleep(600)  # the other survivor may need it
+    time.sleep(600)  # stay alive for the other survivor
 
 
 def lighthouse(port: int, heartbeat_ms: int | None) -> None:
@@ -189,7 +189,7 @@ def kills(args: argparse.Namespace) -> None:
     os.environ["GLOO_SOCKET_IFNAME"] = "lo"
     cases: list[tuple[str, int | None]] = [("uncompressed", None)]
     if importlib.util.find_spec("torchft"):
-        importlib.import_module("torchft")  # an error shows at once
+        importlib.import_module("torchft")  # so that an import error shows at once
         cases += [("torchft", None), ("torchft, heartbeat time-out 0.5 s", 500)]
     else:
         print("torchft is not installed", file=sys.stderr)
@@ -222,7 +222,7 @@ def run(args: argparse.Namespace, part: str, hosts: list[str]) -> Any:
 
 
 def reached(seconds: list[float], losses: list[float], goal: float) -> tuple[float, float]:
-    """Returns the steps and the time to the goal, linear between two evaluations."""
+    """Returns the steps and the time to reach the goal, interpolated linearly between two evaluations."""
     block = next((k for k, loss in enumerate(losses) if loss <= goal), None)
     if block is None:
         return float("inf"), float("inf")
@@ -231,7 +231,7 @@ def reached(seconds: list[float], losses: list[float], goal: float) -> tuple[flo
 
 
 def one_turn(args: argparse.Namespace) -> list[tuple[str, float, float]]:
-    """Prints its table. Returns the ratios, with their names and bars."""
+    """Runs a part once and prints its table. Returns the ratios, with their names and thresholds."""
     part = args.part
     if part == "kill":
         lost = run(args, "kill", ["host0"])
@@ -242,7 +242,7 @@ def one_turn(args: argparse.Namespace) -> list[tuple[str, float, float]]:
     print(f"{part}, to a loss of {goal:.3f}:")
     for name, (seconds, losses) in results.items():
         steps, times[name] = reached(seconds, losses, goal + 1e-4)
-        # With local steps the waits lie in few steps.
+        # With local steps only a few steps wait, which the median would miss.
         step[name] = (statistics.mean if part == "diloco" else statistics.median)(seconds[BLOCK:])
         print(f"  {name:22} {1000 * step[name]:6.1f} ms per step {steps:5.0f} steps {times[name]:6.1f} s   losses",
               *(f"{loss:.3f}" for loss in losses))

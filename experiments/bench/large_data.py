@@ -34,7 +34,7 @@ TURNS, BATCH, STEPS = 7, 32, 40
 
 
 def gossamer(words: str) -> float:
-    """Returns its CPU seconds."""
+    """Runs the program with these arguments, and returns its CPU seconds."""
     before = resource.getrusage(resource.RUSAGE_CHILDREN)
     subprocess.run(["./gossamer", *words.split(), "-qq"], check=True, stdout=subprocess.DEVNULL)
     after = resource.getrusage(resource.RUSAGE_CHILDREN)
@@ -42,7 +42,7 @@ def gossamer(words: str) -> float:
 
 
 def made_photos() -> list[Path]:
-    """Noise at three scales, which gives files as long as ImageNet's: about 110 kB."""
+    """Writes JPEGs of noise at three scales, which are as large as ImageNet's (about 110 kB), and returns them."""
     random = np.random.default_rng(0)
     for i in range(100):
         layers = [Image.fromarray(random.integers(0, 256, (375 // step, 500 // step, 3), np.uint8)).resize((500, 375))
@@ -79,7 +79,7 @@ def array(gigabytes: int) -> str:
 
 
 def ten_steps(data: str) -> None:
-    """The start ends when the run opens its metrics. Both figures are those of the rank that needs more."""
+    """Prints peak memory and start-up time (until the metrics file opens) of the rank that needs more."""
     init_s = gossamer(f"init {data}")
     words = (f"./gossamer train {data}.ini --data.clients 2 --topology.name ring --algorithm.name sync_sgd "
              f"--client.local_steps 10 --run.rounds 1 --run.out {data}.run -qq")
@@ -106,7 +106,7 @@ def exported(module: torch.nn.Module, file: str) -> str:
 
 
 def rate_of_torchvision(files: list[Path], tuned: bool) -> float:
-    """Its usual transforms keep the channels last, which makes Normalize slow. Decoding with Pillow is slower still."""
+    """Returns crops per CPU second. Unless `tuned`, channels stay last, which slows Normalize. Pillow is slower yet."""
     crop = v2.Compose([v2.RandomResizedCrop(224), *[torch.Tensor.contiguous] * tuned, v2.RandomHorizontalFlip()])
     usual = v2.Compose([v2.ToDtype(torch.float32, scale=True), v2.Normalize(MEAN, DEVIATION, inplace=True)])
     mean, factor = 255 * torch.tensor(MEAN).view(3, 1, 1), 1 / (255 * torch.tensor(DEVIATION).view(3, 1, 1))
@@ -133,7 +133,7 @@ def cropping_run(photos: list[Path]) -> str:
 
 
 def crops(photos: list[Path]) -> None:
-    """The time of a run of one step is subtracted."""
+    """Compares crops per CPU second with torchvision's. The time of a run of one step is subtracted."""
     config = cropping_run(photos)
     ratios: dict[str, list[float]] = {"usual": [], "tuned": []}
     for _ in range(TURNS):
@@ -155,7 +155,7 @@ def seconds_on_cores(config: str, count: int, steps: int) -> float:
 
 
 def cores(photos: list[Path]) -> None:
-    """The time of a run of one step is subtracted."""
+    """Compares crops per second on one core and on two. The time of a run of one step is subtracted."""
     config, steps, ratios = cropping_run(photos), 3 * STEPS, []
     for _ in range(TURNS):
         one, two = (steps * BATCH / (seconds_on_cores(config, count, steps + 1) - seconds_on_cores(config, count, 1))

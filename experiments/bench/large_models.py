@@ -25,7 +25,7 @@ PARAMETERS, TENSORS, SAMPLE_S = int(os.environ.get("PARAMETERS", 120_000_000)), 
 class Case(NamedTuple):
     sites: int
     settings: dict[str, Any] = {}
-    is_killed: bool = False  # the server, in round 2, once all updates but one are in its journal
+    is_killed: bool = False  # kill the server in round 2, once all updates but one are in its journal
 
 
 MEDIAN = {"server.aggregator": "median"}
@@ -40,13 +40,13 @@ CASES = {"mean-2": Case(2), "mean-8": Case(8), "killed-2": Case(2, {}, True), "k
 
 
 def memory(pid: int, field: str) -> int:
-    """In bytes; 0 once the process has ended."""
+    """Returns a field of /proc/PID/status in bytes; 0 once the process has ended."""
     found = Path(f"/proc/{pid}/status").read_text().partition(field + ":")[2].split()
     return 1024 * int(found[0]) if found else 0
 
 
 def take_part(folder: str, name: str, client: int) -> None:
-    """Client -1 is the server."""
+    """Runs one process of a case. Client -1 is the server."""
     case, address = CASES[name], f"ipc://{folder}/socket"
     model = {f"layer{k}": np.full(PARAMETERS // TENSORS, k, np.float32) for k in range(TENSORS)}
     own = memory(os.getpid(), "RssAnon")

@@ -67,7 +67,7 @@ def seconds_of_python(store: Path, hosts: list[str]) -> dict[str, float]:
 
 
 def seconds_of_program(program: Path, flags: list[str], out: Path) -> float:
-    """A step of the second round, with its share of that round's other work."""
+    """Returns the time of a step in the second round, including its share of that round's other work."""
     keys: dict[str, object] = dict(zip(flags[::2], flags[1::2]))
     keys |= {"--data.clients": 2, "--cohort.size": 2, "--algorithm.name": "sync_sgd", "--topology.name": "ring",
              "--client.local_steps": STEPS, "--run.rounds": 3, "--run.out": out}

@@ -25,7 +25,7 @@ ALLOCATOR = {"MALLOC_MMAP_THRESHOLD_": str(1 << 30), "MALLOC_TRIM_THRESHOLD_": s
 
 
 def hidden_layers(width: int) -> list[int]:
-    """The last one is wider, since the first layer needs no gradient of its input."""
+    """Returns the layers' widths. The last is wider, since the first layer needs no gradient of its input."""
     return [width] * 6 + [width * 3 // 2]
 
 

@@ -65,7 +65,7 @@ def train_client(message: Any, context: Any) -> Any:
 
 class StrictFedAvg(FedAvg):
     def aggregate_train(self, server_round: int, replies: Any) -> Any:
-        """A round whose clients fail would be fast."""
+        """Ends the process if a client has failed, since such a round would look fast."""
         replies = list(replies)
         if len(replies) != min(case().cohort, case().clients) or any(reply.has_error() for reply in replies):
             print(f"{len(replies)} replies", *(reply.error for reply in replies if reply.has_error()), flush=True)
@@ -114,7 +114,7 @@ def wait_for(port: int) -> None:
 
 
 def deployment() -> None:
-    """A SuperLink and two SuperNodes."""
+    """Runs the apps on a SuperLink and two SuperNodes."""
     home, app = pathlib.Path("home").absolute(), pathlib.Path("app")
     for path, text in ((home / "config.toml", CONNECTION), (app / "pyproject.toml", PROJECT)):
         path.parent.mkdir()
@@ -130,7 +130,7 @@ def deployment() -> None:
 
 
 def legacy_server() -> None:
-    """start_server() is deprecated, but keeps its processes and connections from round to round."""
+    """Runs start_server(), which is deprecated, but keeps its processes and connections from round to round."""
     turns = Turns()
     strategy = flwr.server.strategy.FedAvg(
         fraction_evaluate=0, accept_failures=False,

@@ -17,7 +17,7 @@ POLL_S = 0.01  # no setting shortens a simulated client's 0.5 s without a task, 
 
 
 class Client(Executor):
-    """A script for the Client API would wait in two more loops with a fixed period of 0.5 s."""
+    """A client as an Executor. A script for the Client API would wait in two more loops with a period of 0.5 s."""
 
     def execute(self, task_name: str, shareable: Any, fl_ctx: Any, abort_signal: Any) -> Any:
         arrays = from_shareable(shareable).data
@@ -31,7 +31,7 @@ class Server(FedAvg):
         return FLModel(params=large_model())
 
     def save_model(self, model: Any) -> None:
-        """Is called after each round, and writes nothing."""
+        """Checks the model and ends the round's timing. NVFlare calls it after each round; it writes nothing."""
         step = model.params["layer0"][-1] / (self.current_round + 1)
         if model.meta["nr_aggregated"] != case().clients or abs(step - 0.001) > 1e-6:
             print("the server's model is wrong", flush=True)
@@ -40,7 +40,7 @@ class Server(FedAvg):
 
 
 def main() -> None:
-    os.environ["TMPDIR"] = os.getcwd()  # the table removes this folder
+    os.environ["TMPDIR"] = os.getcwd()  # python_table.py removes this folder
     job = FedJob("bench", min_clients=case().clients)
     job.to_server(Server(num_clients=case().clients, num_rounds=ENDLESS, persistor_id="", task_check_period=POLL_S))
     job.to_server({"server": {"task_request_interval": POLL_S, "heart_beat_timeout": 3600}})

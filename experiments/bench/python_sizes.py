@@ -26,7 +26,7 @@ def payload() -> Any:
 
 
 def model() -> dict[str, Any]:
-    """Also notes the memory that the process has with it."""
+    """Returns the model, and writes the process's resident memory with it into a file."""
     import torch
     tensors = {f"layer{number}": torch.full([case().floats // 25], number, dtype=getattr(torch, case().model))
                for number in range(25)}
@@ -92,7 +92,7 @@ def write() -> None:
 
 
 def cipher() -> None:
-    """Seals and opens one site's model and update, as CURVE does."""
+    """Times encrypting and decrypting one site's model and update, as CURVE does."""
     sodium = ctypes.CDLL(ctypes.util.find_library("sodium"))
     sodium.sodium_init()
     plain, sealed, secret = (ctypes.create_string_buffer(size) for size in (CHUNK, CHUNK + 16, 32))

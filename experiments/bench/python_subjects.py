@@ -9,11 +9,11 @@ from typing import Any
 from python_task import (BATCH, COHORT, LR, Turns, accuracy_of, case, large_model, mnist, network, part_of, shift,
                          test_batch, test_in_two_threads, train, train_together)
 
-ENDLESS = 1_000_000  # rounds; the table ends the processes
+ENDLESS = 1_000_000  # rounds; python_table.py ends the processes
 
 
 def bare(rank: str) -> None:
-    """Half of the clients and of the test images. Nothing is sent, copied or averaged."""
+    """Runs a bare loop on half of the clients and of the test images. Nothing is sent, copied or averaged."""
     net, data, turns = network(), mnist("train"), Turns()
     tests = [tensor.tensor_split(2)[int(rank)] for tensor in mnist("t10k")]
     while True:
@@ -23,7 +23,7 @@ def bare(rank: str) -> None:
 
 
 def bare_vmap(size: str) -> None:
-    """All clients on one core, and the mean of their models."""
+    """Trains all clients on one core with vmap, and takes the mean of their models."""
     net, data, turns, clients = network(), mnist("train"), Turns(), list(range(case().clients))
     while True:
         sums: dict[str, Any] = dict.fromkeys(net.state_dict(), 0)
@@ -71,7 +71,7 @@ def simulate_with_strategy() -> None:
 
 
 def pfl(processes: str, rank: str) -> None:
-    """Its processes share the clients and the test images, and sum over Gloo."""
+    """Runs pfl-research. Its processes share the clients and the test images, and all-reduce over Gloo."""
     if processes == "2":
         os.environ.update(PFL_WORKER_ADDRESSES="127.0.0.1:8081,127.0.0.1:8082", PFL_WORKER_RANK=rank,
                           GLOO_SOCKET_IFNAME="lo")

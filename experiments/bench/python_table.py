@@ -30,7 +30,7 @@ class Plan(NamedTuple):
     case: Case
     commands: list[str]  # a script of this folder with its arguments, for each process
     timers: int = 1  # processes that take turns
-    polls: bool = False  # it works between its turns, and is suspended for that time
+    polls: bool = False  # the subject would use the CPU between its turns, so it is suspended then
 
 
 def round_plans(case: Case) -> list[Plan]:
@@ -104,7 +104,7 @@ def groups(tiny: bool) -> dict[str, list[Plan]]:
 
 
 def descendants(pid: int) -> list[int]:
-    """Returns a process and all below it."""
+    """Returns the ids of a process and all its descendants."""
     found = [pid]
     for path in Path(f"/proc/{pid}/task").glob("*/children"):
         with contextlib.suppress(OSError):
@@ -126,7 +126,7 @@ class Subject:
         listener.listen()
         environment = {**os.environ, **ENVIRONMENT, "BENCH_CASE": json.dumps(plan.case),
                        "BENCH_SOCKET": f"{folder}/turns"}
-        if plan.case.floats:  # kept memory would count as copies
+        if plan.case.floats:  # memory that the allocator keeps would count as model copies
             del environment["MALLOC_MMAP_THRESHOLD_"], environment["MALLOC_TRIM_THRESHOLD_"]
         with open(self._log, "w") as log:
             self._processes = [
@@ -146,7 +146,7 @@ class Subject:
                 os.kill(pid, number)
 
     def _end(self) -> None:
-        self._signal(signal.SIGSTOP)  # so that none starts another
+        self._signal(signal.SIGSTOP)  # so that no process starts another
         self._signal(signal.SIGKILL)
         for process in self._processes:
             process.wait()
@@ -183,7 +183,7 @@ class Subject:
         return ticks / os.sysconf("SC_CLK_TCK")
 
     def memory(self) -> str:
-        """Returns each process's peak, and in brackets the float32 models that it has added to its own."""
+        """Returns each process's peak MB, and in brackets its growth in copies of the float32 model."""
         def text(pid: int, peak: float) -> str:
             before = self._log.with_name(f"before-{pid}")
             if not before.exists():

@@ -21,8 +21,8 @@ class Case(NamedTuple):
     rounds: int  # per turn
     examples: int = 0  # per client
     tests: int = 0
-    floats: int = 0  # in the last two cases
-    parts: int = 0  # MNIST has so many, if several clients share one
+    floats: int = 0  # the size of a "large" model, or of one for python_sizes.py
+    parts: int = 0  # if several clients share their data, the number of distinct parts of MNIST
     cohort: int = COHORT
 
 
@@ -37,7 +37,7 @@ def require_isolation() -> None:
 
 
 class Turns:
-    """Times blocks of rounds, and waits for the table between them. The first round only warms up."""
+    """Times blocks of rounds, and waits for python_table.py between them. The first round only warms up."""
 
     def __init__(self) -> None:
         self._table = socket.socket(socket.AF_UNIX)
@@ -85,7 +85,7 @@ def part_of(data: tuple[Any, Any], client: int) -> tuple[Any, Any]:
 
 
 def network() -> Any:
-    """The CNN is that of McMahan et al. (2017), with 1,663,370 parameters."""
+    """Returns the case's model. The CNN is that of McMahan et al. (2017), with 1,663,370 parameters."""
     import torch
     from torch import nn
     torch.manual_seed(1)
@@ -108,7 +108,7 @@ def train(net: Any, images: Any, labels: Any) -> None:
 
 
 def train_together(net: Any, data: tuple[Any, Any], clients: list[int]) -> dict[str, Any]:
-    """Returns what train() gives for each client, stacked."""
+    """Trains the clients at once. Returns the weights that train() would give for each, stacked."""
     import torch
 
     def loss_of(weights: Any, x: Any, y: Any) -> Any:
@@ -138,7 +138,7 @@ def accuracy_of(net: Any, images: Any, labels: Any) -> float:
 
 
 def test_in_two_threads(net: Any) -> float:
-    """A server's evaluation, in halves as in the bare loop. OpenMP gains little on the small model."""
+    """Returns the test accuracy, computed in halves as in the bare loop. OpenMP gains little on the small model."""
     images, labels = mnist("t10k")
     other = _HELPER.submit(accuracy_of, net, images[len(labels) // 2:], labels[len(labels) // 2:])
     return (accuracy_of(net, images[:len(labels) // 2], labels[:len(labels) // 2]) + other.result()) / 2

@@ -1,4 +1,4 @@
-"""The peers of experiments/bench/pytorch_table.sh: steps of PyTorch and of Opacus."""
+"""The baselines of experiments/bench/pytorch_table.sh: training steps of PyTorch and of Opacus."""
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -31,7 +31,7 @@ def plain_step(row: Row, module: Any, layout: torch.memory_format = torch.contig
 
 
 def layer_norms_step(row: Row, module: nn.Module) -> Step:
-    """DP-SGD for dense layers: an example's norm follows from each layer's input and the gradient of its output."""
+    """Returns a DP-SGD step for dense layers, whose per-example norms follow from inputs and output gradients."""
     optimizer = row.fused_optimizer(module.parameters())
 
     def step(x: Tensor, y: Tensor) -> None:
@@ -57,7 +57,7 @@ def layer_norms_step(row: Row, module: nn.Module) -> Step:
 
 
 def opacus_step(row: Row, module: nn.Module) -> Step:
-    """Ghost clipping, the fastest mode of Opacus for dense layers."""
+    """Returns a step with ghost clipping, the fastest mode of Opacus for dense layers."""
     from opacus import PrivacyEngine
     loader = torch.utils.data.DataLoader(torch.utils.data.TensorDataset(*row.data()), row.batch)
     private, optimizer, loss, _ = PrivacyEngine().make_private(
@@ -82,10 +82,10 @@ def peers_of(row: Row) -> dict[str, Step]:
 
 
 def operations_per_sample(row: Row) -> float:
-    """Floating-point operations of the products and convolutions in a plain step."""
+    """Returns the floating-point operations per sample of the products and convolutions in a plain step."""
     x, y = (tensor[:2] for tensor in row.data())
     counter = FlopCounterMode(display=False)
-    # It knows neither oneDNN's LSTM nor the CPU's fused attention.
+    # The counter knows neither oneDNN's LSTM nor the CPU's fused attention.
     with torch.backends.mkldnn.flags(enabled=False), sdpa_kernel(SDPBackend.MATH), counter:
         loss_of(row.module()(x), y).backward()
     return counter.get_total_flops() / len(x)

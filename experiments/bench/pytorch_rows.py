@@ -1,4 +1,4 @@
-"""The modules of experiments/bench/pytorch_table.sh, with their data and their keys."""
+"""The modules of experiments/bench/pytorch_table.sh, with their data and their settings."""
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
@@ -92,7 +92,7 @@ class Row:
     module: Callable[[], nn.Module]
     example: tuple[int, ...]
     batch: int
-    steps: int  # in a round, which then takes a second or more
+    steps: int  # per round, so that a round takes a second or more
     vocabulary: int = 0  # 0: the features are floats
     optimizer: str = "sgd"
     momentum: float = 0

@@ -54,9 +54,9 @@ class Peer:
 
 
 def our_rate(gossamer: str, row: Row, flags: list[str], peers: Collection[Peer] = ()) -> float:
-    """Samples per second of processor time in whole rounds of a simulation.
+    """Returns the samples per CPU second in whole rounds of a simulation.
 
-    A core's speed changes within seconds, so the simulation is stopped after each slice, and the peers catch up.
+    A core's speed changes within seconds, so the simulation is stopped after each slice, and the baselines catch up.
     """
     environment = {name: value for name, value in os.environ.items() if not name.startswith("MALLOC_")}
     with tempfile.TemporaryDirectory() as folder, open(Path(folder, "log"), "w+") as log:

@@ -38,7 +38,7 @@ Row = dict[str, Any]
 
 
 class Fleet:
-    """The grid and the strategy of one round. The last clients leave after their shares are out."""
+    """Acts as Flower's grid and strategy for one round. The last clients leave after sending their shares."""
 
     def __init__(self, row: Row) -> None:
         self.survivors = row["clients"] - row["lost"]
@@ -68,7 +68,7 @@ class Fleet:
             settings = message.content.config_records[RECORD_KEY_CONFIGS]
             if client >= self.survivors and settings[Key.STAGE] == Stage.COLLECT_MASKED_VECTORS:
                 continue
-            # The mod changes its message, and the workflow shares one content between clients.
+            # Copy the content: the mod changes its message, and the workflow shares one content between clients.
             message.content = RecordDict({**message.content, RECORD_KEY_CONFIGS: ConfigRecord(dict(settings))})
             start = time.process_time()
             replies.append(secaggplus_mod(message, self.contexts[client], self.train))

@@ -19,7 +19,7 @@ from pathlib import Path
 
 @dataclass
 class Value:
-    """One measurement of a row; `peer` is None if there is nobody to compare with."""
+    """One measurement of a row. `peer` is the baseline's value, or None if there is no baseline."""
     row: str
     unit: str
     ours: float
@@ -28,7 +28,7 @@ class Value:
 
 
 class Skipped(Exception):
-    """This machine lacks something that a group needs."""
+    """Raised if this machine lacks something that a group of benchmarks needs."""
 
 
 MODELS = [("logistic", 10), ("logistic", 64), ("mlp", 10), ("mlp", 64), ("lenet", 10), ("lenet", 64),
@@ -40,7 +40,7 @@ WIDE_BYTES = 4 * (784 * 3500 + 3500 + 3500 * 2000 + 2000 + 2000 * 10 + 10)
 
 
 def run_json(words: list[str], accepted: tuple[int, ...] = (0,)) -> list[dict]:
-    """The rows that a benchmark writes to the file whose name ends its command."""
+    """Runs a benchmark with an output file as its last argument, and returns the JSON rows that it writes."""
     with tempfile.TemporaryDirectory() as folder:
         path = os.path.join(folder, "rows.json")
         done = subprocess.run(words + [path], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
@@ -53,7 +53,7 @@ def run_json(words: list[str], accepted: tuple[int, ...] = (0,)) -> list[dict]:
 
 
 def write_mobile_net(path: str) -> None:
-    """Depthwise separable convolutions with batch norm, for images of 3x32x32."""
+    """Writes a TorchScript model of depthwise separable convolutions with batch norm, for images of 3x32x32."""
     try:
         from torch import nn
         from torch.jit._script import script
@@ -79,7 +79,7 @@ def measure_training(gossamer: str) -> list[Value]:
     def add(name: str, keys: list[str], batch: int) -> None:
         words = [gossamer, "bench", "train", "--run.threads", "1", "--client.batch_size", str(batch), *keys]
         row = run_json(words + ["--json"])[0]
-        # One thread each, so on a quiet machine this is the time that passes.
+        # Both use one thread, so on a quiet machine CPU time equals wall time.
         values.append(Value(f"train {name}, B = {batch}", "samples per processor second",
                             row["samples_per_processor_s"], row["reference_samples_per_processor_s"],
                             f"gossamer-bench-reference {name} {batch}"))
@@ -100,7 +100,7 @@ def measure_training(gossamer: str) -> list[Value]:
 
 
 def round_seconds(gossamer: str, keys: list[str]) -> float:
-    """The mean time of a simulation's rounds, without the first."""
+    """Returns the mean time of a simulation's rounds, without the first."""
     with tempfile.TemporaryDirectory() as folder:
         run = Path(folder, "run")
         subprocess.run([gossamer, "simulate", "-q", "--run.threads", "2", "--server.checkpoint_every", "0",
@@ -173,7 +173,7 @@ def measure_sums(gossamer: str) -> list[Value]:
 
 
 def peak_mb(process: subprocess.Popen) -> float:
-    """Waits for the end of a process; its largest resident memory in 10^6 bytes."""
+    """Waits for the end of a process, and returns its peak resident memory in 10^6 bytes."""
     _, status, usage = os.wait4(process.pid, 0)
     process.returncode = os.waitstatus_to_exitcode(status)
     if process.returncode != 0:
@@ -188,7 +188,7 @@ def free_address() -> str:
 
 
 def run_fleet(gossamer: str, keys: list[str]) -> tuple[float, float]:
-    """Peak memory of a server and of the larger of its two clients."""
+    """Returns the peak memory of a server and of the larger of its two clients."""
     with tempfile.TemporaryDirectory() as folder:
         address = free_address()
         common = ["-q", "--data.clients", "2", "--cohort.size", "2", "--run.rounds", "4", "--client.lr", "0.01", *keys]
@@ -206,7 +206,7 @@ def unshared_mb(process: int) -> float:
 
 
 def measure_client(gossamer: str, processes: int, standby: bool = False) -> list[Value]:
-    """Unshared memory of a client that waits for the last one, and after some rounds of lenet."""
+    """Measures a client's unshared memory while it waits for the last client, and after some rounds of lenet."""
     with tempfile.TemporaryDirectory() as folder, ExitStack() as running:
         address = free_address()
 

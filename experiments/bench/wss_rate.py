@@ -42,7 +42,7 @@ def compare(megabytes: str) -> None:
     hosts = os.environ.get("GOSSAMER_HOSTS", "").split()
     server, site = [["ip", "netns", "exec", host] for host in hosts[:2]] or ([], [])
     number = "10.77.0.10" if hosts else "127.0.0.1"
-    # The thresholds are those that the program sets for itself.
+    # Use the allocator thresholds that the program sets for itself.
     os.environ.update(no_proxy="*", MALLOC_MMAP_THRESHOLD_=str(1 << 30), MALLOC_TRIM_THRESHOLD_=str(1 << 30))
     gossamer.keygen("keys", 1)
     subprocess.run(f"openssl req -x509 -newkey rsa:2048 -nodes -keyout key.pem -out server.pem -subj /CN=server "

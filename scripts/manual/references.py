@@ -13,7 +13,7 @@ from mkdocs.structure.pages import Page
 from write_signatures import CONSTRUCTED, PART, ROOT, public_names
 
 WITH_CONSTRUCTOR = "\n    options:\n      merge_init_into_class: true"
-# In a comment: an identifier with an underscore, a setting such as run.seed or client.*, or *pointer.
+# Matches code in a comment: an identifier with an underscore, a setting such as run.seed or client.*, or *pointer.
 C_NAME = re.compile(r"\b[a-z][a-z_]+(?:\.(?:\w+|\*))+|\*?\b\w*_\w+(?:\(\))?|\*\w+")
 WIDEST_PROTOTYPE = 80
 

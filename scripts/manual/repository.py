@@ -25,7 +25,7 @@ UNSEARCHED = "---\nsearch:\n  exclude: true\n---\n"
 FENCED = r"^ *(?P<fence>```+)(?s:.*?)^ *(?P=fence)`* *$"
 CODE = rf"{FENCED}|`[^`]+`"
 LINK = re.compile(rf"{CODE}|(?<=\]\()(?P<path>[^)\s:#]+)(?=[#)])", re.MULTILINE)
-# Such as runs/<name>, which a browser would take for a tag.
+# Matches a placeholder such as runs/<name>, which a browser would take for a tag.
 PLACEHOLDER = re.compile(rf"{CODE}|<(?!br>)(?P<name>[a-z][\w.]*)>", re.MULTILINE)
 NAMED_FENCE = re.compile(r"^( *```\w+) +([\w./-]+) *$", re.MULTILINE)
 
@@ -58,7 +58,7 @@ def page_text(path: str) -> str | None:
     """Returns the Markdown that shows a file or folder, or None for a file that is copied."""
     file = ROOT / path
     if file.is_dir():
-        # Other files and inner folders could be the output of runs, or keys.
+        # List only sources, since other files and inner folders could be the output of runs, or keys.
         names = sorted(inner.name for inner in file.iterdir() if inner.suffix and inner.suffix in LANGUAGES)
         return f"{UNSEARCHED}# `{path}/`\n\n" + "".join(f"- [`{name}`]({name})\n" for name in names)
     if file.suffix in LANGUAGES:

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-# Users call these classes. The package makes the others, so their constructors are not shown.
+# The classes that users construct. The package makes the others, so their constructors are not shown.
 CONSTRUCTED = {"Accelerator", "Compressor", "DistributedDataParallel", "DistributedLoader", "GossamerStrategy", "Run",
                "Trainer"}
 PART = re.compile(r"^<!-- python (\S+) -->$(?:\n```python\n[^`]*```)?", re.MULTILINE)

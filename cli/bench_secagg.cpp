@@ -23,10 +23,10 @@ constexpr double kLeastLostShare = 0.1;  // the least share of lost clients that
 constexpr int kServerRepeats = 5;
 
 // Adds the CPU time of its lifetime to a number of milliseconds.
-class ProcessorTimer {
+class CpuTimer {
  public:
-  explicit ProcessorTimer(double& total_ms) : total_ms_(total_ms) { total_ms_ -= now_ms(); }
-  ~ProcessorTimer() { total_ms_ += now_ms(); }
+  explicit CpuTimer(double& total_ms) : total_ms_(total_ms) { total_ms_ -= now_ms(); }
+  ~CpuTimer() { total_ms_ += now_ms(); }
 
  private:
   static double now_ms() {
@@ -45,7 +45,7 @@ double primitives_ms(std::size_t masks, std::size_t agreements, std::uint32_t bi
   std::array<unsigned char, 16384> buffer{};
   double total_ms = 0;
   {
-    const ProcessorTimer timer(total_ms);
+    const CpuTimer timer(total_ms);
     for (std::size_t left = masks * kSummedValues * mask_bytes_per_value(bits); left > 0;) {
       const std::size_t now = std::min(left, buffer.size());
       crypto_stream_chacha20_xor(buffer.data(), buffer.data(), now, other.data(), key.value.data());
@@ -131,7 +131,7 @@ class SecureSumBench {
       }
     }
     double of_lost_client_ms = 0;
-    const ProcessorTimer timer(id < survivors_ ? client_ms_ : of_lost_client_ms);
+    const CpuTimer timer(id < survivors_ ? client_ms_ : of_lost_client_ms);
     return (values.empty() ? client.answer(question) : client.mask(question, {model_, values, bits_}))
         .value();
   }
@@ -139,7 +139,7 @@ class SecureSumBench {
   double server_ms() const {
     double total_ms = 0;
     {
-      const ProcessorTimer timer(total_ms);
+      const CpuTimer timer(total_ms);
       SumServer server(Context::of(context_.terms()).value());
       server.expect_model(model_);
       for (; server.is_open(); server.close_step()) {

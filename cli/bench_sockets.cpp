@@ -31,7 +31,7 @@ void add_to(float* __restrict sum, const float* __restrict values, std::size_t c
   for (std::size_t i = 0; i < count; ++i) sum[i] += values[i];
 }
 
-std::shared_ptr<Descriptor> meet(Rank self, const std::function<int(int port)>& share) {
+std::shared_ptr<Descriptor> connect_ranks(Rank self, const std::function<int(int port)>& share) {
   const auto end = std::make_shared<Descriptor>(checked(socket(AF_INET, SOCK_STREAM, 0), "socket"));
   sockaddr_in address{};
   address.sin_family = AF_INET;
@@ -90,7 +90,7 @@ void exchange(int socket, std::span<const float> out, std::span<float> in, const
 }  // namespace
 
 SumInPlace make_socket_all_reduce(Rank self, const std::function<int(int port)>& share) {
-  const auto connection = meet(self, share);
+  const auto connection = connect_ranks(self, share);
   const auto room = std::make_shared<FloatBuffer>();
   return [self, connection, room](std::span<float> values) {
     const std::span<float> lower = values.first(values.size() / 2), upper = values.subspan(values.size() / 2);

@@ -53,9 +53,9 @@ std::uint64_t journal_digest(const Options& options) {
   return (is_newer ? ~options.digest() : options.digest()) + static_cast<std::uint64_t>(sites);
 }
 
-constexpr std::chrono::seconds kFarewell{20};  // wait at the end for hung clients; others leave at once
+constexpr std::chrono::seconds kShutdownWait{20};  // wait at the end for hung clients; others leave at once
 // How long other shards wait after a stop. By then shard 0 has saved its copy of their ranges.
-constexpr std::chrono::seconds kShardGrace{kFarewell + std::chrono::seconds{10}};
+constexpr std::chrono::seconds kShardGrace{kShutdownWait + std::chrono::seconds{10}};
 
 ZmqServerSettings listener_settings(const RunSetup& setup, const std::shared_ptr<UpdateStore>& store) {
   ZmqServerSettings settings;
@@ -92,8 +92,8 @@ std::unique_ptr<Transport> open_to_sites(const RunSetup& setup, std::unique_ptr<
   RunDescription run = describe_run(setup.options, *setup.initial->layout, max_payload_bytes(setup));
   run.keys[kStartIdKey] = random_id();
   if (!folder.empty()) run.keys[kRunIdKey] = run_id_of(folder);
-  listener =
-      witnessing(std::move(listener), folder, id_in(run, kRunIdKey), setup.options.integer("data.clients"));
+  listener = with_site_notices(std::move(listener), folder, id_in(run, kRunIdKey),
+                               setup.options.integer("data.clients"));
   return describing(setup.listener ? setup.listener(std::move(listener)) : std::move(listener), run);
 }
 
@@ -149,7 +149,7 @@ void serve_as_aggregator(const RunSetup& setup, const TreePlan& plan, const Serv
       *below, [&] { return inbox.first_layers(); }, [&] { return inbox.final_model(); });
   ParentLink parent(options, inbox, *aggregator, node.id, patience(options, "client.server_timeout_s"));
   TransportDriver driver(options, outbox, {},
-                         {kFarewell, "", nullptr, 0, nullptr, options.flag("server.end_clients")});
+                         {kShutdownWait, "", nullptr, 0, nullptr, options.flag("server.end_clients")});
   driver.run(*aggregator, parent, setup.stop_requested);
 }
 
@@ -173,7 +173,7 @@ void serve_as_shard(const RunSetup& setup, const ServerWatch& watch) {
                after_grace(setup.stop_requested, kShardGrace));
 }
 
-RunResult serve_as_meeting_point(RunSetup& setup, Transport& transport, RunFolder folder) {
+RunResult serve_as_rendezvous(RunSetup& setup, Transport& transport, RunFolder folder) {
   std::function<FinalModel()> model;
   ModelOutbox outbox = root_outbox(setup, transport, model);
   MeetingPoint meeting_point(setup.options, outbox);
@@ -197,7 +197,7 @@ std::shared_ptr<ReplicatedShards> replicated_shards(const RunSetup& setup, Trans
   const auto latecomers =
       patience(setup.options, "server.client_timeout_s") + ZmqClientSettings{}.reconnect_max;
   return std::make_shared<ReplicatedShards>(setup.options, *setup.initial->layout, transport,
-                                            ReplicatedShards::Waits{latecomers, kFarewell});
+                                            ReplicatedShards::Waits{latecomers, kShutdownWait});
 }
 
 // Returns server.start_clients, if set raised to cohort.min_size, below which the run would end at once.
@@ -213,10 +213,10 @@ RunResult serve_as_root(RunSetup& setup, Transport& transport, RunFolder folder,
   std::function<FinalModel()> model;
   const auto copies = replicated_shards(setup, transport);
   ModelOutbox outbox = root_outbox(setup, copies ? *copies : transport, model);
-  const auto shards = copies ? nullptr : make_remote_shards(options, setup.initial, transport, kFarewell);
-  TransportDriver driver(
-      options, outbox, {},
-      {kFarewell, "", shards.get(), clients_to_start(options), board, options.flag("server.end_clients")});
+  const auto shards = copies ? nullptr : make_remote_shards(options, setup.initial, transport, kShutdownWait);
+  TransportDriver driver(options, outbox, {},
+                         {kShutdownWait, "", shards.get(), clients_to_start(options), board,
+                          options.flag("server.end_clients")});
   const std::unique_ptr<Coordinator> coordinator =
       copies ? std::make_unique<ShardedCoordinator>(options, setup.initial, copies)
              : choose_coordinator(setup, {.aggregators_apart = true, .shards = shards});
@@ -283,7 +283,7 @@ std::optional<RunResult> serve(RunSetup& setup, const ServerWatch& watch) {
   store->use_folder(folder.path());
   log_info("listening on " + transport->endpoint() + " for " + awaited_by_root(options, tree.get()));
   if (watch.listening) watch.listening(transport->endpoint(), folder.path());
-  if (are_peers(options)) return serve_as_meeting_point(setup, *transport, std::move(folder));
+  if (are_peers(options)) return serve_as_rendezvous(setup, *transport, std::move(folder));
   return serve_as_root(setup, *transport, std::move(folder), watch.board, *store);
 }
 

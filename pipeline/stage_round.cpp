@@ -38,15 +38,15 @@ StageRound::StageRound(StageInbox& inbox, StageContext& context, const StageMess
 }
 
 StageRound::Progress StageRound::advance() {
-  if (!batches_ && !learn_batches()) return Progress::waits;
+  if (!batches_ && !get_batch_sizes()) return Progress::waits;
   if (steps_.empty() && !batches_->empty()) plan_next_flush();
   if (!steps_.empty()) return follow(steps_.front());
-  if (!mix_weights()) return Progress::waits;
+  if (!average_weights()) return Progress::waits;
   if (!all_finite(std::as_bytes(stage_.values()))) stop_diverged("a weight");
   return Progress::done;
 }
 
-bool StageRound::learn_batches() {
+bool StageRound::get_batch_sizes() {
   std::vector<std::int64_t> sizes;
   if (context_.source) {
     sizes = context_.source->begin(round_, asked_steps_);
@@ -200,7 +200,7 @@ bool StageRound::take_mean(std::span<float> values, double weight) {
 }
 
 // Averages parameters and buffers, but not frozen tensors, over the ring. Returns whether it is done.
-bool StageRound::mix_weights() {
+bool StageRound::average_weights() {
   const PipelinePlan& plan = inbox_.plan;
   const ParameterLayout& layout = *stage_.layout();
   const double weight = plan.weighs_by_examples && !plan.sums_gradients ? examples_ : 1;

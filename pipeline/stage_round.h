@@ -45,14 +45,14 @@ class StageRound {
     bool begins_batch;
   };
 
-  bool learn_batches();
+  bool get_batch_sizes();
   void plan_next_flush();
   Progress follow(const StageStep& step);
   void forward(std::int64_t number, Seconds modelled);
   void backward(std::int64_t number, Seconds modelled);
   void update();
   bool take_mean(std::span<float> values, double weight);
-  bool mix_weights();
+  bool average_weights();
   StageMessage take(Subject subject, std::int64_t number);
   SharedFloats floats_of(const StageMessage& message, CutCodec& codec, std::size_t floats) const;
   void send(Subject subject, std::int64_t number, Compressed content);

@@ -32,7 +32,7 @@ Provenance provenance_of(const std::vector<std::filesystem::path>& folders) {
 }
 
 // Returns the index of `name`, which is appended if it is new.
-std::size_t place_among(std::vector<std::string>& names, const std::string& name) {
+std::size_t index_or_append(std::vector<std::string>& names, const std::string& name) {
   if (std::ranges::count(names, name) == 0) names.push_back(name);
   return static_cast<std::size_t>(std::ranges::find(names, name) - names.begin());
 }
@@ -41,7 +41,7 @@ std::size_t place_among(std::vector<std::string>& names, const std::string& name
 Figure side_by_side(const Figure& whole, const std::vector<RunSeries>& series) {
   Figure figure{whole.title, {}, {}};
   std::vector<std::string> titles;
-  for (const RunSeries& one : series) place_among(titles, one.panel);
+  for (const RunSeries& one : series) index_or_append(titles, one.panel);
   figure.picture.columns = titles.size();
   for (const Panel& all : whole.picture.panels) {
     for (const std::string& title : titles) {
@@ -49,7 +49,7 @@ Figure side_by_side(const Figure& whole, const std::vector<RunSeries>& series) {
       panel.title = title;
       std::erase_if(panel.curves, [&](const Curve& curve) { return series[curve.style].panel != title; });
       for (Curve& curve : panel.curves)
-        curve.style = place_among(figure.picture.legend, series[curve.style].name);
+        curve.style = index_or_append(figure.picture.legend, series[curve.style].name);
     }
   }
   for (const std::string& name : figure.picture.legend) {

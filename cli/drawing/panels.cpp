@@ -60,7 +60,7 @@ std::string x_label_of(const PlotField& field, const std::vector<Repeats>& serie
 
 // Downsamples a curve, since more points than a picture has pixels only make its file large.
 template <class T>
-void thin_out(std::vector<T>& points) {
+void downsample(std::vector<T>& points) {
   constexpr std::size_t kMost = 3000;
   if (points.size() <= kMost) return;
   for (std::size_t i = 0; i < kMost; ++i) points[i] = points[i * (points.size() - 1) / (kMost - 1)];
@@ -88,12 +88,12 @@ Curve mean_curve(const Repeats& runs, const PlotField& x, const PlotField& y, st
     if (sample.values.size() >= runs.size())
       add_mean(curve, sample.x_sum / static_cast<double>(sample.values.size()), sample.values);
   }
-  thin_out(curve.points);
-  thin_out(curve.band);
+  downsample(curve.points);
+  downsample(curve.band);
   return curve;
 }
 
-void make_level(Curve& curve, double from, double to) {
+void make_horizontal(Curve& curve, double from, double to) {
   if (curve.points.empty()) return;
   const double level = curve.points.back().y;
   curve.points = {{from, level}, {to, level}};
@@ -206,7 +206,7 @@ Panel panel_of_runs(const std::vector<Repeats>& series, const PlotField& x, cons
   for (std::size_t i = 0; i < curves.size() && largest > 0; ++i) {
     if (!curves[i].points.empty()) continue;
     curves[i] = mean_curve(series[i / ys.size()], x_field("round"), ys[i % ys.size()], i);
-    make_level(curves[i], least, largest);
+    make_horizontal(curves[i], least, largest);
   }
   return panel_of_curves(std::move(curves), x_label_of(x, series), x.unit, y_label, ys.front().unit);
 }

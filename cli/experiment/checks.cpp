@@ -64,7 +64,7 @@ std::string download_of(const Cell& cell, const Options& options) {
 }
 
 // Completes an error's download command, and drops its advice of data.path, which suits only one data set.
-std::string with_whole_command(const std::string& error, const Cell& cell, const Options& options) {
+std::string with_download_command(const std::string& error, const Cell& cell, const Options& options) {
   const std::size_t folder = error.find(" DIR downloads it");
   if (folder == std::string::npos) return error;
   return error.substr(0, error.rfind(' ', folder - 1) + 1) + download_of(cell, options) + ' ' +
@@ -95,7 +95,7 @@ void in_cell(const Plan& plan, const Sweep& sweep, const Cell& cell, const Store
   } catch (const ConfigError& error) {
     throw ConfigError(place + error.what());
   } catch (const FileError& error) {
-    throw FileError(place + with_whole_command(error.what(), cell, store.options_of(cell.keys)));
+    throw FileError(place + with_download_command(error.what(), cell, store.options_of(cell.keys)));
   }
 }
 

@@ -66,7 +66,7 @@ void Child::stop() {
   if (!exit_code() && !std::exchange(is_stopping_, true)) ::kill(process_, SIGTERM);
 }
 
-std::string Child::last_words() const {
+std::string Child::last_output_line() const {
   constexpr std::string_view kName = "gossamer: ";
   const std::vector<std::string> lines = parts_of(read_text(log_), "\n");
   if (lines.empty()) return {};

@@ -24,7 +24,7 @@ class Child {
   // Asks the child to end with a checkpoint.
   void stop();
   // Returns the last line of the child's output, without the program's name.
-  std::string last_words() const;
+  std::string last_output_line() const;
 
  private:
   std::filesystem::path log_;

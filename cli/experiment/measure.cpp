@@ -47,8 +47,8 @@ std::vector<double> clock_of(const History& history, const std::string& clock) {
 }
 
 // Returns when the best accuracy so far reaches the bound, interpolated linearly as by McMahan et al.
-double needed_for(const Measure& measure, const std::vector<double>& accuracy,
-                  const std::vector<double>& clock) {
+double clock_at_target(const Measure& measure, const std::vector<double>& accuracy,
+                       const std::vector<double>& clock) {
   double best = kNotMeasured;
   double since = 0;
   for (std::size_t i = 0; i < accuracy.size() && i < clock.size(); ++i) {
@@ -120,7 +120,7 @@ double measured(const Measure& measure, const History& history) {
   const std::vector<double> column = column_of(history, measure.field);
   if (column.empty()) return history.diverged ? measure.worst() : kNotMeasured;
   const std::vector<double> clock = clock_of(history, measure.clock);
-  if (measure.kind == Measure::Kind::needed) return needed_for(measure, column, clock);
+  if (measure.kind == Measure::Kind::needed) return clock_at_target(measure, column, clock);
   if (history.diverged && measure.kind != Measure::Kind::best) return measure.worst();
   std::vector<double> values;
   for (std::size_t i = 0; i < column.size(); ++i) {

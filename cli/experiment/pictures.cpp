@@ -12,7 +12,7 @@ namespace gossamer::experiment {
 namespace {
 
 // A parsed [picture]: curves over the course of runs, or one measure against an axis of their sweep.
-struct Drawing {
+struct PictureSpec {
   Selection selection;
   Axes axes{};
   std::optional<Measure> measure{};
@@ -26,9 +26,9 @@ std::string line_of(const Section& picture, const std::string& name) {
                             : setting->place.substr(0, setting->place.size() - setting->value.size() - 3);
 }
 
-Drawing drawing_of(const Plan& plan, const Section& picture) {
+PictureSpec picture_spec_of(const Plan& plan, const Section& picture) {
   const Setting& of = *picture.find("of");
-  Drawing drawing{select_cells(plan, of, of.value)};
+  PictureSpec drawing{select_cells(plan, of, of.value)};
   if (drawing.selection.pick != Selection::Pick::each) of.refuse("best and worst are for claims");
   if (const Setting* log = picture.find("log")) {
     if (log->value != "true" && log->value != "false") log->refuse("expected true or false");
@@ -76,7 +76,7 @@ std::string series_name(const Plan& plan, const Selection& selection, std::vecto
   return open.empty() ? selection.sweep->title : label_of(open, plan.experiment);
 }
 
-std::optional<Figure> curves(const Plan& plan, const Drawing& drawing, const std::string& title,
+std::optional<Figure> curves(const Plan& plan, const PictureSpec& drawing, const std::string& title,
                              Store& store) {
   std::vector<RunSeries> series;
   for (const Group& group : drawing.selection.groups) {
@@ -93,7 +93,7 @@ std::optional<Figure> curves(const Plan& plan, const Drawing& drawing, const std
   return figure_of_runs(title, series, drawing.axes);
 }
 
-std::optional<Figure> against_axis(const Plan& plan, const Drawing& drawing, const Measure& measure,
+std::optional<Figure> against_axis(const Plan& plan, const PictureSpec& drawing, const Measure& measure,
                                    const std::string& title, Store& store) {
   const std::string& axis = drawing.axes.x.front();
   std::vector<SweepSeries> series;
@@ -116,10 +116,10 @@ std::optional<Figure> against_axis(const Plan& plan, const Drawing& drawing, con
 
 }  // namespace
 
-void check_picture(const Plan& plan, const Section& picture) { drawing_of(plan, picture); }
+void check_picture(const Plan& plan, const Section& picture) { picture_spec_of(plan, picture); }
 
 std::optional<Figure> figure_of(const Plan& plan, const Section& picture, Store& store) {
-  const Drawing drawing = drawing_of(plan, picture);
+  const PictureSpec drawing = picture_spec_of(plan, picture);
   const std::string title = picture.find("title") != nullptr ? picture.text("title") : picture.name;
   return drawing.measure ? against_axis(plan, drawing, *drawing.measure, title, store)
                          : curves(plan, drawing, title, store);

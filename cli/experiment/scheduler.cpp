@@ -19,7 +19,7 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds kPause{20};
-constexpr std::chrono::milliseconds kBetweenLooks{500};  // between polls of other processes' runs
+constexpr std::chrono::milliseconds kOtherRunsPoll{500};  // between polls of other processes' runs
 constexpr std::chrono::seconds kTimeToStop{2};
 constexpr std::int64_t kCheckpoints = 10;  // per run
 
@@ -40,18 +40,18 @@ class Scheduler {
       : plan_(plan), store_(store), workers_(workers) {}
 
   bool run(const std::function<bool()>& stop_requested) {
-    for (Clock::time_point next_look;; std::this_thread::sleep_for(kPause)) {
+    for (Clock::time_point next_poll;; std::this_thread::sleep_for(kPause)) {
       // Check for a stop before judging a run that has ended, since Ctrl-C ends the runs too.
       const auto ended =
           std::ranges::find_if(running_, [](Running& one) { return one.child.exit_code().has_value(); });
-      if (stop_requested()) return wind_down();
+      if (stop_requested()) return stop_all_runs();
       if (ended != running_.end()) {
         require_outcome(*ended);
         running_.erase(ended);
-      } else if (Clock::now() < next_look) {
+      } else if (Clock::now() < next_poll) {
         continue;
       }
-      next_look = Clock::now() + kBetweenLooks;
+      next_poll = Clock::now() + kOtherRunsPoll;
       const Backlog backlog = backlog_of(plan_, store_);
       show(backlog);
       if (backlog.missing.empty() && running_.empty()) break;
@@ -59,7 +59,7 @@ class Scheduler {
         if (job.is_ready && std::ssize(running_) < workers_.jobs) try_to_start(job, backlog.missing.size());
       }
     }
-    wipe();
+    clear_progress_line();
     return true;
   }
 
@@ -90,12 +90,12 @@ class Scheduler {
 
   void require_outcome(Running& ended) {
     if (store_.outcome_of(ended.job.keys)) return;
-    wipe();
+    clear_progress_line();
     const int code = ended.child.exit_code().value_or(0);
     const std::string reason = code == 0 || code > 128
                                    ? "a signal has ended this run; the same command resumes it"
                                : code == 127 ? "cannot start " + program_path().string()
-                                             : ended.child.last_words();
+                                             : ended.child.last_output_line();
     const std::string message =
         ended.job.name + " in " + store_.folder_of(ended.job.keys).string() + ": " + reason;
     if (code == 2) throw ConfigError(message);
@@ -104,8 +104,8 @@ class Scheduler {
   }
 
   // Waits before it stops the runs: a terminal has signalled them, and a second signal costs checkpoints.
-  bool wind_down() {
-    wipe();
+  bool stop_all_runs() {
+    clear_progress_line();
     for (const auto end = Clock::now() + kTimeToStop; !running_.empty() && Clock::now() < end;) {
       std::this_thread::sleep_for(kPause);
       running_.remove_if([](Running& one) { return one.child.exit_code().has_value(); });
@@ -148,7 +148,7 @@ class Scheduler {
     const bool has_changed = std::exchange(shown_, backlog.finished.size()) != backlog.finished.size();
     if (workers_.style == ProgressStyle::quiet || backlog.missing.empty() || (!is_live && !has_changed))
       return;
-    wipe();
+    clear_progress_line();
     std::cout << backlog.finished.size() << " of " << backlog.finished.size() + backlog.missing.size()
               << " runs done";
     if (const auto left = seconds_left(backlog))
@@ -156,7 +156,7 @@ class Scheduler {
     std::cout << (is_live ? "" : "\n") << std::flush;
   }
 
-  void wipe() const {
+  void clear_progress_line() const {
     if (workers_.style == ProgressStyle::live) std::cout << "\r\x1b[K" << std::flush;
   }
 

@@ -48,12 +48,12 @@ std::string content_of(const fs::path& path) {
 }
 
 // Returns a model's other file: the .safetensors has the description, and the .pt a module's code.
-fs::path twin_of(fs::path model) {
+fs::path sibling_model_file(fs::path model) {
   return model.replace_extension(model.extension() == ".pt" ? ".safetensors" : ".pt");
 }
 
 // Returns whether a path in a data folder is not data, but an experiment, its runs or its report.
-bool is_no_data(const fs::path& path, const fs::path& root) {
+bool is_experiment_file(const fs::path& path, const fs::path& root) {
   std::error_code ignored;
   return path.filename().string().starts_with('.') || path.extension() == ".experiment" ||
          path.extension() == ".md" || fs::equivalent(path, root, ignored) ||
@@ -68,7 +68,7 @@ std::set<fs::path> files_in(const fs::path& folder, const fs::path& root) {
       fs::directory_options::follow_directory_symlink | fs::directory_options::skip_permission_denied;
   for (fs::recursive_directory_iterator entry(folder, how, error), end; !error && entry != end;
        entry.increment(error)) {
-    if (is_no_data(entry->path(), root)) {
+    if (is_experiment_file(entry->path(), root)) {
       entry.disable_recursion_pending();
     } else if (entry->is_regular_file(ignored)) {
       files.insert(entry->path());
@@ -107,8 +107,9 @@ const fs::path& Store::folder_of(const Keys& keys) {
     const OptionSpec* const spec = options.schema().find(key);
     const FileUse use = spec == nullptr ? FileUse::none : file_use_of(*spec, value);
     identity += key + '=' + (use == FileUse::input || use == FileUse::model ? fingerprint(value) : value);
-    if (std::error_code ignored; use == FileUse::model && fs::is_regular_file(twin_of(value), ignored))
-      identity += fingerprint(twin_of(value));
+    if (std::error_code ignored;
+        use == FileUse::model && fs::is_regular_file(sibling_model_file(value), ignored))
+      identity += fingerprint(sibling_model_file(value));
     identity += '\n';
   }
   if (const std::string& dataset = options.text("data.dataset"); dataset != "digits")

@@ -245,8 +245,8 @@ int export_command(const CommandLine& line) {
 
   ExportFigures after = figures_of(trained, bytes.size());
   if (!tests.sets.empty()) {
-    add_measures(*saved.model, tests, before);
-    add_measures(*model_as_exported(line.options, saved, trained, integers), tests, after);
+    add_test_metrics(*saved.model, tests, before);
+    add_test_metrics(*model_as_exported(line.options, saved, trained, integers), tests, after);
   }
   std::fputs(export_report(before, after, graph).c_str(), stdout);
   return 0;

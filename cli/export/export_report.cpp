@@ -32,7 +32,7 @@ ExportFigures figures_of(const TrainedNetwork& trained, std::uintmax_t bytes) {
           {"multiplications", std::to_string(trained.multiplications())}};
 }
 
-void add_measures(Model& model, const TestSets& tests, ExportFigures& figures) {
+void add_test_metrics(Model& model, const TestSets& tests, ExportFigures& figures) {
   Evaluation together;
   for (const TestSet& set : tests.sets)
     together += in_units(Evaluator(model, set.examples).evaluate(), set.target);

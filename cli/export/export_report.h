@@ -15,7 +15,7 @@ using ExportFigures = std::vector<std::pair<std::string, std::string>>;
 
 ExportFigures figures_of(const TrainedNetwork& trained, std::uintmax_t bytes);
 // Adds the model's metrics on all these sets together to `figures`, if the sets have examples.
-void add_measures(Model& model, const TestSets& tests, ExportFigures& figures);
+void add_test_metrics(Model& model, const TestSets& tests, ExportFigures& figures);
 
 // Returns a model that computes as the exported graph does, with the loss and the targets of `saved`.
 std::unique_ptr<Model> model_as_exported(const Options& given, const SavedModel& saved,

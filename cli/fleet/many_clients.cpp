@@ -31,17 +31,17 @@ namespace {
 constexpr std::chrono::milliseconds kLook{50};
 
 // A pipe that carries the errors of client processes to their parent.
-class Reasons {
+class ErrorPipe {
  public:
-  Reasons() {
+  ErrorPipe() {
     if (pipe2(ends_.data(), O_CLOEXEC | O_NONBLOCK) != 0)
       throw RunError(std::string("client.processes: no pipe can be made: ") + std::strerror(errno));
   }
-  ~Reasons() {
+  ~ErrorPipe() {
     for (const int end : ends_) close(end);
   }
-  Reasons(const Reasons&) = delete;
-  Reasons& operator=(const Reasons&) = delete;
+  ErrorPipe(const ErrorPipe&) = delete;
+  ErrorPipe& operator=(const ErrorPipe&) = delete;
 
   // Sends an error to the parent. Returns false if the pipe has not taken it.
   bool tell(std::string reason) const {
@@ -70,7 +70,7 @@ class Reasons {
 int exit_code_of(int status) { return WIFEXITED(status) ? WEXITSTATUS(status) : 3; }
 
 // Waits until all children have ended, and returns the largest of their exit codes.
-int wait_for(std::map<pid_t, std::int64_t> running, std::int64_t first, Reasons& reasons) {
+int wait_for(std::map<pid_t, std::int64_t> running, std::int64_t first, ErrorPipe& reasons) {
   StopSignal stop;
   bool told = false;
   int worst = 0, least = 255;
@@ -130,7 +130,7 @@ int run_clients(const CommandLine& line, std::int64_t count,
                 const std::function<int(const CommandLine&)>& run_one) {
   const std::int64_t first = line.options.integer("client.id");
   std::map<pid_t, std::int64_t> running;
-  Reasons reasons;
+  ErrorPipe reasons;
   for (std::int64_t i = 0; i < count; ++i) {
     std::cout.flush();
     std::fflush(nullptr);

@@ -49,7 +49,7 @@ void check_site_module(const Options& adopted) {
                     " at the server; leave it out");
 }
 
-std::unique_ptr<Federation> under_description(CommandLine line, const RunDescription& run) {
+std::unique_ptr<Federation> set_up_for_run(CommandLine line, const RunDescription& run) {
   const bool names_data = !line.options.text("data.path").empty() && !line.options.given("data.dataset");
   line.options = adopt(line.options, run);
   if (names_data && line.options.text("data.dataset") == "digits")
@@ -127,7 +127,7 @@ std::unique_ptr<Federation> set_up_site(const CommandLine& line, const std::opti
   std::string missing_label;
   for (RunDescription fitting = *run; !site;) {
     try {
-      site = under_description(line, fitting);
+      site = set_up_for_run(line, fitting);
     } catch (const Error& error) {
       const auto key = missing_column_key(error, fitting, line.options);
       if (!key && missing_label.empty()) throw;

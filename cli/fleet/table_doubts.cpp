@@ -56,7 +56,7 @@ std::string doubt_about_layout(const DataSource& table, const Options& given, co
              : "several columns could be the label, which is taken by its position (name it in data.label)";
 }
 
-bool fills_otherwise(const Federation& site, const RunDescription& run) {
+bool has_other_fill_values(const Federation& site, const RunDescription& run) {
   const std::string theirs = value_in_run(run, "data.fill");
   if (theirs.empty()) return site.is_fill_given && !site.options.changed("data.measured_fill");
   Options of_run = site.options;
@@ -89,7 +89,7 @@ std::vector<Doubt> doubts_about_table(const Federation& site, const Options& giv
                                       const RunDescription& run) {
   std::vector<Doubt> doubts;
   if (!site.options.flag("data.own") || has_pooled_data(site.options)) return doubts;
-  if (fills_otherwise(site, run))
+  if (has_other_fill_values(site, run))
     doubts.push_back({"the site has its own data.fill, which is not the run's"});
   if (site.options.text("data.dataset") != "csv") return doubts;
   const DataSource table = site.data->source();

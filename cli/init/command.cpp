@@ -75,7 +75,7 @@ Options settled(Draft& draft, const Options& loaded) {
       resolve(options);
       return options;
     } catch (const ConfigError& error) {
-      const std::optional<std::string> key = draft.yield_to(error.what());
+      const std::optional<std::string> key = draft.withdraw_named_in(error.what());
       if (!key) throw;
       log_debug("the guess for " + *key + " is withdrawn: " + error.what());
     }

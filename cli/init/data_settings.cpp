@@ -55,7 +55,7 @@ std::optional<std::string> emnist_split_at(const fs::path& place) {
 }
 
 // Returns the name of the published data set at `place`, if its file names identify one.
-std::optional<std::string> published_at(const fs::path& place) {
+std::optional<std::string> published_dataset_at(const fs::path& place) {
   const bool is_fashion = in_lower_case(place.string()).find("fashion") != std::string::npos;
   if (!is_fashion && has_idx_images(place, "train", "MNIST")) return "mnist";
   if (has_idx_images(place, "train", "FashionMNIST")) return "fashion_mnist";
@@ -72,7 +72,7 @@ std::optional<std::string> published_at(const fs::path& place) {
 }
 
 std::string kind_at(const fs::path& place) {
-  if (std::optional<std::string> kind = published_at(place)) return std::move(*kind);
+  if (std::optional<std::string> kind = published_dataset_at(place)) return std::move(*kind);
   if (std::optional<std::string> kind = dataset_at(place)) return std::move(*kind);
   refuse_several_kinds(place);
   throw FileError(
@@ -83,7 +83,7 @@ std::string kind_at(const fs::path& place) {
 }
 
 // Returns the folder if `place` is one of several files that belong together, and otherwise `place`.
-fs::path whole_of(const fs::path& place) {
+fs::path dataset_path_of(const fs::path& place) {
   const std::string name = in_lower_case(place.filename().string());
   const bool is_part = ending_of(place) == ".npy" || name.find("-ubyte") != std::string::npos ||
                        name.starts_with("data_batch_") || name.starts_with("test_batch");
@@ -345,7 +345,7 @@ void choose_kind(Draft& draft, const fs::path& place) {
   if (!fs::is_regular_file(place, failed) && !fs::is_directory(place, failed))
     throw FileError(place.string() +
                     ": a pipe or a device; expected a file or folder that a run can read again");
-  const fs::path whole = whole_of(place);
+  const fs::path whole = dataset_path_of(place);
   const Options& given = draft.given();
   const bool is_chosen =
       given.given("data.dataset") || (is_added(given, "data.dataset") && !dataset_at(whole));

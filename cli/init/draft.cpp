@@ -59,7 +59,7 @@ void Draft::leave_to_run(Options::Guess guess, std::string comment) {
   put({"guess." + name, std::move(guess.value), std::move(comment)});
 }
 
-std::optional<std::string> Draft::yield_to(std::string_view error) {
+std::optional<std::string> Draft::withdraw_named_in(std::string_view error) {
   const auto mention = [&](const Setting& setting) {
     return setting.state == State::preferred ? mention_of(setting.key, error) : std::string_view::npos;
   };

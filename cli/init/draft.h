@@ -28,7 +28,7 @@ class Draft {
   // Adds a guess that each run applies only if its flags allow (Options::Guess), unless the user has set it.
   void leave_to_run(Options::Guess guess, std::string comment = "");
   // Withdraws the first setting of prefer() that an error names, and returns its name; nothing if none.
-  std::optional<std::string> yield_to(std::string_view error);
+  std::optional<std::string> withdraw_named_in(std::string_view error);
 
   // Returns the user's settings plus all that this draft has set.
   Options options() const;

@@ -73,7 +73,7 @@ std::unique_ptr<Federation> federation_of(const CommandLine& line) {
                            "data.path"));
 }
 
-void tell_of_measuring(const Options& given, const SavedModel& saved) {
+void announce_remeasured_scale(const Options& given, const SavedModel& saved) {
   const Options& found = saved.federation->options;
   if (!measures_own_scale(found)) return;
   const std::string measured =
@@ -91,7 +91,7 @@ void describe_by_configuration(const CommandLine& line, SavedModel& saved) {
   saved.federation = federation_of(line);
   saved.description = describe_model(*saved.federation);
   if (saved.description.lacks_scale) refuse_without_scale(saved);
-  tell_of_measuring(line.options, saved);
+  announce_remeasured_scale(line.options, saved);
   saved.model = std::move(saved.federation->model);
   load_weights(*saved.model, saved.file);
   for (const TensorSpec& tensor : saved.model->layout()->tensors()) {

@@ -116,7 +116,7 @@ void add_input(const SavedModel& saved, const std::string& input, bool by_site, 
 }
 
 // Returns the configuration changed to read its files' raw values, in the model's columns and classes.
-Options reading_plainly(Options options, const SavedModel& saved) {
+Options options_for_raw_values(Options options, const SavedModel& saved) {
   const DataDescription& data = saved.description.data;
   const std::string kind = dataset_of(saved);
   if (!options.given("data.dataset") ||
@@ -195,7 +195,7 @@ TestSets test_sets_for(const CommandLine& line, const SavedModel& saved) {
   if (!tests.sets.empty()) return tests;
 
   if (!saved.federation) {
-    Options options = reading_plainly(line.options, saved);
+    Options options = options_for_raw_values(line.options, saved);
     // Silence the reader, which would advise scaling features that the model already scales.
     const Preparation& steps = saved.description.data.preparation;
     const bool timestamps = options.flag("run.timestamps");

@@ -39,7 +39,7 @@ void save_module(Model& model, const Parameters& version, const std::filesystem:
   model.view_into(model.values());
 }
 
-bool clients_prepare_otherwise(const Federation& federation) {
+bool has_preprocessing_per_client(const Federation& federation) {
   if (!federation.options.flag("data.own") || privacy_plan(federation.options).is_private()) return false;
   ModelDescription first = describe_model(federation, 0);
   first.site.reset();
@@ -157,7 +157,7 @@ void save_client_model(const Federation& federation, Model& model, const FinalMo
 bool writes_client_models(const Federation& federation, const ParameterLayout& layout, bool tells_why_not) {
   const Options& options = federation.options;
   const std::string& whom = options.text("model.send");
-  if (whom == "none" || (options.text("model.personal").empty() && !clients_prepare_otherwise(federation)))
+  if (whom == "none" || (options.text("model.personal").empty() && !has_preprocessing_per_client(federation)))
     return false;
   const std::int64_t clients = options.integer("data.clients");
   const double bytes = static_cast<double>(clients) * static_cast<double>(layout.size() * sizeof(float));

@@ -55,7 +55,7 @@ Evaluation SharedEvaluation::evaluate(std::span<const float> values) {
     const Clock::time_point start = Clock::now();
     parts[0] = measure(0);
     const Clock::duration each = Clock::now() - start;
-    const int ranks = deal(values, each * (batches - 1));
+    const int ranks = send_requests(values, each * (batches - 1));
     std::int64_t own = 1;
     for (std::int64_t batch = ranks; batch < batches; batch += ranks, ++own) {
       collect(parts, {});
@@ -78,7 +78,7 @@ Evaluation SharedEvaluation::evaluate(std::span<const float> values) {
 }
 
 // Sends the model to the ranks that save more time than their copy costs. Returns how many ranks take part.
-int SharedEvaluation::deal(std::span<const float> values, Clock::duration alone) {
+int SharedEvaluation::send_requests(std::span<const float> values, Clock::duration alone) {
   constexpr double kLatency = 0.05, kBytesPerSecond = 1e8;
   const std::chrono::duration<double> cost(kLatency +
                                            static_cast<double>(values.size_bytes()) / kBytesPerSecond);
@@ -108,13 +108,13 @@ void SharedEvaluation::collect(Parts& parts, Clock::duration patience) {
 
 // Polls for a request from rank 0, and keeps only the newest frame.
 bool SharedEvaluation::has_request() {
-  last_look_ = Clock::now();
-  while (auto message = transport_->receive(last_look_)) request_ = std::move(message.value().frame);
+  last_poll_ = Clock::now();
+  while (auto message = transport_->receive(last_poll_)) request_ = std::move(message.value().frame);
   return request_.has_value();
 }
 
 void SharedEvaluation::help() {
-  if (Clock::now() - last_look_ < std::chrono::milliseconds(2) || !has_request()) return;
+  if (Clock::now() - last_poll_ < std::chrono::milliseconds(2) || !has_request()) return;
   const Frame request = std::exchange(request_, std::nullopt).value_or(Frame{});
   if (request.header.type != FrameType::model || request.header.run_id != data_checksum_) return;
   try {

@@ -26,7 +26,7 @@ class SharedEvaluation {
   using Clock = Transport::Clock;
   using Parts = std::map<std::int64_t, Evaluation>;
 
-  int deal(std::span<const float> values, Clock::duration alone);
+  int send_requests(std::span<const float> values, Clock::duration alone);
   void collect(Parts& parts, Clock::duration patience);
   void answer(const Frame& request);
   bool has_request();
@@ -37,7 +37,7 @@ class SharedEvaluation {
   std::uint64_t data_checksum_;
   Round number_ = 0;  // the number of the current evaluation
   std::optional<Frame> request_;
-  Clock::time_point last_look_;
+  Clock::time_point last_poll_;
 };
 
 }  // namespace gossamer

@@ -49,7 +49,7 @@ Options options_at_cut(const CommandLine& line, const SavedModel& saved,
 }
 
 // Returns the weights' SHA-256, or a checksum of the file if it has none since its weights were edited.
-std::string mark_of_weights(const SavedModel& saved) {
+std::string weights_id(const SavedModel& saved) {
   const std::string& sha256 = saved.description.weights_sha256;
   return sha256.empty() ? std::to_string(checksum_of(read_text(saved.file))) : sha256;
 }
@@ -91,7 +91,7 @@ CutModel::CutModel(const CommandLine& line, const SavedModel& saved)
       options_(options_at_cut(line, saved, exit_)),
       outline_(outline_model(options_, saved.description.data.shape)),
       plan_(options_, outline_, saved.description.data.shape),
-      identity_(checksum_of(mark_of_weights(saved) + ' ' + std::to_string(plan_.upper.first) + ' ' +
+      identity_(checksum_of(weights_id(saved) + ' ' + std::to_string(plan_.upper.first) + ' ' +
                             std::to_string(plan_.upper.end) + ' ' + options_.text("split.compression") + ' ' +
                             options_.raw("split.density"))) {
   if (exit_ && exit_->cut != outline_.blocks[plan_.lower.end - 1].name)

@@ -133,7 +133,7 @@ std::shared_ptr<SplitEdge> become_edge(Federation& federation) {
     return stage_of_split(federation, plan.upper);
   });
   federation.listener = [edge](std::unique_ptr<Transport> transport) {
-    return make_edge_line(std::move(transport), edge);
+    return make_edge_transport(std::move(transport), edge);
   };
   federation.coordinator = [&federation, &model, edge] {
     auto whole = std::make_shared<Parameters>(

@@ -151,7 +151,7 @@ class CalledStage final : public ModelStage {
         index_(index),
         shape_(shape_of_stage(host.outline(), {index, index + 1})),
         layout_(std::make_shared<const ParameterLayout>(host.outline().tensors({index, index + 1}))) {
-    gossamer_stage_call open = about(GOSSAMER_STAGE_OPEN);
+    gossamer_stage_call open = call_for(GOSSAMER_STAGE_OPEN);
     open.seed = Rng(seed, Purpose::model_init, index).bits64();
     open = host_.call(open);
     if (layout_->size() > 0) values_ = {not_null(open.values, "values"), layout_->size()};
@@ -175,15 +175,15 @@ class CalledStage final : public ModelStage {
     Pass pass{input.examples};
     if (batch.stash_version)
       pass.weights = stash_.copy(*batch.stash_version, values_.first(gradient_.size()));
-    gossamer_stage_call call = about(GOSSAMER_STAGE_FORWARD, batch.id);
+    gossamer_stage_call call = call_for(GOSSAMER_STAGE_FORWARD, batch.id);
     call.seed = Rng(rng_.bits64(), Purpose::dropout, index_).bits64();
-    const std::span<const float> output = pass_on(call, input);
+    const std::span<const float> output = call_with_input(call, input);
     passes_.emplace(batch.id, std::move(pass));
     return output;
   }
 
   float loss(std::uint64_t id, std::span<const std::int64_t> labels, float share) override {
-    gossamer_stage_call call = about(GOSSAMER_STAGE_LOSS, id);
+    gossamer_stage_call call = call_for(GOSSAMER_STAGE_LOSS, id);
     call.examples = passes_.at(id).examples;
     require_size(labels.size(), call.examples * model_.labels);
     call.labels = const_cast<std::int64_t*>(labels.data());
@@ -196,7 +196,7 @@ class CalledStage final : public ModelStage {
     passes_.erase(id);
     require_size(of_output.size(), shape_.is_last ? 0 : pass.examples * shape_.output.front());
     result_.resize(shape_.is_first ? 0 : static_cast<std::size_t>(pass.examples * shape_.input.front()));
-    gossamer_stage_call call = about(GOSSAMER_STAGE_BACKWARD, id);
+    gossamer_stage_call call = call_for(GOSSAMER_STAGE_BACKWARD, id);
     call.examples = pass.examples;
     call.input = shape_.is_last ? nullptr : of_output.data();
     call.output = shape_.is_first ? nullptr : result_.data();
@@ -207,7 +207,7 @@ class CalledStage final : public ModelStage {
 
   void abandon() override { passes_.clear(); }
   std::span<const float> evaluate(const StageInput& input) override {
-    return pass_on(about(GOSSAMER_STAGE_PREDICT), input);
+    return call_with_input(call_for(GOSSAMER_STAGE_PREDICT), input);
   }
 
  private:
@@ -220,7 +220,7 @@ class CalledStage final : public ModelStage {
     if (std::cmp_not_equal(size, expected)) throw std::invalid_argument("a micro-batch of another size");
   }
 
-  gossamer_stage_call about(gossamer_stage_task task, std::uint64_t id = 0) const {
+  gossamer_stage_call call_for(gossamer_stage_task task, std::uint64_t id = 0) const {
     gossamer_stage_call call{};
     call.task = task;
     call.pipeline = pipeline_;
@@ -229,7 +229,7 @@ class CalledStage final : public ModelStage {
     return call;
   }
 
-  std::span<const float> pass_on(gossamer_stage_call call, const StageInput& input) {
+  std::span<const float> call_with_input(gossamer_stage_call call, const StageInput& input) {
     const bool has_tokens = shape_.is_first && model_.reads_tokens != 0;
     require_size(has_tokens ? input.tokens.size() : input.floats.size(),
                  input.examples * shape_.input.front());

@@ -40,13 +40,13 @@ std::span<const Element> array_of(const Element* first, std::size_t count, const
 
 // An object tagged with its process: a child of fork() has a handle's memory, but none of its threads.
 template <class Object>
-struct OfOneProcess : Object {
+struct ProcessBound : Object {
   using Object::Object;
   pid_t process = getpid();
 };
 
 template <class Object>
-Object& own_object(OfOneProcess<Object>* handle, const char* name) {
+Object& object_in_process(ProcessBound<Object>* handle, const char* name) {
   if (not_null(handle, name)->process != getpid())
     throw wrong_call("the handle belongs to process " + std::to_string(handle->process) +
                      ", and cannot be used after fork(); open a new one");
@@ -54,7 +54,7 @@ Object& own_object(OfOneProcess<Object>* handle, const char* name) {
 }
 
 template <class Handle>
-void close_own(Handle* handle) noexcept {
+void close_in_process(Handle* handle) noexcept {
   if (handle != nullptr && handle->process == getpid()) std::default_delete<Handle>()(handle);
 }
 

@@ -268,7 +268,7 @@ class ClientRole final : public LoopRole {
       member_->session.reply(*work_, skipped());
       return;
     }
-    if (skipping.error) log_warning(located(work_->client, work_->round, *skipping.error));
+    if (skipping.error) log_warning(with_client_and_round(work_->client, work_->round, *skipping.error));
     // Delay repeated skips: an asynchronous server asks again at once, and would flood the link with models.
     const bool is_asked_at_once = has_unbounded_staleness(options_) && !member_->journey.is_private();
     if (std::exchange(has_skipped_, true) && is_asked_at_once) {
@@ -279,7 +279,7 @@ class ClientRole final : public LoopRole {
   }
 
   void fail(const std::string& reason) {
-    const Fault fault{FaultKind::failed, located(work_->client, work_->round, reason)};
+    const Fault fault{FaultKind::failed, with_client_and_round(work_->client, work_->round, reason)};
     if (work_->terms.task == WorkTerms::kTrain) {
       member_->session.submit(*work_, fault);
     } else {

@@ -26,9 +26,9 @@ void check_compressor_keys(const Options& options) {
 
 }  // namespace
 
-class LoneCompressor {
+class StandaloneCompressor {
  public:
-  LoneCompressor(const Options& options, LoopTensors tensors)
+  StandaloneCompressor(const Options& options, LoopTensors tensors)
       : layout_(tensors_by_name(tensors)),
         seed_(static_cast<std::uint64_t>(options.integer("run.seed"))),
         needs_loss_(compresses_with(options, UpdateMethod::esgd)),
@@ -66,8 +66,8 @@ class LoneCompressor {
 
 }  // namespace gossamer
 
-struct gossamer_compressor : gossamer::LoneCompressor {  // NOLINT(readability-identifier-naming)
-  using LoneCompressor::LoneCompressor;
+struct gossamer_compressor : gossamer::StandaloneCompressor {  // NOLINT(readability-identifier-naming)
+  using StandaloneCompressor::StandaloneCompressor;
 };
 
 using gossamer::array_of;

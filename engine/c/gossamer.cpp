@@ -4,14 +4,14 @@
 #include "engine/c/handle.h"
 
 struct gossamer_handle
-    : gossamer::OfOneProcess<gossamer::LoopHandle> {  // NOLINT(readability-identifier-naming)
-  using OfOneProcess::OfOneProcess;
+    : gossamer::ProcessBound<gossamer::LoopHandle> {  // NOLINT(readability-identifier-naming)
+  using ProcessBound::ProcessBound;
 };
 
 namespace gossamer {
 namespace {
 
-LoopHandle& own_handle(gossamer_handle* handle) { return own_object(handle, "handle"); }
+LoopHandle& own_handle(gossamer_handle* handle) { return object_in_process(handle, "handle"); }
 
 template <class MakeRole>
 gossamer_status open_handle(MakeRole make_role, const char* const* settings, std::size_t count,
@@ -164,4 +164,4 @@ gossamer_status gossamer_stop(gossamer_handle* handle) {
   return status_of([&] { own_handle(handle).stop(); });
 }
 
-void gossamer_close(gossamer_handle* handle) { gossamer::close_own(handle); }
+void gossamer_close(gossamer_handle* handle) { gossamer::close_in_process(handle); }

@@ -33,7 +33,7 @@ void warn_of_rounding(RunTensors tensors) {
 }  // namespace
 
 template <class Step>
-auto LoopHandle::or_end(Step step) {
+auto LoopHandle::keep_fatal_error(Step step) {
   if (end_) std::rethrow_exception(end_);
   try {
     return step();
@@ -58,9 +58,9 @@ void LoopHandle::use_questions() {
 }
 
 const gossamer_request& LoopHandle::next(std::int32_t timeout_ms) {
-  or_end([&] {
+  keep_fatal_error([&] {
     if (shown_.task == GOSSAMER_FINISHED) return;
-    make_way();
+    release_last_request();
     const std::chrono::milliseconds wait(timeout_ms < 0 ? 1000 : timeout_ms);
     LoopRequest request;
     do request = role_->next(LoopRole::Clock::now() + wait);
@@ -70,7 +70,7 @@ const gossamer_request& LoopHandle::next(std::int32_t timeout_ms) {
   return shown_;
 }
 
-void LoopHandle::make_way() {
+void LoopHandle::release_last_request() {
   const auto last = held_.find(shown_.id);
   if (last == held_.end()) return;
   if (const gossamer_task task = last->second.request.task; needs_answer(task)) {
@@ -143,7 +143,7 @@ void LoopHandle::answer(std::uint64_t id, const gossamer_result* given) {
   Held& held = open_request(id);
   if (held.request.call != nullptr) throw fault_of_request(id, " is a strategy's; call gossamer_decide()");
   const gossamer_result result = complete_result(given);
-  or_end([&] {
+  keep_fatal_error([&] {
     if ((is_stopped_ || role_->allows_several()) && called_off(id)) return;
     if (held.request.task == GOSSAMER_DECLARE) {
       role_->declare(array_of(result.tensors, result.tensor_count, "result.tensors"), result.examples);
@@ -200,7 +200,8 @@ void LoopHandle::reply(std::uint64_t id, std::span<const std::byte> answer) {
   if (request.task != GOSSAMER_QUESTION) throw fault_of_request(id, " is no question");
   if (answer.size() > kMostQuestionBytes)
     throw wrong_call("the answer has " + std::to_string(answer.size()) + " bytes; expected at most 1 GiB");
-  or_end([&] { role_->answer(request, {SharedBytes::of(ByteBuffer(answer.begin(), answer.end()))}); });
+  keep_fatal_error(
+      [&] { role_->answer(request, {SharedBytes::of(ByteBuffer(answer.begin(), answer.end()))}); });
   held_.erase(id);
 }
 
@@ -215,7 +216,7 @@ void LoopHandle::fail(std::uint64_t id, const std::string& reason) {
   if (request.task == GOSSAMER_DECLARE) {
     end_ = std::make_exception_ptr(RunError("the loop has declared no model: " + reason));
   } else {
-    or_end([&] { role_->answer(request, {Fault{FaultKind::failed, reason}}); });
+    keep_fatal_error([&] { role_->answer(request, {Fault{FaultKind::failed, reason}}); });
   }
   held_.erase(id);
 }
@@ -225,20 +226,20 @@ void LoopHandle::skip(std::uint64_t id, LoopAnswer answer) {
   if (request.task == GOSSAMER_DECLARE || request.client < 0)
     throw fault_of_request(id, ": only a client can skip its training or evaluation");
   if (auto& error = std::get<Skip>(answer.content).error; error && request.task == GOSSAMER_EVALUATE)
-    log_warning(located(request.client, request.round, *std::exchange(error, {})) +
+    log_warning(with_client_and_round(request.client, request.round, *std::exchange(error, {})) +
                 "; it misses this evaluation");
-  or_end([&] { role_->answer(request, std::move(answer)); });
+  keep_fatal_error([&] { role_->answer(request, std::move(answer)); });
   held_.erase(id);
 }
 
 bool LoopHandle::called_off(std::uint64_t id) {
   const LoopRequest& request = open_request(id).request;
   if (request.task == GOSSAMER_DECLARE) return is_stopped_;
-  return or_end([&] { return role_->called_off(request); });
+  return keep_fatal_error([&] { return role_->called_off(request); });
 }
 
 void LoopHandle::stop() {
-  or_end([&] {
+  keep_fatal_error([&] {
     if (shown_.task != GOSSAMER_FINISHED && !std::exchange(is_stopped_, true)) role_->stop();
   });
 }

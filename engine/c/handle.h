@@ -44,8 +44,8 @@ class LoopHandle {
   };
 
   template <class Step>
-  auto or_end(Step step);
-  void make_way();
+  auto keep_fatal_error(Step step);
+  void release_last_request();
   void show(LoopRequest request);
   void require_known(std::uint64_t id) const;
   Held& open_request(std::uint64_t id);

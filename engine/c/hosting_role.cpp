@@ -38,7 +38,7 @@ class HostingRole final : public LoopRole {
     const std::string frozen = frozen_checksum(tensors);
     check_frozen(options_, frozen);
     if (!frozen.empty()) setup.options.set(kFrozenChecksumKey, frozen);
-    if (evaluates_) setup.evaluate = [this](const Parameters& model) { return have_evaluated(model); };
+    if (evaluates_) setup.evaluate = [this](const Parameters& model) { return evaluate_in_loop(model); };
     setup.stop_requested = [this] { return is_stopping_.load(); };
     setup.recorded = [this](const RoundMetrics& metrics) {
       queue_.tell({.task = GOSSAMER_RECORDED, .round = metrics.round, .text = to_json(metrics)});
@@ -94,7 +94,7 @@ class HostingRole final : public LoopRole {
 
  private:
   // Lends the model to the loop, and waits for its evaluation. This and run() use the run's thread.
-  Evaluation have_evaluated(const Parameters& model) {
+  Evaluation evaluate_in_loop(const Parameters& model) {
     LoopAnswer answer =
         queue_.wait(queue_.ask({.task = GOSSAMER_EVALUATE, .model = {nullptr, model.values}}));
     if (const auto* fault = std::get_if<Fault>(&answer.content))

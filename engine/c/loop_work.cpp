@@ -58,7 +58,7 @@ LoopAnswer LoopWork::wait(RequestQueue::Ticket ticket, const Assignment& work,
     skipped_examples_ = 0;
   }
   if (auto* const fault = std::get_if<Fault>(&answer.content)) {
-    fault->reason = located(work.client, work.round, fault->reason);
+    fault->reason = with_client_and_round(work.client, work.round, fault->reason);
     answer.state.reset();
   }
   if (answer.state && !answer.state->empty() && !std::exchange(has_states_, true)) warn_of_stored_states();
@@ -96,7 +96,7 @@ void LoopWork::count_skip(const Assignment& work, LoopAnswer& answer) {
     answer.content = Fault{FaultKind::failed, *error};
     return;
   } else {
-    log_warning(located(work.client, work.round, *error) + "; it misses this round");
+    log_warning(with_client_and_round(work.client, work.round, *error) + "; it misses this round");
   }
   // If only updates can end a round, clients that always skip would keep the run going forever.
   const bool waits = !in_lockstep(options_) || has_aggregator_tree(options_);

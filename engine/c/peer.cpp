@@ -39,8 +39,8 @@ LoopReplica::Model model_of_loop(LoopTensors tensors) {
   return model;
 }
 
-MeetingThread::Settings meeting_at(const std::string& key, const Options& options,
-                                   std::optional<ZmqServerKeys> keys) {
+MeetingThread::Settings rendezvous_settings(const std::string& key, const Options& options,
+                                            std::optional<ZmqServerKeys> keys) {
   if (keys) keys->first_server = kUnassignedClient;
   ZmqLimits limits = zmq_limits(options, membership::kMostMessageBytes);
   // Do not wait for a reconnection, since all peers would stall. A peer that is still alive joins again.
@@ -70,7 +70,7 @@ struct Bucketing {
 PeerSums::Settings settings_of_peer(const Options& options, std::string terms,
                                     std::optional<Bucketing> bucketing) {
   const auto keys = keys_of_host(options);
-  PeerSums::Settings settings{std::move(terms), meeting_at("server.connect", options, keys),
+  PeerSums::Settings settings{std::move(terms), rendezvous_settings("server.connect", options, keys),
                               keys || options.text("security.key_file").empty(), client_keys(options),
                               peer_keys(options)};
   if (bucketing) settings.first_step = bucketing->first_step;
@@ -249,11 +249,11 @@ class LoopPeer {
 }  // namespace gossamer
 
 // NOLINTBEGIN(readability-identifier-naming)
-struct gossamer_peer : gossamer::OfOneProcess<gossamer::LoopPeer> {
-  using OfOneProcess::OfOneProcess;
+struct gossamer_peer : gossamer::ProcessBound<gossamer::LoopPeer> {
+  using ProcessBound::ProcessBound;
 };
-struct gossamer_meeting : gossamer::OfOneProcess<gossamer::MeetingThread> {
-  using OfOneProcess::OfOneProcess;
+struct gossamer_meeting : gossamer::ProcessBound<gossamer::MeetingThread> {
+  using ProcessBound::ProcessBound;
 };
 // NOLINTEND(readability-identifier-naming)
 
@@ -265,7 +265,7 @@ namespace {
 
 template <class Call>
 gossamer_status with_peer(gossamer_peer* peer, Call call) noexcept {
-  return gossamer::status_of([&] { call(gossamer::own_object(peer, "peer")); });
+  return gossamer::status_of([&] { call(gossamer::object_in_process(peer, "peer")); });
 }
 
 }  // namespace
@@ -356,16 +356,16 @@ gossamer_status gossamer_peer_leave(gossamer_peer* peer) {
   return with_peer(peer, [](LoopPeer& own) { own.leave(); });
 }
 
-void gossamer_peer_close(gossamer_peer* peer) { gossamer::close_own(peer); }
+void gossamer_peer_close(gossamer_peer* peer) { gossamer::close_in_process(peer); }
 
 gossamer_status gossamer_meeting_open(const char* const* settings, size_t count, gossamer_meeting** meeting) {
   return gossamer::status_of([&] {
     *not_null(meeting, "meeting") = nullptr;
-    const gossamer::Options options = gossamer::options_of_meeting(gossamer::options_of(settings, count));
+    const gossamer::Options options = gossamer::options_of_rendezvous(gossamer::options_of(settings, count));
     *meeting = std::make_unique<gossamer_meeting>(
-                   gossamer::meeting_at("server.listen", options, gossamer::server_keys(options)))
+                   gossamer::rendezvous_settings("server.listen", options, gossamer::server_keys(options)))
                    .release();
   });
 }
 
-void gossamer_meeting_close(gossamer_meeting* meeting) { gossamer::close_own(meeting); }
+void gossamer_meeting_close(gossamer_meeting* meeting) { gossamer::close_in_process(meeting); }

@@ -69,12 +69,12 @@ std::string settle_address(Options& options, const std::string& key) {
 }
 
 // Sets a long default timeout: processes that are started by hand or load data first come minutes apart.
-void be_patient(Options& options) { options.set_default("client.server_timeout_s", "600"); }
+void set_long_timeout(Options& options) { options.set_default("client.server_timeout_s", "600"); }
 
 }  // namespace
 
 Options options_of_peer(Options given, bool has_buckets) {
-  be_patient(given);
+  set_long_timeout(given);
   settle_data_parallel(given);
   check_feature(given, has_buckets ? "data_parallel_buckets" : "data_parallel_whole");
   const std::int64_t peers = given.integer("data.clients");
@@ -90,9 +90,9 @@ Options options_of_peer(Options given, bool has_buckets) {
   return given;
 }
 
-Options options_of_meeting(Options given) {
+Options options_of_rendezvous(Options given) {
   check_feature(given, "rendezvous");
-  be_patient(given);
+  set_long_timeout(given);
   settle_address(given, "server.listen");
   return given;
 }

@@ -9,7 +9,7 @@ namespace gossamer {
 
 // These two refuse settings that would be ignored, fill in defaults, and make addresses numeric.
 Options options_of_peer(Options given, bool has_buckets);
-Options options_of_meeting(Options given);
+Options options_of_rendezvous(Options given);
 
 // Returns whether peers all-reduce the changes of their models, and not gradients.
 inline bool has_local_steps(const Options& options) { return options.text("algorithm.name") != "sync_sgd"; }

@@ -29,7 +29,7 @@ LoopRequest request_for(const Options& options, const Assignment& work) {
   return request;
 }
 
-std::string located(ClientId client, Round round, const std::string& text) {
+std::string with_client_and_round(ClientId client, Round round, const std::string& text) {
   return "client " + std::to_string(client) + ", round " + std::to_string(round) + ": " + text;
 }
 

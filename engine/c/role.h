@@ -78,7 +78,7 @@ struct LoopAnswer {
 };
 
 // Returns `text` with a prefix such as "client 3, round 7: ".
-std::string located(ClientId client, Round round, const std::string& text);
+std::string with_client_and_round(ClientId client, Round round, const std::string& text);
 
 // The client, server or simulation behind a handle of gossamer.h. The handle checks the order of calls, so
 // each answer belongs to an open request and fits its task.

@@ -26,8 +26,8 @@
 namespace gossamer {
 namespace {
 
-constexpr std::chrono::milliseconds kSecondLooks{50};  // interval of polls for a request to stop
-constexpr std::chrono::seconds kSecondGrace{2};        // wait after a stop, so that the open round can finish
+constexpr std::chrono::milliseconds kSecondPoll{50};  // interval of polls for a request to stop
+constexpr std::chrono::seconds kSecondGrace{2};       // wait after a stop, so that the open round can finish
 constexpr int kSecondAttempts = 3;  // limited, since a question may crash the second server each time
 
 // Returns the second server's X25519 key as Z85. Sealed seeds and the connection share it; nonces differ.
@@ -62,7 +62,7 @@ class RemoteSecond {
   Result<secure_sum::Bytes> ask(secure_sum::ByteSpan question) {
     const Result<secure_sum::Context> context = secure_sum::terms_of_question(question);
     if (!context) return context.fault();
-    make_room(secure_sum::two_server_limits(0, context.value().terms().shape).second_answer);
+    connect_for_payload(secure_sum::two_server_limits(0, context.value().terms().shape).second_answer);
     try {
       return exchange(numbered_frame(FrameType::update, ++asked_, question));
     } catch (const ConfigError& error) {
@@ -74,7 +74,7 @@ class RemoteSecond {
   }
 
  private:
-  void make_room(std::uint64_t answer_bytes) {
+  void connect_for_payload(std::uint64_t answer_bytes) {
     if (transport_ && answer_bytes <= settings_.limits.max_payload_bytes) return;
     settings_.limits = second_limits(options_, answer_bytes);
     transport_ = make_zmq_client(settings_);
@@ -90,7 +90,7 @@ class RemoteSecond {
     int attempts = 0;
     static_cast<void>(transport_->send(0, question));
     while (!stop_requested_ || !stop_requested_() || Clock::now() - start < kSecondGrace) {
-      const Result<Message> message = transport_->receive(Clock::now() + kSecondLooks);
+      const Result<Message> message = transport_->receive(Clock::now() + kSecondPoll);
       if (message && message.value().frame.header.round == asked_) {
         const Frame& frame = message.value().frame;
         if (frame.header.type == FrameType::ready) is_at_work = ++attempts <= kSecondAttempts;
@@ -182,7 +182,7 @@ void serve_as_second(const Options& options, const std::filesystem::path& folder
   if (listening) listening(transport->endpoint());
   ThrottledWarning refusals;
   while (!stop_requested()) {
-    const Result<Message> message = transport->receive(Transport::Clock::now() + kSecondLooks);
+    const Result<Message> message = transport->receive(Transport::Clock::now() + kSecondPoll);
     if (!message && message.fault().kind == FaultKind::malformed && message.fault().peer > 0)
       transport->disconnect(message.fault().peer);  // the first server then asks again
     if (!message || message.value().frame.header.type != FrameType::update) continue;

@@ -24,7 +24,7 @@ std::string own_secret(const Options& options) {
   return read_secret_key(std::filesystem::path(file) / (std::to_string(client) + ".key"));
 }
 
-void need(const Options& options, const char* key, const char* beside, const std::string& what) {
+void require_setting(const Options& options, const char* key, const char* beside, const std::string& what) {
   if (options.text(key).empty())
     throw ConfigError(std::string(beside) + " = " + options.text(beside) + ": " + key + " is missing, " +
                       what);
@@ -46,11 +46,11 @@ std::string public_key_of_server(const Options& options) {
 std::optional<ZmqServerKeys> server_keys(const Options& options) {
   for (const char* key : {"security.clients", "security.server_key"}) {
     if (!options.text(key).empty())
-      need(options, "security.key_file", key, "the file with the server's secret key");
+      require_setting(options, "security.key_file", key, "the file with the server's secret key");
   }
   if (options.text("security.key_file").empty()) return std::nullopt;
-  need(options, "security.clients", "security.key_file",
-       "the folder with the public keys of the clients that a server admits");
+  require_setting(options, "security.clients", "security.key_file",
+                  "the folder with the public keys of the clients that a server admits");
   return ZmqServerKeys{own_secret(options), options.text("security.clients"),
                        options.integer("data.clients")};
 }
@@ -58,8 +58,9 @@ std::optional<ZmqServerKeys> server_keys(const Options& options) {
 std::optional<ZmqClientKeys> client_keys(const Options& options) {
   if (options.text("security.key_file").empty() && options.text("security.server_key").empty())
     return std::nullopt;
-  need(options, "security.key_file", "security.server_key", "the file with this client's secret key");
-  need(options, "security.server_key", "security.key_file", "the server's public key");
+  require_setting(options, "security.key_file", "security.server_key",
+                  "the file with this client's secret key");
+  require_setting(options, "security.server_key", "security.key_file", "the server's public key");
   return ZmqClientKeys{own_secret(options), public_key_of_server(options)};
 }
 

@@ -14,7 +14,7 @@ namespace gossamer {
 namespace {
 
 // Checks that all aggregators are synchronous, so that each client's releases per round can be counted.
-void check_countable(const Options& options, const TreePlan& tree) {
+void check_synchronous_tree(const Options& options, const TreePlan& tree) {
   for (std::int64_t j = 0; j < tree.aggregators(); ++j)
     refuse_if(tree_sync_mode(options, tree, tree.aggregator(j)) != "bsp", options, "topology.name",
               "with " + with_value(options, "privacy.placement") +
@@ -86,7 +86,7 @@ void check_private_states(Options& options, RunsIn place) {
 
 void check_privacy(Options& options, const TreePlan* tree, double examples_a_client) {
   if (is_private_run(options)) {
-    if (tree != nullptr) check_countable(options, *tree);
+    if (tree != nullptr) check_synchronous_tree(options, *tree);
     // Weight clients equally, since their exact numbers of examples are not sent.
     options.preset("server.weighting", "uniform", with_value(options, "privacy.placement"));
     check_held_out(options);

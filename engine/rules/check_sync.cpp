@@ -11,7 +11,7 @@ namespace gossamer {
 namespace {
 
 // Returns how many clients the server has training at a time, or in a tree the number of the root's children.
-std::int64_t at_work(const Options& options, const TreePlan* tree) {
+std::int64_t concurrent_senders(const Options& options, const TreePlan* tree) {
   return tree != nullptr ? tree->root().children : cohort_size(options);
 }
 
@@ -79,10 +79,10 @@ void check_sync(Options& options, const AlgorithmTraits& algorithm, const TreePl
     set_adaptive_rate(options, options.integer("data.clients"));  // each update is a step
     return;
   }
-  if (mode == "buffered") set_buffered_rate(options, at_work(options, tree));
+  if (mode == "buffered") set_buffered_rate(options, concurrent_senders(options, tree));
   // A round is one update here, so scale the defaults by the cohort's size.
   if (policy->applies_single_updates()) {
-    const std::int64_t cohort = at_work(options, tree);
+    const std::int64_t cohort = concurrent_senders(options, tree);
     // Scale server.lr down, or a cohort's updates would add up to many times their mean. Exceptions: mixing,
     // which has its own rate, and an algorithm that sums updates, if the user has chosen client.lr for it.
     const bool adds_up = algorithm.adds_up && options.given("client.lr");

@@ -32,11 +32,11 @@ TopologyModes modes_of(TopologyKind kind) {
   return {{"bsp", "ssp", "async"}, "there is no server whose model could have versions"};
 }
 
-bool sums(TopologyKind kind) {
+bool is_all_reduce(TopologyKind kind) {
   return kind == TopologyKind::all_reduce || kind == TopologyKind::library_all_reduce;
 }
 
-bool holds(const Names& names, const std::string& name) {
+bool has_name(const Names& names, const std::string& name) {
   return std::ranges::find(names, name) != names.end();
 }
 
@@ -83,9 +83,9 @@ std::optional<std::string> refusal_of_combination(const std::string& topology, c
     return "topology.name = " + topology +
            ": MPI's own collective, which runs under mpirun only; use topology.name = ring";
   using Needs = AlgorithmTraits::Needs;
-  if (traits.needs == Needs::summing_peers && !sums(kind)) {
+  if (traits.needs == Needs::summing_peers && !is_all_reduce(kind)) {
     Names summing = topologies().names();
-    std::erase_if(summing, [](const std::string& name) { return !sums(kind_of_topology(name)); });
+    std::erase_if(summing, [](const std::string& name) { return !is_all_reduce(kind_of_topology(name)); });
     return "topology.name = " + topology + ": algorithm.name = " + algorithm +
            " needs peers that all-reduce their gradients; use topology.name = " + enumerated(summing);
   }
@@ -93,7 +93,7 @@ std::optional<std::string> refusal_of_combination(const std::string& topology, c
     return "topology.name = " + topology + ": algorithm.name = " + algorithm +
            " needs neighbours with a model each; use topology.name = gossip, or algorithm.name = " +
            traits.alternative;
-  if (traits.needs == Needs::one_model && topology != "parameter_server" && !sums(kind))
+  if (traits.needs == Needs::one_model && topology != "parameter_server" && !is_all_reduce(kind))
     return "topology.name = " + topology + ": algorithm.name = " + algorithm +
            " needs all clients at one model; use topology.name = parameter_server, ring or reduction_tree, "
            "or "
@@ -104,12 +104,12 @@ std::optional<std::string> refusal_of_combination(const std::string& topology, c
            (kind == TopologyKind::server ? " needs a server right above its clients;" : " needs a server;") +
            " use topology.name = parameter_server, or algorithm.name = " + traits.alternative;
   }
-  if (!traits.sync_modes.empty() && !holds(with_modes_of_their_kinds(traits.sync_modes), mode)) {
+  if (!traits.sync_modes.empty() && !has_name(with_modes_of_their_kinds(traits.sync_modes), mode)) {
     return "sync.mode = " + mode + ": algorithm.name = " + algorithm +
            " works with sync.mode = " + enumerated(traits.sync_modes) + " only, since " + traits.why;
   }
   const TopologyModes of_topology = modes_of(kind);
-  if (!holds(with_modes_of_their_kinds(of_topology.modes), mode)) {
+  if (!has_name(with_modes_of_their_kinds(of_topology.modes), mode)) {
     return "sync.mode = " + mode + ": not with topology.name = " + topology + ", where " + of_topology.why +
            "; use sync.mode = " + enumerated(of_topology.modes) +
            ", or topology.name = " + (mode == "async" ? "gossip or " : "") + "parameter_server";

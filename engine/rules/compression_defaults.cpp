@@ -21,14 +21,14 @@ namespace gossamer {
 namespace {
 
 // Returns whether neither the user nor the run that is resumed has a value.
-bool is_open(Options& options, const char* key) {
+bool is_unset(Options& options, const char* key) {
   keep_stored_value(options, key);
   return !options.given(key);
 }
 
 // Sets `rule` unless the setting has a value. Unlike a default, it enters the digest as if from config.ini.
 void choose_rule(Options& options, const char* key, const char* rule, bool applies) {
-  if (is_open(options, key) && applies) options.set(key, rule);
+  if (is_unset(options, key) && applies) options.set(key, rule);
 }
 
 // Returns how many messages a client, or an aggregator below the root, sends over the whole run.
@@ -73,9 +73,9 @@ bool fit_dgc(Options& options, const Topology& topology, bool has_known_length, 
   const double messages = std::max(
       1.0, has_gradients ? steps_of_run(options, examples_a_client) : messages_per_sender(options, topology));
   const double fitted = std::min(std::round(turns / messages * 1e4) / 1e4, kMostDensity);
-  const bool is_short = is_open(options, density) && has_known_length && fitted > options.real(density);
+  const bool is_short = is_unset(options, density) && has_known_length && fitted > options.real(density);
   if (is_short) options.set_default(density, shortest(fitted));
-  if (is_open(options, warmup) && is_short) options.set_default(warmup, "0");
+  if (is_unset(options, warmup) && is_short) options.set_default(warmup, "0");
   choose_rule(options, "compression.dgc.values", "signs",
               is_short && fitted >= kLeastDensityOfSigns && !asks_for_momentum_correction(options));
   return is_short;
@@ -103,7 +103,7 @@ void fit_one_bit(Options& options) {
   const char *const block = "compression.one_bit.block", *const scales = "compression.one_bit.scales";
   if (!compresses_with(options, UpdateMethod::one_bit)) return;
   const bool has_gradients = compresses_gradients(options) || is_one_step(options);
-  const bool has_no_block = is_open(options, block);
+  const bool has_no_block = is_unset(options, block);
   choose_rule(options, scales, "matrix", has_gradients && has_no_block);
   if (options.text(scales) == "matrix") options.set_default(block, "256");
 }
@@ -111,13 +111,13 @@ void fit_one_bit(Options& options) {
 // Leaves small layers, such as a classifier's last, uncompressed: they are cheap, and suffer most from delay.
 void fit_min_size(Options& options) {
   const char* const key = "compression.min_size";
-  if (compresses_gradients(options) && !is_pipelined(options) && is_open(options, key))
+  if (compresses_gradients(options) && !is_pipelined(options) && is_unset(options, key))
     options.set_default(key, "1024");
 }
 
 void fit_all_reduce(Options& options) {
   const char* const key = "compression.all_reduce";
-  if (has_update_compressor(options) && !is_pipelined(options) && is_open(options, key))
+  if (has_update_compressor(options) && !is_pipelined(options) && is_unset(options, key))
     options.set_default(key, "fitted");
 }
 
@@ -126,7 +126,7 @@ void fit_all_reduce(Options& options) {
 void fit_gossip(Options& options) {
   const char* const key = "topology.gossip.consensus_step";
   if (!sends_differences(options)) return;
-  const bool has_no_step = is_open(options, key);
+  const bool has_no_step = is_unset(options, key);
   choose_rule(options, "topology.gossip.trains_from", "shared", has_no_step);
   // The share that threshold and bounded_error carry depends on the magnitude of the model's values.
   const std::string& method = options.text("compression.down");

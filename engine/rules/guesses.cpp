@@ -40,7 +40,7 @@ bool is_answered(const Options& options, const std::string& key) {
 
 // Returns whether the algorithm fixes the setting, or has a better default. A default number of steps is no
 // better, since it knows nothing of the data.
-bool is_up_to_algorithm(Options options, const Guess& guess) {
+bool is_chosen_by_algorithm(Options options, const Guess& guess) {
   if (guess.key == "client.lr" && rules_of_algorithm(options).traits.adds_up) return true;
   options.set_default(guess.key, guess.value);
   options = with_algorithm(std::move(options));
@@ -74,7 +74,7 @@ void take_guesses(Options& options, const std::vector<Guess>& guesses, const std
       if (guess.condition != condition || (!only.empty() && guess.key != only)) continue;
       if (withdrawn.contains(guess.key) || is_answered(options, guess.key)) continue;
       taken.push_back(guess.key);  // before the algorithm may refuse it
-      if (is_up_to_algorithm(options, guess)) {
+      if (is_chosen_by_algorithm(options, guess)) {
         taken.pop_back();
       } else {
         options.set(guess.key, guess.value);

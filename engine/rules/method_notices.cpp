@@ -26,7 +26,7 @@ namespace {
 
 // Returns the setting that makes updates too sparse for the aggregator, or nothing. An aggregator that sorts
 // each coordinate's values cuts off those that only a few updates have.
-std::optional<std::string> too_sparse_by(const Options& options) {
+std::optional<std::string> too_sparse_setting(const Options& options) {
   const AggregatorTraits traits = make_aggregator(options)->traits();
   if (!traits.elementwise || !traits.whole_rounds) return std::nullopt;
   const bool trims = options.text("server.aggregator") == "trimmed_mean";
@@ -47,7 +47,7 @@ void announce_aggregator(const Options& options) {
   if (aggregators().make(options)->traits().whole_rounds && at_once < 3)
     log_warning("server.aggregator = " + name + ": withstands no bad client in rounds of " +
                 std::to_string(at_once) + (at_once == 1 ? " update" : " updates") + "; use larger cohorts");
-  if (const auto key = too_sparse_by(options))
+  if (const auto key = too_sparse_setting(options))
     log_warning("server.aggregator = " + name + ": with " + with_value(options, *key) +
                 " most floats of an update are 0, and the others are cut off as extremes, which may stop "
                 "all learning; use server.aggregator = centered_clipping, or " +
@@ -97,14 +97,14 @@ void announce_cohort(const Options& options) {
 }
 
 // Returns the settings that may keep a run from learning, the likeliest first.
-std::vector<std::string> suspects(const Options& options, Round rounds) {
+std::vector<std::string> suspect_settings(const Options& options, Round rounds) {
   constexpr Round kFewRounds = 10;
   std::vector<std::string> keys;
   const auto suspect = [&](const char* key, bool likely) {
     if (likely && std::ranges::find(keys, key) == keys.end()) keys.emplace_back(key);
   };
   const bool is_private = is_private_run(options);
-  suspect("server.aggregator", options.text("attack.name") != "none" || too_sparse_by(options));
+  suspect("server.aggregator", options.text("attack.name") != "none" || too_sparse_setting(options));
   suspect("privacy.target_epsilon", is_private && options.changed("privacy.target_epsilon"));
   suspect("privacy.noise_multiplier", is_private && !options.changed("privacy.target_epsilon"));
   suspect("privacy.clip_norm", is_private);
@@ -254,7 +254,7 @@ void announce_outcome(const Options& options, const RunSummary& summary, std::in
   announce_unconverged(options, summary);
   if (!summary.final_test_accuracy) return;
   const Measures measures = measures_of(summary);
-  std::vector<std::string> keys = suspects(options, summary.rounds);
+  std::vector<std::string> keys = suspect_settings(options, summary.rounds);
   std::string finding;
   if (options.text("model.loss") == "module" &&
       is_at_chance(measures.balanced_accuracy.value_or(1), classes)) {

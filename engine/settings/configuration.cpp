@@ -27,7 +27,7 @@ namespace gossamer {
 namespace {
 
 // Refuses standardization by means and deviations, which have no noise, across separately protected examples.
-void check_measured(const Options& options, RunsIn place) {
+void check_noiseless_statistics(const Options& options, RunsIn place) {
   if (!is_private_run(options)) return;
   const bool one_site = options.flag("data.own") && place != RunsIn::simulation && place != RunsIn::mpi &&
                         !has_pooled_data(options);
@@ -206,7 +206,7 @@ void check_all(Options& options, const AlgorithmTraits& traits, RunsIn place, do
   check_min_peers(options, traits, place);
   check_private_states(options, place);
   static_cast<void>(cohort_samplers().make(options));  // validates its settings, and reads privacy.*
-  check_measured(options, place);
+  check_noiseless_statistics(options, place);
   check_pruning(options);
   check_quantization(options);
   check_attack(options, traits, place);

@@ -20,7 +20,7 @@ namespace gossamer {
 namespace {
 
 // A summary of one site's record of one run. Numbers are doubles, since a line may hold any number.
-struct Visit {
+struct RecordedRun {
   std::string file, run, began, ended, key;
   RecordLine joined;                                             // the last line of kind join or refusal
   std::map<std::string, std::pair<std::uint64_t, double>> sent;  // by kind: frames and bytes
@@ -80,7 +80,7 @@ class Audit {
     const std::size_t first = visits_.size();
     const ReadRecord record = read_record(file, true, [&](const RecordLine& line, const std::string& hash) {
       const std::string run = text_in(line, "run");
-      auto visit = std::ranges::find(std::span(visits_).subspan(first), run, &Visit::run);
+      auto visit = std::ranges::find(std::span(visits_).subspan(first), run, &RecordedRun::run);
       if (visit == std::span(visits_).subspan(first).end()) {
         visits_.emplace_back().run = run;
         return visits_.back().add(line, hash);
@@ -91,7 +91,7 @@ class Audit {
     if (visits_.size() == first) empty_.push_back(file);
     const std::string key = record.last ? secure_sum::hex_of(record.last->key) : "";
     say(file + (visits_.size() == first ? ": is empty" : ": signed by " + key));
-    for (Visit& visit : std::span(visits_).subspan(first)) {
+    for (RecordedRun& visit : std::span(visits_).subspan(first)) {
       visit.file = file;
       visit.key = key;
       summarise(visit);
@@ -100,11 +100,11 @@ class Audit {
   }
 
   void compare_sites() {
-    std::map<std::pair<std::string, double>, const Visit*> first;  // by run and round
-    for (const Visit& visit : visits_) {
+    std::map<std::pair<std::string, double>, const RecordedRun*> first;  // by run and round
+    for (const RecordedRun& visit : visits_) {
       if (text_in(visit.joined, "sync") != "bsp") continue;
       for (const auto& [round, models] : visit.trained) {
-        const Visit& other = *first.try_emplace({visit.run, round}, &visit).first->second;
+        const RecordedRun& other = *first.try_emplace({visit.run, round}, &visit).first->second;
         if (other.trained.at(round) == models) continue;
         find(visit.file,
              "in round " + count_text(round) + " it has trained another model than " + other.file);
@@ -131,7 +131,7 @@ class Audit {
       ends[number_in(line, "client")] = line;
     });
     std::vector<std::string> compared;
-    for (const Visit& visit : visits_) {
+    for (const RecordedRun& visit : visits_) {
       if (visit.run != run || visit.client() < 0) continue;
       compared.push_back(count_text(visit.client()));
       const auto end = ends.extract(visit.client());
@@ -150,7 +150,7 @@ class Audit {
     }
     say(folder.string() + ": run " + run + ", compared with the records of sites: " + joined(compared));
     for (const auto& [client, end] : ends) {
-      const auto cut = std::ranges::find(visits_, text_in(end, "key"), &Visit::key);
+      const auto cut = std::ranges::find(visits_, text_in(end, "key"), &RecordedRun::key);
       if (cut != visits_.end())
         find(cut->file, "its end is cut off: it lacks this run, which the site has signed");
       if (cut == visits_.end()) say("  the record of site " + count_text(client) + " was not given");
@@ -162,7 +162,7 @@ class Audit {
   // Compares a model file with the final model that sites recorded for `run`; if empty, for any run.
   void compare_model(const std::string& file, const std::string& run) {
     std::map<std::string, double> last_rounds;
-    for (const Visit& visit : visits_) {
+    for (const RecordedRun& visit : visits_) {
       if ((run.empty() || visit.run == run) && visit.final_model.first >= 0)
         last_rounds[visit.run] = std::max(last_rounds[visit.run], visit.final_model.first);
     }
@@ -171,7 +171,7 @@ class Audit {
     const std::string hash = hash_of_model_file(file);
     std::set<std::string> matching;
     std::multimap<std::string, std::string> others;
-    for (const Visit& visit : visits_) {
+    for (const RecordedRun& visit : visits_) {
       if (!last_rounds.contains(visit.run) || visit.final_model.first != last_rounds[visit.run]) continue;
       if (visit.final_model.second == hash) matching.insert(visit.run);
       if (visit.final_model.second != hash) others.emplace(visit.run, visit.file);
@@ -193,7 +193,7 @@ class Audit {
   void say(const std::string& line) const { command_.print(printable(line)); }
   void find(const std::string& file, const std::string& what) { findings_.push_back(file + ": " + what); }
 
-  void summarise(const Visit& visit) const {
+  void summarise(const RecordedRun& visit) const {
     const RecordLine& start = visit.joined;
     if (start.is_null()) return say("  run " + visit.run + ": its first line is missing");
     say("  run " + visit.run + " at " + text_in(start, "server") + ", " + visit.began + " to " + visit.ended +
@@ -216,7 +216,7 @@ class Audit {
   }
 
   const SiteCommand& command_;
-  std::vector<Visit> visits_;
+  std::vector<RecordedRun> visits_;
   std::vector<std::string> findings_, empty_;
 };
 

@@ -29,7 +29,7 @@ std::string kind_in_record(const FrameHeader& header) {
 
 // Returns the first string in a payload of the Python package: a question's name, or "answer" or "failure".
 // Empty for other payloads.
-std::string first_text_in(const SharedBytes& payload) {
+std::string first_string_in(const SharedBytes& payload) {
   constexpr std::size_t kLengthBytes = 4, kMostBytes = 200;
   std::string start(std::min(payload.size(), kMostBytes), '\0');
   read_bytes(payload, 0, std::as_writable_bytes(std::span(start)));
@@ -81,14 +81,14 @@ class Site::Recorded final : public ForwardingTransport {
       const std::int64_t task = header.notes.get_or_default<WorkTerms>().task;
       // A site reads ahead while it works, so the last request need not be the one that it answers.
       requests_.push_front({header.round, task, sha256_of(frame.payload),
-                            task == WorkTerms::kQuestion ? first_text_in(frame.payload) : ""});
+                            task == WorkTerms::kQuestion ? first_string_in(frame.payload) : ""});
       if (requests_.size() > kKeptRequests) requests_.pop_back();
       // Check the budget before the training, and not inside the call that submits the update.
       if (task == WorkTerms::kTrain && header.round != last_update_.first) require_budget();
     } else if (header.type == FrameType::state && !is_first_layers(header)) {
       append(header, {{"kind", "final model"},
                       {"model", hash_of_final_model(frame, site_.tensors_, site_.has_narrow_models_)}});
-      show_end();
+      send_record_end();
     }
     return message;
   }
@@ -119,7 +119,7 @@ class Site::Recorded final : public ForwardingTransport {
           requests_, [&](const Request& one) { return one.round == header.round && one.task == task; });
       if (request != requests_.end()) line["received"] = request->hash;
       if (request != requests_.end() && !request->question.empty()) line["question"] = request->question;
-      if (kind == "answer" && first_text_in(frame.payload) == "failure") line["kind"] = "no answer";
+      if (kind == "answer" && first_string_in(frame.payload) == "failure") line["kind"] = "no answer";
       if (kind == "update" && site_.trained_.first == header.round) line["model"] = site_.trained_.second;
       if (kind == "update") require_budget();
       if (kind == "update") last_update_ = sent;
@@ -130,7 +130,7 @@ class Site::Recorded final : public ForwardingTransport {
     // A hello is repeated each second while the server is away.
     if (kind != "hello" || header != last_header_) append(header, line);
     last_header_ = header;
-    show_end();
+    send_record_end();
     return forward(to, frame);
   }
 
@@ -140,7 +140,7 @@ class Site::Recorded final : public ForwardingTransport {
     record_.append(line);
   }
 
-  void show_end() {
+  void send_record_end() {
     RecordEnd end{{}, record_.last()};
     site_.id_.copy(end.run.data(), end.run.size());
     ByteBuffer payload(sizeof end);

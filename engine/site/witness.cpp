@@ -20,10 +20,10 @@
 namespace gossamer {
 namespace {
 
-class Witness final : public ForwardingTransport {
+class SiteNoticeListener final : public ForwardingTransport {
  public:
-  Witness(std::unique_ptr<Transport> listener, std::filesystem::path folder, std::string run_id,
-          std::int64_t clients)
+  SiteNoticeListener(std::unique_ptr<Transport> listener, std::filesystem::path folder, std::string run_id,
+                     std::int64_t clients)
       : ForwardingTransport(*listener),
         listener_(std::move(listener)),
         folder_(std::move(folder)),
@@ -37,15 +37,15 @@ class Witness final : public ForwardingTransport {
                     });
   }
 
-  ~Witness() override {
+  ~SiteNoticeListener() override {
     try {
       save_signatures();
     } catch (const std::exception& error) {
       log_warning(error.what());
     }
   }
-  Witness(const Witness&) = delete;
-  Witness& operator=(const Witness&) = delete;
+  SiteNoticeListener(const SiteNoticeListener&) = delete;
+  SiteNoticeListener& operator=(const SiteNoticeListener&) = delete;
 
   Result<Message> receive(Clock::time_point deadline) override {
     for (;;) {
@@ -188,10 +188,10 @@ std::string run_id_of(const std::filesystem::path& folder) {
   return is_random_id(id) ? id : random_id();
 }
 
-std::unique_ptr<Transport> witnessing(std::unique_ptr<Transport> listener,
-                                      const std::filesystem::path& folder, const std::string& run_id,
-                                      std::int64_t clients) {
-  return std::make_unique<Witness>(std::move(listener), folder, run_id, clients);
+std::unique_ptr<Transport> with_site_notices(std::unique_ptr<Transport> listener,
+                                             const std::filesystem::path& folder, const std::string& run_id,
+                                             std::int64_t clients) {
+  return std::make_unique<SiteNoticeListener>(std::move(listener), folder, run_id, clients);
 }
 
 }  // namespace gossamer

@@ -15,8 +15,8 @@ std::string run_id_of(const std::filesystem::path& folder);
 // Wraps `listener` to handle frames of FrameType::site: logs refusals, and stores in the run's folder each
 // recording site's last signature and the hashes of the models that it is sent. At an aggregator, `folder`
 // and `run_id` are empty.
-std::unique_ptr<Transport> witnessing(std::unique_ptr<Transport> listener,
-                                      const std::filesystem::path& folder, const std::string& run_id,
-                                      std::int64_t clients);
+std::unique_ptr<Transport> with_site_notices(std::unique_ptr<Transport> listener,
+                                             const std::filesystem::path& folder, const std::string& run_id,
+                                             std::int64_t clients);
 
 }  // namespace gossamer

@@ -33,7 +33,7 @@ std::optional<RunResult> serve_pipelines(RunSetup& setup, PipelineHost& host) {
   const ZmqServerSettings settings = stage_listener(options, model, "server.listen", server_keys(options));
   allow_connections(nodes);
   const auto listener =
-      describing(witnessing(at_a_distance(options, make_zmq_server(settings)), {}, "", nodes),
+      describing(with_site_notices(at_a_distance(options, make_zmq_server(settings)), {}, "", nodes),
                  describe_run(options, layout, settings.limits.max_payload_bytes));
   RunFolder folder = RunFolder::create(options);
   log_info("listening on " + listener->endpoint() + " for " + std::to_string(nodes) + " stages");

@@ -118,7 +118,7 @@ def with_torchft(net: Any, optimizer: Any, lighthouse: str, rank: int) -> Any:
     return Averaging(manager, optimizer)
 
 
-def race(args: argparse.Namespace) -> None:
+def time_subjects(args: argparse.Namespace) -> None:
     """Runs one of the two processes of a part, and times all its subjects."""
     import torch
     from data_parallel import batch_of, read
@@ -130,7 +130,7 @@ def race(args: argparse.Namespace) -> None:
     text, held_out = text[:-100_000], batch_of(text[-100_000:], 0, 32).chunk(2)[rank]
     subjects = {name: Subject(name, f"tcp://{host}:{5001 + k}", rank) for k, name in enumerate(SUBJECTS[part])}
 
-    def goes_on(name: str, subject: Subject) -> bool:
+    def needs_more_steps(name: str, subject: Subject) -> bool:
         steps = len(subject.seconds)
         if steps < args.steps or name in (*DDP, "uncompressed", "DiLoCo", "alone"):
             return steps < args.steps
@@ -141,7 +141,7 @@ def race(args: argparse.Namespace) -> None:
         for _ in range(OVERLAP):
             subject.step(text)
         subject.seconds.clear()
-    while due := [subject for name, subject in subjects.items() if goes_on(name, subject)]:
+    while due := [subject for name, subject in subjects.items() if needs_more_steps(name, subject)]:
         for subject in due:
             torch.distributed.barrier()
             for _ in range(BLOCK):
@@ -159,7 +159,7 @@ def race(args: argparse.Namespace) -> None:
         print(json.dumps({name: [subject.seconds, subject.losses] for name, subject in subjects.items()}))
 
 
-def mortal(args: argparse.Namespace, name: str, address: str, rank: int, start: Any, pauses: Any) -> None:
+def run_killable_peer(args: argparse.Namespace, name: str, address: str, rank: int, start: Any, pauses: Any) -> None:
     from data_parallel import read
     text, ends = read(args.folder), []
     subject = Subject(name, address, rank, 3)
@@ -197,7 +197,7 @@ def kills(args: argparse.Namespace) -> None:
     for k, (name, heartbeat_ms) in enumerate(cases):
         start, pauses = context.Barrier(3), context.Queue()
         address = f"{'tcp' if name == 'uncompressed' else 'http'}://127.0.0.1:{5100 + k}"
-        processes = [context.Process(target=mortal, args=(args, name, address, rank, start, pauses))
+        processes = [context.Process(target=run_killable_peer, args=(args, name, address, rank, start, pauses))
                      for rank in range(3)]
         if name != "uncompressed":
             processes.insert(0, context.Process(target=lighthouse, args=(5100 + k, heartbeat_ms)))
@@ -285,4 +285,4 @@ if __name__ == "__main__":
     arguments = parser.parse_args()
     if arguments.rank is None:
         sys.exit(0 if table(arguments) else 1)
-    (kills if arguments.part == "kill" else race)(arguments)
+    (kills if arguments.part == "kill" else time_subjects)(arguments)

@@ -14,7 +14,7 @@
 namespace gossamer {
 namespace {
 
-struct EdgeCalledOff : std::exception {};
+struct EdgeCancelled : std::exception {};
 
 // Returns the size of a batch's next part. It avoids a part of one example, which batch norm cannot train on.
 std::int64_t next_part_of(std::int64_t left) {
@@ -49,7 +49,7 @@ FloatBuffer private_activations(ModelStage& lower, const StageInput& input, std:
 }
 
 // The state of one round of training with the edge server.
-struct SplitDevice::Conversation {
+struct SplitDevice::EdgeRound {
   const Assignment& work;
   const AskEdge& ask;
   std::unique_ptr<NoiseSource> noise{};  // set in a private run
@@ -80,10 +80,10 @@ std::vector<SplitLearner*> SplitDevice::learners() {
 }
 
 std::optional<Result<Update>> SplitDevice::train(const Assignment& work, const AskEdge& ask) {
-  Conversation edge{work, ask};
+  EdgeRound edge{work, ask};
   try {
     return train_batches(work, edge);
-  } catch (const EdgeCalledOff&) {
+  } catch (const EdgeCancelled&) {
     return std::nullopt;
   } catch (const DataError&) {
     throw;
@@ -104,7 +104,7 @@ Result<Parcel> SplitDevice::take_part(const Parcel& model, const AskEdge& ask) {
   return journey_.close(work, *std::move(update));
 }
 
-Update SplitDevice::train_batches(const Assignment& work, Conversation& edge) {
+Update SplitDevice::train_batches(const Assignment& work, EdgeRound& edge) {
   const std::vector<SplitLearner*> trained = learners();
   if (plan_.is_frozen) lower_.begin(work.model.values, work.client, work.round);
   for (SplitLearner* learner : trained) learner->begin(work.model.values, work.client, work.round);
@@ -138,7 +138,7 @@ Update SplitDevice::train_batches(const Assignment& work, Conversation& edge) {
 
 // Trains on one part of a batch. Returns the mean loss of the model's own output, not the early exit's.
 float SplitDevice::train_part(const LabelledInput& part, const MicroBatch& place, std::int64_t batch,
-                              Conversation& edge) {
+                              EdgeRound& edge) {
   const std::int64_t examples = part.input.examples;
   const float share = static_cast<float>(examples) / static_cast<float>(batch);
   ModelStage& lower = lower_.stage();
@@ -183,7 +183,7 @@ float SplitDevice::train_part(const LabelledInput& part, const MicroBatch& place
   return loss;
 }
 
-CutContent SplitDevice::exchange(Conversation& edge, FrameHeader header, std::span<const float> values,
+CutContent SplitDevice::exchange(EdgeRound& edge, FrameHeader header, std::span<const float> values,
                                  std::span<const std::int64_t> labels, FrameType expected,
                                  std::size_t floats) {
   const auto coding_of = [](FrameType type) {
@@ -197,9 +197,9 @@ CutContent SplitDevice::exchange(Conversation& edge, FrameHeader header, std::sp
   edge.is_asking = true;
   const std::optional<Frame> answer = edge.ask(question);
   edge.is_asking = false;
-  if (!answer) throw EdgeCalledOff();
+  if (!answer) throw EdgeCancelled();
   if (const auto reason = reason_of_refusal(*answer)) {
-    if (reason->empty()) throw EdgeCalledOff();
+    if (reason->empty()) throw EdgeCancelled();
     throw RunError(*reason);
   }
   if (answer->header.type != expected || answer->header.samples != header.samples)

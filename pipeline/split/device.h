@@ -41,12 +41,11 @@ class SplitDevice {
   Result<Parcel> take_part(const Parcel& model, const AskEdge& ask);
 
  private:
-  struct Conversation;
+  struct EdgeRound;
 
-  Update train_batches(const Assignment& work, Conversation& edge);
-  float train_part(const LabelledInput& part, const MicroBatch& place, std::int64_t batch,
-                   Conversation& edge);
-  CutContent exchange(Conversation& edge, FrameHeader header, std::span<const float> values,
+  Update train_batches(const Assignment& work, EdgeRound& edge);
+  float train_part(const LabelledInput& part, const MicroBatch& place, std::int64_t batch, EdgeRound& edge);
+  CutContent exchange(EdgeRound& edge, FrameHeader header, std::span<const float> values,
                       std::span<const std::int64_t> labels, FrameType expected, std::size_t floats);
   // Returns the parts of the device's model that are trained.
   std::vector<SplitLearner*> learners();

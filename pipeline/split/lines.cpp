@@ -10,9 +10,9 @@
 namespace gossamer {
 namespace {
 
-class EdgeLine final : public ForwardingTransport {
+class EdgeTransport final : public ForwardingTransport {
  public:
-  EdgeLine(std::unique_ptr<Transport> transport, std::shared_ptr<SplitEdge> edge)
+  EdgeTransport(std::unique_ptr<Transport> transport, std::shared_ptr<SplitEdge> edge)
       : ForwardingTransport(*transport), transport_(std::move(transport)), edge_(std::move(edge)) {}
 
   Result<Message> receive(Clock::time_point deadline) override {
@@ -52,16 +52,16 @@ bool ends_the_wait(const Result<Message>& received, const FrameHeader& question)
 
 }  // namespace
 
-std::unique_ptr<Transport> make_edge_line(std::unique_ptr<Transport> transport,
-                                          std::shared_ptr<SplitEdge> edge) {
-  return std::make_unique<EdgeLine>(std::move(transport), std::move(edge));
+std::unique_ptr<Transport> make_edge_transport(std::unique_ptr<Transport> transport,
+                                               std::shared_ptr<SplitEdge> edge) {
+  return std::make_unique<EdgeTransport>(std::move(transport), std::move(edge));
 }
 
-DeviceLine::DeviceLine(Transport& transport, std::chrono::seconds patience,
-                       std::function<bool()> stop_requested)
+DeviceTransport::DeviceTransport(Transport& transport, std::chrono::seconds patience,
+                                 std::function<bool()> stop_requested)
     : ForwardingTransport(transport), patience_(patience), stop_requested_(std::move(stop_requested)) {}
 
-std::optional<Frame> DeviceLine::ask(const Frame& question) {
+std::optional<Frame> DeviceTransport::ask(const Frame& question) {
   // Kept messages came after the model, during an earlier wait, and may already end this one.
   if (std::ranges::any_of(kept_, [&](const auto& kept) { return ends_the_wait(kept, question.header); }) ||
       !forward(0, question))
@@ -83,7 +83,7 @@ std::optional<Frame> DeviceLine::ask(const Frame& question) {
   return std::nullopt;
 }
 
-Result<Message> DeviceLine::receive(Clock::time_point deadline) {
+Result<Message> DeviceTransport::receive(Clock::time_point deadline) {
   if (kept_.empty()) return ForwardingTransport::receive(deadline);
   Result<Message> first = std::move(kept_.front());
   kept_.pop_front();
@@ -93,7 +93,7 @@ Result<Message> DeviceLine::receive(Clock::time_point deadline) {
 DeviceEnd serve_as_device(const Options& options, SplitDevice& device, Transport& transport,
                           SessionSettings settings, HostedData data,
                           const std::function<bool()>& stop_requested) {
-  DeviceLine line(transport, settings.patience, stop_requested);
+  DeviceTransport line(transport, settings.patience, stop_requested);
   ClientHost host(options, device.journey(), std::move(data));
   ClientSession session(host, line, std::move(settings));
   while (!session.end()) {

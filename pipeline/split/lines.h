@@ -17,14 +17,14 @@ namespace gossamer {
 
 // Wraps the server's transport so that receive() has `edge` answer the frames that cross the cut, and returns
 // all others. A device is heard only on the connection to which its last model went.
-std::unique_ptr<Transport> make_edge_line(std::unique_ptr<Transport> transport,
-                                          std::shared_ptr<SplitEdge> edge);
+std::unique_ptr<Transport> make_edge_transport(std::unique_ptr<Transport> transport,
+                                               std::shared_ptr<SplitEdge> edge);
 
 // A device's transport that can wait for the edge server's answer, and keeps other messages for receive().
-class DeviceLine final : public ForwardingTransport {
+class DeviceTransport final : public ForwardingTransport {
  public:
   // `patience` is the longest time to wait without a byte from the edge server.
-  DeviceLine(Transport& transport, std::chrono::seconds patience, std::function<bool()> stop_requested);
+  DeviceTransport(Transport& transport, std::chrono::seconds patience, std::function<bool()> stop_requested);
 
   // Returns the edge's answer; nothing after a stop, disconnection or the run's end. Timeouts throw RunError.
   std::optional<Frame> ask(const Frame& question);

@@ -27,7 +27,7 @@ std::vector<BlockRange> parts_of_split(const Options& options, const ModelOutlin
 }
 
 // Returns an early exit of one dense layer. Large images are pooled first, so that the exit stays small.
-Network exit_behind(const std::vector<std::int64_t>& cut, std::int64_t classes) {
+Network early_exit_network(const std::vector<std::int64_t>& cut, std::int64_t classes) {
   constexpr std::int64_t kMostInputs = 4096;
   constexpr std::uint64_t kFirstStream = 1'000'000;  // a random stream that no model's layer uses
   NetworkBuilder builder(cut, false, kFirstStream);
@@ -83,7 +83,7 @@ SplitPlan::SplitPlan(const Options& options, const ModelOutline& model, ExampleS
       throw ConfigError(
           "split.exit_weight = " + options.raw("split.exit_weight") +
           ": an exit needs examples with one class each, and one output per class; leave it out");
-    exit = exit_behind(cut, shape.classes);
+    exit = early_exit_network(cut, shape.classes);
     device_multiplications += exit->multiplications(exit->blocks.front().operations.back());
   }
   device_share = share_of_device(*this, model);

@@ -35,7 +35,7 @@ __all__ = [
     "simulate", "sites",
 ]
 
-if not TYPE_CHECKING:  # a type checker would accept every name
+if not TYPE_CHECKING:  # with __getattr__, a type checker would accept every name
     def __getattr__(name: str) -> Any:
         if name in ("flower", "torch"):
             return importlib.import_module(f".{name}", __name__)

@@ -46,7 +46,7 @@ class Client:
         self._open_handle, self._stay, self._finished = open_handle, Stay(), finished
         self._handle, self._own, self._examples, self._evaluate = open_handle(), model, examples, evaluate
         self._layout = None if model is None else adapters.describe(model, roles, has_clients=True)
-        self._personal: Mapping[str, Array] = {}  # as they were last submitted
+        self._personal: Mapping[str, Array] = {}  # the personal tensors as last submitted
         self._has_begun = False
 
     def __iter__(self) -> Iterator[Work]:
@@ -104,7 +104,7 @@ class Client:
                         has_submitted = True
                         self._personal = work._personal or self._personal
             self._finish(request)
-        if failure and not has_submitted:  # a private client stays after a failure, so a broken loop would seem to work
+        if failure and not has_submitted:  # a private client stays after failures, which would hide a broken loop
             raise RunError(f"{failure}; this client has failed in each of its rounds")
         if self._finished is not None and self.model is not None:
             self._finished(self.model)
@@ -117,7 +117,7 @@ class Client:
                 array.fill(0)
             self._handle.declare(request.id, shown.named(zeros), Layout(shown.sent), examples)
             return
-        # The run knows most frozen tensors by their hashes alone, and does not show them.
+        # Adds the frozen tensors that the server does not list, since it knows most only by their hashes.
         hidden = [spec for spec in self._layout.specs if spec.role == "frozen" and spec.name not in shown.names]
         for spec, _ in self._layout.personal:
             if spec.name in shown.names:
@@ -131,7 +131,7 @@ class Client:
         with contextlib.suppress(Error, SystemExit):  # the server or Python may be ending, and nobody could catch it
             if not work.called_off:
                 logger.error("%s: %s", work, reason)
-                if not self._stay.goes_on:  # a signal's handler may have ended it, and the server waits for a restart
+                if not self._stay.goes_on:  # a persistent site, perhaps ended by a signal, is awaited back
                     work.fail(reason)
 
     def _finish(self, request: Request) -> None:

@@ -1,4 +1,4 @@
-"""The methods of compression.up, outside a run."""
+"""Compressor: the methods of compression.up, for use outside a run."""
 
 import ctypes
 import math

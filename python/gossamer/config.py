@@ -53,14 +53,14 @@ def settings_of(config: object, section: str = "") -> list[str]:
 
 @functools.cache
 def catalogue() -> dict[str, Any]:
-    """Returns the object of `gossamer list --json`. It is shared: do not change it."""
+    """Returns the parsed output of `gossamer list --json`. It is shared: do not change it."""
     text = ctypes.c_char_p()
     library().gossamer_list(ctypes.byref(text))
     return json.loads(text.value or b"")
 
 
 def value_of(kind: str, text: str) -> Value:
-    """Returns the value of a key of this kind. A word in place of a flag or number, such as "auto", stays text."""
+    """Parses a setting's value by its kind. A word in place of a flag or number, such as "auto", stays text."""
     if kind == "flag":
         return {"true": True, "false": False}.get(text, text)
     try:

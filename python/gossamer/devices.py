@@ -30,7 +30,7 @@ def has_started(module: Any) -> bool:
 
 
 def _jax_has_accelerator() -> bool:
-    """Does not start JAX, which would take memory on the device."""
+    """Returns whether JAX already uses an accelerator, without starting JAX, which would take device memory."""
     bridge = sys.modules.get("jax._src.xla_bridge")
     return bridge is not None and bridge.backends_are_initialized() and bridge.default_backend() != "cpu"
 
@@ -59,7 +59,7 @@ def fault() -> str:
         if _jax_has_accelerator():
             sys.modules["jax"].numpy.ones(1).block_until_ready()
     except RuntimeError as error:
-        if "out of memory" not in str(error).lower():  # which passes
+        if "out of memory" not in str(error).lower():  # running out of memory is temporary
             return ": ".join([type(error).__name__, *str(error).splitlines()[:1]])
     return ""
 

@@ -7,7 +7,7 @@ from typing import NoReturn
 class Error(Exception):
     """The base class of Gossamer's exceptions. Each has a message of one line."""
 
-    _code = _subject = ""  # as gossamer_last_error_code() and gossamer_last_error_subject()
+    _code = _subject = ""  # from gossamer_last_error_code() and gossamer_last_error_subject()
 
 
 class UsageError(Error, RuntimeError):
@@ -42,6 +42,6 @@ class RunError(Error, RuntimeError):
 
 
 def exit_with(error: Error) -> NoReturn:
-    """Ends a command with the program's line and exit code."""
+    """Prints the error and exits, with the same line and exit code as the `gossamer` program."""
     print(f"gossamer: {error}", file=sys.stderr, flush=True)
     sys.exit(3 if isinstance(error, RunError) else 4 if isinstance(error, FileError) else 2)

@@ -9,7 +9,7 @@ from .interruption import Interruption
 from .requests import Request, Result
 from .work import Work, reason_of
 
-# Both return "loss", "accuracy", "examples" and any other numbers; a client must return "examples".
+# Evaluation callbacks. Both return "loss", "accuracy", "examples" and any other metrics; a client's needs "examples".
 Evaluate: TypeAlias = Callable[[Any], Mapping[str, Any]]
 EvaluateClient: TypeAlias = Callable[[Work], Mapping[str, Any] | None]  # None after skip()
 

@@ -15,7 +15,7 @@ _IN_MEMORY_BYTES = 2 ** 25
 
 
 class FinalStates:
-    """They may exceed the memory, so large ones wait in a file without a name."""
+    """Holds the clients' final states. They may exceed the memory, so large ones go to an unnamed temporary file."""
 
     def __init__(self, clients: int, stored: Iterable[tuple[int, bytes]], folder: str | None = None) -> None:
         self._clients, self._failure, self._lock = clients, "", threading.Lock()

@@ -12,15 +12,15 @@ from . import adapters
 from .errors import TensorError
 from .layout import Layout
 
-# Of a larger tensor about this many values are compared, at equal distances, so that the check is cheap on any device.
+# About this many evenly spaced values of a large tensor are compared, so that the check is cheap on any device.
 _MOST_VALUES = 4096
 
-# The checksums of the first model that this process has loaded in a run. One client's change would reach the next.
+# Per run, the checksums of the first model that this process has loaded, so no client's change reaches the next.
 _first: weakref.WeakKeyDictionary[Layout, dict[str, int]] = weakref.WeakKeyDictionary()
 
 
 def checksum_of(tensor: Any) -> int:
-    if (step := math.prod(tensor.shape) // _MOST_VALUES | 1) > 1:  # odd, so that it meets all columns
+    if (step := math.prod(tensor.shape) // _MOST_VALUES | 1) > 1:  # an odd step visits all columns
         tensor = (tensor.reshape(-1) if hasattr(tensor, "reshape") else sys.modules["keras"].ops.ravel(tensor))[::step]
     return zlib.crc32((adapters.host_of(tensor) if hasattr(tensor, "is_cpu") else np.asarray(tensor)).tobytes())
 

@@ -56,9 +56,9 @@ def _result_of(result: Result, tensors: Any) -> CResult:
 
 
 class Handle:
-    """Any thread may close it. It is also closed when it is collected, and at exit."""
+    """Wraps a gossamer_handle. Any thread may close it; it is also closed on garbage collection and at exit."""
 
-    layout: Layout  # from declare() on
+    layout: Layout  # set by declare()
 
     def __init__(self, role: str, config: Config, evaluates: bool, examples: Sequence[int] | None = None) -> None:
         """`role` is "join", "serve", or "simulate" with each client's `examples`."""
@@ -69,7 +69,7 @@ class Handle:
         getattr(self._c, f"gossamer_{role}")(settings, len(settings), evaluates, *sizes, ctypes.byref(pointer))
         self._resource = Resource(self, pointer, self._c.gossamer_close)
         self.shown = Layout(())  # the run's tensors, as DECLARE shows them to a client
-        self.with_extras = Layout(())  # as the requests of a strategy show them
+        self.with_extras = Layout(())  # the tensors plus extras, as a strategy's requests list them
         self._masks = Masks()
 
     @property
@@ -78,11 +78,11 @@ class Handle:
         return self._resource.is_usable
 
     def next(self, timeout_ms: int = WAIT_MS) -> Request:
-        """Returns the next request, which is IDLE after the time-out, and pulls the log."""
+        """Returns the next request, which is IDLE after the timeout, and forwards the library's log."""
         return self.next_while(lambda: False, timeout_ms)[0]
 
     def next_while(self, has_more: Callable[[], object], timeout_ms: int = 0) -> list[Request]:
-        """Also returns further requests, as long as the last one is to train and `has_more()`."""
+        """Returns the next request, and further ones as long as the last is TRAIN and `has_more()` is true."""
         requests: list[Request] = []
 
         def take(handle: ctypes.c_void_p) -> None:
@@ -133,7 +133,7 @@ class Handle:
         self._resource.call(self._c.gossamer_reply, request, answer, len(answer))
 
     def declare(self, request: int, model: object, layout: Layout, examples: int = 0) -> None:
-        """Answers DECLARE."""
+        """Answers the DECLARE request with the model's tensors and the number of examples."""
         self.layout, self._table = layout, TensorTable(layout.sent)
         result = Result(adapters.read(model, layout, with_frozen=True), examples)
         try:
@@ -144,7 +144,7 @@ class Handle:
                 raise TensorError(f"{error}, since it is personal; load the weights of model.initial into the model "
                                   "instead") from None
             raise
-        self.__dict__.pop("config", None)  # a server resolves its keys only now
+        self.__dict__.pop("config", None)  # a server resolves its settings only now
         if (any(spec.name == "t_" for spec in layout.sent) and is_private_run(self.config)
                 and getattr(model, "learning_rate", None) in ("optimal", "invscaling")):
             log.logger.warning("private clients do not send the estimator's step count t_, so its learning rate "
@@ -156,7 +156,7 @@ class Handle:
             self._resource.call(self._c.gossamer_load, request, self._tensors_at(arrays, self._table), len(arrays))
 
     def _tensors_at(self, arrays: Sequence[Array], table: TensorTable | None = None) -> Any:
-        """Returns their gossamer_tensors, in `table` or in a new one."""
+        """Returns the gossamer_tensor array that points at `arrays`, in `table` or in a new one."""
         if isinstance(arrays, FixedArrays):
             if arrays.table is None:
                 arrays.table = TensorTable(self.layout.sent).at(arrays)
@@ -216,7 +216,7 @@ class Handle:
 
     @functools.cached_property
     def config(self) -> dict[str, Value]:
-        """All keys of the run, from DECLARE on."""
+        """All settings of the run, available from DECLARE on."""
         values, text = {}, ctypes.c_char_p()
         with self._resource.locked():
             for key in catalogue()["keys"]:
@@ -226,7 +226,7 @@ class Handle:
             return values | {key: app_value_of(own) for key, own in json.loads(text.value or b"").items()}
 
     def permitted_questions(self) -> list[str] | None:
-        """By a site's policy, from DECLARE on; None allows all."""
+        """Returns the questions that the site's policy allows, or None for all. Available from DECLARE on."""
         text = ctypes.c_char_p()
         with self._resource.locked():
             self._resource.call(self._c.gossamer_setting, b"site.questions", ctypes.byref(text))
@@ -234,7 +234,7 @@ class Handle:
         return names
 
     def states(self) -> Iterator[tuple[int, bytes]]:
-        """Yields the clients that have a state, with it, after a simulation's FINISHED."""
+        """Yields (client, state) for each client that has a state, after a simulation's FINISHED."""
         client, state, size = ctypes.c_int64(), ctypes.c_void_p(), ctypes.c_size_t()
         while True:
             self._resource.call(self._c.gossamer_next_state, *map(ctypes.byref, (client, state, size)))
@@ -244,13 +244,13 @@ class Handle:
             client.value += 1
 
     def fileno(self) -> int:
-        """A descriptor that is readable while a request of a server or simulation waits."""
+        """Returns a descriptor that is readable while a request of a server or simulation is waiting."""
         descriptor = ctypes.c_int32()
         self._resource.call(self._c.gossamer_descriptor, ctypes.byref(descriptor))
         return descriptor.value
 
     def stop(self) -> None:
-        """Ends the run with a checkpoint. Go on calling next() until FINISHED."""
+        """Ends the run with a checkpoint. Keep calling next() until FINISHED."""
         self._resource.call(self._c.gossamer_stop)
 
     def close(self) -> None:

@@ -39,7 +39,7 @@ class Interruption:
     def _note(self, number: int, frame: object) -> None:
         self._signal = number
         self.__exit__()
-        if os.getpid() != self._process:  # a fork inherits the handler, but nobody there reads the flag
+        if os.getpid() != self._process:  # a fork inherits the handler, but never reads the flag
             signal.raise_signal(number)
 
     @property

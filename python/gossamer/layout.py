@@ -5,11 +5,11 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-# Both in the order of gossamer.h.
+# The element types and roles, both in the order of gossamer.h.
 TYPES = ("float32", "bfloat16", "float16", "float64", "int8", "int16", "int32", "int64", "uint8", "uint16", "uint32",
          "uint64", "bool")
 ROLES = ("parameter", "frozen", "buffer")
-# NumPy has no bfloat16, so a host array holds its bits.
+# The NumPy dtype that stores each type. NumPy has no bfloat16, so a host array holds its bits.
 STORAGE = {name: np.dtype("uint16" if name == "bfloat16" else name) for name in TYPES}
 
 Array = np.ndarray[Any, np.dtype[Any]]
@@ -31,15 +31,15 @@ class Layout:
     def __init__(self, specs: Iterable[Spec], personal: Iterable[tuple[Spec, Array]] = (),
                  ties: Mapping[str, str] = {}) -> None:
         self.specs = tuple(specs)
-        self.personal = tuple(personal)  # with their first values; the library does not know them
-        self.ties = ties  # the run's name of a tied tensor by each of its other names
+        self.personal = tuple(personal)  # personal tensors with their initial values; the library never sees them
+        self.ties = ties  # maps each alias of a tied tensor to the run's name
         self.sent = tuple(spec for spec in self.specs if spec.role != "frozen")
         self.frozen = frozenset(spec.name for spec in self.specs if spec.role == "frozen")
         self.names = frozenset(spec.name for spec in self.specs) | {spec.name for spec, _ in self.personal}
 
     @property
     def whole(self) -> "Layout":
-        """The tensors that a client loads and submits: its `sent` ends with the personal ones."""
+        """The layout that a client loads and submits, whose `sent` ends with the personal tensors."""
         return Layout([*self.specs, *(spec for spec, _ in self.personal)], (), self.ties) if self.personal else self
 
     def empty(self) -> list[Array]:

@@ -72,7 +72,7 @@ class CStep(ctypes.Structure):
 
 
 _P = c_void_p
-# The arguments of the functions that return a status.
+# The argument types of the C functions that return a status.
 _CHECKED: dict[str, list[Any]] = {
     "join": [_P, c_size_t, c_uint32, _P],
     "serve": [_P, c_size_t, c_uint32, _P],
@@ -151,7 +151,7 @@ def _check(status: Any, function: object, arguments: object) -> Any:
 
 @functools.cache
 def library() -> ctypes.CDLL:
-    """Returns the library. Its functions raise the exception of their status."""
+    """Loads and returns the library. Its functions raise an exception for a failure status."""
     path = os.environ.get("GOSSAMER_LIBRARY") or str(pathlib.Path(__file__).with_name("libgossamer.so"))
     try:
         loaded = ctypes.CDLL(path)
@@ -184,7 +184,7 @@ def texts(items: Sequence[str]) -> Any:
 
 
 def copied(address: int | None, size: int) -> bytes:
-    """ctypes.string_at() ends at 2 GiB."""
+    """Returns a copy of `size` bytes at `address`. ctypes.string_at() is limited to 2 GiB."""
     return (ctypes.c_char * size).from_address(address).raw if address and size else b""
 
 
@@ -206,6 +206,6 @@ class TensorTable:
 
 
 class FixedArrays(list[Array]):
-    """The sent tensors of a run in memory that stays where it is, so that their table is built once."""
+    """Host arrays that never move in memory, so that their gossamer_tensor table is built only once."""
 
     table: Any = None

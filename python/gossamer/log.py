@@ -17,7 +17,7 @@ def warn_once(line: str) -> None:
 
 
 def keep() -> None:
-    """Lets the library's lines wait for pull(). A callback from its threads could deadlock at exit."""
+    """Makes the library buffer its log lines for pull(). A callback from its threads could deadlock at exit."""
     library().gossamer_keep_log(0 if logger.isEnabledFor(logging.DEBUG) else 1)
 
 

@@ -9,7 +9,7 @@ from .library import CRequest, copied, decoded
 
 
 class Masks:
-    """Requests with equal masks share their arrays, so a list of them is pickled with one mask."""
+    """Decodes requests' pruning masks. Equal masks share their arrays, so a list of requests pickles them once."""
 
     def __init__(self) -> None:
         self._flags = b""

@@ -1,4 +1,4 @@
-"""Updates that have only a part of the model: masks, and smaller tensors as leading slices."""
+"""Partial updates: masked tensors, and smaller tensors that stand for leading slices."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -13,18 +13,18 @@ from .errors import RunError, TensorError, UsageError
 from .layout import STORAGE, Array
 
 _MOST_BYTES = 2 ** 30
-_MOST_HEADER_BYTES = 2 ** 24  # its objects take many times that
+_MOST_HEADER_BYTES = 2 ** 24  # a parsed header takes many times as much memory
 _LENGTH_BYTES = 4
 _TYPES = {name: dtype for name, dtype in STORAGE.items() if name != "bfloat16"}
 
 
 def _is_key(key: object) -> bool:
-    """Larger numbers could be chosen to have one hash."""
+    """Returns whether a value may be a dict key. Larger integers could be chosen so that their hashes collide."""
     return isinstance(key, str) or (isinstance(key, (int, np.integer)) and abs(int(key)) < 2 ** 64)
 
 
 def _header_of(value: Any, place: str, parts: list[Array]) -> Any:
-    """Appends the value's arrays to `parts`. Each JSON object of the result has one entry, which names its kind."""
+    """Returns a value's JSON header, and appends its arrays to `parts`. An object's only key names its kind."""
     if isinstance(value, (np.bool_, np.number)) and value.dtype.name in _TYPES:
         return value.item()
     if value is None or isinstance(value, (bool, int, float, str)):
@@ -52,7 +52,7 @@ def _header_of(value: Any, place: str, parts: list[Array]) -> Any:
 
 
 def dumps(value: Any, name: str) -> bytes:
-    """`name` is the value's in messages. Tuples come back as lists, and tensors as NumPy's arrays."""
+    """Encodes a value; `name` is for messages. Tuples come back as lists, and tensors as NumPy arrays."""
     parts: list[Array] = []
     try:
         header = json.dumps(_header_of(value, name, parts)).encode()
@@ -94,7 +94,7 @@ class _Reader:
 
 
 def loads(data: bytes, name: str) -> Any:
-    """Raises RunError if the bytes, which are a peer's, are invalid."""
+    """Decodes untrusted bytes of dumps(). Raises RunError if they are invalid."""
     reader = _Reader(data)
     try:
         if (length := int.from_bytes(reader.take(_LENGTH_BYTES), "little")) > _MOST_HEADER_BYTES:

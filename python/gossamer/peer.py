@@ -23,11 +23,11 @@ from .resources import Resource
 WAITS, JOINED, ASKED, ADOPTED, SUMMED, LEFT = range(6)
 ABSENT, WITHOUT_WEIGHT, COUNTED = range(3)
 
-# The innermost launcher comes first: srun may start mpirun or torchrun.
+# Each launcher's variables for rank and world size, the innermost first: srun may start mpirun or torchrun.
 _LAUNCHERS = (("RANK", "WORLD_SIZE"), ("OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE"), ("PMI_RANK", "PMI_SIZE"),
               ("SLURM_PROCID", "SLURM_STEP_NUM_TASKS"))
 
-Addresses = Sequence[int | None]  # dense host memory, one per entry of Layout.sent
+Addresses = Sequence[int | None]  # of contiguous host memory, one per entry of Layout.sent
 
 
 class News(NamedTuple):
@@ -40,7 +40,7 @@ class News(NamedTuple):
 
 
 class Bucketing(NamedTuple):
-    """As in gossamer_peer_open_buckets()."""
+    """The bucket arguments of gossamer_peer_open_buckets()."""
 
     bucket_bytes: int
     all_reduces: int
@@ -72,7 +72,7 @@ def naming_ranks() -> Iterator[None]:
 
 
 class Peer:
-    """It stays in its group until leave(), close() or the interpreter's exit."""
+    """One process's membership in a data-parallel group, until leave(), close() or the interpreter's exit."""
 
     _open: ClassVar[set["Peer"]] = set()
 
@@ -90,7 +90,7 @@ class Peer:
                   ctypes.byref(pointer))
         self._resource = Resource(self, pointer, self._c.gossamer_peer_close)
         self._last_moments: Array = np.empty(0, np.float32)
-        self._held: list[object] = []  # what the library's thread may read
+        self._held: list[object] = []  # keeps alive the memory that the library's thread may read
         self._open.add(self)
         self._ranks = int(self.setting("data.clients"))
 
@@ -144,7 +144,7 @@ class Peer:
 
     def add(self, bucket: int, addresses: Mapping[int, int | None], owner: object, weight: float, scale: float,
             is_overlapped: bool) -> None:
-        """`addresses` are by the index in Layout.sent. Their `owner` is kept until the all-reduce has ended."""
+        """Adds a bucket to the all-reduce. `addresses` go by Layout.sent; `owner` is kept until it has ended."""
         tensors = self._all(())
         for index, address in addresses.items():
             tensors[index] = address
@@ -188,13 +188,13 @@ class Peer:
 
     @staticmethod
     def leave(*peers: "Peer") -> None:
-        """Closes them, but not before the others have finished whose meeting point one of them hosts."""
+        """Closes these peers. One that hosts a rendezvous first waits until the others have finished."""
         try:
             usable = [peer for peer in peers if peer.is_usable]
             for peer in usable:  # all at once: two processes may each host one of two groups
                 peer._resource.call(peer._c.gossamer_peer_leave)
             for peer in usable:
-                with contextlib.suppress(RunError, UsageError):  # it is out already
+                with contextlib.suppress(RunError, UsageError):  # the peer is out of its group already
                     peer.wait()
         finally:
             for peer in peers:
@@ -208,7 +208,7 @@ class Peer:
 
     @classmethod
     def leave_all(cls) -> None:
-        if not hasattr(sys, "last_value"):  # which an unhandled exception sets
+        if not hasattr(sys, "last_value"):  # an unhandled exception sets last_value
             cls.leave(*cls._open)
 
 

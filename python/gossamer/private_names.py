@@ -1,4 +1,4 @@
-"""Checks for other libraries' private names, which any release may drop."""
+"""Checks that other libraries still have the private names that this package uses."""
 
 import operator
 from typing import Any
@@ -10,7 +10,7 @@ _TESTED = {"torch": "1.13 and 2.16", "lightning": "2.6", "pytorch_lightning": "2
 
 
 def require(package: Any, owner: Any, names: str) -> None:
-    """Raises UsageError unless `owner` has all attributes in `names`, which spaces separate."""
+    """Raises UsageError unless `owner` has all attributes in `names`, a space-separated list."""
     library = package.__name__.partition(".")[0]
     for name in names.split():
         try:

@@ -9,7 +9,7 @@ from typing import Any
 
 from .log import logger
 
-_WIDTH, _HEIGHT = 60, 12  # a text curve, in characters
+_WIDTH, _HEIGHT = 60, 12  # size of a text chart, in characters
 _ERASE = "\r\x1b[K"
 _PAUSE_S = {"terminal": 0.1, "notebook": 0.25, "log": 10.0}
 
@@ -27,7 +27,7 @@ def columns_of(record: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def measures_of(columns: Collection[str]) -> list[str]:
-    """Returns the columns that describe the model, those of tests first."""
+    """Returns the columns that are metrics of the model, test metrics first."""
     return [key for kind in ("test_", "epsilon", "train_") for key in columns
             if key.startswith(kind) and key not in ("test_examples", "test_classes")]
 
@@ -61,7 +61,7 @@ class Progress:
         is_terminal = sys.stderr is not None and sys.stderr.isatty()
         self._place = "notebook" if _is_notebook() else "terminal" if is_terminal else "log"
         self._is_enabled = self._place != "log" if enabled is None else enabled
-        self._figures: dict[str, Any] = {}  # the newest of each, since not every round is evaluated
+        self._figures: dict[str, Any] = {}  # the latest value per column, since not every round is evaluated
         self._start: tuple[int, float] | None = None  # the first round that was shown, and its time
         self._next_draw = 0.0
         self._is_stale = False
@@ -80,7 +80,7 @@ class Progress:
             print(file=sys.stderr)
 
     def show(self, record: Mapping[str, Any]) -> None:
-        """Takes a line of metrics.jsonl."""
+        """Updates the display with a line of metrics.jsonl."""
         if not self._is_enabled:
             return
         self._figures.update(columns_of(record))
@@ -92,7 +92,7 @@ class Progress:
             self._draw()
 
     def _erase(self, _: object) -> bool:
-        """Makes room for a line of the log."""
+        """Erases the progress line, to make room for a line of the log."""
         sys.stderr.write(_ERASE)
         self._is_stale = bool(self._figures)
         return True

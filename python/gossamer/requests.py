@@ -15,7 +15,7 @@ _MOST_EXAMPLES = 2 ** 32 - 1
 
 
 class Request(NamedTuple):
-    """gossamer_request."""
+    """A request of the library: a copy of a gossamer_request."""
 
     id: int
     task: int
@@ -37,7 +37,7 @@ class Request(NamedTuple):
 
 
 class Result(NamedTuple):
-    """gossamer_result. The metrics "loss" and, after an evaluation, "accuracy" are fields of their own."""
+    """The answer to a request, as a gossamer_result. "loss" and an evaluation's "accuracy" have fields of their own."""
 
     arrays: Sequence[Array] = ()  # host arrays; empty after an evaluation
     examples: int = 0
@@ -46,17 +46,17 @@ class Result(NamedTuple):
     accuracy: float | None = None
     metrics: Mapping[str, float] = {}
     state: bytes | None = None  # None: unchanged
-    is_skip: bool = False  # gossamer_skip() with the state
-    failure: str | None = None  # gossamer_fail() with this reason
+    is_skip: bool = False  # answer with gossamer_skip() and the state
+    failure: str | None = None  # answer with gossamer_fail() and this reason
     weight: float = 0.0
-    masks: Mapping[str, Array] = {}  # dense, of bool
-    extras: Mapping[str, Array] = {}  # dense, of float32
-    reply: bytes = b""  # to a QUESTION
+    masks: Mapping[str, Array] = {}  # contiguous bool arrays
+    extras: Mapping[str, Array] = {}  # contiguous float32 arrays
+    reply: bytes = b""  # the answer to a QUESTION
     lots: bytes = b""
 
 
 def count_of(name: str, value: Any, least: int = 1) -> int:
-    """Checks a count, since ctypes would wrap it around. It may be a whole float, such as the sum of a mask."""
+    """Returns a count as an int after a range check, since ctypes would wrap it. A whole float is accepted."""
     number = value.item() if getattr(value, "shape", None) == () and hasattr(value, "item") else value
     try:
         count = int(number) if isinstance(number, float) and number.is_integer() else operator.index(number)

@@ -12,13 +12,13 @@ from .errors import ForkError, UsageError
 
 
 class Resource:
-    """A pointer of the library. Only the process that has made it uses or frees it."""
+    """Owns a pointer to an object of the library. Only the process that has made it uses or frees it."""
 
     _open: ClassVar[set["Resource"]] = set()
     _is_exiting: ClassVar[bool] = False
 
     def __init__(self, owner: object, pointer: ctypes.c_void_p, free: Any) -> None:
-        """It is closed at the latest when `owner` is collected, or at exit."""
+        """Takes ownership of `pointer`, which is freed at the latest when `owner` is collected, or at exit."""
         self._pointer, self._free = pointer, free
         self._process = os.getpid()
         self._lock = threading.RLock()
@@ -50,7 +50,7 @@ class Resource:
     def close(self) -> None:
         if os.getpid() != self._process or self not in self._open:
             return
-        self._is_closed = True  # before the lock, so that a thread that waits in a loop gives it up
+        self._is_closed = True  # set before locking, so that a thread in a wait loop releases the lock
         with self._lock:
             pointer, self._pointer = self._pointer, ctypes.c_void_p()  # a second thread frees null
             self._free(pointer)

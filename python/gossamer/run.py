@@ -51,7 +51,7 @@ def _columns_for(name: str | None) -> list[str]:
 
 
 def _version_of(file: Path) -> tuple[int, int] | None:
-    """Differs once the file has been written again; None if it is missing."""
+    """Returns a value that changes when the file is rewritten; None if the file is missing."""
     if not file.is_file():
         return None
     status = file.stat()
@@ -94,7 +94,7 @@ class Run(Generic[Model]):
             raise FileError(f"{self.folder / 'summary.json'} is missing, and so is metrics.jsonl; expected the folder "
                             "of a run")
         self._best_version = _version_of(self.folder / _BEST_MODEL)
-        self._personal: tuple[tuple[Spec, Array], ...] = ()  # the files lack them
+        self._personal: tuple[tuple[Spec, Array], ...] = ()  # personal tensors, which the model files lack
 
     def _with_personal(self, layout: Layout, states: FinalStates | None = None) -> Self:
         self._personal, self._states = layout.personal, states
@@ -106,7 +106,7 @@ class Run(Generic[Model]):
         return self._states.of(client)
 
     def personal(self, client: int) -> dict[str, Array]:
-        """Returns a simulated client's personal tensors by name: its last, or the first if it has never trained."""
+        """Returns a simulated client's personal tensors by name; their initial values if it has never trained."""
         own = self._stored(client).get(PERSONAL, {})
         return Layout(spec for spec, _ in self._personal).named(
             own.get(spec.name, first).copy() for spec, first in self._personal)

@@ -10,7 +10,7 @@ from . import adapters
 from .errors import TensorError, UsageError
 from .layout import Array, Layout, narrowed
 
-_FEWEST_VALUES = 16  # a smaller array may be near by chance
+_FEWEST_VALUES = 16  # a smaller array may be near the trained one by chance
 
 
 def shifted(layout: Layout, trained: Sequence[Array], loaded: Sequence[Array], start: object) -> list[Array]:

@@ -12,11 +12,11 @@ import numpy as np
 from . import devices
 from .errors import UsageError
 
-PERSONAL = "gossamer.personal"  # the entry of a client's stored state that has its personal tensors
+PERSONAL = "gossamer.personal"  # the key of the personal tensors in a client's stored state
 
 
 def is_local_function(value: object) -> bool:
-    """Returns whether pickle cannot find it by its name, like a lambda."""
+    """Returns whether the value is a function that pickle cannot find by its name, like a lambda."""
     return isinstance(value, FunctionType) and "<" in value.__qualname__
 
 
@@ -29,7 +29,7 @@ class Pickler(pickle.Pickler):
         if (torch := sys.modules.get("torch")) and isinstance(value, torch.optim.Optimizer):
             self.optimized.update(id(tensor) for group in value.param_groups for tensor in group["params"])
         elif torch and type(value) is torch.Tensor and value.layout is torch.strided and not value.is_nested:
-            if devices.storage_of(value).nbytes() > value.numel() * value.element_size():  # all would be pickled
+            if devices.storage_of(value).nbytes() > value.numel() * value.element_size():  # a view pickles its storage
                 own = value.detach().clone().requires_grad_(value.requires_grad)
                 vars(own).update(vars(value))
                 return own.__reduce_ex__(5)

@@ -12,14 +12,14 @@ _FIRST_PAUSE_S, _LONGEST_PAUSE_S = 0.2, 30
 
 
 class Stay:
-    """The library waits for a run that the site's policy allows. This opens a new handle after each run."""
+    """Repeats a persistent site's runs, each with a new handle. The library waits for one that the policy allows."""
 
     def __init__(self) -> None:
         self.goes_on = False
         self._pause_s, self._failure = _FIRST_PAUSE_S, ""
 
     def follow(self, handle: Handle) -> None:
-        """At DECLARE. Earlier errors are the site's own, and end it."""
+        """Reads site.stay at DECLARE. Errors before that are the site's own, and end it."""
         self.goes_on = bool(handle.config.get("site.stay"))
 
     @contextlib.contextmanager

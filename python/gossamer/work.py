@@ -24,7 +24,7 @@ from .run_kind import is_compressor, is_private_run
 
 
 class Source(Protocol):
-    """The other side of a Work: a Handle, or a worker's shared memory."""
+    """The origin of a Work's model, and the receiver of its result: a Handle, or a worker's shared memory."""
 
     @property
     def layout(self) -> Layout: ...
@@ -46,7 +46,7 @@ def reason_of(error: BaseException) -> str:
 
 
 def _is_result_dropped(method: str) -> bool:
-    """Returns whether the call of this method is a whole statement. Such a loop would go on with its old values."""
+    """Returns whether the caller discards this method's result, and so would go on with its old values."""
     frame = sys._getframe(1)
     while frame.f_back and frame.f_code.co_name == method and frame.f_globals["__name__"].startswith("gossamer."):
         frame = frame.f_back
@@ -62,7 +62,7 @@ def _extras_of(extra: object) -> dict[str, Array]:
 
 
 class _State(dict[str, Any]):
-    """Refuses new entries once it has been stored, since they would be lost."""
+    """The dict of `work.state`. It refuses new entries once it has been stored, since they would be lost."""
 
     is_stored = False
 
@@ -116,7 +116,7 @@ class Work:
         self._request, self._source = request, source
         self._process = os.getpid()
         self._state: _State | None = None
-        self._personal: dict[str, Array] = {}  # as they were last submitted
+        self._personal: dict[str, Array] = {}  # the personal tensors as last submitted
         self._is_loaded = False
         self._lots = Lots(request.lots) if request.lots else None
 
@@ -147,7 +147,7 @@ class Work:
 
     @functools.cached_property
     def settings(self) -> dict[str, Any]:
-        """What the server's `Strategy.plan()` or `plan_evaluation()` has told this client; else empty."""
+        """The settings that the server's `Strategy.plan()` or `plan_evaluation()` has sent this client; else empty."""
         settings = payloads.loads(self._request.settings or payloads.dumps({}, ""), "the server's settings")
         if not isinstance(settings, dict):
             raise RunError("the server's settings are not a dict")
@@ -364,7 +364,7 @@ class Work:
         self._source.load(self._request.id, loaded := layout.empty())
         if start is not None:
             return starts.shifted(layout, trained, loaded, start)
-        # Read again, since the loop may have trained these arrays in place.
+        # Decodes the settings again, since the loop may have trained their arrays in place.
         settings = self._request.settings and payloads.loads(self._request.settings, "the server's settings")
         if starts.has_nearer_start(layout, trained, loaded, [settings, states.loads(state)]):
             _warned_of_start.add(self._source)
@@ -387,11 +387,11 @@ class Work:
             target[...] = parts.leading(full, target.shape)
 
     def _keep_personal(self, arrays: Sequence[Array]) -> None:
-        self.state.pop(states.PERSONAL, None)  # opens the state, which is stored with them
+        self.state.pop(states.PERSONAL, None)  # loads the state, which is stored with them
         personal = self._source.layout.personal
         for (spec, first), array in zip(personal, arrays):
             finite = [np.isfinite(widened(one) if spec.type == "bfloat16" else one).all() for one in (first, array)]
-            if finite == [True, False]:  # a mask has -inf from the start
+            if finite == [True, False]:  # an attention mask has -inf from the start
                 line = f"tensor {spec.name}: has NaN or an infinity; expected finite numbers"
                 if not is_private_run(self.config):
                     raise NumberError(line)

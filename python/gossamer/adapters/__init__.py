@@ -31,11 +31,11 @@ Entries: TypeAlias = dict[str, tuple[Any, str | None]]
 
 EXTRA_STATE = "_extra_state"
 _STATISTICS = ("running_mean", "running_var")
-# A framework's module, its class of models, and their adapter. A Keras model may be a module of the next two.
+# Per framework: its module, model class and adapter. Keras comes first: its models may be PyTorch or NNX modules too.
 _FRAMEWORKS = (("keras", "Layer", "keras_models"), ("torch.nn", "Module", "pytorch"),
                ("flax.nnx", "Module", "nnx_modules"), ("sklearn.base", "BaseEstimator", "estimators"))
-_IMMUTABLE = ("nnx_modules", "estimators", "jax_trees", "lists")  # only stored() changes their tensors
-# The parts of a name that depend on a wrapper, and those that get_peft_model_state_dict() leaves out.
+_IMMUTABLE = ("nnx_modules", "estimators", "jax_trees", "lists")  # adapters that can write only through stored()
+# The name parts that wrappers add, and those that get_peft_model_state_dict() leaves out.
 _WRAPPERS = re.compile(r"^module\.|\b(_module|_orig_mod)\.")
 _PEFT_PARTS = re.compile(r"\.modules_to_save\.\w+|(?<=\.lora_[AB])\.\w+(?=\.)|(?<=\.lora_magnitude_vector)\..+"
                          r"|\.default\b")
@@ -47,7 +47,7 @@ def _adapter(name: str) -> Any:
 
 
 def is_a(value: object, module: str, name: str) -> bool:
-    """Imports nothing: if the script has not imported a framework, it has none of its objects."""
+    """Returns whether `value` is a `module.name`, without importing: an unimported framework has no instances."""
     return isinstance(value, getattr(sys.modules.get(module), name, ()))
 
 
@@ -92,13 +92,13 @@ def _entries_of(model: Any) -> tuple[str, Entries]:
 
 
 def host_of(tensor: Any) -> Array:
-    """Returns the tensor's values, which may share its memory."""
+    """Returns the tensor's values as a NumPy array, which may share its memory."""
     host: Array = _adapter_of(tensor).to_host(tensor)[0]
     return host
 
 
 def numpy_of(values: Any, name: str = "the array") -> Array:
-    """Returns a tensor of any framework, or nested lists, as numbers that NumPy knows. They may share its memory."""
+    """Returns a tensor of any framework, or nested lists, as a NumPy array, which may share its memory."""
     if is_a(values, "numpy.ma", "MaskedArray"):
         raise TensorError(f"{name}: a masked array, which would lose its mask; use filled()")
     try:
@@ -122,7 +122,7 @@ def _is_mask(tensor: Any, type_name: str) -> bool:
 
 
 def ties_of(model: object) -> dict[str, str]:
-    """Returns the run's name of PyTorch's tied tensors by each of their other names."""
+    """Maps each alias of a tied PyTorch tensor to the name that the run uses."""
     kind, entries = _entries_of(model)
     if kind not in ("pytorch", "dicts") or "torch" not in sys.modules:
         return {}
@@ -162,10 +162,10 @@ def describe(model: object, roles: Mapping[str, str] | None = None, has_clients:
 
 
 def _run_names(tensors: Mapping[str, Any], layout: Layout) -> dict[str, str]:
-    """Returns the run's name for each of a state dict's. Its own stays if the run has no other."""
+    """Maps each name in a state dict to the run's name for that tensor, or to itself if the run has no other."""
     if layout.names.issuperset(tensors):
         return {name: name for name in tensors}
-    # A trained tensor comes last, so it wins.
+    # Sent tensors come last, so they win if two names collide.
     known = {_PEFT_PARTS.sub("", spec.name): spec.name for spec in (*layout.specs, *layout.sent)}
     known.update({_WRAPPERS.sub("", name): name for name in (*layout.ties, *layout.names)})
     names = {name: name if name in layout.names else known.get(_WRAPPERS.sub("", name), name) for name in tensors}
@@ -173,7 +173,7 @@ def _run_names(tensors: Mapping[str, Any], layout: Layout) -> dict[str, str]:
 
 
 def _renamed(model: object, layout: Layout) -> tuple[str, dict[str, Any], dict[str, str], dict[str, Any]]:
-    """Returns the adapter's name; and by the run's names the tensors, their own names, and copies of tied ones."""
+    """Returns the adapter's name and, by the run's names, the tensors, their own names, and copies of tied ones."""
     kind, entries = _entries_of(model)
     own = {name: key for key, name in _run_names(entries, layout).items()}
     tensors = {name: entries[key][0] for name, key in own.items()}
@@ -222,7 +222,7 @@ def smaller_layout(model: object, layout: Layout) -> Layout | None:
 
 
 def named(model: object) -> Mapping[str, Any]:
-    """Returns the model's own tensors by name; for a variable of Keras, that of its back end."""
+    """Returns the model's own tensors by name; for a Keras variable, the back end's tensor."""
     return {name: tensor.value if is_a(tensor, "keras", "Variable") else tensor
             for name, (tensor, _) in _entries_of(model)[1].items()}
 
@@ -232,7 +232,7 @@ def by_run_names(model: object, layout: Layout) -> dict[str, Any]:
 
 
 def matched(tensors: Mapping[str, Any], layout: Layout) -> list[Any]:
-    """Returns the tensor of each entry of layout.sent, which has exactly its type and shape."""
+    """Returns the tensor for each entry of layout.sent, and requires exactly its type and shape."""
     matches = _matched(tensors, layout, layout.sent)
     for spec, (_, _, is_wide) in zip(layout.sent, matches):
         if is_wide:
@@ -241,18 +241,18 @@ def matched(tensors: Mapping[str, Any], layout: Layout) -> list[Any]:
 
 
 def copied(model: Model, layout: Layout) -> Model:
-    """Returns a copy that shares nothing with the model. Frozen tensors change too, for instance if LoRA is merged."""
+    """Returns a deep copy of the model, frozen tensors included: they may change too, as when LoRA is merged."""
     other: Model | None = _optional("copied", model)
     return copy.deepcopy(model) if other is None else other
 
 
 def rebound(old: Any, copies: dict[int, Any]) -> Any:
-    """Points functions, which deepcopy() shares, to the `copies` of their variables, given by the originals' ids."""
+    """Rebinds functions, which deepcopy() shares, to the `copies` of their variables, keyed by the originals' ids."""
     def changed(*parts: Any) -> list[Any]:
         found = [copies[id(part)] if id(part) in copies else rebound(part, copies) for part in parts]
         return found if any(one is not part for one, part in zip(found, parts)) else []
 
-    kind, copies[id(old)] = type(old), old  # ends cycles
+    kind, copies[id(old)] = type(old), old  # stops the recursion at cycles
     if kind in (list, tuple) and (new := changed(*old)):
         copies[id(old)] = kind(new)
     elif kind in (dict, OrderedDict) and (new := changed(*old.values())):
@@ -279,7 +279,7 @@ def _is_dense(array: Array) -> bool:
 
 
 def read(model: object, layout: Layout, with_frozen: bool = False) -> list[Array]:
-    """Returns the model's host arrays, which may share its memory; with frozen ones, one per layout.specs."""
+    """Returns the model's host arrays, which may share its memory; with `with_frozen`, one per layout.specs."""
     _optional("before_read", model, layout)
     _, tensors, _, copies = _renamed(model, layout)
     for name, tensor in copies.items():
@@ -302,12 +302,12 @@ def write(model: Model, layout: Layout, fill: Callable[[list[Array]], object]) -
     _optional("before_write", model, layout)
     kind, tensors, own, copies = _renamed(model, layout)
     matches = _matched(tensors, layout, layout.sent)
-    # get_extra_state() may return a copy.
+    # Extra state is written through stored(), since get_extra_state() may return a copy.
     is_stored = [kind in _IMMUTABLE or (kind == "pytorch" and spec.name.endswith(EXTRA_STATE)) for spec in layout.sent]
     views: list[Array | None] = []
     seen = set()
     for (tensor, adapter, _), stores in zip(matches, is_stored):
-        # An array that a dict has under two names cannot hold both values.
+        # An array that a dict has under two names is written in place only once, as it cannot hold both values.
         is_writable = not stores and getattr(tensor, "is_cpu", adapter is arrays) and id(tensor) not in seen
         seen.add(id(tensor))
         host, is_shared = adapter.to_host(tensor) if is_writable else (None, False)

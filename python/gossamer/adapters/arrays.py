@@ -1,4 +1,4 @@
-"""NumPy's arrays. Each adapter has these three functions for the tensors of its framework."""
+"""The adapter for NumPy arrays. Each adapter has these three functions for the tensors of its framework."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""The linear and MLP estimators of scikit-learn."""
+"""The adapter for the linear and MLP estimators of scikit-learn."""
 
 import copy
 import numbers
@@ -28,7 +28,7 @@ def _classes_of(attributes: Mapping[str, Any]) -> list[Any]:
 
 
 def entries_of(estimator: Any) -> Entries:
-    """Returns float64, since the type of the weights follows each site's data."""
+    """Returns the estimator's weights as float64, since their own type follows each site's data."""
     kind, own = type(estimator).__name__, vars(estimator)
     if not any(base.__module__.startswith(_MODULES) for base in type(estimator).__mro__):
         raise TensorError(f"the model has type {kind}; expected a linear or MLP estimator, such as a pipeline's last "
@@ -47,7 +47,7 @@ def entries_of(estimator: Any) -> Entries:
                           "made-up rows, with every class")
     entries: Entries = {name: (np.asarray(array, np.float64), "buffer" if name == "t_" else "parameter")
                         for name, array in found.items()}
-    if "classes_" in own:  # so that all sites must have the same ones
+    if "classes_" in own:  # declared as frozen, so that all sites must have the same classes
         entries["classes_"] = np.frombuffer(repr(_classes_of(own)).encode(), np.uint8), "frozen"
     return entries
 

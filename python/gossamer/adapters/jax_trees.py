@@ -1,4 +1,4 @@
-"""JAX's arrays and trees. This file is imported only if the user has imported JAX."""
+"""The adapter for JAX arrays and trees. This file is imported only if the user has imported JAX."""
 
 from collections.abc import Mapping
 from typing import Any

@@ -1,4 +1,4 @@
-"""Keras 3's variables and models, on any back end. This file is imported only if the user has imported Keras."""
+"""The adapter for Keras 3 variables and models, on any back end. Imported only if the user has imported Keras."""
 
 import re
 from collections.abc import Mapping
@@ -29,7 +29,7 @@ def assign(variable: Any, values: Array) -> Any:
 
 
 def entries_of(model: Any) -> Entries:
-    """Names a weight by its position in model.weights. Layers' numbers depend on the models that were built before."""
+    """Returns the weights, named by position in model.weights, since layer names depend on models built earlier."""
     require(keras, model, "_flatten_layers _non_trainable_variables _trainable_variables")
     if not model.weights:
         raise TensorError("the Keras model has no weights; call it once, or begin it with keras.Input(shape)")
@@ -43,7 +43,7 @@ def entries_of(model: Any) -> Entries:
         role = "parameter" if id(weight) in trained else "buffer" if id(weight) in states else "frozen"
         entries[f"{index:04}.{name}"] = weight, role
     for layer in layers:
-        if isinstance(layer, keras.layers.TorchModuleWrapper):  # Keras tracks only its parameters
+        if isinstance(layer, keras.layers.TorchModuleWrapper):  # Keras tracks only the module's parameters
             for name, tensor in layer.module.named_buffers():
                 entries[f"{len(entries):04}.{name}"] = tensor, "buffer"
     return entries
@@ -51,7 +51,7 @@ def entries_of(model: Any) -> Entries:
 
 def stored(model: Any, values: Mapping[str, Array]) -> Any:
     for layer in model._flatten_layers():
-        if isinstance(layer, keras.layers.Normalization):  # it computes with copies of its weights
+        if isinstance(layer, keras.layers.Normalization):  # this layer computes with copies of its weights
             layer.finalize_state()
     return model
 

@@ -32,7 +32,7 @@ def _is_keras(value: object) -> bool:
 
 
 def _is_code(value: object) -> bool:
-    """A function that encloses a part of the model is no mere code: it is copied with the model."""
+    """Returns whether a value is code that copies share. A closure over a part of the model is copied instead."""
     if isinstance(value, types.FunctionType):
         cells = [cell.cell_contents for cell in value.__closure__ or () if cell != _EMPTY]
         return not any(_is_keras(one.__self__ if isinstance(one, types.MethodType) else one) for one in cells)
@@ -40,7 +40,7 @@ def _is_code(value: object) -> bool:
 
 
 class _Pickler(cloudpickle.CloudPickler):
-    """Writes only an index for code and for Keras's objects, since a graph of layers is too deep for recursion."""
+    """Pickles code and Keras objects as indices into `parts`, since a graph of layers is too deep for recursion."""
 
     def __init__(self, file: io.BytesIO) -> None:
         self.parts: list[Any] = []
@@ -62,7 +62,7 @@ class _Pickler(cloudpickle.CloudPickler):
 
 
 def _loaded(pickled: bytes, code: list[Any], addresses: dict[int, int]) -> Any:
-    """`addresses` has the index and the former id() of each object, for which `code` has the class."""
+    """Unpickles a model. `addresses` maps each object's index to its former id(); `code` has its class there."""
     parts = [object.__new__(one) if index in addresses else one for index, one in enumerate(code)]
 
     class Unpickler(pickle.Unpickler):
@@ -72,7 +72,7 @@ def _loaded(pickled: bytes, code: list[Any], addresses: dict[int, int]) -> Any:
     model = unpickler.load()
     for index in addresses:
         vars(parts[index]).update(unpickler.load())
-    # Keras knows its objects by id() in three places.
+    # Keras refers to its objects by id() in three places, which need the new ids.
     moved = {str(address): str(id(parts[index])) for index, address in addresses.items()}
     for part in (parts[index] for index in addresses):
         own = vars(part)
@@ -97,7 +97,7 @@ def reduced(model: Any) -> tuple[Callable[..., Any], tuple[Any, ...]]:
     stream, addresses, failure = io.BytesIO(), {}, None
     pickler = _Pickler(stream)
     pickler.dump(model)
-    for index, part in enumerate(pickler.parts):  # which grows meanwhile
+    for index, part in enumerate(pickler.parts):  # the list grows during this loop
         if _is_keras(part):
             require(keras, part, " ".join(names for kind, names in _BY_ID.items() if isinstance(part, kind)))
             addresses[index] = id(part)

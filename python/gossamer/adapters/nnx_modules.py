@@ -1,4 +1,4 @@
-"""Flax NNX modules. This file is imported only if the user has imported them."""
+"""The adapter for Flax NNX modules. This file is imported only if the user has imported Flax NNX."""
 
 import copy
 from collections.abc import Mapping

@@ -1,4 +1,4 @@
-"""PyTorch's tensors and modules. This file is imported only if the user has imported PyTorch."""
+"""The adapter for PyTorch tensors and modules. This file is imported only if the user has imported PyTorch."""
 
 import copy
 import pickle
@@ -44,7 +44,7 @@ def assign(tensor: Any, values: Array) -> Any:
 
 
 def _inner(module: Any) -> str | None:
-    """Returns the name of the child, if the module is a wrapper whose prefix is left out."""
+    """Returns the name of the wrapped child if the module is a wrapper such as DDP; otherwise None."""
     opacus = sys.modules.get("opacus.grad_sample.gsm_base")
     if isinstance(module, _PARALLEL) or type(module).__module__ == "opacus.distributed":
         return "module"
@@ -119,7 +119,7 @@ def roles_of(module: Any) -> dict[str, Any]:
 
 
 def _can_be_averaged(name: str, value: Any) -> bool:
-    """Extra state of the type uint8 is usually a pickle."""
+    """Returns whether a state_dict entry is extra state that can be averaged; uint8 is usually a pickle."""
     return name.endswith(EXTRA_STATE) and isinstance(value, torch.Tensor) and value.dtype is not torch.uint8
 
 
@@ -150,14 +150,14 @@ def copied(module: Any) -> Any:
     for one in other.modules():
         vars(one).update(rebound(vars(one), copies))
     for source, target in zip(module.parameters(), other.parameters()):
-        for name, value in vars(source).items():  # deepcopy() drops them, and the hooks of Opacus need them
+        for name, value in vars(source).items():  # deepcopy() drops these attributes, which Opacus's hooks need
             if isinstance(value, int | None):
                 vars(target).setdefault(name, value)
     return other
 
 
 def ties_of(model: Any) -> dict[str, str]:
-    """Returns the first name of a module's or state_dict's tied tensors by each later name."""
+    """Maps each later name of a tied tensor, in a module or state_dict, to its first name."""
     tensors = model if isinstance(model, Mapping) else {
         prefix + name: tensor for one, prefix, _ in _walk(model)
         for name, tensor in (*one._parameters.items(), *one._buffers.items()) if tensor is not None}

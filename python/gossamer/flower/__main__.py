@@ -56,7 +56,7 @@ def _pairs(texts: list[str]) -> list[tuple[str, str]]:
 
 
 def _value_of(key: str, text: str) -> Any:
-    """A value is TOML, or else text."""
+    """Parses a command-line value as TOML, or else takes it as text."""
     try:
         return tomllib.loads(f"value = {text}")["value"]
     except tomllib.TOMLDecodeError:
@@ -66,7 +66,7 @@ def _value_of(key: str, text: str) -> Any:
 
 
 def _flower_config(texts: list[str]) -> dict[str, Any]:
-    """As in Flower, a text may have several pairs, or name a TOML file."""
+    """Parses config arguments as Flower does: each has several KEY=VALUE pairs, or names a TOML file."""
     values: dict[str, Any] = {}
     for text in texts:
         if text.endswith(".toml") and "=" not in text:
@@ -79,7 +79,7 @@ def _flower_config(texts: list[str]) -> dict[str, Any]:
 
 class _NoGrid:
     def __init__(self, clients: int) -> None:
-        self.get_node_ids = lambda: list(range(clients))  # as in each Context
+        self.get_node_ids = lambda: list(range(clients))  # the same ids as in each Context
 
     def __getattr__(self, name: str) -> NoReturn:
         raise errors.UsageError(f"the app uses grid.{name}, so leave out --engine; it replaces {stock.STOCK}")

@@ -19,8 +19,8 @@ from ..private_names import require
 
 class App(NamedTuple):
     call: Any  # the ClientApp
-    is_legacy: bool  # it has a client_fn, and takes a list of arrays
-    evaluates: bool  # for a legacy app: it may
+    is_legacy: bool  # the app has a client_fn, and takes a list of arrays
+    evaluates: bool  # whether the app evaluates; a legacy app only may
     run_config: dict[str, Any]
 
 
@@ -41,7 +41,7 @@ class Project:
     """The folder of a Flower project."""
 
     def __init__(self, folder: Path, run_config: Mapping[str, Any] | None = None) -> None:
-        """`run_config` overrides the project's own."""
+        """Reads the project's pyproject.toml. `run_config` overrides the project's own run configuration."""
         self._folder, self._file = folder.resolve(), folder / "pyproject.toml"
         if not self._file.exists():
             raise FileError(f"{self._file}: No such file or directory; expected the folder of a Flower project")
@@ -63,7 +63,7 @@ class Project:
         return functools.reduce(getattr, attribute.split("."), importlib.import_module(module))
 
     def supernodes(self) -> int | None:
-        """Returns the number of clients of its default federation. Newer projects have none."""
+        """Returns the number of clients in the project's default federation; None in newer projects."""
         federations = self._flwr.get("federations", {})
         count: int | None = federations.get(federations.get("default"), {}).get("options", {}).get("num-supernodes")
         return count
@@ -81,7 +81,7 @@ def _client_app(app: Any) -> Any:
 
 
 def app_of(app: Any, run_config: Mapping[str, Any] | None) -> App:
-    """`run_config` overrides a project's own."""
+    """Converts a Flower client in any supported form into an App. `run_config` overrides a project's own."""
     values = flatten_dict(dict(run_config or {}))
     if isinstance(app, (str, os.PathLike)):
         project = Project(Path(app), values)

@@ -1,4 +1,4 @@
-"""Lets an app's error cost its site one round, as in Flower."""
+"""Handles an app's errors as Flower does: the site skips that round."""
 
 from collections.abc import Callable
 from typing import Any
@@ -20,7 +20,7 @@ class Attempts:
         self._has_succeeded = False
 
     def __call__(self, work: Work) -> Any:
-        if work._source is not self._run:  # a site that stays
+        if work._source is not self._run:  # a persistent site has begun another run
             self._run, self._failures = work._source, 0
         try:
             result = self._function(work)

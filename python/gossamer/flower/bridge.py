@@ -22,7 +22,7 @@ from .models import order_of, positions
 # A dict, or a function of the round or client that returns one.
 Values: TypeAlias = Mapping[str, Any] | Callable[[int], Mapping[str, Any]] | None
 
-SHARED_SETTING = "app.flower"  # JSON: a ServerApp's configurations "train", "evaluate" and "run"
+SHARED_SETTING = "app.flower"  # a setting with a ServerApp's "train", "evaluate" and "run" configs as JSON
 _STATE = "flower"
 
 
@@ -36,11 +36,11 @@ def _shared(work: Work, part: str) -> dict[str, Any]:
 
 @dataclasses.dataclass(frozen=True)
 class Bridge:
-    """Holds nothing of a single client, so that each worker of a simulation can have a copy."""
+    """Calls a Flower app for each Work. It has no per-client state, so each simulation worker can have a copy."""
 
     app: App
-    names: list[str] | None  # in the order of the app's model, if it is known
-    frozen: dict[str, Any]  # at least the tensors that do not travel, since the app needs them too
+    names: list[str] | None  # tensor names in the order of the app's model, if known
+    frozen: dict[str, Any]  # at least the frozen tensors, which are not sent but which the app needs
     node_config: Values
     train_config: Values
     evaluate_config: Values
@@ -60,7 +60,7 @@ class Bridge:
             if not np.array_equal(trained[name], self.frozen[name]):
                 raise TensorError(f"tensor {name}: frozen in the run, and changed by the app; to train it, start the "
                                   f"run with roles={{{name!r}: 'parameter'}}")
-        adapters.read(trained, work.layout)  # submit() would take a smaller array for a slice, which Flower does not
+        adapters.read(trained, work.layout)  # checks the shapes: submit() would take a smaller array for a slice
         work.submit(trained, reply.examples, reply.metrics)
 
     def evaluate(self, work: Work) -> dict[str, float]:
@@ -74,7 +74,7 @@ class Bridge:
         return ArrayRecord({name: Array(arrays.pop(name)) for name in names}), types
 
     def _call(self, work: Work, model: ArrayRecord, trains: bool) -> replies.Reply:
-        # Flower's wire format outlasts its classes, which a pickle in a checkpoint would name.
+        # The state is stored in Flower's wire format, which is more stable than the classes that a pickle names.
         stored = work.state.get(_STATE, b"")
         node_config = {"partition-id": work.client, "num-partitions": work.config["data.clients"]}
         context = Context(run_id=0, node_id=work.client,

@@ -44,17 +44,17 @@ def _unless_expired(header: Message, answer: nodes.Answer | None, pulled_at: flo
 
 
 class NodesGrid(Grid):  # type: ignore[misc, unused-ignore]
-    """Any thread may call the methods."""
+    """Implements Flower's Grid on top of `Nodes`. Thread-safe."""
 
     def __init__(self, reached: nodes.Nodes, project: Project) -> None:
         self._nodes, self._overrides = reached, project.overrides
-        self._lock = threading.Lock()  # guards the rest
-        self._pushed: dict[str, tuple[Message, Future[nodes.Answer]]] = {}  # without their content
+        self._lock = threading.Lock()  # guards the attributes below
+        self._pushed: dict[str, tuple[Message, Future[nodes.Answer]]] = {}  # open messages, without content
         self._failures, self._replies = collections.Counter[str](), collections.Counter[str]()  # by message type
         self._error: BaseException | None = None
 
     def close(self) -> None:
-        """Raises what the app has passed over: Flower's servers go on after any failure."""
+        """Closes the nodes, and raises any failure that the app has ignored, as Flower's servers do."""
         unanswered = sum(not answer.done() for _, answer in self._pushed.values())
         self._nodes.close()
         if self._error:
@@ -72,7 +72,7 @@ class NodesGrid(Grid):  # type: ignore[misc, unused-ignore]
 
     @property
     def run(self) -> Any:
-        run = sys.modules[Grid.__module__].Run.create_empty(nodes.RUN_ID)  # its own module differs between versions
+        run = sys.modules[Grid.__module__].Run.create_empty(nodes.RUN_ID)  # Run's module varies by version
         run.override_config = dict(self._overrides)
         return run
 
@@ -100,7 +100,7 @@ class NodesGrid(Grid):  # type: ignore[misc, unused-ignore]
                 if future.done():
                     self._error = self._error or future.exception()
                     answer = future.result()
-                    if has_waited:  # Flower would have pulled it at once
+                    if has_waited:  # counts as received on creation, when Flower would have pulled it
                         now = min(now, answer.metadata.get("created_at", now))
                 if (reply := _unless_expired(header, answer, now)) is not None:
                     replies.append(reply)
@@ -114,7 +114,7 @@ class NodesGrid(Grid):  # type: ignore[misc, unused-ignore]
         pushed = self._push(messages, timeout, False)
         end = math.inf if timeout is None else time.time() + timeout
         for header, answer in pushed.values():
-            # Real sites' answers come together, so a timely one may come after its ttl.
+            # Real sites' answers arrive as one batch, so a timely one may arrive after its ttl.
             last = math.inf if self._nodes.enforce_timeouts else min(end, _expiry(header))
             while not answer.done() and (left := last - time.time()) > 0:
                 wait([answer], min(left, _PATIENT_S))
@@ -140,7 +140,7 @@ class NodesGrid(Grid):  # type: ignore[misc, unused-ignore]
     def _push(self, messages: Iterable[Message], timeout: float | None,
               is_urgent: bool) -> dict[str, tuple[Message, Future[nodes.Answer]]]:
         pushed, sent = {}, []
-        # A generator may change a content between two messages.
+        # Encodes a generator's messages one by one, since it may change a shared content between them.
         for group in [messages] if isinstance(messages, Sequence) else ([message] for message in messages):
             for header, encoded in zip(list(map(self._header_of, group)), self._nodes.encode(group)):
                 own = header.metadata

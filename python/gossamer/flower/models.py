@@ -67,7 +67,7 @@ def _statistics_of(arrays: list[Array]) -> list[int]:
 
 
 def _warn_of_statistics(arrays: dict[str, Array], roles: Mapping[str, str], settings: Settings) -> None:
-    """A guess must not set roles: they decide the order in a checkpoint, and it depends on the initial values."""
+    """Warns of batch norm statistics. Roles fix a checkpoint's order, so a guess from values must not set them."""
     names = [str(place) for place in _statistics_of(list(arrays.values()))
              if not any(fnmatch.fnmatchcase(str(place), pattern) for pattern in roles)]
     config = settings() if names else _PLAIN_MEAN
@@ -91,7 +91,7 @@ def roles_of(model: Any, arrays: dict[str, Array], roles: Mapping[str, str] | No
             own |= {name: "frozen" for name, tensor in model.state_dict(keep_vars=True).items() if id(tensor) in fixed}
     elif settings is not None and list(arrays) == positions(len(arrays)):
         _warn_of_statistics(arrays, given, settings)
-    # The last match holds, and a name that is in both would keep its earlier place.
+    # The last match wins, so given names are removed first, or they would keep their earlier position.
     return {name: role for name, role in own.items() if name not in given} | given
 
 

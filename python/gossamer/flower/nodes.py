@@ -15,7 +15,7 @@ SERVER_NODE, FIRST_NODE = 1, 1000  # Flower reserves the lowest ids
 
 
 class Answer(NamedTuple):
-    """The parts of a reply that are its client's to choose. The others follow from the message."""
+    """The parts of a reply that the client chooses. The other parts follow from the message."""
 
     content: RecordDict | Error
     metadata: Mapping[str, Any] = {}
@@ -25,20 +25,20 @@ class Sent(NamedTuple):
     client: int
     encoded: Any
     timeout_s: float
-    is_urgent: bool  # the app may go on without the answers to other messages
-    answer: Future[Answer]  # an exception is the end of all nodes
+    is_urgent: bool  # the app may continue without waiting for other messages
+    answer: Future[Answer]  # an exception here ends all nodes
 
 
 class Nodes(Protocol):
-    """Each takes one message at a time. Any thread may call the methods."""
+    """The nodes behind a Grid, each of which handles one message at a time. Thread-safe."""
 
     count: int
-    enforce_timeouts: bool  # a late answer is then an error
+    enforce_timeouts: bool  # whether the nodes themselves turn a late answer into an error
 
     def connected(self) -> Sequence[int]: ...
 
     def encode(self, messages: Sequence[Message]) -> list[Any]:
-        """The app may change the messages afterwards."""
+        """Returns a snapshot of each message, since the app may change the messages afterwards."""
 
     def send(self, messages: Sequence[Sent]) -> None: ...
 
@@ -55,7 +55,7 @@ def failed(reason: str, code: int = ErrorCode.CLIENT_APP_RAISED_EXCEPTION) -> An
 
 
 def take_identity(node: int) -> None:
-    """In newer versions of Flower, a new Message takes its sender from these globals."""
+    """Sets the globals from which a new Message takes its sender in newer versions of Flower."""
     try:
         identity = importlib.import_module("flwr.supercore.task_identity").TaskIdentity
     except ImportError:
@@ -70,12 +70,12 @@ class Node:
         self._app = project.component("clientapp")
 
     def __reduce__(self) -> tuple[Any, ...]:
-        """A worker imports the app itself."""
+        """Pickles only the project and the config, since a worker imports the app itself."""
         return Node, (self._project, self._node_config)
 
     def call(self, message: Message, state: RecordDict, run_config: Mapping[str, Any],
              nodes: int) -> tuple[Message, RecordDict]:
-        """Returns the reply and the next state."""
+        """Calls the ClientApp with a message, and returns its reply and the node's next state."""
         node = message.metadata.dst_node_id
         partition = {"partition-id": node - FIRST_NODE, "num-partitions": nodes}
         context = Context(run_id=RUN_ID, node_id=node, node_config=partition | self._node_config, state=state,

@@ -18,7 +18,7 @@ from ..questions.site import Functions
 from .nodes import Answer, Node, Sent, answer_in, failed
 
 _QUESTION = "flower.message"
-# A strategy of the older API sends each message from a thread of its own. Those that come together leave together.
+# How long to collect messages into one batch: a strategy of the older API sends each from a thread of its own.
 _GATHER_S = 0.02
 
 
@@ -49,14 +49,14 @@ class RealNodes:
     def __init__(self, sites: Sites, run_config: Mapping[str, Any]) -> None:
         self.count = len(sites)
         self._sites, self._common = sites, {"run_config": run_config, "nodes": self.count}
-        self._changed = threading.Condition()  # guards the following two
+        self._changed = threading.Condition()  # guards the next two attributes
         self._waiting: dict[int, collections.deque[Sent]] = {}
         self._is_closed = False
         self._thread = threading.Thread(target=self._deliver, daemon=True)
         self._thread.start()
 
     def close(self) -> None:
-        """Waits for the messages that the sites have."""
+        """Stops sending, and waits for the answers to the messages that the sites already have."""
         with self._changed:
             self._is_closed = True
             self._changed.notify()
@@ -75,7 +75,7 @@ class RealNodes:
             self._changed.notify()
 
     def _take(self) -> list[Sent]:
-        """Waits for messages, or for the end."""
+        """Waits for messages, and returns the next one of each site; an empty list after close()."""
         with self._changed:
             self._changed.wait_for(lambda: self._waiting or self._is_closed)
             while self._changed.wait(_GATHER_S):

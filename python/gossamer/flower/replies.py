@@ -14,7 +14,7 @@ from ..log import logger
 from ..requests import count_of
 from .models import positions
 
-_MOST_METRICS = 32  # per gossamer_result
+_MOST_METRICS = 32  # the limit of one gossamer_result
 _PREFIXES = {True: ("", "train_", "train-"), False: ("", "eval_", "eval-", "test_", "test-", "val_", "val-")}
 
 
@@ -23,7 +23,7 @@ class AppError(Error, RuntimeError):
 
 
 class Reply(NamedTuple):
-    record: Any  # the ArrayRecord; None after an evaluation, and may be without examples
+    record: Any  # the ArrayRecord; None after an evaluation, and perhaps if `examples` is 0
     examples: int
     metrics: dict[str, float]
 
@@ -52,7 +52,7 @@ def _metrics_of(values: Mapping[str, Any], trains: bool, keeps_names: bool = Fal
     if loss := first("loss"):
         metrics["loss"] = metrics[loss] if keeps_names else metrics.pop(loss)
     if not trains and (accuracy := first("accuracy", "acc")):
-        # One reply does not tell whether 0.5 is a percentage, so each also keeps the value under the app's name.
+        # A single value does not tell whether 0.5 is a percentage, so it is also kept under the app's own name.
         value = metrics["app_accuracy" if accuracy == "accuracy" else accuracy] = metrics.pop(accuracy)
         if 0 <= value <= 1:
             metrics["accuracy"] = value
@@ -76,7 +76,7 @@ def _only(records: Mapping[str, Any], kind: str) -> Any:
 
 
 def read(message: Any, trains: bool, weight_key: str, keeps_names: bool) -> Reply:
-    """Reads a reply of the Message API. A ServerApp looks its metrics up, so for it the loss `keeps_names`."""
+    """Reads a reply of the Message API. With `keeps_names`, the loss also keeps its name, for a ServerApp."""
     content = _content_of(message)
     values = dict(_only(content.metric_records, "MetricRecord"))
     if weight_key not in values:
@@ -105,7 +105,7 @@ def read_legacy(message: Any, trains: bool) -> Reply:
 
 
 def _converted(name: str, values: Array, wanted: np.dtype[Any]) -> Array:
-    """Flower accepts any type. Values that do not fit keep theirs, and submit() refuses it."""
+    """Casts an array to the run's type. Values that do not fit keep their type, which submit() then refuses."""
     if values.dtype == wanted or values.dtype.kind not in "fiu":
         return values
     if wanted.kind == "f":
@@ -115,7 +115,7 @@ def _converted(name: str, values: Array, wanted: np.dtype[Any]) -> Array:
         text = f"tensor {name}: the app has returned fractions, and it is {wanted} in the initial model"
         if values.ndim > 0:
             raise TensorError(f"{text}; give floats there")
-        _warn_once(f"{text}; it is rounded like a counter")  # a mod may have scaled batch norm's
+        _warn_once(f"{text}; it is rounded like a counter")  # a mod may have scaled batch norm's counter
     with np.errstate(invalid="ignore"):
         integers = rounded.astype(wanted)
     return integers if np.array_equal(integers, rounded) else values

@@ -23,13 +23,13 @@ from .models import arrays_of, frozen_of, roles_of
 
 
 def _with_all_clients(config: Config) -> list[Any]:
-    """Adds Flower's default cohort. A file means the same as everywhere, and a size excludes a fraction."""
+    """Adds Flower's default of all clients per round, unless the config has a file or sets cohort.size."""
     is_chosen = any(setting.startswith(("config=", "cohort.size=")) for setting in settings_of(config))
     return [None if is_chosen else {"cohort.fraction": 1}, config]
 
 
 def read_settings(config: Config, examples: Sequence[int] | None = None) -> Mapping[str, Any]:
-    """Lets the library read the settings, which may be in files. No run begins without a model."""
+    """Returns the resolved settings, which may be in files. No run begins, since no model is declared."""
     with Handle("serve" if examples is None else "simulate", config, False, examples) as handle:
         while handle.next().task != DECLARE:
             pass
@@ -177,11 +177,11 @@ def simulate(app: Any, model: object, *, clients: int | None = None, examples: S
 
 
 def with_evaluation_if_possible(start: Callable[[Config], Run]) -> Run:
-    """Calls `start` again, with settings that end the clients' evaluation, if the run rules that out."""
+    """Calls `start`; if the run rules out the clients' evaluation, calls it again with that turned off."""
     try:
         return start(None)
     except ConfigError as error:
-        # Only the library knows which runs rule this out. If the user has set the key, it is refused again.
+        # Only the library knows which runs rule it out. If the user has set server.evaluate, the retry fails too.
         if (error._code, error._subject) != ("setting", "server.evaluate"):
             raise
         logger.warning("the app's evaluation cannot be used; pass evaluate= to test at the server (%s)", error)

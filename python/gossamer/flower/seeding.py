@@ -12,7 +12,7 @@ from ..log import warn_once
 
 
 def _seed_of_torch() -> int | None:
-    """PyTorch may not be imported yet, so it cannot be watched. Its own first seed is longer than 32 bits."""
+    """Returns PyTorch's seed if the app has set one, else None: PyTorch's own first seed exceeds 32 bits."""
     seed: int = sys.modules["torch"].initial_seed() if "torch" in sys.modules else 2 ** 32
     return seed if seed < 2 ** 32 else None
 

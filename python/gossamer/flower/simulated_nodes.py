@@ -29,7 +29,7 @@ from .nodes import Answer, Node, Sent, answer_in, failed
 
 
 def _answer(node: Node, run_config: Mapping[str, Any], nodes: int, request: Request) -> Result:
-    metadata = Metadata.__new__(Metadata)  # its arguments differ between versions
+    metadata = Metadata.__new__(Metadata)  # skips __init__, whose arguments differ between versions
     vars(metadata).update(json.loads(request.text))
     reply, state = node.call(Message(content=pickle.loads(request.settings), metadata=metadata),
                              pickle.loads(request.state) if request.state else RecordDict(), run_config, nodes)
@@ -37,7 +37,7 @@ def _answer(node: Node, run_config: Mapping[str, Any], nodes: int, request: Requ
 
 
 class _NoModels:
-    """The messages have all arrays, and none is called off."""
+    """A pool's Origin without models: the messages carry all arrays, and none is ever cancelled."""
 
     layout = Layout(())
 
@@ -55,7 +55,7 @@ class _NoModels:
 
 
 class SimulatedNodes(contextlib.ExitStack):
-    """A thread serves the workers. Without any, a node runs in send(), since it swaps the global random generators."""
+    """Nodes on workers that a thread serves. Without workers they run in send(), as they swap global generators."""
 
     enforce_timeouts = False
 
@@ -63,11 +63,11 @@ class SimulatedNodes(contextlib.ExitStack):
         super().__init__()
         self.count = count
         self._states, self._calls = dict[int, bytes](), collections.Counter[int]()
-        self._seed = random.Random(repr(isolation.generator_states())).getrandbits(31)  # the app may have seeded all
+        self._seed = random.Random(repr(isolation.generator_states())).getrandbits(31)  # follows the app's seeds
         self._logged: set[str] = set()
-        self._open: dict[int, collections.deque[Sent]] = {}  # a client's first is ready, or with a worker
+        self._open: dict[int, collections.deque[Sent]] = {}  # per client; the first is ready or running
         self._ready: collections.deque[int] = collections.deque()
-        self._lock = threading.RLock()  # guards the following two
+        self._lock = threading.RLock()  # guards the next two attributes
         self._new: list[Sent] = []
         self._end: BaseException | None = None
         self._news, self._announcer = (self.enter_context(end) for end in socket.socketpair())
@@ -87,14 +87,14 @@ class SimulatedNodes(contextlib.ExitStack):
 
     def stop(self) -> None:
         """Fails all open messages, without waiting."""
-        with contextlib.suppress(OSError):  # it is closed
-            self._announcer.shutdown(socket.SHUT_WR)  # a fork may hold it open
+        with contextlib.suppress(OSError):  # the socket is already closed
+            self._announcer.shutdown(socket.SHUT_WR)  # close() would not do: a fork may hold it open
 
     def connected(self) -> Sequence[int]:
         return range(self.count)
 
     def encode(self, messages: Sequence[Message]) -> list[Any]:
-        """Most strategies give all messages one content, which then goes to a worker once per list."""
+        """Pickles each distinct content once, so a content that all messages share goes to a worker once per list."""
         contents = {id(message.content): message.content for message in messages}
         pickled = {key: pickle.dumps(content) for key, content in contents.items()}
         return [(json.dumps(vars(message.metadata)), pickled[id(message.content)]) for message in messages]
@@ -118,9 +118,9 @@ class SimulatedNodes(contextlib.ExitStack):
             while self._has_workers or self._new or self._open:
                 self._take_new()
                 while self._ready and (room := min(self._pool.room(len(self._ready)), len(self._ready))):
-                    room = 1 if self._open[self._ready[0]][0].is_urgent else room  # a list is answered as a whole
+                    room = 1 if self._open[self._ready[0]][0].is_urgent else room  # a list waits for its last answer
                     self._pool.start([self._request(self._ready.popleft()) for _ in range(room)])
-                for request, outcome, _ in done:  # while the workers are busy again
+                for request, outcome, _ in done:  # after the workers have got new work
                     self._complete(request.client, self._answer_in(outcome, request.client))
                 done = [] if done else self._pool.wait()
         except BaseException as error:
@@ -156,7 +156,7 @@ class SimulatedNodes(contextlib.ExitStack):
                        settings=content)
 
     def _answer_in(self, outcome: Outcome | WorkerError, client: int) -> Answer:
-        if isinstance(outcome, WorkerError):  # otherwise the result would depend on the machine's free memory
+        if isinstance(outcome, WorkerError):  # fatal, or the result would depend on the machine's free memory
             raise outcome
         if isinstance(outcome, Failure):
             is_new = outcome.traceback not in self._logged

@@ -60,7 +60,7 @@ class _Evaluation(Strategy):
 
 
 def settings_after(earlier: list[Run[Any]], config: Mapping[str, Any]) -> dict[str, int]:
-    """For a further call of start(), which is a run of its own."""
+    """Returns the settings for a further call of start(), which is a new run. Raises if that would be unsafe."""
     for loss, applies in (("lose Context.state", earlier[-1]._states), ("resume the first one", config["run.resume"]),
                           ("spend its epsilon again", earlier[-1].summary.get("epsilon") is not None)):
         if applies:

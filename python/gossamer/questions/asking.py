@@ -78,7 +78,7 @@ class Sites:
 
     def ask_each(self, name: str, payloads_by_client: Mapping[int, Any], *, timeout: float | None = None,
                  partial: bool = False) -> Answers:
-        """Asks as `ask()` does, with a payload of its own for each site."""
+        """Asks as `ask()` does, with a separate payload for each site."""
         if not isinstance(name, str):
             raise UsageError(f"the question's name has type {type(name).__name__}; expected a text")
         if timeout is not None and not (isinstance(timeout, numbers.Real) and 0 < float(timeout) < math.inf):
@@ -134,5 +134,5 @@ def sites(listen: str | None = None, config: Config = None, *, simulated: Sequen
         return Sites(Connected([config, None if listen is None else {"server.listen": listen}], listening))
     if not isinstance(simulated, Sequence) or not simulated:
         raise UsageError("simulated: expected a list with a dict of functions per site")
-    from .simulated import Simulated  # it would slow down `import gossamer`
+    from .simulated import Simulated  # importing it at the top would slow down `import gossamer`
     return Sites(Simulated(simulated))

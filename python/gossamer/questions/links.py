@@ -1,4 +1,4 @@
-"""How encoded questions reach real sites."""
+"""Carries encoded questions to real sites, and their answers back."""
 
 import contextlib
 import json
@@ -26,11 +26,11 @@ class Link(Protocol):
 
 class Connected:
     def __init__(self, config: Config, listening: Callable[[str], object] | None) -> None:
-        """Waits for the sites."""
+        """Starts the server, and waits until the sites have connected."""
         self.present: list[int] = []
         self._open: int | None = None  # the library's request for the next questions
         with contextlib.ExitStack() as parts:
-            folder = parts.enter_context(tempfile.TemporaryDirectory(prefix="gossamer-"))  # it gets no results
+            folder = parts.enter_context(tempfile.TemporaryDirectory(prefix="gossamer-"))  # a throwaway run folder
             self._handle = parts.enter_context(Handle("serve", [{"run.out": f"{folder}/run"}, config], False))
             self._handle.use_questions()
             self._wait(listening)
@@ -41,8 +41,8 @@ class Connected:
         threading.Thread(target=self._keep_listening, daemon=True).start()
 
     def _keep_listening(self) -> None:
-        """The library hears of sites that come and go only while it waits for an answer, so it gets empty questions."""
-        with contextlib.suppress(Error):  # the next call gets it again
+        """Sends empty questions while idle: the library notices joins and losses only while it awaits an answer."""
+        with contextlib.suppress(Error):  # the next call raises the error again
             while not self._is_closing.wait(_IDLE_S):
                 known = [client for client in self._responsive if client in self.present] or self.present
                 self.exchange(dict.fromkeys(known[:1], b""), _LINK_TEST_S)

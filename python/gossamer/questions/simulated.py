@@ -10,12 +10,12 @@ from .site import Functions, checked, reply_to
 
 
 class Simulated:
-    """The sites' global random generators are apart from the script's."""
+    """A Link to sites in this process. Their global random generators are separate from the script's."""
 
     def __init__(self, sites: Sequence[Functions]) -> None:
         self._sites = [checked(functions) for functions in sites]
         self.count, self.present = len(sites), list(range(len(sites)))
-        self._seeds = random.Random(repr(isolation.generator_states()))  # reproducible if the script has seeded all
+        self._seeds = random.Random(repr(isolation.generator_states()))  # follows the script's seeds
 
     def exchange(self, questions: Mapping[int, bytes], timeout_s: float) -> dict[int, bytes]:
         answers = {}

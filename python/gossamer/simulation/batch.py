@@ -32,7 +32,7 @@ class Batch:
         self.config = works[0].config
         """All settings of the run, read-only."""
         self._works, self._layout = works, works[0].layout
-        # It loads for all, also after they have skipped.
+        # A separate Work loads the model for all clients, even after they have skipped.
         self._loader = type(works[0])(works[0]._request, works[0]._source)
         self._loaded: object = None
 
@@ -135,7 +135,7 @@ class Batch:
 
 
 def advice_on_batches(error: BaseException, has_batch: bool) -> str:
-    """Returns the end of a failure's line, if the function has taken a `Work` for a `Batch`, or the reverse."""
+    """Returns advice to append to an error, if the function has taken a `Work` for a `Batch`, or the reverse."""
     if not isinstance(error, (AttributeError, TypeError)):
         return ""
     if has_batch and re.match(_TAKEN_FOR_WORK, str(error)):

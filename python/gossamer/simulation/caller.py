@@ -34,18 +34,18 @@ class Functions(NamedTuple):
 
 
 class Terms(NamedTuple):
-    """The parts of a run that all requests share."""
+    """The facts about a run that all its requests share."""
 
     layout: Layout
     config: Mapping[str, Value]
-    frozen: Mapping[str, int]  # checksums
+    frozen: Mapping[str, int]  # the checksums of frozen tensors
 
 
 class Slot:
-    """One model in memory that two processes may share: first the request's, then the result's."""
+    """Memory for one model, which two processes may share. It holds first the request's, then the result's."""
 
     def __init__(self, layout: Layout, memory: memoryview) -> None:
-        self.flags = memory[:2]  # CALLED_OFF and BEGUN
+        self.flags = memory[:2]  # indexed by CALLED_OFF and BEGUN
         self.arrays = FixedArrays(np.ndarray(spec.shape, STORAGE[spec.type], memory, offset)
                                   for spec, offset in zip(layout.sent, _offsets(layout)))
 
@@ -69,7 +69,7 @@ def slots_in(memory: mmap.mmap, layout: Layout) -> list[Slot]:
 
 
 def prepare(slots: list[Slot], requests: list[Request], load: Callable[[Request, list[Array]], object]) -> None:
-    """Puts the requests' models into their slots. That of a batch goes only into the first."""
+    """Loads the requests' models into their slots. A batch's shared model goes only into the first slot."""
     for request, slot in zip(requests, slots):
         slot.flags[CALLED_OFF] = slot.flags[BEGUN] = 0
         if not request.batch or slot is slots[0]:
@@ -103,21 +103,21 @@ class SimulatedWork(Work):
 
 
 class Caller:
-    """The Source of each Work."""
+    """Calls the user's functions for requests, and is the Source of each Work that they get."""
 
     def __init__(self, functions: Functions, terms: Terms, model: object = None) -> None:
-        """`model` is the one given to simulate(), if this is its process."""
+        """`model` is the model given to simulate(), if this Caller runs in the script's process."""
         self.layout, self.config, self._unchecked = terms
         self._functions, self._model = functions, model
         self._results: dict[int, Result] = {}
         self._check = functools.partial(isolation.warn_of_leaks, [])
 
     def call(self, requests: list[Request], slots: list[Slot]) -> list[Outcome]:
-        """Works on the first request, or on all if they are a batch."""
+        """Runs the first request, or all of them if they are a batch, and returns the outcomes."""
         request, slot = requests[0], slots[0]
         requests = requests if request.batch else [request]
         self._slots, self._results = {one.id: own for one, own in zip(requests, slots)}, {}
-        # The first client's result may replace the model before the others have loaded it.
+        # A batch needs a copy: the first client's result may replace the model before the others have loaded it.
         self._global_model = [array.copy() for array in slot.arrays] if request.batch else slot.arrays
         slot.flags[BEGUN] = 1
         function = self._functions.train if request.task == TRAIN else self._functions.evaluate
@@ -160,12 +160,12 @@ class Caller:
                              "dropout does; draw from a generator with each work.seed")
 
     def check_frozen(self, model: object) -> None:
-        """Frozen tensors never travel, and a model that the worker has built itself may have other ones."""
+        """Checks a model's frozen tensors: they are never sent, and a model that a worker builds may have others."""
         if not self._unchecked:
             return
         try:
             found = frozen_checksums(model, self.layout)
-        except TensorError:  # the function keeps them apart from this model
+        except TensorError:  # the function keeps the frozen tensors outside this model
             return
         for name, checksum in self._unchecked.items():
             if found[name] != checksum:

@@ -28,14 +28,14 @@ class Dispatcher:
         self._waiting: collections.deque[Request] = collections.deque()
         self._repeated: set[int] = set()
         self._in_batches: set[int] = set()  # the ids of running requests that share their call
-        self._newest = self._fresh_from = 0  # ids; fresh requests have just come, and so are not called off
+        self._newest = self._fresh_from = 0  # request ids; those from _fresh_from on are too new to be cancelled
         self._death: WorkerError | None = None
         self._folder = ""
         self._news = select.poll()
         self._news.register(handle.fileno(), select.POLLIN)
 
     def run(self) -> Request:
-        """Returns FINISHED."""
+        """Serves the library's requests until the run ends, and returns the FINISHED request."""
         while True:
             self._interruption.check(self._handle.stop)
             try:
@@ -106,7 +106,7 @@ class Dispatcher:
 
     def _release_if_called_off(self, request: Request) -> bool:
         if is_called_off := self._handle.called_off(request.id):
-            self._handle.fail(request.id, "cancelled")  # the library then frees it, and the client stays
+            self._handle.fail(request.id, "cancelled")  # frees the request; the client stays in the run
         return is_called_off
 
     def _complete_all(self, completed: list[Done]) -> None:
@@ -125,15 +125,15 @@ class Dispatcher:
 
     def _complete_without_result(self, request: Request, outcome: Outcome | WorkerError) -> None:
         if isinstance(outcome, WorkerError):
-            # A death is not put down to the client, or the model would depend on the machine's free memory. A new
-            # worker may complete the round for a checkpoint.
+            # A worker's death is not the client's failure, or the model would depend on the machine's free memory. A
+            # new worker may complete the round for a checkpoint.
             if self._death and self._death is not outcome:
                 raise self._with_advice(self._death)
             self._death = outcome
             self._handle.stop()
             self._waiting.appendleft(request)
         elif isinstance(outcome, Failure) and request.id in self._in_batches:
-            # One client's data must not cost the others their updates, least of all in a private run.
+            # Retries the client alone: its data must not cost the others their updates, least of all in a private run.
             self._failures.log_batch(outcome)
             self._waiting.appendleft(request._replace(batch=-request.id))
         elif isinstance(outcome, Failure):
@@ -147,7 +147,7 @@ class Dispatcher:
         if self._release_if_called_off(request):
             return
         if self._interruption.is_requested and request.id not in self._repeated:
-            # The signal may have ended a data loader, and the checkpoint must not hold that against the client.
+            # Retries once: the signal may have ended a data loader, which must not count as the client's failure.
             self._repeated.add(request.id)
             self._waiting.appendleft(request)
             return

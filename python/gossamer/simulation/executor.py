@@ -29,23 +29,23 @@ from .failures import WorkerError
 from .pool import Done, Origin
 from .process import EXIT_S, Launch
 
-_TASK_S = 0.5  # short calls share a task, which costs an executor some milliseconds
+_TASK_S = 0.5  # target length of a task; short calls share one, since a task costs some milliseconds
 _ATTEMPTS = 3
-_SILENCE_S, _SILENT_TASKS = 60, 3  # a warning comes after this time, and so many times the longest task
+_SILENCE_S, _SILENT_TASKS = 60, 3  # a warning needs a silence this long, and this many times the longest task
 
 
 def _own_folders(path: list[str]) -> list[str]:
-    """Leaves out Python's installation, since each machine uses its own."""
+    """Returns the entries of sys.path outside Python's installation, since each machine uses its own."""
     return [os.path.abspath(folder) for folder in path
             if not folder.startswith(sysconfig.get_path("stdlib")) and not folder.endswith("-packages")]
 
 
 class _Sender:
-    """Has one task at a time, and remembers what the process of its last task holds."""
+    """Runs one task at a time, and remembers the functions and models that its last task's process holds."""
 
     def __init__(self) -> None:
         self.models: set[int] = set()
-        # The functions go with so many further tasks, or until this process has them.
+        # The number of further tasks that carry the functions, unless `lacking_host` gets them earlier.
         self.sends_functions, self.lacking_host = 1, ""
         self.requests: list[Request] = []
         self.began = 0.0
@@ -113,13 +113,13 @@ class ExecutorPool:
     def _submit(self, function: Callable[..., Any], *arguments: bytes) -> Future[Any]:
         try:
             return self._executor.submit(function, self._name, next(self._numbers), *arguments)
-        except Exception as error:  # it is broken or shut down
+        except Exception as error:  # the executor is broken or shut down
             failed: Future[Any] = Future()
             failed.set_exception(error)
             return failed
 
     def _announce(self, _: object) -> None:
-        with contextlib.suppress(OSError):  # the run is over, or wait() has enough to wake it
+        with contextlib.suppress(OSError):  # the run is over, or the socket is full and wakes wait() anyway
             self._announcer.send(b".")
 
     def wait(self) -> list[Done]:
@@ -144,7 +144,7 @@ class ExecutorPool:
         return done
 
     def _answers(self, task: Future[bytes], sender: _Sender) -> remote.Answers:
-        """Returns nothing if the task is to be sent again."""
+        """Returns a finished task's answers; empty if the task must be sent again."""
         if error := concurrent.futures.CancelledError() if task.cancelled() else task.exception():
             sender.failures += 1
             reason = ": ".join([type(error).__name__, *str(error).splitlines()[:1]]).removeprefix("WorkerError: ")
@@ -161,7 +161,7 @@ class ExecutorPool:
         return reply.answers
 
     def pass_on_call_offs(self) -> None:
-        """An executor cannot reach a task that has begun."""
+        """Does nothing, since an executor cannot reach a task that has begun."""
 
     def close(self) -> None:
         if os.getpid() != self._owner:

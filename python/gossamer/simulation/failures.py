@@ -5,7 +5,7 @@ from ..log import logger
 from ..run import Failure
 
 _MOST_KEPT = 1000
-_MOST_TRACEBACKS = 5  # in the log
+_MOST_TRACEBACKS = 5  # the most tracebacks to log
 _CLIENTS_IN_A_ROW = 10
 
 
@@ -67,7 +67,7 @@ class Failures:
         if failure.traceback and failure.traceback not in self._logged and len(self._logged) < _MOST_TRACEBACKS:
             self._logged.add(failure.traceback)
             details = f"\n{failure.traceback}"
-        if details or is_private:  # otherwise the library's line has it all
+        if details or is_private:  # otherwise the library's log line says it all
             logger.warning("client %d, round %d: %s%s", failure.client, failure.round, failure.reason, details)
 
     def log_batch(self, failure: Failure) -> None:
@@ -77,7 +77,7 @@ class Failures:
                            failure.traceback or failure.reason)
 
     def end_round(self, is_last: bool = False) -> None:
-        """Raises if nobody succeeds any more. A private run would otherwise go on with pure noise."""
+        """Raises ClientError if no client succeeds any more. A private run would otherwise go on with pure noise."""
         for streak in self._streaks.values():
             if streak.has_new_success:
                 streak.clients, streak.first, streak.has_new_success = set(), None, False
@@ -85,7 +85,7 @@ class Failures:
                 raise ClientError(f"all clients that were asked have failed ({len(streak.clients)})", streak.first)
 
     def explain(self, error: RunError) -> None:
-        """Raises a failure as the cause of the run's end, if no round has succeeded since."""
+        """Raises ClientError with a client's failure as the cause of `error`, if no round has succeeded since."""
         for streak in self._streaks.values():
             if streak.first:
                 raise ClientError(f"the run has ended: {error}", streak.first) from None

@@ -16,7 +16,7 @@ from ..adapters import is_a
 from .variables import reached_by
 
 _MODES = ("training", "deterministic", "use_running_average")  # what train() and eval() set in PyTorch and NNX
-_MOST_CHECKS = 100  # per process, since one takes as long as a small client
+_MOST_CHECKS = 100  # leak checks per process, since each takes as long as a small client
 
 
 def used_by(function: Any, model: object) -> list[Any]:
@@ -28,13 +28,13 @@ def seed_generators(seed: int, models: Iterable[object]) -> None:
     for model in models:
         _seed_layers(model, seed)
     if keras := sys.modules.get("keras"):
-        keras.utils.set_random_seed(seed)  # and TensorFlow's
+        keras.utils.set_random_seed(seed)  # also seeds TensorFlow
     elif tensorflow := sys.modules.get("tensorflow"):
         tensorflow.random.set_seed(seed)
     random.seed(seed)
     np.random.seed(seed)
     if torch := sys.modules.get("torch"):
-        # torch.manual_seed() formats a stack trace per kind of device.
+        # Without accelerators, avoids torch.manual_seed(), which formats a stack trace per kind of device.
         (torch if devices.of_torch() else torch.default_generator).manual_seed(seed)
 
 
@@ -50,7 +50,7 @@ def generator_states() -> list[object]:
 
 
 def _seed_layers(model: Any, seed: int) -> None:
-    """In Keras and NNX each layer such as dropout has a generator of its own."""
+    """Seeds the layers of a Keras or NNX model, in which each layer such as dropout has its own generator."""
     if is_a(model, "keras", "Layer"):
         seeds = np.random.default_rng(seed)
         for variable in model.variables:
@@ -66,7 +66,7 @@ def _seed_layers(model: Any, seed: int) -> None:
 
 
 def _restore_device(module: Any, state: Any, index: int) -> None:
-    with contextlib.suppress(RuntimeError):  # it may have broken, which is reported
+    with contextlib.suppress(RuntimeError):  # the device may be broken, which is reported elsewhere
         module.set_rng_state(state, index)
 
 
@@ -79,7 +79,7 @@ def kept_generators() -> Iterator[None]:
         if torch := sys.modules.get("torch"):
             restore.callback(torch.set_rng_state, torch.get_rng_state())
         for module in devices.of_torch().values():
-            if not devices.has_started(module):  # it would have started with the seed of torch.manual_seed()
+            if not devices.has_started(module):  # a device that starts later would get the user's last seed
                 restore.callback(module.manual_seed_all, sys.modules["torch"].initial_seed())
             elif hasattr(module, "get_rng_state"):
                 for index in range(module.device_count()):
@@ -97,7 +97,7 @@ def _modules_of(model: Any) -> list[Any]:
 def _marks(value: Any, depth: int = 3) -> list[object]:
     """Returns checksums of the arrays in an attribute, except for those that are loaded or seeded."""
     if isinstance(value, (list, tuple, dict)) and depth:
-        parts = list(value.values() if isinstance(value, dict) else value)[:8]  # a longer one is sampled
+        parts = list(value.values() if isinstance(value, dict) else value)[:8]  # samples a longer container
         return [mark for part in parts for mark in _marks(part, depth - 1)]
     if is_a(value, "torch.nn", "Parameter") or (is_a(value, "keras", "Variable") and value.name != "rnn_state"):
         return []
@@ -108,7 +108,7 @@ def _marks(value: Any, depth: int = 3) -> list[object]:
 
 
 def warn_of_leaks(seen: list[tuple[weakref.ref[Any], int, Any]], client: int, model: Any) -> None:
-    """Names the attributes that another client has changed. Restoring them could undo a set-up that runs once."""
+    """Warns of model attributes that another client has changed. Restoring them could undo a one-time setup."""
     if len(seen) >= _MOST_CHECKS or not (modules := _modules_of(model)):
         return
     now: dict[tuple[int, str], object] = {}
@@ -132,7 +132,7 @@ def _optimizers_of(model: Any) -> Iterator[Any]:
 
 
 def _reset_if_built(optimizer: Any) -> None:
-    """Only its first step tells which weights it trains."""
+    """Resets a Keras optimizer if it is built: only its first step tells which weights it trains."""
     if optimizer.built:
         config = optimizer.get_config()
         if isinstance(config.get("learning_rate"), dict):  # a custom schedule cannot be found by its name

@@ -19,7 +19,7 @@ from .pool import Origin, Pool, Processes, slots_for
 from .process import Launch
 
 _MOST_DEFAULT_WORKERS = 8  # each has its own copy of the framework
-# Requests for different models, as in a tree, fill their batches only if many are open. Each may hold a model.
+# Limits on open requests, each of which may hold a model. In a tree, batches fill only if many requests are open.
 _OPEN_BATCHES, _OPEN_BYTES = 16, 250_000_000
 
 
@@ -75,7 +75,7 @@ class Placement:
         return {} if self.workers is None or self._executor else {"run.threads": max(self.workers, 1)}
 
     def resolve(self, handle: Handle, layout: Layout, examples: list[int]) -> None:
-        """Before the model is declared."""
+        """Resolves the number of workers and sets up batches. Call it before the model is declared."""
         if self.workers is None:
             self.workers = int(handle.config["run.threads"]) or default_workers(self._threads)
         if self.batch and layout.personal:

@@ -16,7 +16,7 @@ from .caller import CALLED_OFF, Caller, Functions, Outcome, Terms, prepare, slot
 from .failures import WorkerError
 from .process import EXIT_S, Launch, Worker
 
-# Short calls go to a worker together, since waking a process with cold caches costs as much as a small model's step.
+# Limits on a list of short calls for one worker. Waking a process with cold caches costs a small model's step.
 _LIST_S, _LIST_BYTES, _LONGEST_LIST = 0.04, 4_000_000, 16
 
 Done: TypeAlias = tuple[Request, Outcome | WorkerError, list[Array]]  # the arrays are those of an update
@@ -39,7 +39,7 @@ class Origin(Protocol):
 
 class Pool(Protocol):
     def room(self, waiting: int) -> int:
-        """Returns how many of the waiting requests the next start() may take. If any, it may take a whole batch."""
+        """Returns how many waiting requests the next start() may take. If that is not 0, it may take a whole batch."""
 
     def start(self, requests: list[Request]) -> None: ...
 
@@ -57,7 +57,7 @@ class Processes:
         self._variables = [{"CUDA_VISIBLE_DEVICES": gpu} for gpu in gpus] or [{}]
         self._workers: dict[int, Worker] = {}  # by the descriptor of their connection
         self._idle: list[Worker] = []
-        self._call_s = _LIST_S  # in the last list
+        self._call_s = _LIST_S  # seconds per call in the last list
         self._owner = os.getpid()
         self._poll = select.poll()
         self._poll.register(handle.fileno(), select.POLLIN)
@@ -98,7 +98,7 @@ class Processes:
             answer = worker.receive()
             if isinstance(answer, WorkerError):
                 self._forget(descriptor)
-                if not worker.requests:  # no work is lost
+                if not worker.requests:  # the worker was idle, so no work is lost
                     self._idle.remove(worker)
                 done += [(request, answer, []) for request in worker.requests]
                 continue
@@ -131,7 +131,7 @@ class Processes:
 
 
 class InProcess:
-    """workers=0."""
+    """The Pool for workers=0, which calls the user's functions in this process."""
 
     def __init__(self, handle: Origin, terms: Terms, functions: Functions, model: object, slots: int) -> None:
         self._handle = handle
@@ -160,7 +160,7 @@ class InProcess:
         return list(zip(requests, outcomes, (slot.arrays for slot in self._slots)))
 
     def pass_on_call_offs(self) -> None:
-        """The caller has returned whenever this is called."""
+        """Does nothing, since no call is running whenever this is called."""
 
     def close(self) -> None:
         pass

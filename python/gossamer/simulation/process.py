@@ -18,24 +18,24 @@ from .caller import BEGUN, Outcome, Terms, slot_size, slots_in
 from .failures import WorkerError
 from .shipment import memory_file
 
-# Unlike multiprocessing, this does not run the user's script again, so the script needs no __main__ guard.
+# A worker's start code. Unlike multiprocessing, it does not run the user's script, which so needs no __main__ guard.
 _START = ("import sys; sys.path[:] = sys.argv[5:]; "
           f"from {__package__}.worker import main; main(*map(int, sys.argv[1:5]))")
 _THREADS = ("OMP_NUM_THREADS", "MKL_NUM_THREADS", "OPENBLAS_NUM_THREADS", "BLIS_NUM_THREADS", "NUMEXPR_NUM_THREADS")
-# Sets of texts have one order in all workers, and freed tensors are used again without page faults.
+# Sets of strings have the same order in all workers, and freed tensors are reused without page faults.
 _DEFAULTS = {"PYTHONHASHSEED": "0", "MALLOC_MMAP_THRESHOLD_": str(1 << 30), "MALLOC_TRIM_THRESHOLD_": str(1 << 30)}
 # JAX and TensorFlow would each take most of a GPU's memory at their start.
 _DEFAULTS |= {"XLA_PYTHON_CLIENT_PREALLOCATE": "false", "TF_FORCE_GPU_ALLOW_GROWTH": "true"}
-# With these a trainer takes a worker for a rank. The local ranks of MPI and Slurm stay, since they may choose a GPU.
+# Variables to remove, or a trainer takes a worker for a rank. Local ranks stay, since they may choose a GPU.
 _OF_RANK = ("(?!OMPI_COMM_WORLD_LOCAL_RANK|MV2_COMM_WORLD_LOCAL_RANK|OMPI_ALLOW)"
             "(OMPI|PMIX?|MV2_COMM_WORLD|TORCHELASTIC)_.*|MPI_LOCALNRANKS|SLURM_(NTASKS.*|NPROCS|PROCID|NODEID)")
 _OF_GROUP = "|(LOCAL_|GROUP_|ROLE_|NODE_)?(RANK|WORLD_SIZE)|MASTER_(ADDR|PORT)"  # a lone script may set these itself
-_OF_DASK = (("PYTHONHASHSEED", "6640"), ("MALLOC_TRIM_THRESHOLD_", "65536"))  # they would replace the defaults
-EXIT_S = 5  # for the user's atexit functions
+_OF_DASK = (("PYTHONHASHSEED", "6640"), ("MALLOC_TRIM_THRESHOLD_", "65536"))  # Dask's values would replace _DEFAULTS
+EXIT_S = 5  # time to exit, for the user's atexit functions
 
 
 class Launch(NamedTuple):
-    """What all workers of a run start with."""
+    """The parameters with which all workers of a run start."""
 
     terms: Terms
     slots: int
@@ -47,7 +47,7 @@ class Launch(NamedTuple):
 
 class Worker:
     def __init__(self, shipment: int, launch: Launch, variables: Mapping[str, str]) -> None:
-        """`variables` are added to the environment."""
+        """Starts the worker, with `variables` added to its environment."""
         self.variables = variables
         has_group = os.environ.get("WORLD_SIZE", "1") != "1" or "TORCHELASTIC_RUN_ID" in os.environ
         inherited = {name: value for name, value in os.environ.items()
@@ -106,11 +106,11 @@ class Worker:
         return WorkerError(f"{place} worker has died with {cause}")
 
     def kill(self) -> None:
-        """For another thread than the one that waits in receive()."""
+        """Kills the worker. Safe from another thread than the one that waits in receive()."""
         self._process.kill()
 
     def end(self, patience_s: float) -> int:
-        """Returns the exit code."""
+        """Gives the worker `patience_s` seconds to exit, then kills it, and returns its exit code."""
         try:
             with contextlib.suppress(subprocess.TimeoutExpired):
                 self._process.wait(patience_s)

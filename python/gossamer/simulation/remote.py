@@ -22,20 +22,20 @@ from .failures import WorkerError
 from .process import EXIT_S, Launch, Worker
 from .shipment import memory_file
 
-_IDLE_S = 600  # a script that was killed releases nothing
+_IDLE_S = 600  # an idle run is released after this time, since a killed script releases nothing
 
 Models = dict[int, list[Array]]  # by checksum
 Answers = list[tuple[Outcome, list[Array]]]
 
 
 class Reply(NamedTuple):
-    host: str  # the executor's process
+    host: str  # names the executor's process
     has_functions: bool
     answers: Answers  # empty if the functions or a model are missing
 
 
 class _Run:
-    """What this process keeps of one simulation."""
+    """The workers, functions and models that this process keeps for one simulation."""
 
     def __init__(self, launch: Launch, functions: bytes) -> None:
         own = [os.path.abspath(folder) for folder in sys.path]
@@ -103,7 +103,7 @@ class _Run:
         self._functions.close()
 
 
-# An executor gives its tasks no other place to keep anything.
+# The open runs by name. They are global, since an executor gives its tasks no other place for state.
 _runs: dict[str, _Run] = {}
 _lock = threading.Lock()
 
@@ -147,7 +147,7 @@ def work(name: str, task: int, pickled: bytes, functions: bytes, new_models: byt
 
 
 def release(name: str, task: int = 0) -> str:
-    """Ends the run's workers in this process, and returns its name."""
+    """Ends the run's workers in this process, and returns the process's name."""
     if run := _runs.pop(name, None):
         run.close()
     else:

@@ -108,7 +108,7 @@ def run_simulation(train_client: Callable[[Any], object], model: Any, examples: 
                 pool = InProcess(handle, terms, functions, model, placement.batch or 1)
             parts.callback(pool.close)
             progress = parts.enter_context(Progress(int(handle.config["run.rounds"]), shows_progress))
-            of_model = evaluation.of_model(_keeping_modes(evaluate or dict), model)  # `dict` is never asked for
+            of_model = evaluation.of_model(_keeping_modes(evaluate or dict), model)  # `dict` is a placeholder
             finished = Dispatcher(handle, pool, of_model, runner, failures, interruption, progress).run()
         runner.raise_postponed()
         interruption.raise_if_requested(finished.folder)

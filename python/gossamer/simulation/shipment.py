@@ -1,4 +1,4 @@
-"""Carries the user's functions to the workers. Their arrays lie once in memory, which workers map copy-on-write."""
+"""Carries the user's functions to the workers. Their arrays are in memory once, which workers map copy-on-write."""
 
 import ctypes
 import functools
@@ -33,7 +33,7 @@ def memory_file(name: str) -> int:
 
 
 def _tensor(memory: Any, dtype: Any, view: tuple[Any, ...], requires_grad: bool, attributes: dict[str, Any]) -> Any:
-    """`memory` is a buffer, or a tensor with a device's whole storage. `view` is shape, strides and offset."""
+    """Rebuilds a tensor over `memory`, a buffer or a device's whole storage. `view` is shape, strides and offset."""
     import torch
     if isinstance(memory, torch.Tensor):
         whole = torch.empty(0, dtype=dtype, device=memory.device).set_(devices.storage_of(memory), view[2], *view[:2])
@@ -68,11 +68,11 @@ def _code(marshalled: bytes, cell: list[str] | None) -> types.CodeType:
 class _Pickler(cloudpickle.CloudPickler):
     def __init__(self, file: io.BytesIO) -> None:
         self.buffers: list[pickle.PickleBuffer] = []
-        self.of_script: dict[str, Any] = {}  # its classes and functions
+        self.of_script: dict[str, Any] = {}  # the script's classes and functions
         self.copied_functions: list[Any] = []
-        self._storages: list[Any] = []  # own the memory of some buffers
-        self._on_devices: dict[object, Any] = {}  # a tensor of each storage
-        self._keras_owners: dict[int, object] = {}  # by the id of each variable
+        self._storages: list[Any] = []  # keeps the memory of some buffers alive
+        self._on_devices: dict[object, Any] = {}  # one tensor per device storage
+        self._keras_owners: dict[int, object] = {}  # the owner of each Keras variable, by its id
         super().__init__(file, protocol=5, buffer_callback=self.buffers.append)
 
     def reducer_override(self, value: Any) -> Any:
@@ -103,7 +103,7 @@ class _Pickler(cloudpickle.CloudPickler):
         return reduced
 
     def _reduce_keras(self, keras: Any, value: Any) -> Any:
-        """Keras pickles each object as a file of its own."""
+        """Pickles a Keras object. Refuses shared variables, since Keras pickles each object as a separate file."""
         optimizer = getattr(value, "optimizer", None)
         own = [value] if isinstance(value, keras.Variable) else getattr(value, "variables", [])
         for variable in [*own, *getattr(optimizer, "variables", ())]:
@@ -114,7 +114,7 @@ class _Pickler(cloudpickle.CloudPickler):
         return keras_models.reduced(value) if isinstance(value, keras.Layer) else NotImplemented
 
     def _reduce_tensor(self, torch: Any, tensor: Any) -> Any:
-        """PyTorch's own pickle copies the whole storage for each view, such as a slice or an entry of a state_dict."""
+        """Pickles a tensor as a view. PyTorch's own pickle copies the whole storage for each view, such as a slice."""
         if (not (tensor.is_cpu or tensor.device.type in devices.of_torch()) or tensor.layout is not torch.strided
                 or tensor.is_quantized or tensor.is_nested or tensor.is_conj() or tensor.is_neg()):
             return None
@@ -148,10 +148,10 @@ def _culprit(functions: list[Any]) -> str:
 
 
 def _write_buffers(file: io.BufferedWriter, buffers: list[pickle.PickleBuffer]) -> list[tuple[int, int]]:
-    """Returns each buffer's offset and size. Overlaps and alignments stay as they are in this process."""
+    """Writes the buffers, and returns each one's offset and size. Overlaps and alignments are preserved."""
     views = [buffer.raw() for buffer in buffers]
     places = [(0, 0)] * len(views)
-    end = shift = 0  # the address up to which memory is written, and its offset minus its address
+    end = shift = 0  # the end address of the memory written so far, and file offset minus address
     for address, index in sorted((np.frombuffer(view, np.uint8).ctypes.data, index)
                                  for index, view in enumerate(views) if view.nbytes):
         view = views[index]
@@ -165,7 +165,7 @@ def _write_buffers(file: io.BufferedWriter, buffers: list[pickle.PickleBuffer]) 
 
 
 def pack(value: object) -> int:
-    """Returns the descriptor of a file in memory, which ends with its last user."""
+    """Pickles a value into an in-memory file, which is freed with its last user, and returns its descriptor."""
     stream = io.BytesIO()
     pickler = _Pickler(stream)
     try:

@@ -25,7 +25,7 @@ from ..log import logger
 Settings = dict[str, tuple[str, dict[str, bytes]]]  # by module: its file, and its pickled variables
 
 _SCALARS = (type(None), int, float, str, enum.Enum, pathlib.PurePath, np.number)
-_MOST_PARTS = 1000  # a larger value is data
+_MOST_PARTS = 1000  # a value with more parts is data, not a setting
 
 
 @functools.lru_cache
@@ -73,11 +73,11 @@ def _is_setting(value: object) -> bool:
 
 
 def of_own_modules() -> Settings:
-    """Returns the public settings in the modules that are not installed packages. The script may have changed them."""
+    """Returns the public settings of the modules that are not installed packages, which the script may have changed."""
     settings: Settings = {}
     foreign = (sysconfig.get_path("stdlib") + "/", f"{pathlib.Path(__file__).parent.parent}/")
     for name, module in list(sys.modules.items()):
-        own = vars(module) if type(module) in (types.ModuleType,) else {}  # a lazy one would load
+        own = vars(module) if type(module) in (types.ModuleType,) else {}  # vars() would load a lazy module
         file = own.get("__file__") or ""
         if (own.get("__name__") == name != "__main__" and file.endswith(".py") and not file.startswith(foreign)
                 and not re.search("/(site|dist)-packages/", file)):
@@ -118,7 +118,7 @@ class Importer:
         earlier = [(*given, _shown(*given[:2])) for given in self._given]
         yield
         for other, name, pickled, shown in earlier:
-            if _shown(other, name) != shown:  # the script's value has this import's change already
+            if _shown(other, name) != shown:  # the script's value already includes this import's change
                 setattr(other, name, pickle.loads(pickled))
         settings = self._settings[module.__name__][1]
         statements = [set(node.names) for node in ast.walk(ast.parse(source)) if isinstance(node, ast.Global)]
@@ -126,7 +126,7 @@ class Importer:
             self._given.append((module, name, pickled))
             if (shown := _shown(module, name)) == repr(value := pickle.loads(pickled)):
                 continue
-            # A flag, or a variable that is set together with data, may say that it is loaded. It does not come along.
+            # A flag, or a variable that is set together with data, may mean "data is loaded", but the data is not sent.
             if any(name in names and (isinstance(value, bool) or names - settings.keys()) for names in statements):
                 logger.warning("%s.%s is %s in the script and %s in a worker; set it inside the client's function",
                                module.__name__, name, value, shown)

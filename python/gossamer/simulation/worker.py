@@ -13,8 +13,8 @@ from .. import devices
 from .caller import Caller, Outcome, slots_in
 from .shipment import unpack
 
-IMPORTING = "GOSSAMER_WORKER_IMPORTS"  # in the environment while a worker imports the user's modules
-SHIPMENT = "GOSSAMER_WORKER_SHIPMENT"  # its path, for the processes that a worker spawns
+IMPORTING = "GOSSAMER_WORKER_IMPORTS"  # an environment variable, set while a worker imports the user's modules
+SHIPMENT = "GOSSAMER_WORKER_SHIPMENT"  # an environment variable with the shipment's path, for spawned processes
 _SIGNALS = (signal.SIGINT, signal.SIGTERM)
 
 
@@ -29,7 +29,7 @@ def main(channel: int, shipment: int, memory: int, lifeline: int) -> None:
     connection = Connection(channel)
 
     def leave_to_the_worker() -> None:
-        connection.close()  # its end tells the parent of the worker's death
+        connection.close()  # the parent detects the worker's death by this connection's end
         for number in _SIGNALS:
             signal.signal(number, signal.SIG_DFL)
 

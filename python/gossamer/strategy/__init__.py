@@ -1,4 +1,4 @@
-"""A method of your own at the server."""
+"""Strategy: the server's side of a method of your own."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, NoReturn, TypeAlias
@@ -22,7 +22,7 @@ class Mean(dict[str, Array]):
 
 
 class _ReadOnly(dict[str, Array]):
-    """A change would be lost, since each pass over the replies reads them again."""
+    """A dict that refuses changes, which would be lost, since each pass over the replies reads them again."""
 
     def __setitem__(self, name: str, values: Array) -> NoReturn:
         raise TypeError("a reply is read-only; change a copy, such as dict(reply.update)")

@@ -20,14 +20,14 @@ from . import Strategy
 
 
 def _function_in(python: str, pickled: bytes) -> Any:
-    """Checkpoints name this function."""
+    """Unpickles a lambda of the same Python version. Checkpoints refer to this function by its name."""
     if python != sys.implementation.cache_tag:
         raise UsageError(f"the strategy's checkpoint has a lambda as bytecode of {python}; resume with that Python")
     return pickle.loads(pickled)
 
 
 class _Pickler(states.Pickler):
-    """Keeps tensors on their shared storages, and lambdas that use no variable which could change."""
+    """A pickler that keeps tensors' shared storages, and accepts lambdas that use no variable which could change."""
 
     def __init__(self, file: io.BytesIO) -> None:
         super().__init__(file)
@@ -48,7 +48,7 @@ class _Pickler(states.Pickler):
 
 
 def _functions_of(strategy: Strategy) -> dict[str, str]:
-    """Pickles cannot hold all functions, so a checkpoint has only their names. An attribute's method goes with it."""
+    """Returns the names of function attributes, which a checkpoint stores instead. Attributes' methods are pickled."""
     owners = {id(value) for value in vars(strategy).values() if value is not None and not inspect.ismodule(value)}
     return {name: getattr(value, "__name__", "") for name, value in vars(strategy).items()
             if inspect.isroutine(value) and id(getattr(value, "__self__", None)) not in owners}
@@ -60,7 +60,7 @@ def _arrays_in(value: Any, depth: int = 3) -> list[Array]:
     if is_a(value, "torch", "Tensor") and value.is_cpu and str(value.layout) == "torch.strided":
         return [host_of(value)] if value.is_floating_point() else []
     if isinstance(value, (list, tuple, dict)) and depth:
-        parts = itertools.islice(value.values() if isinstance(value, dict) else value, 8)  # a longer one is sampled
+        parts = itertools.islice(value.values() if isinstance(value, dict) else value, 8)  # samples the first 8
         return [array for part in parts for array in _arrays_in(part, depth - 1)]
     return [value] if isinstance(value, np.ndarray) else []
 
@@ -80,7 +80,7 @@ def _warn_of_class_attributes(strategy: Strategy) -> None:
 
 class Attributes:
     def __init__(self, strategy: Strategy) -> None:
-        """Before the run."""
+        """Records the strategy's class and scalar attributes. Call it before the run."""
         self._strategy = strategy
         self._first = {name: value for name, value in vars(strategy).items() if type(value) in (bool, int, float, str)}
         self._first["__class__"] = type(strategy).__name__
@@ -97,7 +97,7 @@ class Attributes:
             for name, value in state.items() if isinstance(state, dict) else ():
                 try:
                     states.dumps({name: value}, f"strategy.{name}", _Pickler)
-                except UsageError as error:  # an optimizer by itself has another fault
+                except UsageError as error:  # an optimizer pickled alone fails for another reason
                     if str(error).endswith(str(whole).removeprefix("the strategy")):
                         raise UsageError(f"{error}; or leave it out in __getstate__()") from None
             raise
@@ -113,7 +113,7 @@ class Attributes:
             strategy.__setstate__(state)
         else:
             sharing = _sharing_memory(strategy)
-            for part in state if isinstance(state, tuple) else [state]:  # the second part has __slots__
+            for part in state if isinstance(state, tuple) else [state]:  # a tuple's second part has the __slots__
                 for name, value in (part or {}).items():
                     object.__setattr__(strategy, name, value)
             for names in sorted(sharing - _sharing_memory(strategy)):

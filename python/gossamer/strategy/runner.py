@@ -23,7 +23,7 @@ from .vectors import Vectors
 _METHODS = {PLAN: "plan", AGGREGATE: "aggregate", UPDATE: "update", PLAN_EVALUATION: "plan_evaluation",
             AFTER_ROUND: "after_round"}
 _MODEL = -1
-# By id: the strategies whose attributes a run has changed.
+# The strategies whose attributes a run has changed, by id().
 _used: weakref.WeakValueDictionary[int, Strategy] = weakref.WeakValueDictionary()
 
 
@@ -64,7 +64,7 @@ def _orders_of(plan: object) -> dict[int, bytes]:
 
 
 class _Replies(Sequence[Reply]):
-    """Makes each Reply anew, so that its arrays are freed when the caller drops it."""
+    """A round's replies. Each access makes a new Reply, so that its arrays are freed when the caller drops it."""
 
     def __init__(self, described: list[dict[str, Any]], read: Callable[[int], tuple[Arrays, Arrays]]) -> None:
         self._described, self._read = described, read
@@ -89,7 +89,7 @@ class _Replies(Sequence[Reply]):
 
 class Runner:
     def __init__(self, strategy: Strategy | None, handle: Handle) -> None:
-        """Before the model is declared. Without a strategy it gets no requests."""
+        """Registers the strategy, if any, with the library. Call it before the model is declared."""
         self._handle = handle
         self._postponed: Exception | None = None
         if strategy is None:
@@ -135,7 +135,7 @@ class Runner:
             raise located from None
 
     def raise_postponed(self) -> None:
-        """After the run: raises the exception of after_round(), which has waited for the round's checkpoint."""
+        """Raises the exception of after_round(), which was postponed for the checkpoint. Call it after the run."""
         if self._postponed is not None:
             raise self._postponed
 

@@ -14,7 +14,7 @@ EXTRA_PREFIX = "gossamer.extra/"
 
 class Vectors:
     def __init__(self, layout: Layout) -> None:
-        """`layout` has the extras."""
+        """Computes each tensor's place in the flat vector. `layout` includes the extras."""
         self.size = 0
         self._parts: list[tuple[str, str, slice, tuple[int, ...]]] = []
         for name, _, role, shape in layout.specs:
@@ -24,11 +24,11 @@ class Vectors:
             self.size = place.stop
 
     def named(self, vector: Array, *roles: str) -> dict[str, Array]:
-        """Returns views of the tensors of these roles, of which "extra" is one."""
+        """Returns views into `vector` of the tensors with these roles; "extra" counts as a role."""
         return {name: vector[place].reshape(shape) for name, role, place, shape in self._parts if role in roles}
 
     def flat(self, returned: object, *roles: str) -> Array:
-        """The reverse, with zeros for the other roles."""
+        """Returns the flat vector of a dict of arrays with these roles, and with zeros for the other roles."""
         vector = np.zeros(self.size, np.float32)
         targets = self.named(vector, *roles)
         if not isinstance(returned, Mapping):

@@ -1,4 +1,4 @@
-"""accelerate over DistributedDataParallel."""
+"""Hugging Face's accelerate on top of Gossamer's DistributedDataParallel."""
 
 from collections.abc import Iterator
 from typing import Any
@@ -30,13 +30,13 @@ class _Scheduler(AcceleratedScheduler):
 
 
 class _Loader(ShardedBatches):
-    """It is divided while a model trains, and whole in an evaluation."""
+    """The training loader: sharded among the ranks while a model trains, and whole in an evaluation."""
 
     def __init__(self, loader: Any, accelerator: "Accelerator") -> None:
         super().__init__(loader, accelerator._peer, accelerator)
         self._accelerator = accelerator
         self.epoch = self.taken = self._epoch_offset = 0
-        self.steps = 0  # while there is no group
+        self.steps = 0  # the step count while there is no group
         self.is_training = self.has_trained = self.must_skip = False
         self.was_only_read = False  # whether the last pass has come to its end without training
         self.must_warn = self._peer.world_size > 1
@@ -68,7 +68,7 @@ class _Loader(ShardedBatches):
                 self.taken = self._divided.position
                 whole.end_of_dataloader = self.taken == len(self)
                 yield batch if whole.device is None else send_to_device(batch, whole.device, accelerator.non_blocking)
-                if self.must_skip:  # not earlier, since a look at one batch may come before epochs()
+                if self.must_skip:  # checked only now, since a peek at one batch may come before epochs()
                     raise RunError(f"training goes on in epoch {self.epoch}, and this peer's loop has not asked for "
                                    "it; write `for epoch in accelerator.epochs(N)`")
                 if self.must_warn:
@@ -79,7 +79,7 @@ class _Loader(ShardedBatches):
         finally:
             whole.end()
             self.is_training, self.taken = False, taken
-            if self.has_trained or is_over:  # and not after a look at one batch
+            if self.has_trained or is_over:  # a peek at one batch does not end the epoch
                 self.epoch, self.taken = self.epoch + 1, 0
 
 
@@ -152,7 +152,7 @@ class Accelerator(accelerate.Accelerator):
         return prepared
 
     def skip_first_batches(self, dataloader: Any, num_batches: int = 0) -> Any:
-        # The training loader has its position from load_state().
+        # The training loader skips nothing, since load_state() has restored its position.
         return dataloader if dataloader is self._loader else super().skip_first_batches(dataloader, num_batches)
 
     def backward(self, loss: Any, **named: Any) -> None:
@@ -173,7 +173,7 @@ class Accelerator(accelerate.Accelerator):
 
     def reduce(self, tensor: Any, reduction: str = "sum", scale: float = 1.0) -> Any:
         self._refuse_in_training("reduce()")
-        if reduction == "sum" and self.num_processes > 1 and tensor is not self.flag_tensor:  # of check_trigger()
+        if reduction == "sum" and self.num_processes > 1 and tensor is not self.flag_tensor:  # check_trigger() may sum
             raise UsageError("reduce() has nothing to sum, since each rank evaluates all data; use the rank's own "
                              "value, and do not divide it by num_processes")
         return super().reduce(tensor, reduction, scale)

@@ -21,7 +21,7 @@ _STARTS_PROCESS_GROUP = ("LOCAL_RANK", "WORLD_SIZE", "PMI_SIZE", "OMPI_COMM_WORL
 
 @contextlib.contextmanager
 def as_one_process(rank: int) -> Iterator[None]:
-    """Encloses the creation of accelerate's state. It keeps the rank, so that only rank 0 writes."""
+    """A context for creating accelerate's state without a process group. It keeps the rank, so only rank 0 writes."""
     if torch.distributed.is_available() and torch.distributed.is_initialized():
         raise UsageError("a process group exists, which would not survive a rank; use Gossamer's TrainingArguments or "
                          "Accelerator before any other")
@@ -43,7 +43,7 @@ class WholeLoader(DataLoaderShard):
     def __init__(self, loader: Any, peer: TrainerPeer, trains: Callable[[], bool]) -> None:
         self.__dict__.update(vars(loader))
         self._step = lambda: peer.ddp.steps if peer.ddp is not None and peer.world_size > 1 and trains() else None
-        self._last_step: int | None = None  # of the last batch, unless its pass has ended
+        self._last_step: int | None = None  # the step of the last batch, unless the pass has ended
 
     def __iter__(self) -> Iterator[Any]:
         own_step = None
@@ -66,7 +66,7 @@ def _seed_of(sampler: Any) -> int:
 
 
 class ShardedBatches(Batches):
-    """In accelerate's order: the ranks take the sampler's batches in turn, and the first examples fill the last."""
+    """Batches in accelerate's order: ranks take the sampler's batches in turn; the first examples pad the last."""
 
     def __init__(self, loader: Any, peer: TrainerPeer, accelerator: Any) -> None:
         if accelerator.split_batches or not accelerator.even_batches:
@@ -79,8 +79,8 @@ class ShardedBatches(Batches):
                              "data set's length that is sequential or has a generator")
         super().__init__(loader, peer, data.DistributedSampler(loader.dataset, peer.world_size, peer.rank, False,
                                                                drop_last=loader.batch_sampler.drop_last))
-        self.seed = _seed_of(self._sampler) if shuffles else 0  # it must travel to the other peers
-        self._passes = 0  # the orders that the generator has drawn
+        self.seed = _seed_of(self._sampler) if shuffles else 0  # shared with the other peers
+        self._passes = 0  # the number of permutations that the generator has drawn
 
     def _divide(self) -> Any:
         divided, size, self._passes = super()._divide(), self._plain.batch_size, 0

@@ -5,10 +5,10 @@ from typing import Any
 
 
 class AveragedGradients:
-    """Changes in place, such as clipping, leave them current. A backward pass, a reset or a new tensor does not."""
+    """Tracks averaged gradients. They stay current through in-place changes, but not a backward pass or a reset."""
 
     def __init__(self) -> None:
-        self._gradients: list[tuple[Any, Any]] = []  # with their parameters
+        self._gradients: list[tuple[Any, Any]] = []  # (parameter, gradient) pairs
         self._hooks: list[Any] = []
 
     def remember(self, parameters: Iterable[Any]) -> None:
@@ -21,7 +21,7 @@ class AveragedGradients:
             self._hooks.append(register(lambda _: self._gradients.clear()))
 
     def are_current(self) -> bool:
-        """Zeros never are, so that a peer without a backward pass decides like the others after a reset."""
+        """Returns whether they are unchanged. Zeros never count, so a peer without a backward pass decides alike."""
         return (all(tensor.grad is gradient for tensor, gradient in self._gradients)
                 and any(gradient is not None and gradient.any() for _, gradient in self._gradients))
 

@@ -15,7 +15,7 @@ class Listener(Protocol):
     def send(self, bucket: int) -> None: ...
 
     def end_backward(self, is_void: bool) -> None:
-        """After all buckets were sent. `is_void`: a gradient has changed after its bucket was sent."""
+        """Called after all buckets were sent. `is_void`: a gradient has changed after its bucket was sent."""
 
 
 class BackwardHooks:
@@ -23,22 +23,22 @@ class BackwardHooks:
 
     def __init__(self, parameters: Sequence[Any], buckets: Sequence[Sequence[int]], begin: Callable[[], bool],
                  listener: Listener, overlaps: bool) -> None:
-        """`begin` is called once per pass, and returns whether the listener hears of it."""
+        """Installs the hooks. `begin` is called once per pass, and returns whether to notify the listener."""
         self._begin, self._listener, self._buckets = begin, listener, buckets
         self._overlaps = overlaps
         self._bucket_of = {index: number for number, bucket in enumerate(buckets) for index in bucket}
-        self._expected: list[int] | None = None  # the first pass sends everything at its end
+        self._expected: list[int] | None = None  # accumulations per gradient; None until a pass has shown them
         self._counts = [0] * len(parameters)
         self._sent, self._is_void = 0, False
         self._has_begun = self._syncs = False
-        self._queued: Callable[[], object] = lambda: None  # the callback, while its pass lives
-        self._lock = threading.Lock()  # each device has a thread
+        self._queued: Callable[[], object] = lambda: None  # weak reference to this pass's callback
+        self._lock = threading.Lock()  # autograd runs one thread per device
         self._accumulators: list[Any] = []
         self._handles = [self._register(tensor, functools.partial(self._accumulated, index))
                          for index, tensor in enumerate(parameters)]
 
     def watch(self, outputs: Any) -> None:
-        """Finds the outermost pass by the outputs, since reentrant checkpoints run passes within it."""
+        """Hooks the outputs to find the outermost backward pass, since reentrant checkpoints nest passes in it."""
         for tensor in tree_flatten(outputs)[0]:
             if isinstance(tensor, torch.Tensor) and tensor.grad_fn is not None:
                 tensor.register_hook(lambda _: self._queue())
@@ -61,7 +61,7 @@ class BackwardHooks:
         engine: Any = torch.autograd.Variable._execution_engine
 
         def callback() -> None:
-            engine.queue_callback(self._end)  # after the callbacks of a wrapper inside the module
+            engine.queue_callback(self._end)  # runs after the callbacks of a wrapper inside the module
         self._queued = weakref.ref(callback)
         self._has_begun = False
         engine.queue_callback(callback)

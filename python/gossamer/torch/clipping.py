@@ -11,10 +11,10 @@ from torch import Tensor, nn
 from ..errors import UsageError
 from .precision import autocast, autocast_type
 
-Batch = dict[Any, Tensor]  # each with a first axis of examples
-Sums = dict[Tensor, Tensor]  # by parameter; a missing one is zero
+Batch = dict[Any, Tensor]  # named tensors, each with a first axis of examples
+Sums = dict[Tensor, Tensor]  # summed gradients by parameter; a missing one is zero
 
-_MOST_EXAMPLES, _MOST_FLOATS = 1024, 2 ** 24  # of one pass
+_MOST_EXAMPLES, _MOST_FLOATS = 1024, 2 ** 24  # limits of one pass
 _PROBED = 7
 _MIXES = "the model or the loss mixes examples"
 _ROUNDS = "in 16 bits, an example's rounding would depend on its batch; use float32 without autocast"
@@ -23,7 +23,7 @@ _TOLERANCE = 2e-3
 
 
 class NoBatchesError(Exception):
-    """One pass cannot give this model's gradients of single examples, for the reason in the message."""
+    """A batched pass cannot give this model's per-example gradients, for the reason in the message."""
 
 
 def forked_generators(device: torch.device) -> Any:
@@ -40,7 +40,7 @@ def _opacus_rules() -> Any:
 
 
 def rows_of(batch: Batch, rows: Any = ...) -> Batch:
-    """Returns copies with graphs of their own, since backward() frees a graph."""
+    """Returns copies of a batch's rows with their own autograd graphs, since backward() frees a graph."""
     return {name: part[rows].detach().requires_grad_(part.requires_grad).clone() for name, part in batch.items()}
 
 
@@ -53,7 +53,7 @@ def _norms(rows: Tensor) -> Tensor:
 
 
 def _has_own_weights(layer: nn.Module, trained: set[Tensor]) -> bool:
-    """Opacus's recurrent layers also list their children's parameters."""
+    """Returns whether a layer itself has trained parameters. Opacus's recurrent layers also list their children's."""
     below = {parameter for child in layer.children() for parameter in child.parameters()}
     return any(parameter in trained and parameter not in below for parameter in layer.parameters(False))
 
@@ -84,13 +84,13 @@ def drop_gradients(tensors: Iterable[Tensor]) -> None:
 
 
 class _Gradients:
-    """The gradient of each example. That of a linear layer's weight stays an outer product, if it is one."""
+    """The per-example gradients of a batch. A linear layer's weight gradient stays an outer product if possible."""
 
     def __init__(self, losses: Tensor) -> None:
         self.losses = losses
         self.rows: dict[Tensor, Tensor] = {}
         self.products: dict[Tensor, tuple[Tensor, Tensor]] = {}
-        self.floats = 0  # of activations
+        self.floats = 0  # the number of floats in the activations
 
     def add(self, parameter: Tensor, rows: Tensor) -> None:
         self.rows[parameter] = self.rows[parameter] + rows if parameter in self.rows else rows
@@ -138,7 +138,7 @@ class Clipping:
         if not self._probed_size:
             if self._autocast in _HALVES or any(one.dtype in _HALVES for one in self._model.parameters()):
                 raise NoBatchesError(_ROUNDS)
-            # Twice, since one odd example, or an axis of the batch's length, could hide a fault.
+            # Probes twice, since one odd example, or an axis as long as the batch, could hide a fault.
             self._probed_floats = max(self._probe(rows_of(batch, slice(1, None))), self._probe(batch))
             self._probed_size = _size_of_example(batch)
         gradients = self._one_pass(batch, torch.sum)
@@ -190,7 +190,7 @@ class Clipping:
                 raise NoBatchesError(f"the first axis at {name} is not that of the examples")
             if output.requires_grad:
                 calls.append((layer, inputs[0].detach(), output))
-            return output.clone()  # the next operator may work in place
+            return output.clone()  # a copy, since the next operator may work in place
 
         if any(isinstance(layer, torch.jit.ScriptModule) for layer in self._layers):
             raise NoBatchesError("TorchScript hides the layers")
@@ -221,7 +221,7 @@ class Clipping:
                 found = {} if layer.bias is None else {layer.bias: back}
             else:
                 found = rules[type(layer)](layer, [given.contiguous()], back)  # Opacus misreads channels_last
-            if getattr(layer, "padding_idx", None) is not None:  # Opacus would train this row
+            if getattr(layer, "padding_idx", None) is not None:  # Opacus would train the padding row
                 found[layer.weight][:, layer.padding_idx] = 0
             for parameter, rows in found.items():
                 if parameter in self._trained:
@@ -240,7 +240,7 @@ class Clipping:
         norms = gradients.norms()
         if not math.isfinite(norms.sum()) or norms[0] == 0:
             raise FloatingPointError("this batch shows nothing")
-        with forked_generators(self.device):  # the same dropout
+        with forked_generators(self.device):  # repeats the same dropout masks
             wanted = self._autograd(self._losses_of(rows_of(batch, [0] * len(norms)))[0].mean())
         found = gradients.sums(torch.ones_like(norms))
         if (norms[1:].any() or found.keys() != wanted.keys()
@@ -249,7 +249,7 @@ class Clipping:
         return (gradients.floats + sum(rows.numel() for rows in gradients.rows.values())) // len(norms)
 
     def _check_alone(self, batch: Batch, losses: Tensor) -> None:
-        """Checks that two losses are the same without the other examples. Only a rare example may show mixing."""
+        """Checks that two examples have the same loss alone as in the batch. Only a rare example may show mixing."""
         def agrees(together: Tensor) -> bool:
             return all(loss.numel() == together[row].numel()
                        and torch.allclose(loss.flatten(), together[row].flatten(), _TOLERANCE, 1e-6)

@@ -97,7 +97,7 @@ class DistributedDataParallel(torch.nn.Module):
         broadcast_buffers = (broadcast_buffers if forward_sync_buffers is None else forward_sync_buffers) != 0
         self.module, self.require_backward_grad_sync = module, True
         self._input_device = device_ids[0] if device_ids else None
-        self._syncs_forward: bool | None = None  # the flag at the last forward pass, which decides as in DDP
+        self._syncs_forward: bool | None = None  # the sync flag at the last forward pass, which decides, as in DDP
         self._is_closed = False
         self._progress = progress = Progress(self._after_step, next((one.device for one in module.parameters()), "cpu"))
         for one in [*_listed(optimizers), *_listed(state)]:
@@ -242,7 +242,7 @@ class DistributedDataParallel(torch.nn.Module):
     def _begin_backward(self) -> bool:
         self._checks.before_pass()
         statistics = (tensor.data for one in self._norms for tensor in one.buffers(recurse=False))
-        for tensor, kept in zip(statistics, self._statistics):  # a batch that is left out has changed them too
+        for tensor, kept in zip(statistics, self._statistics):  # a skipped batch has changed the statistics too
             kept.copy_(tensor) if self.weight else tensor.copy_(kept)
         syncs, self._syncs_forward = self._syncs_forward, None
         return self._exchange.begin_backward(self.require_backward_grad_sync if syncs is None else syncs)
@@ -268,7 +268,7 @@ def _is_on_loopback(member: Member) -> bool:
 
 
 def _defaults_for(optimizers: Iterable[Any], config: Config) -> dict[str, str]:
-    """The library cannot see the optimizers, on top of whose momentum that of dgc would overshoot."""
+    """Returns defaults that keep dgc's momentum from adding to the optimizers', which the library cannot see."""
     given = settings_of(config)
     files = [one.removeprefix("config=") for one in given if one.startswith("config=")]
     given += [pathlib.Path(file).read_text(errors="replace") for file in files if os.path.isfile(file)]
@@ -291,7 +291,7 @@ def _hint_at_16_bits(member: Member, config: Config) -> None:
 
 
 def _shares_busy_cores(member: Any) -> bool:
-    """Over loopback an all-reduce is work for the CPU. Without an idle core, overlap only interrupts the pass."""
+    """Returns whether all-reduces over loopback would compete with training for the CPU; overlap then only hurts."""
     return (_is_on_loopback(member) and all(tensor.is_cpu for tensor in member.parameters)
             and member.world_size * torch.get_num_threads() >= (os.cpu_count() or 1))
 

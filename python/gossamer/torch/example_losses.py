@@ -47,11 +47,11 @@ def _means(losses: Tensor, counted: Tensor) -> Tensor:
 
 
 def _by_example(mean: Tensor, logits: Tensor | None, targets: Tensor | None) -> Tensor:
-    """Splits a model's cross-entropy of a batch, which weights each example by the others' counts of tokens."""
+    """Recovers per-example losses from a model's mean cross-entropy, which depends on the others' token counts."""
     found = []
     if logits is not None and targets is not None and (targets.dtype, targets.shape) == (torch.long, logits.shape[:-1]):
         logs, same = logits.log_softmax(-1).flatten(0, -2), targets.reshape(len(targets), -1)
-        for tokens in (same, nn.functional.pad(same[:, 1:], (0, 1), value=_IGNORED)):  # each token, or the next
+        for tokens in (same, nn.functional.pad(same[:, 1:], (0, 1), value=_IGNORED)):  # the same token, or the next
             losses, counted = nn.functional.nll_loss(logs, tokens.flatten(), reduction="none"), tokens != _IGNORED
             if torch.allclose(losses.sum() / counted.sum(), mean.to(losses.dtype), 1e-5, 0):
                 found.append(_means(losses, counted))
@@ -63,7 +63,7 @@ def _by_example(mean: Tensor, logits: Tensor | None, targets: Tensor | None) -> 
 
 
 class ExampleLosses:
-    """Chooses the loss by a batch's shapes and types alone, so that no example chooses for another."""
+    """Computes per-example losses. Only shapes and types choose the loss, so no example affects another's."""
 
     def __init__(self, model: nn.Module, loss: Any) -> None:
         if isinstance(loss, str) and loss != "model":

@@ -1,4 +1,4 @@
-"""What the all-reduces of gradients and those of local steps have in common."""
+"""The base class of GradientExchange and LocalSteps."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -14,18 +14,18 @@ def _objects_in(state: Mapping[str, Any]) -> int:
 
 
 class Exchange:
-    """Keeps a loop's progress equal to its group's. It is the listener of BackwardHooks."""
+    """Runs a loop's all-reduces, and keeps its progress equal to the group's. It is the listener of BackwardHooks."""
 
     def __init__(self, member: Member, progress: Progress) -> None:
         self.member, self.progress = member, progress
         self.weight = 1.0
-        self.first_state: Mapping[str, Any] | None = None  # for objects that are shared later, until the first pass
+        self.first_state: Mapping[str, Any] | None = None  # the group's state, for share() before the first pass
         self.has_trained = False
         self._is_early = False  # whether first_state was given before the others could share their objects
         self._has_lacked_checkpoint = False
 
     def start(self) -> None:
-        """Waits for the group."""
+        """Joins the group, and waits until it has formed."""
         def summary() -> object:
             return self.progress.terms(), [len(one.state) for one in self.progress.optimizers]
         for position in self.progress.loaders.positions.values():
@@ -50,7 +50,7 @@ class Exchange:
             self.fetch_objects()
 
     def fetch_objects(self) -> None:
-        """A new group gives its state before any peer has called share(), so this peer asks for it again."""
+        """Requests the group's state again if it was given before the other peers had called share()."""
         while self._is_early and self.first_state is not None and not self.progress.has_all(self.first_state):
             self._is_early = False
             self.member.refresh()
@@ -70,7 +70,7 @@ class Exchange:
         pass
 
     def end_backward(self, is_void: bool) -> None:
-        """After a batch that is left out, and has no all-reduce."""
+        """Zeroes the gradients of a skipped batch, which has no all-reduce."""
         for tensor in self.member.parameters:
             if tensor.grad is not None:
                 tensor.grad.zero_()
@@ -88,13 +88,13 @@ class Exchange:
         return self.progress.save() | {"is_early": not self.has_trained, "asked": self.progress.asked}
 
     def checked_weight(self) -> float:
-        """The weight 0 is that of peers without a batch."""
+        """Returns this pass's weight: 0 only for a peer without a batch, and otherwise at least LEFT_OUT."""
         if not 0 <= self.weight <= 1e9:
             raise UsageError(f"weight = {self.weight}; expected a number from 0 to 1e9")
         return max(float(self.weight), LEFT_OUT) if self.progress.loaders.has_batch else 0
 
     def wait(self, takes_buffers: bool = True) -> Outcome:
-        """Counts the all-reduce, or takes the progress of the state that came in its place."""
+        """Waits for the all-reduce and counts it, or adopts the group's state if that came instead."""
         progress = self.progress
         try:
             outcome = self.member.wait(self.save, takes_buffers)

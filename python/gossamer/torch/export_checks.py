@@ -66,7 +66,7 @@ def unchanged(net: torch.nn.Module) -> Iterator[None]:
 
 
 def _shaken(tensor: torch.Tensor) -> torch.Tensor:
-    """Zeros would hide the gradients of earlier layers, and unchanged weights a cache of them."""
+    """Returns slightly changed values: zeros would hide earlier layers' gradients, and equal weights a cache."""
     if not tensor.is_floating_point():
         return tensor
     return tensor * (1 - 0.01 * torch.rand_like(tensor)) if tensor.any() else 0.1 * torch.rand_like(tensor)
@@ -108,7 +108,7 @@ def _numbers(tensor: torch.Tensor) -> torch.Tensor:
 
 def _first_difference(found: Tensors, right: Tensors, is_one_vector: bool) -> str | None:
     norms = {name: float(torch.linalg.norm(_numbers(tensor))) for name, tensor in right.items()}
-    rounding = 1e-6 * max(norms.values(), default=0) * is_one_vector  # a gradient may be nothing but that
+    rounding = 1e-6 * max(norms.values(), default=0) * is_one_vector  # a gradient may be pure rounding error
     for name, tensor in right.items():
         if name not in found or found[name].shape != tensor.shape:
             return f"{name} has another shape"
@@ -118,7 +118,7 @@ def _first_difference(found: Tensors, right: Tensors, is_one_vector: bool) -> st
 
 
 def refuse_hooks(net: torch.nn.Module) -> None:
-    """A comparison misses a hook that leaves the example's gradients alone."""
+    """Raises UsageError for gradient hooks: a comparison misses those that leave the example's gradients alone."""
     for name, owner in [*net.named_parameters(), *net.named_modules()]:
         if any(getattr(owner, f"_{kind}_hooks", None) for kind in ("backward", "backward_pre", "post_accumulate_grad")):
             raise UsageError(f"{name or 'the module'} has a hook on its gradient, which an export loses; remove it, or "
@@ -131,7 +131,7 @@ def _python_numbers(net: torch.nn.Module) -> dict[str, float]:
 
 
 def compare(net: torch.nn.Module, program: Any, example: Example, training: bool) -> None:
-    """Raises UsageError for the first difference. It changes the module, which comes as it trains."""
+    """Raises UsageError for the first difference of module and graph. `net` comes as it trains, and is changed."""
     def refuse(difference: str) -> NoReturn:
         raise UsageError(f"the export is not the module: in {'training' if training else 'evaluation'} on a batch of "
                          f"{size}, {difference}; change that part, or train the module in a Python loop")
@@ -143,7 +143,7 @@ def compare(net: torch.nn.Module, program: Any, example: Example, training: bool
     copied = functools.cache(lambda tensor: tensor.detach().clone().requires_grad_(tensor.requires_grad))
     own = {name: copied(tensor) for name, tensor in (program.constants | _tensors_of(net)).items()}
     if not training:
-        net.eval()  # the file has only the weights from before
+        net.eval()  # after the copy: the file has the weights from before eval()
     sizes = (5, 3) if training else (3, 1)
     for size in sizes:
         batch = example.rows(size, lambda rows: _shaken(rows) if (rows == rows[0]).all() and size > 1 else rows)
@@ -152,7 +152,7 @@ def compare(net: torch.nn.Module, program: Any, example: Example, training: bool
         try:
             right = _results(lambda: net(*live.positional, **live.named), lambda: _tensors_of(net), training)
         except Exception:
-            if size == 1:  # then there is nothing to compare with
+            if size == 1:  # the module itself fails on one example
                 return
             raise
         if pickle.dumps((random.getstate(), np.random.get_state())) != draws:
@@ -166,7 +166,7 @@ def compare(net: torch.nn.Module, program: Any, example: Example, training: bool
         for kind in right:
             if difference := _first_difference(found[kind], right[kind], kind == "the gradient of"):
                 refuse(f"{kind} {difference} ({_CAUSES[kind]})")
-    # A number that follows the batch size is set anew in each call.
+    # Finds Python numbers that forward() changes, except those that follow the batch size, as each call sets them.
     counters = [name for name, value in _python_numbers(net).items()
                 if numbers.get(name, value) not in (value, value * sizes[0] / sizes[1])]
     if training and counters:

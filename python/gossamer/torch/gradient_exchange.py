@@ -8,16 +8,16 @@ from .progress import Progress
 
 _MOST_TURNS_TO_FIND = 3
 _PASSES_TO_WATCH = 100
-_MOST_PERTURBED = 16  # all-reduces of one step; the ends of a loop's steps may be unknown
+_MOST_PERTURBED = 16  # the most all-reduces of one step that go without a checksum, as a step's end may be unknown
 
 
 class GradientExchange(Exchange):
     def __init__(self, member: Member, progress: Progress) -> None:
         super().__init__(member, progress)
-        self._share = (1.0, 1.0)  # the weight and the scale of this pass
+        self._share = (1.0, 1.0)  # this pass's weight and loss scale
         self._is_averaged = self._syncs = True
         self._is_compressed = is_compressor(member.setting("compression.up"))
-        self._checksum: int | None = None  # at the step's first pass, if that had no all-reduce
+        self._checksum: int | None = None  # of the parameters at the step's first pass, if that had no all-reduce
 
     def join(self) -> None:
         if (state := self.wait().state) is not None:
@@ -41,7 +41,7 @@ class GradientExchange(Exchange):
         return syncs or not self.weight
 
     def all_reduce(self, weight: float) -> None:
-        """For gradients that are complete."""
+        """All-reduces gradients that are already complete, outside a backward pass."""
         self._send_all(weight)
         self._complete(weight, False)
 
@@ -65,12 +65,12 @@ class GradientExchange(Exchange):
                              "and backward pass of a step outside no_sync()")
 
     def _complete(self, weight: float, is_void: bool) -> None:
-        """After all buckets were sent."""
+        """Finishes the all-reduce after all buckets were sent, and repeats it if it was void or missed."""
         phase, is_in_tail = self.progress.phase, self.progress.is_in_tail
         while True:
             self._end(is_void)
             outcome = self.wait()
-            if outcome.state is not None:  # the gradients are those of an older model
+            if outcome.state is not None:  # this peer has missed steps, so its gradients are stale
                 self._checksum, weight = None, 0
                 self._find_phase(phase, is_in_tail)
             elif not outcome.is_void:
@@ -83,7 +83,7 @@ class GradientExchange(Exchange):
             self.member.add(bucket, weight, self.progress.scale())
 
     def _end(self, is_void: bool) -> None:
-        """Parameters are compared as at a step's first pass, since each peer may perturb them for the later ones."""
+        """Ends the all-reduce. Parameters are compared only as of a step's first pass; later ones may perturb them."""
         progress, checksum = self.progress, self._checksum
         if 0 < progress.phase < _MOST_PERTURBED and not progress.has_stepped:
             checksum = 0
@@ -95,7 +95,7 @@ class GradientExchange(Exchange):
         self.member.end("\n".join(progress.terms() + self.member.terms_of(checksum)), is_void)
 
     def _find_phase(self, phase: int, is_in_tail: bool) -> None:
-        """Lets all-reduces pass until the group is at one like that of this peer's loop."""
+        """Joins all-reduces with weight 0 until the group is at the same point of a step as this peer's loop."""
         progress, turns = self.progress, 0
         while progress.phase != phase or (progress.is_in_tail and not is_in_tail):
             turns += not (progress.phase or progress.is_in_tail)

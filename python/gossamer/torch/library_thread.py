@@ -20,14 +20,14 @@ class LibraryThread:
         self._error: BaseException | None = None
 
     def callback(self, _: object, pointer: Any) -> int:
-        """For the library. Returns 0 only if the call was answered."""
+        """The callback to give to the library. Returns 0 only if the call was answered."""
         if self._is_given_up:
             return 1
         self._calls.put(pointer.contents)
         return self._statuses.get()
 
     def run(self, function: Callable[[], None], answer: Callable[[Any], int]) -> None:
-        """Raises the exception of `function`. After one on this thread, all callbacks fail until `function` ends."""
+        """Runs `function`, answers its callbacks, and raises its exception. After one here, all callbacks fail."""
         thread = threading.Thread(target=self._work, args=(function,), name="gossamer library")
         try:
             thread.start()

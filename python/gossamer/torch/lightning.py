@@ -1,4 +1,4 @@
-"""Lightning over DistributedDataParallel."""
+"""A Lightning strategy on top of Gossamer's DistributedDataParallel."""
 
 import contextlib
 import os
@@ -20,7 +20,7 @@ else:  # pytorch_lightning.py runs this file
 
 __all__ = ["GossamerStrategy"]
 
-# They decide by a rank's own clock or loss, hold a model that newcomers would not get, or unfreeze parameters.
+# Unsupported callbacks: they go by a rank's own clock or loss, hold a model that newcomers lack, or unfreeze tensors.
 _REFUSED = ("Timer", "LearningRateFinder", "BatchSizeFinder", "StochasticWeightAveraging", "WeightAveraging",
             "BackboneFinetuning")
 
@@ -66,7 +66,7 @@ class GossamerStrategy(pytorch.strategies.ParallelStrategy):
         super().__init__(cluster_environment=fabric.plugins.environments.LightningEnvironment())
         self._peer, self._named = TrainerPeer(address, config, rank, world_size), named
         self._trainer: Any = None
-        self._skipped = 0  # the batches of a newcomer's first epoch that the group has trained
+        self._skipped = 0  # the batches of a newcomer's first epoch that the group has already trained
         pytorch.utilities.rank_zero_only.rank = self._peer.rank
 
     @property
@@ -181,7 +181,7 @@ class GossamerStrategy(pytorch.strategies.ParallelStrategy):
                 "callbacks": {one.state_key: one.state_dict() for one in trainer.callbacks}}
 
     def _take_progress(self, theirs: dict[str, Any]) -> None:
-        """Lets a newcomer begin the group's epoch, whatever checkpoint it has loaded."""
+        """Moves a newcomer's Lightning counters to the group's epoch, whatever checkpoint it has loaded."""
         fit, loop = self._trainer.fit_loop, self._trainer.fit_loop.epoch_loop
         epoch, self._skipped = self._peer.position()
         for one in fit, loop, loop.val_loop:

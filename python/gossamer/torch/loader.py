@@ -37,7 +37,7 @@ class _Sampler:
             yield self._examples_of(self.position.epoch * self.length * self._ranks if number is None else number)
 
     def _examples_of(self, number: int) -> list[int]:
-        """Batch n of a pass is DistributedSampler's batch n // ranks at rank n % ranks, or at that machine's ranks."""
+        """Returns the examples of batch `number`: DistributedSampler's batch number // ranks at rank number % ranks."""
         rounds, rank = divmod(number, self._ranks)
         data_pass, batch = divmod(rounds, self.length)
         places = torch.arange(batch * self._size, min((batch + 1) * self._size, self._share), device="cpu")
@@ -87,7 +87,7 @@ class DistributedLoader:
         self._fixed_length = fixed_length
         self._loaders = self._progress.loaders
         self._epoch_of_loop = 0
-        self._ends = 0  # the passes that were trained to their end, in this turn of epochs()
+        self._ends = 0  # the passes trained to their end in this iteration of epochs()
         self._progress.has_loader = True
 
     @property
@@ -170,7 +170,7 @@ class DistributedLoader:
             self._leave(iteration)
             raise
         loaders.live = [one for one in loaders.live if one is not iteration]
-        if loaders.awaits_epochs:  # a look at the data also gets what the group has trained of this epoch
+        if loaders.awaits_epochs:  # a pass before epochs() also yields the batches that the group has trained
             self._sampler.position = Position(list(range(self._ranks)))
             self._sampler.position.begin(start.epoch, 0, self._ranks, len(self))
             for batch in itertools.islice(self._loader, max(0, start.taken)):
@@ -192,7 +192,7 @@ class DistributedLoader:
         return iteration
 
     def _ahead_of(self, iteration: Iteration) -> Position:
-        """Returns the position of its next batch."""
+        """Returns the position of the iteration's next batch."""
         position = self._loaders.position_of(iteration, is_copy=True)
         position.move(iteration.rows)
         return position
@@ -216,7 +216,7 @@ class DistributedLoader:
             self._progress.notice_skip()
 
     def _leave(self, iteration: Iteration) -> None:
-        """The main loader goes on where it was left. Another one begins anew, as a DataLoader does after zip()."""
+        """Ends an iteration early. The main loader resumes there; others restart, as a DataLoader does after zip()."""
         if iteration in self._loaders.live:
             self._loaders.live.remove(iteration)
             if iteration.has_trained and iteration.name == MAIN:

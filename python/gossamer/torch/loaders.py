@@ -10,17 +10,17 @@ from typing import Any
 from ..errors import RunError, UsageError
 from .position import Position
 
-MAIN = ""  # the name of the position that counts the group's epochs; those of other loaders do not follow the members
+MAIN = ""  # names the position of the main loader, which counts the group's epochs and takes over lost peers' batches
 
 
 @dataclasses.dataclass(eq=False)
 class Iteration:
-    """Its rows count at the next backward pass, so a look at the data leaves no trace."""
+    """One iteration over a loader. Its batches count only at the next backward pass, so a peek leaves no trace."""
 
     loader: Any
     name: str
-    rows: int = 0  # since the last pass; below 0 while a new prefetcher fetches what the last one held
-    is_fresh: bool = False  # whether it has given a batch since then
+    rows: int = 0  # batches since the last backward pass; below 0 while a new prefetcher refetches the last one's
+    is_fresh: bool = False  # whether it has yielded a batch since the last backward pass
     has_trained: bool = False
     is_lost: bool = False  # whether its loop is in another epoch than the group
     thread: int = 0
@@ -30,18 +30,18 @@ class Loaders:
     def __init__(self, warn: Callable[[str], None]) -> None:
         self.positions = {MAIN: Position([])}
         self.live: list[Iteration] = []
-        self.in_epochs: Any = None  # the loader whose epochs() runs
+        self.in_epochs: Any = None  # the loader whose epochs() is running
         self.awaits_epochs = False  # whether the loop resumes within epochs(), and has not come there yet
-        self.last_stop = 0  # of the last epochs() that has ended
-        self.has_turned = False  # whether the loop has begun an epoch or found its end since the last pass
-        self.left_with: object = None  # the schedulers' counts, if it has broken off the main iteration since then
-        self.last_end = 0  # the main loader's batches when the last epoch of any loader ended
-        self.has_batch = True  # False while this peer only keeps step with the others
+        self.last_stop = 0  # the `stop` of the last epochs() that has ended
+        self.has_turned = False  # whether the loop has begun or ended an epoch since the last backward pass
+        self.left_with: object = None  # the schedulers' counts, if the loop broke off the main loader since that pass
+        self.last_end = 0  # the main loader's position when any loader's epoch last ended
+        self.has_batch = True  # False while this peer joins all-reduces without a batch of its own
         self.held: list[bool] = []  # has_batch of the next steps, once a prefetcher has found the epoch's end
         self._warn = warn
 
     def name_for(self, loader: Any) -> str:
-        """Names do not follow the order of creation, since a loader may be made at one rank only, or in each epoch."""
+        """Names a loader's position by its size, not by order of creation, which may differ by rank and epoch."""
         taken = {one.name for one in self.live if one.loader is not loader}
         if self.in_epochs is loader or (self.in_epochs is None and MAIN not in taken):
             return MAIN
@@ -65,7 +65,7 @@ class Loaders:
                              "prefetch in the loop's thread, or with num_workers")
 
     def take(self, has_stepped: bool) -> bool:
-        """At a backward pass. Returns False if the loop goes by batches, and is still at that of the last pass."""
+        """Counts the new batches at a backward pass. Returns False if the loop is still at the last pass's batch."""
         fresh, main = [one for one in self.live if one.is_fresh], self.positions[MAIN]
         for one in {one.name: one for one in sorted(fresh, key=lambda one: one.rows)}.values():
             if one.is_lost:

@@ -11,7 +11,7 @@ from .progress import Progress
 
 
 class LocalSteps(Exchange):
-    """The group's nth all-reduce has fragment n modulo their number."""
+    """Averages the peers' models every few steps. All-reduce n covers fragment n modulo the number of fragments."""
 
     def __init__(self, member: Member, progress: Progress, module: Any) -> None:
         super().__init__(member, progress)
@@ -20,12 +20,12 @@ class LocalSteps(Exchange):
         self._fragments = len(member.buckets)
         self._period = int(member.setting("client.local_steps"))
         self._overlap = int(member.setting("algorithm.diloco.overlap_steps"))
-        self._weights = [0.0] * self._fragments  # per fragment, summed since its last all-reduce
+        self._weights = [0.0] * self._fragments  # per fragment: the steps' weights since its last all-reduce
         self._steps = self._begun = 0  # steps and all-reduces since the models were equal
-        self._ends_at: int | None = None  # in _steps, if an all-reduce is under way
-        self._begun_at = 0  # the group's step at which the last one began
-        self._left = 0  # further all-reduces of synchronize()
-        self._waits_in = ""  # "step" or "synchronize"
+        self._ends_at: int | None = None  # the value of _steps at which a running all-reduce ends
+        self._begun_at = 0  # the group's step at which the last all-reduce began
+        self._left = 0  # the all-reduces that synchronize() has yet to make
+        self._waits_in = ""  # the call that waits for an all-reduce: "step" or "synchronize"
 
     def join(self) -> None:
         state = self.wait().state
@@ -53,7 +53,7 @@ class LocalSteps(Exchange):
         self.count_step(self.checked_weight())
 
     def count_step(self, weight: float) -> bool:
-        """Returns False if this peer was cut off, and has found the group between two steps."""
+        """Counts a local step, and averages if due. Returns False if this peer rejoined between two steps."""
         if self._adopted:
             with torch.no_grad():
                 for tensor, adopted in zip(self._tensors(), self._adopted):
@@ -66,7 +66,7 @@ class LocalSteps(Exchange):
         if self._steps >= (self._begun + 1) * self._period // self._fragments:
             try:
                 self._begin(self._overlap)
-            except NumberError:  # the model is that of the last all-reduce again, and the loop may repeat its step
+            except NumberError:  # the model is reset to the last all-reduce's, and the loop may repeat its step
                 self.progress.steps, self._steps = self.progress.steps - 1, self._steps - 1
                 raise
             self._begun += 1
@@ -105,9 +105,9 @@ class LocalSteps(Exchange):
         self._ends_at = self._steps + overlap
 
     def _finish(self, call: str) -> str:
-        """Returns the call in which the group has waited."""
+        """Waits for the running all-reduce. Returns the call that the group waited in: "step" or "synchronize"."""
         self._waits_in = call
-        # After an overlap the buffers are older than this peer's own.
+        # After an overlap the group's buffers are older than this peer's own, and are not taken.
         state = self.wait(takes_buffers=not self._overlap or call == "synchronize").state
         if state is not None:
             self._catch_up(state)
@@ -115,7 +115,7 @@ class LocalSteps(Exchange):
         return call
 
     def _catch_up(self, state: Any) -> None:
-        """Takes part, without a weight, in the all-reduces for which the giver of the state waits."""
+        """Joins, with weight 0, the all-reduces for which the peer that sent `state` is waiting."""
         self._weights = [0.0] * self._fragments
         while state is not None or self._left:
             if state is not None:

@@ -19,17 +19,17 @@ from . import shards, states
 from .member import Member, Outcome, checksum_of
 from .staging import assign_bytes, bytes_of
 
-_TIMEOUT = datetime.timedelta(days=7)  # the first rank has the limits of a peer, and the others wait for it
+_TIMEOUT = datetime.timedelta(days=7)  # the first rank has a peer's timeouts, and the others wait for it
 
 
 class _Ranks:
-    """Messages among the machine's ranks, apart from those of the inner wrapper. To callers it is the Peer."""
+    """Collectives among the machine's ranks, separate from the inner wrapper's. It stands in for the Peer."""
 
     def __init__(self, ranks: Sequence[int]) -> None:
         only_these: Any = {"use_local_synchronization": True} if len(ranks) < distributed.get_world_size() else {}
         self.group: Any = distributed.new_group(list(ranks), _TIMEOUT, "gloo", **only_these)
         self.ranks, self.own = ranks, ranks.index(distributed.get_rank())
-        self.member: Any = None  # at the first rank
+        self.member: Any = None  # the real Member, at the first rank only
 
     @property
     def is_usable(self) -> bool:
@@ -37,7 +37,7 @@ class _Ranks:
 
     @contextlib.contextmanager
     def together(self) -> Iterator[None]:
-        """A failure at one rank closes its connections, and so ends the calls of the others."""
+        """A context in which a failure at one rank closes its connections, and so ends the calls of the others."""
         if not self.is_usable:
             raise UsageError("this machine has left its group")
         try:
@@ -55,7 +55,7 @@ class _Ranks:
         raise RunError(f"another rank of this machine has failed or left; restart all its ranks ({reason})")
 
     def each(self, name: str, function: Callable[[], Any]) -> list[Any]:
-        """Returns the results of all ranks, or raises the error of one at all."""
+        """Calls `function` at every rank. Returns all results, or raises one rank's error at every rank."""
         try:
             own: Any = (name, function(), None)
         except Error as error:
@@ -73,14 +73,14 @@ class _Ranks:
         return self.each(name, lambda: None if self.own else function())[0]
 
     def agree(self, values: dict[str, Any]) -> None:
-        """The keys are the messages for values that differ."""
+        """Raises UsageError unless all ranks have equal `values`. Each key names its value in the message."""
         for theirs in self.each("agree", lambda: values):
             for message, value in values.items():
                 if theirs.get(message) != value:
                     raise UsageError(f"the ranks of this machine differ in {message}")
 
     def save(self) -> Array:
-        """Only the first rank has the moments."""
+        """Returns the outer optimizer's moments at the first rank, and a NaN placeholder at the others."""
         return np.full(1, np.nan, np.float32) if self.own else self.member.peer.save()
 
     def restore(self, moments: Array) -> None:
@@ -117,11 +117,11 @@ class Machine(Member):
         self.peer = _Ranks(ranks)
         self.local_rank, self.local_size = self.peer.own, len(ranks)
         with self.peer.together():
-            settings = dict(setting.split("=", 1) for setting in settings_of(config))  # the launcher's are overridden
+            settings = dict(setting.split("=", 1) for setting in settings_of(config))  # later entries win
             self.peer.agree({"rank, world_size or config; rank and world_size count machines": settings,
                              "the step of their checkpoints": bucketing.all_reduces})
             shapes = zip(*self.peer.each("shapes", lambda: [shards.local(tensor).shape for tensor in self._all]))
-            # Per parameter and rank, at the first rank. A replicated parameter stands for all ranks.
+            # Host copies of each parameter's shards, at the first rank. A replicated parameter stands for all ranks.
             self._copies: list[list[Any]] = [[] if self.local_rank else [
                 torch.nn.Parameter(torch.empty(shape, dtype=tensor.dtype, device="cpu"), tensor.requires_grad)
                 if shards.is_sharded(tensor) else tensor for shape in parts]
@@ -155,7 +155,7 @@ class Machine(Member):
             return super().terms_of(zlib.crc32(str(self.peer.each("checksum", lambda: checksum)).encode()))
 
     def end(self, terms: str = "", is_void: bool = False) -> None:
-        """Nothing was read before, so nothing is void."""
+        """Gathers the tensors and starts the all-reduce. It is never void, since nothing was read earlier."""
         assert self._pending is not None
         (bucket, *share), member = self._pending, self.peer.member
         tensors = [tensor if self.is_local else tensor.grad for tensor in self.parameters]
@@ -207,7 +207,7 @@ class Machine(Member):
 
         with ranks.together():
             pending, self._pending = self._pending, None
-            if pending is not None and pending[3]:  # the result is added to the steps since
+            if pending is not None and pending[3]:  # overlapped: the result is added to the later steps
                 self._gather(self._trained)
             while (news := ranks.first("wait", wait)) is None:
                 give()
@@ -265,7 +265,7 @@ class Machine(Member):
                     self.peer.call(distributed.recv, getattr(copy, field), self.peer.ranks[rank])
 
     def _broadcast(self, tensors: Sequence[Any]) -> None:
-        """Once per type, in the inner wrapper's group, so that the values stay on their devices."""
+        """Broadcasts the first rank's tensors, once per type, in the inner wrapper's group, so on their devices."""
         for kind in dict.fromkeys((tensor.device, tensor.dtype) for tensor in tensors):
             parts = [tensor for tensor in tensors if (tensor.device, tensor.dtype) == kind]
             sizes = [part.numel() for part in parts]

@@ -1,4 +1,4 @@
-"""A module's tensors in a group of peers."""
+"""Member: exchanges a module's tensors with a group of peers."""
 
 import zlib
 from collections.abc import Callable, Mapping, Sequence
@@ -15,13 +15,13 @@ from ..peer import ADOPTED, ASKED, SUMMED, Bucketing, News, Peer
 from . import shards, states
 from .staging import Staged, assign_bytes, bytes_of
 
-_WINDOW = 64  # values per tensor that each step compares
+_WINDOW = 64  # values per tensor that each step's checksum covers
 _WHOLE_EVERY = 100  # steps between two comparisons of all values
-LEFT_OUT = 1e-9  # the weight of a batch that is used up, but not trained
+LEFT_OUT = 1e-9  # the weight of a batch that counts as consumed, but is not trained on
 
 
 class Outcome(NamedTuple):
-    state: Any = None  # a member's, if this peer has taken it in place of a sum
+    state: Any = None  # another member's state, if this peer has adopted it instead of getting a sum
     ranks: bytes = b""
     is_void: bool = False
 
@@ -44,7 +44,7 @@ class Member:
     """Moves parameters, gradients and buffers between a module and the library."""
 
     local_rank, local_size = 0, 1
-    # Gradients travel in their parameters' memory order. A newcomer takes the group's, whatever its own is.
+    # The axis order in which non-contiguous gradients are sent, by parameter. A newcomer adopts the group's.
     _axes: Mapping[int, list[int]] = {}
 
     def __init__(self, module: Any, config: Config, bucketing: Bucketing, sends_frozen: bool,
@@ -73,15 +73,15 @@ class Member:
                              "in torch.nn.ModuleList([generator, critic])")
         self.buckets = self.peer.buckets()
         self._read_settings()
-        # Local steps keep moments in the library, whose order is that of checkpoints.
+        # Local steps use the plain order, since the library's moments are stored in checkpoints in that order.
         self._axes = {index: sorted(range(tensor.dim()), key=tensor.stride, reverse=True)
                       for index, tensor in enumerate(self.parameters) if not (self.is_local or tensor.is_contiguous())}
 
     def _read_settings(self) -> None:
         self.rank, self.world_size = int(self.setting("client.id")), int(self.setting("data.clients"))
         self.is_local = self.setting("algorithm.name") != "sync_sgd"
-        self._added: list[int] = []  # the indices of the all-reduce's parameters
-        self._is_overlapped = False  # if so, the result is mixed with the parameters
+        self._added: list[int] = []  # the indices of the parameters in the current all-reduce
+        self._is_overlapped = False  # whether the result is mixed with the parameters instead of replacing them
 
     def setting(self, key: str) -> str:
         return self.peer.setting(key)
@@ -112,7 +112,7 @@ class Member:
         return [f"the checksum of the parameters = {checksum:x}"]
 
     def wait(self, read_state: Callable[[], Any], takes_buffers: bool = True) -> Outcome:
-        """Waits for the all-reduce or for a membership, and serves newcomers. Writes the result into the module."""
+        """Waits for the all-reduce or for admission, and serves newcomers. Writes the result into the module."""
         try:
             while (news := self._next_news()).event == ASKED:
                 model = self._staged_model()
@@ -122,12 +122,12 @@ class Member:
             if news.event == SUMMED:
                 self._load(news, takes_buffers)
             return Outcome(None, news.ranks, news.is_void)
-        except BaseException:  # the all-reduce cannot be called back
+        except BaseException:  # a running all-reduce cannot be withdrawn
             self.peer.close()
             raise
 
     def refresh(self) -> None:
-        """The next wait() gets the group's state."""
+        """Makes the next wait() fetch the group's state."""
         self.peer.refresh()
 
     def leave(self) -> None:
@@ -157,7 +157,7 @@ class Member:
                 if tensor is not None and name not in one._non_persistent_buffers_set]
 
     def _unsaved_buffers(self) -> dict[str, Any]:
-        """Only newcomers get them, since many are large constants, or caches that grow with a peer's own inputs."""
+        """Returns the non-persistent buffers. Only newcomers get them: many are large constants, or local caches."""
         return {f".{index}.{name}": tensor for index, one in enumerate(self._owners)
                 for name, tensor in one._buffers.items() if name in one._non_persistent_buffers_set}
 
@@ -179,7 +179,7 @@ class Member:
         return state
 
     def _load_others(self, others: Mapping[str, Any]) -> None:
-        own = self._module.state_dict()  # for the versions that it carries
+        own = self._module.state_dict()  # a state_dict carries the modules' versions
         for name in list(own):
             if name in others:
                 own[name] = states.completed(others[name], own[name])

@@ -17,7 +17,7 @@ from .local_steps import LocalSteps
 from .progress import Progress, check_shareable, terms_of_rates
 from .whole_member import WholeMember
 
-_KEY = "data_parallel"  # in state_dict()
+_KEY = "data_parallel"  # the key of this wrapper's entry in state_dict()
 
 
 def data_parallel(net: Any, optimizer: Any, address: str, config: Config = None, *, rank: int | None = None,
@@ -74,7 +74,7 @@ def _number(name: str, value: Any) -> float:
 
 
 class _Progress(Progress):
-    """The optimizer counts its own steps, and each peer keeps its own scale."""
+    """The Progress of data_parallel(): the optimizer counts its own steps, and each peer keeps its own loss scale."""
 
     advice: dict[str, str] = {}
 
@@ -106,7 +106,7 @@ class DataParallelOptimizer(torch.optim.Optimizer):
 
     def __init__(self, net: Any, inner: Any, config: Config, roles: Mapping[str, str] | None,
                  state: Mapping[str, Any] | None) -> None:
-        # Without Optimizer.__init__(), which would make groups and a state of its own.
+        # Skips Optimizer.__init__(), which would make groups and a state of its own.
         self._net, self._inner = net, inner
         self._sizes = [len(group["params"]) for group in inner.param_groups]
         self._averaged = AveragedGradients()
@@ -201,7 +201,7 @@ class DataParallelOptimizer(torch.optim.Optimizer):
         if not self._member.is_local:
             self._averaged.forget()
             self._sum(_number("weight", weight), loss)
-            if self._member.has_overflow:  # for a GradScaler that has yet to look
+            if self._member.has_overflow:  # passes the overflow on to a GradScaler that has yet to check
                 first = next(tensor for group in self.param_groups for tensor in group["params"]
                              if tensor.requires_grad)
                 first.grad = torch.full_like(first, math.nan)
@@ -270,7 +270,7 @@ class DataParallelOptimizer(torch.optim.Optimizer):
         raise UsageError("a data-parallel optimizer cannot be copied or pickled; save its state_dict()")
 
     def __getattr__(self, name: str) -> Any:
-        # The hooks are the wrapped optimizer's.
+        # Hooks, named _optimizer_*, are forwarded to the wrapped optimizer too.
         if name.startswith("_") and not name.startswith("_optimizer_"):
             raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
         return getattr(self._inner, name)
@@ -282,7 +282,7 @@ class DataParallelOptimizer(torch.optim.Optimizer):
             self._peer.restore(state[_KEY]["moments"].cpu().numpy())
 
     def _unscale(self) -> bool:
-        """Returns whether a GradScaler has found an overflow. Each peer has its own scale, so sums have none."""
+        """Unscales the gradients, since each peer has its own loss scale. Returns whether there was an overflow."""
         self._member.has_scaler = "found_inf" in vars(self)
         if self._member.has_scaler and self.grad_scale is not None:
             factor = 1 / float(self.grad_scale)
@@ -292,7 +292,7 @@ class DataParallelOptimizer(torch.optim.Optimizer):
         return self._member.has_scaler and bool(self.found_inf)
 
     def _tensors(self) -> list[tuple[Any, Any]]:
-        """Returns this step's tensors, each after its entry in the layout."""
+        """Returns this step's (layout entry, tensor) pairs."""
         if not self._peer.is_usable:
             self._peer.setting("client.id")  # raises the error of a closed peer, or of a fork
         if self._sizes != [len(group["params"]) for group in self._inner.param_groups]:
@@ -308,7 +308,7 @@ class DataParallelOptimizer(torch.optim.Optimizer):
         if not 0 <= weight < math.inf:
             raise UsageError(f"weight = {weight}; expected a finite number from 0 on")
         for spec, tensor in self._tensors():
-            # Before the optimizer's state takes it in. A finite sum is the cheaper test.
+            # Checks for NaN before it enters the optimizer's state. A finite sum is the cheaper test.
             if not has_overflow and tensor.grad is not None and not tensor.grad.sum().isfinite():
                 if not tensor.grad.to_dense().isfinite().all():
                     raise NumberError(f"the gradient of {spec.name} has NaN or an infinity; expected finite numbers")

@@ -1,4 +1,4 @@
-"""Which batches a group has trained, and who trains which next. Equal at all members."""
+"""Tracks which batches a group has trained, and which rank trains which next. Equal at all members."""
 
 import dataclasses
 import itertools
@@ -11,20 +11,20 @@ _MOST_AHEAD = 16
 
 @dataclasses.dataclass
 class Position:
-    """Batches are numbered through all epochs. A *row* has one for each member of the last all-reduce."""
+    """A group's position in its data. Batches are numbered through all epochs; a *row* has one batch per member."""
 
     members: list[int]
     epoch: int = 0
-    taken: int = 0  # rows of this epoch
-    rows: int = 0  # since the last all-reduce; a newcomer that repeats a local step begins below 0
-    fresh: int = 0  # the first batch that nobody has had
-    returned: list[int] = dataclasses.field(default_factory=list)  # by lost peers; they come first
+    taken: int = 0  # rows taken in this epoch
+    rows: int = 0  # rows since the last all-reduce; below 0 for a newcomer that repeats a local step
+    fresh: int = 0  # the first batch that no rank has had
+    returned: list[int] = dataclasses.field(default_factory=list)  # batches of lost peers, which are dealt first
     end: int | None = None  # the first batch of the next epoch, unless epochs have a fixed length
     division: list[int] | None = None
     in_step: int = 0  # rows since the last step
     ahead: int = 0  # rows that a prefetcher has taken, and that the loop has yet to train
     first: int = 0  # rows before the epoch's first backward pass, until the second step shows how many were ahead
-    past: list[dict[int, int | None]] = dataclasses.field(default_factory=list)  # the rows below 0, by rank
+    past: list[dict[int, int | None]] = dataclasses.field(default_factory=list)  # earlier rows, by rank
     is_over: bool = False  # a prefetcher has found the epoch's end, which comes after the next step
 
     def batch(self, row: int, rank: int) -> int | None:
@@ -37,7 +37,7 @@ class Position:
         return number if self.end is None or number < self.end else None
 
     def has_row(self, row: int, length: int) -> bool:
-        """`length` is the fixed number of rows of an epoch, if there is no `end`."""
+        """Returns whether the epoch has this row. `length` is an epoch's fixed number of rows, if `end` is None."""
         if self.end is None:
             return self.taken + row - self.rows < length
         return row < 0 or self.batch(row, self.members[0]) is not None
@@ -63,7 +63,7 @@ class Position:
             self.first, self.ahead = 0, self.first - rows if 0 < self.first - rows <= _MOST_AHEAD else 0
 
     def settle(self, ranks: bytes) -> None:
-        """After an all-reduce of these ranks."""
+        """Closes the rows of an all-reduce with these `ranks`: updates the members, and returns lost batches."""
         dealt = [{rank: self.batch(row, rank) for rank in self.members} for row in range(self.rows)]
         rows = [row.copy() for row in self.past] + dealt
         lost = [rows[-age].pop(rank, None) for age in range(1, min(len(rows), len(dealt) + self.ahead) + 1)
@@ -76,20 +76,20 @@ class Position:
         self.rows = 0
 
     def regroup(self, ranks: int) -> None:
-        """For a new group, which may go on from a checkpoint."""
+        """Resets the members for a new group of `ranks` peers, which may resume from a checkpoint."""
         if self.is_over:
             self.end_epoch()
-        if self.rows:  # local steps have trained them
+        if self.rows:  # local steps have already trained these rows
             self.settle(bytes(COUNTED if rank in self.members else ABSENT for rank in range(max(self.members) + 1)))
         self.members = list(range(ranks))
 
     def divide(self, ranks: int, length: int) -> None:
-        """Numbers the batches for so many ranks and rows per epoch. Other ones begin the epoch again."""
+        """Restarts the epoch if the number of ranks or of rows per epoch has changed."""
         if self.division != [ranks, length]:
             self.begin(self.epoch, 0, ranks, length)
 
     def begin(self, epoch: int, taken: int, ranks: int, length: int) -> None:
-        """Goes to where a group that never lost a peer is after `taken` rows of that epoch."""
+        """Sets the position that a group without lost peers has after `taken` rows of `epoch`."""
         self.epoch, self.taken, self.division = epoch, taken, [ranks, length]
         self.fresh, self.returned, self.past = (epoch * length + taken) * ranks, [], []
         self.rows, self.in_step, self.is_over = 0, 0, False

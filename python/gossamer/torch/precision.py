@@ -8,7 +8,7 @@ import torch
 
 
 def autocast_type(device: torch.device) -> torch.dtype | None:
-    """Returns None if autocast is off."""
+    """Returns autocast's dtype on this device, or None if autocast is off."""
     if hasattr(torch, "get_autocast_dtype"):
         return torch.get_autocast_dtype(device.type) if torch.is_autocast_enabled(device.type) else None
     if device.type == "cpu":
@@ -18,14 +18,14 @@ def autocast_type(device: torch.device) -> torch.dtype | None:
 
 def autocast(device: torch.device, dtype: torch.dtype | None) -> Any:
     """Returns a context with this type of autocast, or without autocast."""
-    torch.clear_autocast_cache()  # its copies of the weights outlive an optimizer's step
+    torch.clear_autocast_cache()  # cached casts of the weights would outlive an optimizer's step
     if dtype == autocast_type(device):
         return contextlib.nullcontext()
     return torch.autocast(device.type, dtype, enabled=dtype is not None)
 
 
 def _restore(operator: Any, precision: str) -> None:
-    for value in ("none", precision):  # an inherited value stays inherited
+    for value in ("none", precision):  # "none" first, so that an inherited value stays inherited
         if operator.fp32_precision != precision:
             operator.fp32_precision = value
 

@@ -16,10 +16,10 @@ from .clipping import Batch, Clipping, NoBatchesError, Sums, drop_gradients, for
 from .example_losses import TARGET, ExampleLosses
 from .precision import full_precision
 
-_FIRST_FAILURES = 20  # so many examples without a success are a fault of the loop
+_FIRST_FAILURES = 20  # if the first 20 examples all fail, the loop is at fault
 _FATAL = ("out of memory", "can't allocate memory", "CUDA error")
 
-_unreached: weakref.WeakKeyDictionary[Layout, set[str]] = weakref.WeakKeyDictionary()  # names in the log, by run
+_unreached: weakref.WeakKeyDictionary[Layout, set[str]] = weakref.WeakKeyDictionary()  # logged names, per run
 
 
 def _dataset_of(data: Any, is_collated: bool) -> Any:
@@ -65,7 +65,7 @@ def _trained(model: nn.Module, stepped: set[Tensor]) -> dict[str, Tensor]:
 
 
 def _name_unreached(work: Work, names: list[str]) -> None:
-    """The names depend on the data, so they are only for this site's log."""
+    """Warns once of each parameter without a gradient. The names depend on the data, so they stay in this log."""
     known = _unreached.setdefault(work.layout, set())
     if names := [name for name in names if name not in known]:
         known.update(names)
@@ -74,7 +74,7 @@ def _name_unreached(work: Work, names: list[str]) -> None:
 
 
 class _LotSums:
-    """Leaves out examples that fail, since an error would reveal them."""
+    """Sums the clipped gradients of a lot. It leaves out examples that fail, since an error would reveal them."""
 
     def __init__(self, model: nn.Module, clipping: Clipping, data: Any, collate_fn: Any) -> None:
         self._model, self._clipping, self._data, self._collate_fn = model, clipping, data, collate_fn
@@ -99,7 +99,7 @@ class _LotSums:
                 for one in self.parameters]
 
     def _batches(self, lot: list[int]) -> Iterator[tuple[list[int], Batch]]:
-        """Joins only examples of equal shapes and types, since padding would make one depend on the others."""
+        """Yields a lot in batches of equal shapes and types, since padding would make examples depend on others."""
         while lot and type(self._data) is TensorDataset and not self._collate_fn:
             size = self._clipping.most_examples(dict(enumerate(self._data.tensors)))
             rows, lot = lot[:size], lot[size:]
@@ -110,7 +110,7 @@ class _LotSums:
             if example := self._unless_it_fails(row, lambda: self._example(row)):
                 kind = tuple((name, part.shape, part.dtype) for name, part in example.items())
                 groups.setdefault(kind, {})[row] = example
-                is_urgent = self.failures and not self.has_success  # or the failures would seem to be the first
+                is_urgent = self.failures and not self.has_success  # or later failures would count as the first
                 if is_urgent or len(groups[kind]) >= self._clipping.most_examples(example):
                     yield _joined(groups.pop(kind))
         yield from map(_joined, sorted(groups.values(), key=len, reverse=True))  # a probe needs several examples
@@ -130,7 +130,7 @@ class _LotSums:
             for half in (slice(len(rows) // 2), slice(len(rows) // 2, None)):
                 self._add(rows[half], rows_of(batch, half), total)
             return
-        wide = torch.float32 if self.device.type == "mps" else torch.float64  # similar examples round alike
+        wide = torch.float32 if self.device.type == "mps" else torch.float64  # rounding errors would add up
         for parameter, part in sums.items():
             total[parameter] = total[parameter].to(wide).add_(part) if parameter in total else part
         self.reached.update(sums)
@@ -144,7 +144,7 @@ class _LotSums:
             self._has_batches = False
         except UsageError:
             raise
-        except FloatingPointError:  # its halves show which example is the cause
+        except FloatingPointError:  # splitting the batch finds the example that is the cause
             pass
         except Exception as error:
             log.warn_once(f"DP-SGD splits batches that fail with {type(error).__name__}, which is slower")
@@ -201,7 +201,7 @@ def dp_sgd(work: Work, model: nn.Module, optimizer: torch.optim.Optimizer, data:
         try:
             for lot in lots:
                 gradients = work.add_noise(sums.of(lot.tolist()))
-                drop_gradients(stepped)  # the optimizer would apply any other, also to a frozen parameter
+                drop_gradients(stepped)  # the optimizer would apply a leftover gradient, even a frozen parameter's
                 for parameter, noisy in zip(sums.parameters, gradients):
                     if parameter in masks:
                         noisy *= masks[parameter]

@@ -21,7 +21,7 @@ _BY_POSITION = "count batches with `enumerate(loader, loader.position)`"
 
 
 def terms_of_rates(optimizer: Any, prefix: str = "") -> list[str]:
-    """Returns a line for each number in the optimizer's groups."""
+    """Returns one text line per numeric hyperparameter of the optimizer's groups, for peers to compare."""
     lines = []
     for index, group in enumerate(optimizer.param_groups):
         for key, value in sorted(group.items()):
@@ -39,7 +39,7 @@ def check_shareable(one: Any) -> None:
 
 
 def scaler_in(one: Any) -> Any:
-    """Scripts often wrap their GradScaler in a class of their own."""
+    """Returns the GradScaler that `one` is or holds, as scripts often wrap theirs; None if there is none."""
     held = [part for part in getattr(one, "__dict__", {}).values() if type(part).__name__.endswith("GradScaler")]
     return one if hasattr(one, "get_scale") else next(iter(held), None)
 
@@ -48,7 +48,7 @@ def _after_step(optimizer: Any, hook: Callable[[], None]) -> None:
     if hasattr(optimizer, "register_step_post_hook"):
         optimizer.register_step_post_hook(lambda *_: hook())
         return
-    inner = optimizer.step  # PyTorch 1
+    inner = optimizer.step  # PyTorch 1 has no step hooks
 
     @functools.wraps(inner)
     def step(_: object, *arguments: Any, **named: Any) -> Any:
@@ -64,7 +64,7 @@ class Progress:
     A *turn* of the loop begins with the first new batch after a step. Newcomers enter at its first all-reduce.
     """
 
-    # By the term in which a peer differs from its group, without indices.
+    # Advice for an error message, by the term (without indices) in which a peer differs from its group.
     advice = {
         "steps": _EXTRA_PASS,
         "the all-reduces within this step": _EXTRA_PASS,
@@ -82,19 +82,19 @@ class Progress:
         self.steps = self.all_reduces = 0
         self.passes = 0  # backward passes of this process
         self.phase = 0  # the all-reduces of this turn so far
-        self.last_phases = 0  # those of the turn before
+        self.last_phases = 0  # the all-reduces of the previous turn
         self.is_in_tail = False  # whether the loader's epoch has ended, and the loop still has batches of it
-        self.has_stepped = False  # in this turn
+        self.has_stepped = False  # whether a step has ended in this turn
         self.loaders = Loaders(self.warn_of_restart)
         self.asked: set[str] = set()  # what the loop has read: "steps", "epoch" or "position"
-        self.order: list[Any] = []  # the first optimizers that have stepped at this scale
+        self.order: list[Any] = []  # the optimizers in the order of their first steps at this loss scale
         self._warnings: set[str] = set()
-        self.has_jumped = False  # to another step, which the loop has not asked for yet
+        self.has_jumped = False  # whether this peer has adopted another step, which the loop has not read yet
         self.has_loader = False
         self._after_step, self._device = after_step, device
         self._scaler: Any = None
         self._last_scale = 0.0
-        self._open_scale: float | None = None  # set from a backward pass until its step ends
+        self._open_scale: float | None = None  # the loss scale, from a backward pass until its step ends
 
     @property
     def position(self) -> Position:
@@ -136,7 +136,7 @@ class Progress:
             self.end_step()
 
     def open_step(self) -> float:
-        """At a backward pass. Returns the scale."""
+        """Records the start of a backward pass, and returns the loss scale."""
         self.passes, scale = self.passes + 1, self.scale()
         is_new = self.loaders.take(self.has_stepped)
         self.is_in_tail = self.loaders.is_in_tail()
@@ -158,7 +158,7 @@ class Progress:
         self.loaders.end_step()
 
     def count(self, ranks: bytes) -> None:
-        """After an all-reduce."""
+        """Records a completed all-reduce with these ranks in the counter and the loaders' positions."""
         self.all_reduces += 1
         for name, position in self.loaders.positions.items():
             position.settle(ranks if name == MAIN else bytes([COUNTED]) * len(ranks))
@@ -188,7 +188,7 @@ class Progress:
         state, loaders = self.save(), self.loaders
         is_left = bool(loaders.left_with is not None and loaders.in_epochs and self.position.taken)
         if is_left and self.position.taken != loaders.last_end and loaders.left_with == self.scheduled():
-            is_left = False  # it may have been interrupted for this checkpoint
+            is_left = False  # the loop may have been interrupted only for this checkpoint
             self.warn("this checkpoint goes on within the epoch that the loop has left; to go on with the next one, "
                       "save it when that begins")
         state["position"]["is_over"] |= is_left
@@ -210,7 +210,7 @@ class Progress:
         return len(state["optimizers"]) >= len(self.optimizers) and len(state["objects"]) >= len(self.objects)
 
     def load_objects(self, state: Mapping[str, Any]) -> None:
-        """Optimizers come first, since a scheduler may set their rates."""
+        """Loads the optimizers' and shared objects' states; optimizers first, since a scheduler may set their rates."""
         for one, (kind, theirs) in [*zip(self.optimizers, state["optimizers"]), *zip(self.objects, state["objects"])]:
             if kind != type(one).__name__:
                 raise RunError(f"this peer shares a {type(one).__name__}, and the group or the checkpoint a {kind}; "

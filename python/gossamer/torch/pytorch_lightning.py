@@ -1,4 +1,4 @@
-"""`GossamerStrategy` for `pytorch_lightning`. That is a copy of `lightning`, so this module is one of lightning.py."""
+"""`GossamerStrategy` for `pytorch_lightning`, a copy of `lightning`. This module runs lightning.py for that package."""
 
 import sys
 from importlib.machinery import SourceFileLoader

@@ -5,8 +5,8 @@ from typing import Any
 
 from .progress import Progress, scaler_in
 
-_STEPS = 20  # enough for a scaler to find its scale
-_MOST_ALL_REDUCES = 200  # in one turn
+_STEPS = 20  # steps to watch: enough for a GradScaler to find its scale
+_MOST_ALL_REDUCES = 200  # per turn of the loop
 
 
 class RestartChecks:

@@ -19,7 +19,7 @@ _EVALUATION = "gossamer/evaluation"  # a folder of the archive that PyTorch igno
 
 def _exported(net: torch.nn.Module, example: Example, training: bool) -> Any:
     export = getattr(torch, "export")
-    blank, shapes = example.rows(2, torch.zeros_like), export.ShapesCollection()  # the file keeps its example
+    blank, shapes = example.rows(2, torch.zeros_like), export.ShapesCollection()  # the file stores its example
     for tensor in blank.tensors():
         shapes[tensor] = {0: export.Dim.DYNAMIC}
     try:
@@ -89,7 +89,7 @@ def save(net: torch.nn.Module, /, *example: Any, path: str | os.PathLike[str], *
     attention = getattr(torch.backends, "mha")
     has_fast_path = attention.get_fastpath_enabled()
     try:
-        attention.set_fastpath_enabled(False)  # an export never takes it
+        attention.set_fastpath_enabled(False)  # an export never takes the fast path
         with torch.inference_mode(False), torch.enable_grad(), unchanged(net):
             if not any(part.training for part in net.modules()):
                 net.train()

@@ -16,7 +16,7 @@ _MARK = "shard of a DTensor"
 
 
 def _is(value: Any, package: str, name: str) -> bool:
-    """Imports nothing: older versions of PyTorch lack these classes."""
+    """Returns whether `value` is of a class of torch.distributed, without importing it: old versions lack it."""
     return isinstance(value, getattr(sys.modules.get(f"torch.distributed.{package}"), name, ()))
 
 
@@ -30,7 +30,7 @@ def local(tensor: Any) -> Any:
 
 
 def reshard(module: Any) -> None:
-    """FSDP2 may keep whole parameters after a forward pass, which hide the shards and miss their changes."""
+    """Frees the whole parameters that FSDP2 may keep after a forward pass, which hide the shards and go stale."""
     for part in module.modules():
         if _is(part, "fsdp", "FSDPModule"):
             part.reshard()
@@ -43,7 +43,7 @@ def ranks_of(group: Any) -> list[int]:
 def inner_group(module: Any) -> Any:
     """Returns the group in which DDP or FSDP2 averages all of the module's gradients; None for a plain module."""
     reshard(module)
-    groups: dict[int, Any] = {}  # by the parameter's id
+    groups: dict[int, Any] = {}  # each parameter's group, by its id
     for part in module.modules():
         if _is(part, "fsdp", "FullyShardedDataParallel"):
             raise UsageError("the module has a FullyShardedDataParallel; use fully_shard() in its place")
@@ -76,7 +76,7 @@ def packed(state: Any) -> Any:
 
 
 def unpacked(state: Any, module: Any) -> Any:
-    """The reverse of packed(), for the module's mesh."""
+    """Returns a state of packed() with its DTensors restored, on the module's mesh."""
     mesh: Any = next((tensor.device_mesh for tensor in module.parameters() if is_sharded(tensor)), None)
 
     def unpack(fields: Any) -> Any:

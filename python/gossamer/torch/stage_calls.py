@@ -117,14 +117,14 @@ class StageCalls:
                                         ctypes.byref(folder))
             self._folder = decoded(folder.value or b"")
         finally:
-            self._stages.clear()  # the library writes to them until it returns
+            self._stages.clear()  # only now, since the library writes to the stages until it returns
 
     def _call(self, call: Any) -> int:
         try:
             log.pull()
             self._answer(call)
             return 0
-        except BaseException as error:  # no exception can pass the library
+        except BaseException as error:  # an exception cannot propagate through the library
             self._failure = self._failure or error
             call.text = self._reason = encoded(f"{type(error).__name__}: {error}".replace("\0", ""))
             return 1
@@ -142,7 +142,7 @@ class StageCalls:
         elif call.task == SCORE:
             self._score(call)
         elif call.task == OPEN:
-            # A function may return the same module each time.
+            # A maker may return the same module each time, so further pipelines get a copy.
             stage = Stage(self._makers[call.stage], call.stage, self._outlines[call.stage], call.seed,
                           copies=any(index == call.stage for _, index in self._stages))
             self._stages[call.pipeline, call.stage] = stage
@@ -162,7 +162,7 @@ class StageCalls:
                 _at(call.output, call.examples, outline.input).copy_(of_input)
         else:
             x = _at(call.input, call.examples, outline.input, self._input_type if call.stage == 0 else torch.float32)
-            torch.clear_autocast_cache()  # its copies of the weights outlive the library's steps
+            torch.clear_autocast_cache()  # cached casts of the weights would outlive the library's steps
             y = stage.predict(x) if call.task == PREDICT else stage.forward(call.micro_batch, x, call.seed)
             if y.shape != (call.examples, *outline.output):
                 raise UsageError(f"stage {call.stage} has returned the shape {list(y.shape)}; expected "
@@ -209,7 +209,7 @@ class StageCalls:
             call.accuracy = float((output.argmax(axis) == targets).sum() / counted.sum().clamp(min=1).double())
 
     def _axis_of_classes(self, output: Any, targets: Any) -> int | None:
-        """It is the last or the second. If the shapes allow both, the loss decides: it is lower for right answers."""
+        """Returns the output's class axis, the last or the second. If both fit, the one with the lower loss wins."""
         def loss_of_right_answers(axis: int) -> float:
             places = targets.clamp(0, output.shape[axis] - 1).unsqueeze(axis)
             return float(self._loss(torch.full_like(output, 0.1).scatter_(axis, places, 0.9), targets.clone()))

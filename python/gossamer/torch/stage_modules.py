@@ -12,7 +12,7 @@ from ..adapters.pytorch import copied, roles_of, tensors_of, type_of
 from ..errors import TensorError, UsageError
 from ..layout import ROLES, Spec
 
-Maker = Callable[[], Any]  # or the module itself
+Maker = Callable[[], Any]  # makes a stage's module, or is the module itself
 
 
 class Outline(NamedTuple):
@@ -66,7 +66,7 @@ def _outline(module: Any, index: int, example: Any) -> Outline:
 
 
 def outlines_of(makers: Sequence[Maker], example: Any) -> list[Outline]:
-    """Holds one stage at a time, and none if PyTorch can run it on the device "meta"."""
+    """Returns each stage's Outline. Builds one stage at a time, without weights if it runs on the "meta" device."""
     outlines: list[Outline] = []
     seen: dict[int, tuple[Any, str]] = {}
     for index, maker in enumerate(makers):
@@ -123,7 +123,7 @@ class Stage:
             tensor.grad = part.view(tensor.shape)
             tensor.register_hook(functools.partial(_mark_as_used, part[:1]))
         self._has_buffers = any(spec.role == "buffer" for spec in outline.specs)
-        self._passes: dict[int, tuple[Any, Any]] = {}  # the input, and the output or loss
+        self._passes: dict[int, tuple[Any, Any]] = {}  # per micro-batch: the input, and the output or loss
 
     def forward(self, micro_batch: int, x: Any, seed: int) -> Any:
         torch.default_generator.manual_seed(seed)

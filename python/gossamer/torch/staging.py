@@ -10,10 +10,10 @@ from ..library import copied
 
 
 class Staged:
-    """A tensor's own memory if possible, or else part of a copy. Tensors may be None."""
+    """Contiguous host addresses for tensors, which may be None: their own memory if possible, or else a copy."""
 
     def __init__(self, tensors: Sequence[Any], reads: bool = True) -> None:
-        """Without `reads` the copies begin with any values."""
+        """Stages the tensors. Without `reads` the copies are left uninitialized."""
         self._tensors = tensors
         self.addresses: list[int | None] = [None] * len(tensors)
         groups: dict[tuple[Any, Any], list[int]] = {}
@@ -44,7 +44,7 @@ def bytes_of(tensors: Sequence[Any]) -> bytes:
 
 
 def assign_bytes(tensors: Sequence[Any], data: bytes) -> None:
-    """The reverse of bytes_of(). Autograd does not notice the change."""
+    """Writes bytes from bytes_of() into the tensors. Autograd does not notice the change."""
     staged, begin = Staged(tensors, reads=False), 0
     for tensor, address in zip(tensors, staged.addresses):
         part = data[begin:begin + _size(tensor)]

@@ -15,12 +15,12 @@ from ..errors import RunError
 _CLASSES = {"OrderedDict": collections.OrderedDict, "Counter": collections.Counter}
 _PLAIN = (type(None), bool, int, float, str, bytes, list, tuple, dict, set, *_CLASSES.values())
 _TYPES = {str(value): value for value in vars(torch).values() if isinstance(value, torch.dtype)}
-_OWN = object()  # in place of a value that cannot travel, such as a function
+_OWN = object()  # the placeholder of a value that cannot be sent, such as a function
 _LENGTH = struct.Struct("<Q")  # the pickle's length; the tensors' bytes follow the pickle
 
 
 class _FromDevice(NamedTuple):
-    """A tensor that the giver did not have in host memory."""
+    """A tensor that the sender had on a device, not in host memory."""
 
     host: torch.Tensor
 
@@ -38,7 +38,7 @@ class _Writer(pickle.Pickler):
         if type(value) in _PLAIN or any(value is known for known in _CLASSES.values()):
             return None
         if isinstance(value, torch.Tensor) and value.layout is torch.strided and not value.is_quantized:
-            # In the order of its memory: a fused optimizer takes its moments to have the parameter's strides.
+            # Sends a tensor in its memory order: a fused optimizer takes its moments to have the parameter's strides.
             order = sorted(range(value.dim()), key=value.stride, reverse=True)
             host = value.detach().permute(order).cpu().resolve_conj().resolve_neg().contiguous()
             self.parts.append(_bytes_of(host))
@@ -73,7 +73,7 @@ class _Reader(pickle.Unpickler):
 
 
 def dumps(state: object) -> bytes:
-    """Values other than dense tensors, numbers, strings and their containers are left out."""
+    """Encodes a state. Values other than dense tensors, numbers, strings and their containers are left out."""
     stream = io.BytesIO()
     writer = _Writer(stream)
     writer.dump(state)
@@ -81,7 +81,7 @@ def dumps(state: object) -> bytes:
 
 
 def loads(data: bytes) -> Any:
-    """Pass the parts of the result through completed()."""
+    """Decodes a peer's state. Pass the parts of the result through completed(), which fills its placeholders."""
     try:
         return _Reader(data).load()
     except Exception as error:

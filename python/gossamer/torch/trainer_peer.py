@@ -1,4 +1,4 @@
-"""A trainer of one process as a peer: what Lightning, Hugging Face's Trainer and accelerate have in common."""
+"""Makes a single-process trainer a peer: the code that Lightning, Hugging Face's Trainer and accelerate share."""
 
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
@@ -14,14 +14,14 @@ from .loader import _KEPT, DistributedLoader
 
 
 class _Modules(torch.nn.ModuleList):
-    """Trainers keep their modules unwrapped. Only the loss passes the wrapper, which thus finds the backward pass."""
+    """Holds a trainer's unwrapped modules. Only the loss passes through the wrapper, to hook the backward pass."""
 
     def forward(self, loss: Any) -> Any:
         return loss
 
 
 class TrainerPeer:
-    """Knows its rank at once, and joins the group when training begins."""
+    """A trainer's peer, which knows its rank at once, and joins the group when training begins."""
 
     def __init__(self, address: str, config: Config, rank: int | None, world_size: int | None) -> None:
         settings = dict(one.split("=", 1) for one in settings_of(keys_of_peer(address, config, rank, world_size)))
@@ -35,7 +35,7 @@ class TrainerPeer:
 
     def join(self, modules: Iterable[Any], optimizers: Iterable[Any], state: Iterable[Any],
              save: Callable[[], Any], load: Callable[[Any], None], **named: Any) -> None:
-        """`load` gets a result of `save`, which another peer calls at its start or within a backward pass."""
+        """Joins the group. `load` gets the result of another peer's `save`, from its start or a backward pass."""
         self._save, self._load, self._step = save, load, None
         self.ddp = DistributedDataParallel(
             _Modules(modules), self._address, optimizers, [self, *(one for one in state if one is not None)],
@@ -81,7 +81,7 @@ class Batches:
     """A trainer's DataLoader, divided among the peers. It has its length before the group exists."""
 
     def __init__(self, loader: Any, peer: TrainerPeer, sampler: Any) -> None:
-        """`sampler` is a DistributedSampler."""
+        """Copies the loader's settings, with `sampler`, a DistributedSampler."""
         self.loader, self._peer = loader, peer
         self._plain = data.DataLoader(loader.dataset, loader.batch_sampler.batch_size, sampler=sampler,
                                       drop_last=loader.batch_sampler.drop_last,
@@ -109,11 +109,11 @@ class Batches:
         """Yields the rest of the trainer's epoch. A new group begins after `taken` batches, as after a checkpoint."""
         peer = self._peer
         if self._ddp is not peer.ddp:
-            is_first = peer.ddp._progress.position.division != [peer.world_size, len(self)]  # or reloaded, and resized
+            is_first = peer.ddp._progress.position.division != [peer.world_size, len(self)]  # or the length changed
             self._ddp, self._divided = peer.ddp, self._divide()
             if is_first:
                 peer.ddp._progress.position.begin(epoch, taken, peer.world_size, len(self._divided))
-        while self._divided.epoch < epoch:  # trainers stop by the length, before the loader does
+        while self._divided.epoch < epoch:  # trainers stop after len() batches, before the loader ends its epoch
             self._divided._end_epoch()
         yield from self._divided
 

@@ -1,4 +1,4 @@
-"""Hugging Face's Trainer over DistributedDataParallel."""
+"""Hugging Face's Trainer on top of Gossamer's DistributedDataParallel."""
 
 import os
 from collections.abc import Iterator
@@ -29,7 +29,7 @@ class TrainingArguments(transformers.TrainingArguments):
 
 
 class _Loader(ShardedBatches):
-    start: tuple[int, int] | None = None  # set for the pass of the training loop; any other gets all data
+    start: tuple[int, int] | None = None  # set for the training loop's pass; any other pass gets all data
 
     def __iter__(self) -> Iterator[Any]:
         start, self.start = self.start, None
@@ -90,7 +90,7 @@ class Trainer(transformers.Trainer):
         return batches, tokens
 
     def _track_num_input_tokens(self, inputs: Any) -> None:
-        """Takes this rank's batch for that of each member, also in the count of operations."""
+        """Counts this rank's tokens and operations once per member, as an estimate of the group's."""
         before, others = self.state.num_input_tokens_seen, len(self._peer.ddp.members) - 1
         super()._track_num_input_tokens(inputs)
         self.state.num_input_tokens_seen += others * (self.state.num_input_tokens_seen - before)
@@ -119,7 +119,7 @@ class Trainer(transformers.Trainer):
         self._peer.join([self.model], [self.optimizer.optimizer], [self.lr_scheduler, self.accelerator.scaler], save,
                         load, steps=self.state.global_step,
                         broadcast_buffers=self.args.ddp_broadcast_buffers is not False)
-        self.args.eval_on_start &= self._peer.is_new_group()  # an early stop counts the evaluations
+        self.args.eval_on_start &= self._peer.is_new_group()  # early stopping counts the evaluations
         return model, loader
 
     def _run_epoch(self, *, epoch: int, train_dataloader: Any, num_update_steps_per_epoch: int, **named: Any) -> None:
@@ -149,7 +149,7 @@ class Trainer(transformers.Trainer):
         return super()._finalize_training(*arguments)
 
     def _load_best_model(self) -> None:
-        if self._best is None:  # it is older than the checkpoint from which the group began
+        if self._best is None:  # the best model is older than the checkpoint from which the group began
             if not os.path.isdir(self.state.best_model_checkpoint):
                 raise UsageError(f"the best model is in {self.state.best_model_checkpoint}, which rank "
                                  f"{self._peer.rank} cannot read; copy the checkpoints to each machine")

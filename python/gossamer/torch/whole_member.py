@@ -19,7 +19,7 @@ from .staging import Staged
 
 
 class Hosts:
-    """Stages each tensor by itself, so that a device needs no room for a second model."""
+    """Host addresses for tensors, each staged separately, so that a device needs no room for a second model."""
 
     def __init__(self, tensors: Iterable[Any], reads: bool = True) -> None:
         self._parts = [Staged([tensor], reads) for tensor in tensors]
@@ -56,7 +56,7 @@ def gradients_of(tensors: list[Any], layout: Layout) -> list[Any]:
 
 
 def _terms_of_optimizer(net: Any, optimizer: Any) -> str:
-    """Returns the optimizer's class and parameters. Its state travels by their order."""
+    """Describes the optimizer's class and parameters for peers to compare, as its state is sent in their order."""
     names = {id(tensor): name for name, tensor in adapters.named(net).items()}
     lines = [f"the optimizer = {type(optimizer).__name__}"]
     for index, group in enumerate(optimizer.param_groups):
@@ -78,10 +78,10 @@ class WholeMember(Member):
         self.parameters = [tensor for spec, tensor in zip(self.layout.sent, self.tensors()) if spec.role == "parameter"]
         self.buckets = [list(range(len(self.parameters)))]
         self._read_settings()
-        self._weight, self.loss = 0.0, math.nan  # of the next all-reduce
-        self.has_overflow = False  # before an all-reduce at this peer, and after it at any
-        self.has_scaler: bool | None = None  # in the last step
-        self.peers = 0  # in the last all-reduce
+        self._weight, self.loss = 0.0, math.nan  # for the next all-reduce
+        self.has_overflow = False  # at this peer before an all-reduce, and at any peer after it
+        self.has_scaler: bool | None = None  # whether the last step had a GradScaler
+        self.peers = 0  # the number of peers in the last all-reduce
         self._is_summing = False
 
     def tensors(self) -> list[Any]:
@@ -119,7 +119,7 @@ class WholeMember(Member):
         return []  # the library compares all parameters
 
     def _next_news(self) -> News:
-        # The other group may wait for this process, and this group's members may wait in that one.
+        # With several groups, a timeout breaks a deadlock: each group may wait for members that wait in the other.
         limit_s = 0 if self._is_summing or Peer.groups() == 1 else float(self.setting("client.server_timeout_s"))
         if (news := self.peer.wait(limit_s or math.inf)).event == WAITS:
             raise RunError(f"peer {self.rank} has not joined within client.server_timeout_s = {limit_s:g}, and is in "

@@ -65,7 +65,7 @@ def unchanged(net: torch.nn.Module) -> Iterator[None]:
         yield
 
 
-def _shaken(tensor: torch.Tensor) -> torch.Tensor:
+def _perturbed(tensor: torch.Tensor) -> torch.Tensor:
     """Returns slightly changed values: zeros would hide earlier layers' gradients, and equal weights a cache."""
     if not tensor.is_floating_point():
         return tensor
@@ -139,14 +139,14 @@ def compare(net: torch.nn.Module, program: Any, example: Example, training: bool
     torch.manual_seed(0)
     for parameter in net.parameters():
         if parameter.requires_grad:
-            parameter.data.copy_(_shaken(parameter.data))
+            parameter.data.copy_(_perturbed(parameter.data))
     copied = functools.cache(lambda tensor: tensor.detach().clone().requires_grad_(tensor.requires_grad))
     own = {name: copied(tensor) for name, tensor in (program.constants | _tensors_of(net)).items()}
     if not training:
         net.eval()  # after the copy: the file has the weights from before eval()
     sizes = (5, 3) if training else (3, 1)
     for size in sizes:
-        batch = example.rows(size, lambda rows: _shaken(rows) if (rows == rows[0]).all() and size > 1 else rows)
+        batch = example.rows(size, lambda rows: _perturbed(rows) if (rows == rows[0]).all() and size > 1 else rows)
         live, draws = batch.rows(size), pickle.dumps((random.getstate(), np.random.get_state()))
         numbers = _python_numbers(net)
         try:

@@ -2,6 +2,7 @@
 
 import contextlib
 import copy
+import enum
 import functools
 import math
 import pickle
@@ -18,10 +19,20 @@ from ..log import logger
 from ..simulation.isolation import kept_generators
 
 Tensors = dict[str, torch.Tensor]
-_CAUSES = {"output": "causes may be a Python value or cache that changes, the batch size, or an eval() that merges "
-                     "weights",
-           "the gradient of": "an export loses a custom backward(), hooks on gradients and inference_mode()",
-           "buffer": "forward() may change it through .data"}
+
+
+class _Kind(enum.Enum):
+    """A kind of tensor to compare. The value precedes the tensor's name in a message."""
+
+    OUTPUT = "output"
+    GRADIENT = "the gradient of"
+    BUFFER = "buffer"
+
+
+_CAUSES = {_Kind.OUTPUT: "causes may be a Python value or cache that changes, the batch size, or an eval() that merges "
+                         "weights",
+           _Kind.GRADIENT: "an export loses a custom backward(), hooks on gradients and inference_mode()",
+           _Kind.BUFFER: "forward() may change it through .data"}
 
 
 class Example(NamedTuple):
@@ -84,10 +95,10 @@ def _call_graph(program: Any, tensors: Tensors, example: Example) -> Any:
         return program.graph_module(*inputs)
 
 
-def _results(call: Callable[[], Any], tensors: Callable[[], Tensors], training: bool) -> dict[str, Tensors]:
+def _results(call: Callable[[], Any], tensors: Callable[[], Tensors], training: bool) -> dict[_Kind, Tensors]:
     torch.manual_seed(1)
     outputs = Example((call(),), {}).tensors()
-    results = {"output": {str(index): output.detach() for index, output in enumerate(outputs)}}
+    results = {_Kind.OUTPUT: {str(index): output.detach() for index, output in enumerate(outputs)}}
     if training:
         trained = {name: tensor for name, tensor in tensors().items() if tensor.requires_grad and tensor.is_leaf}
         for tensor in trained.values():
@@ -95,9 +106,9 @@ def _results(call: Callable[[], Any], tensors: Callable[[], Tensors], training: 
         torch.manual_seed(2)
         if ends := [output for output in outputs if output.requires_grad]:
             torch.autograd.backward(ends, [torch.randn(end.shape).to(end) for end in ends])
-        results["the gradient of"] = {name: torch.zeros_like(tensor) if tensor.grad is None else tensor.grad
-                                      for name, tensor in reversed(trained.items())}
-        results["buffer"] = {name: tensor.detach() for name, tensor in tensors().items() if name not in trained}
+        results[_Kind.GRADIENT] = {name: torch.zeros_like(tensor) if tensor.grad is None else tensor.grad
+                                   for name, tensor in reversed(trained.items())}
+        results[_Kind.BUFFER] = {name: tensor.detach() for name, tensor in tensors().items() if name not in trained}
     return results
 
 
@@ -157,15 +168,15 @@ def compare(net: torch.nn.Module, program: Any, example: Example, training: bool
             raise
         if pickle.dumps((random.getstate(), np.random.get_state())) != draws:
             refuse("forward() draws from random or numpy.random, of which an export keeps one result")
-        if any(output.isnan().any() for output in right["output"].values()):
+        if any(output.isnan().any() for output in right[_Kind.OUTPUT].values()):
             raise UsageError("the module returns NaN for the example, so it cannot be checked; give real rows")
         try:
             found = _results(lambda: _call_graph(program, own, batch), lambda: own, training)
         except Exception as error:
             refuse("the graph fails: " + str(error).partition("\n")[0])
         for kind in right:
-            if difference := _first_difference(found[kind], right[kind], kind == "the gradient of"):
-                refuse(f"{kind} {difference} ({_CAUSES[kind]})")
+            if difference := _first_difference(found[kind], right[kind], kind is _Kind.GRADIENT):
+                refuse(f"{kind.value} {difference} ({_CAUSES[kind]})")
     # Finds Python numbers that forward() changes, except those that follow the batch size, as each call sets them.
     counters = [name for name, value in _python_numbers(net).items()
                 if numbers.get(name, value) not in (value, value * sizes[0] / sizes[1])]

@@ -44,7 +44,7 @@ bool DeviceWaits::begin(const Parcel& request, Time arrived) {
               request.wire_bytes(),
               seconds_between(*origin_, arrived),
               times_.examples(header.client)};
-  // A server that asks again expects one answer.
+  // Drop any answer to an earlier copy of this request: a server that asks again expects one answer.
   std::erase_if(held_, [&](const auto& entry) {
     const DeviceTimes::Request& earlier = entry.second.request;
     return earlier.client == request_.client && earlier.round == request_.round &&

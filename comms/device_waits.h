@@ -20,23 +20,23 @@ struct DeviceTimes {
     WorkTerms terms{};
     std::size_t bytes = 0;
     Seconds sent = 0;
-    std::int64_t examples = 0;  // of the client; 0: not known
+    std::int64_t examples = 0;  // the client's examples; 0: not known
   };
   struct Turn {
     Seconds has_model = 0;
-    Seconds training = 0, step = 0;     // lengths
-    std::optional<Seconds> gives_up{};  // if the device drops out
+    Seconds training = 0, step = 0;     // the durations of the training and of one step
+    std::optional<Seconds> gives_up{};  // when the device drops out, if it does
   };
 
   std::function<Turn(const Request&)> turn;
   std::function<Seconds(std::size_t bytes, ClientId, Round)> upload;
   std::function<std::int64_t(ClientId)> examples;
-  bool answers_first = false;       // and trains afterwards (sync.pull = on_request)
-  bool finishes_late_work = false;  // before it begins the next (sync.late = finish)
+  bool answers_first = false;       // a client answers, and trains afterwards (sync.pull = on_request)
+  bool finishes_late_work = false;  // a late client finishes before its next work (sync.late = finish)
 };
 
-// Holds back the messages of a process's clients until those of their simulated devices would reach the
-// server. Clients train at once, so the waits of several overlap, and nothing blocks. No I/O, no clock. Not
+// Delays the messages of a process's clients until their simulated devices' messages would reach the server.
+// Clients train at once, so the waits of several overlap, and nothing blocks. No I/O, no clock. Not
 // thread-safe.
 class DeviceWaits {
  public:
@@ -51,12 +51,12 @@ class DeviceWaits {
 
   explicit DeviceWaits(DeviceTimes times) : times_(std::move(times)) {}
 
-  // Without this, the run's clock starts at the first request.
+  // Sets the run's clock to `seconds` at the time `at`. By default it starts at the first request.
   void set_run_time(Seconds seconds, Time at);
 
-  // Returns false if the device drops out; the client then leaves the request alone.
+  // Starts timing a request. Returns false if the device drops out; the client must then ignore it.
   bool begin(const Parcel& request, Time arrived);
-  // These two end the work of the last begin().
+  // Queue the outcome of the last begin(): an answer, or a skipped round.
   void hold(Parcel answer);
   void hold_skip();
   void hold_request(ClientId client);
@@ -64,9 +64,9 @@ class DeviceWaits {
   bool call_off(ClientId client, Round round);
   bool holds(ClientId client, Round round) const;
 
-  // The time of the next message, or `latest` if that is earlier.
+  // Returns the time of the next message, or `latest` if that is earlier.
   Time next_due(Time latest) const;
-  // An answer gets the device's times in its notes, and an EmulationNote.
+  // Returns the next message if it is due. An answer's notes get the device's times and an EmulationNote.
   std::optional<Message> take_due(Time now);
 
  private:
@@ -84,7 +84,7 @@ class DeviceWaits {
   DeviceTimes::Request request_;
   DeviceTimes::Turn turn_;
   std::map<ClientId, Seconds> trained_;   // the end of each client's last training
-  std::map<ClientId, Seconds> requests_;  // the arrival of its next request for a model
+  std::map<ClientId, Seconds> requests_;  // when each client's next request for a model arrives
   std::multimap<Time, Held> held_;
 };
 

@@ -7,7 +7,7 @@
 
 namespace gossamer {
 
-// Every rank of the job calls this with as many bytes, and gets those of rank 0. Sleeps while it waits.
+// Broadcasts rank 0's bytes. Every rank of the job must call it with the same length. Sleeps while it waits.
 // Throws TransportError.
 void broadcast_bytes(const MpiSession& session, std::span<std::byte> bytes);
 

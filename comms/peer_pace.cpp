@@ -27,7 +27,7 @@ Round PeerPace::grant_after(Round version) const noexcept {
   return is_private_ ? version + 2 + (version + 5) / 4 : version + 1;
 }
 
-// Near the last grant before the checkpoint, since each grant of a resumed run is paid for anew.
+// Private asynchronous peers resume near their last grant, since each grant of a resumed run costs budget.
 Round PeerPace::clock_at(Round version) const noexcept {
   return !has_common_rounds_ && is_private_ ? version + version / 4 : version;
 }

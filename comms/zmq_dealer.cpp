@@ -18,9 +18,9 @@
 namespace gossamer {
 namespace {
 
-// Each attempt to connect has a socket of its own. After a protocol error libzmq does not connect again,
-// after a message that it cannot decrypt it may not even close the connection, and otherwise it would go on
-// over a new connection before the session knows.
+// A client's wire, with a new socket per attempt to connect. After a protocol error libzmq does not
+// reconnect, after a message that it cannot decrypt it may not even close the connection, and otherwise it
+// would continue over a new connection before the session knows.
 class DealerWire final : public Wire {
  public:
   using Clock = std::chrono::steady_clock;
@@ -56,7 +56,7 @@ class DealerWire final : public Wire {
     return Sent::yes;
   }
 
-  // Also without a connection, so that a loss is reported in any case.
+  // Marks the connection as broken even if there is none, so that a loss is always reported.
   void end(Rank) override { broken_ = connected_ = true; }
 
   std::uint64_t bytes_read(Rank) const override { return watch_.bytes_read(fd_); }
@@ -139,9 +139,9 @@ class DealerWire final : public Wire {
     constexpr int kQueuedMessages = 16;
     socket_.set(zmq::sockopt::rcvhwm, kQueuedMessages);
     if (settings_.keys) use_keys(socket_, *settings_.keys);
-    // Long, but not off: the event of a retry is how libzmq reports every failed attempt.
+    // Retries are rare, but not off: libzmq reports a failed attempt only by a retry event.
     socket_.set(zmq::sockopt::reconnect_ivl, zmq_milliseconds(std::chrono::hours(24)));
-    // Only a connection that stands has a queue, and the queue goes with it.
+    // Queue messages only on an established connection, and drop them with it.
     socket_.set(zmq::sockopt::immediate, true);
     is_connecting_ = false;
   }
@@ -175,8 +175,8 @@ class DealerWire final : public Wire {
     back_off_ = std::max(settings_.reconnect_min, std::min(2 * back_off_, settings_.reconnect_max));
   }
 
-  // libzmq does not tell why an attempt has failed or hangs. Clients often start before their server, so the
-  // log has the cause only after a while.
+  // Probes why an attempt has failed or hangs, which libzmq does not tell. Clients often start before their
+  // server, so the cause is logged only after a while.
   void diagnose() {
     constexpr std::chrono::milliseconds kHiccup{250}, kHanging{1'000}, kBetweenProbes{10'000};
     const auto now = Clock::now();
@@ -186,7 +186,7 @@ class DealerWire final : public Wire {
       const std::optional<LinkFailure> failure = find_obstacle(address_);
       finding.cause = failure ? failure->reason : "";
       finding.next_probe = now + kBetweenProbes;
-      // libzmq would wait half a minute for that program's greeting, before the name's next address.
+      // Give up this address now: libzmq would wait half a minute for another program's greeting.
       if (failure && failure->step == LinkStep::server) broken_ = true;
     }
     if (finding.cause.empty() || now - down_since_ < settings_.limits.heartbeat_timeout) return;
@@ -197,7 +197,7 @@ class DealerWire final : public Wire {
     log_warning("cannot reach the server at " + endpoint_ + ", and trying again: " + cause);
   }
 
-  // A client that has been connected waits for a certificate's renewal too.
+  // Returns whether the route failed. A lasting failure throws, unless the client was connected before.
   bool route_has_failed() {
     const std::optional<LinkFailure> failure = route_.take_failure();
     if (!failure) return false;
@@ -207,8 +207,8 @@ class DealerWire final : public Wire {
     return true;
   }
 
-  // Returns whether the server has keys; not set if no server answers, or it was asked lately. One mismatch
-  // of mechanisms may be a changed bit.
+  // Returns whether the server has keys; nothing if no server answers, or it was asked lately. A single
+  // mismatch of mechanisms may be a flipped bit.
   std::optional<bool> ask_about_keys(const ZmqEvent& event) {
     constexpr std::chrono::seconds kPause{1};
     const auto now = Clock::now();
@@ -244,13 +244,13 @@ class DealerWire final : public Wire {
 
   zmq::context_t& context_;
   ZmqClientSettings settings_;
-  ZmqRoute route_;      // its relay carries what the closed socket still sends
-  ZmqAddress address_;  // this attempt's
+  ZmqRoute route_;      // outlives the socket, so that its relay delivers the last bytes
+  ZmqAddress address_;  // the current attempt's address
   zmq::socket_t socket_;
   std::unique_ptr<ZmqMonitor> monitor_;
   TcpWatch watch_;
   std::string endpoint_;
-  std::uint64_t sockets_ = 0;  // made so far
+  std::uint64_t sockets_ = 0;  // the number of sockets created so far
   Clock::time_point next_attempt_{};
   Clock::time_point next_question_{};
   Clock::time_point down_since_ = Clock::now();
@@ -258,12 +258,12 @@ class DealerWire final : public Wire {
   std::chrono::milliseconds back_off_ = settings_.reconnect_min;
   int fd_ = -1;
   bool is_connecting_ = false;
-  bool connected_ = false;  // the caller is to hear of a loss
+  bool connected_ = false;  // a loss must be reported to the caller
   bool broken_ = false;     // the socket is replaced once its messages have been read
-  std::optional<std::chrono::steady_clock::time_point> first_failure_;  // of a handshake
+  std::optional<std::chrono::steady_clock::time_point> first_failure_;  // the first failed handshake
   bool warned_ = false;
   bool is_greeted_ = false, was_ever_greeted_ = false;  // a handshake has succeeded
-  std::string last_failure_;                            // the last one in the log
+  std::string last_failure_;                            // the failure that was logged last
 };
 
 }  // namespace

@@ -24,7 +24,7 @@ struct Kept {
 
 void release_kept(void*, void* kept) { std::unique_ptr<Kept>(static_cast<Kept*>(kept)).reset(); }
 
-// Reads what follows the first part of a message that is already here. Parts beyond the second are dropped.
+// The parts of one received message. Parts beyond the second are counted and dropped.
 struct Parts {
   zmq::message_t header;
   zmq::message_t payload;
@@ -44,7 +44,7 @@ Parts receive_parts(zmq::socket_t& socket, zmq::message_t first) {
   return parts;
 }
 
-// An empty payload has no part of its own.
+// Decodes a message's parts into a frame. An empty payload has no part of its own.
 Result<Frame> decode(Parts parts, std::uint64_t max_payload_bytes) {
   if (parts.count > 2) {
     return Fault{FaultKind::malformed, "message of " + std::to_string(parts.count) + " parts"};
@@ -62,7 +62,7 @@ Result<Frame> decode(Parts parts, std::uint64_t max_payload_bytes) {
   }
   const bool is_chunk = header.value().type == FrameType::chunk;
   if (!is_chunk && !is_long(header.value())) return decode_frame(header.value(), std::move(payload));
-  // Checked as a whole, once it is here.
+  // Check only the length; the checksum is checked once the whole payload has arrived.
   const std::uint64_t expected = is_chunk ? header.value().payload_bytes : kFirstPart;
   if (payload.size() != expected || (is_chunk && expected > kChunk))
     return malformed("part of a payload with " + std::to_string(payload.size()) + " bytes");

@@ -6,19 +6,19 @@
 
 #include "comms/zmq_wire.h"
 
-// Frames as ZeroMQ's messages, and what both ends of a connection set. Used by them only.
+// Frames as ZeroMQ messages, and the socket options of both ends of a connection. Internal to those ends.
 namespace gossamer {
 
-// The parts of a frame: the header, then the payload if there is one. The last part keeps the frame.
+// Returns a frame's message parts: the header, then the payload if any. The last part keeps the frame alive.
 std::vector<zmq::message_t> parts_of(const Outgoing& outgoing);
 
 struct Received {
-  Result<Frame> frame;  // of a long payload (long_payloads.h) the first part, or a chunk
-  // Whose sender waits for an answer, so that a frame that is refused ends the connection.
+  Result<Frame> frame;  // for a long payload (long_payloads.h), only the first part or a chunk
+  // True for a part of a long payload. Its sender waits for an answer, so refusing it ends the connection.
   bool is_long = false;
 };
 
-// The frame of a message whose first part is here; `malformed` if there is none.
+// Reads the rest of the message that begins with `first`. The frame is `malformed` if it is invalid.
 Received receive_frame(zmq::socket_t& socket, zmq::message_t first, std::uint64_t max_payload_bytes);
 
 void apply_limits(zmq::socket_t& socket, const ZmqLimits& limits, bool ipv6, bool has_keys);

@@ -33,7 +33,7 @@ std::optional<bool> server_has_keys(zmq::context_t& context, const ZmqAddress& a
     } catch (const zmq::error_t&) {  // a signal, or the connection is gone
       return std::nullopt;
     }
-    if (opened && bytes.empty()) return std::nullopt;  // the server has closed it
+    if (opened && bytes.empty()) return std::nullopt;  // the server has closed the connection
     opened = true;
     greeting += bytes.to_string_view();
   }

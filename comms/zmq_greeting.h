@@ -14,7 +14,7 @@ namespace gossamer {
 std::optional<bool> server_has_keys(zmq::context_t& context, const ZmqAddress& address,
                                     std::chrono::milliseconds patience);
 
-// The message, if only one side has keys.
+// Returns the error message for a connection on which only one side has keys.
 const char* mismatch_of_keys(bool client_has_keys) noexcept;
 
 }  // namespace gossamer

@@ -10,21 +10,21 @@
 
 namespace gossamer {
 
-// The frames that wait to be written to a wire, in their order for each peer. The I/O thread's own.
+// The frames that wait to be written to a wire, in order for each peer. Used only by the I/O thread.
 class ZmqOutbox {
  public:
   void add(Outgoing outgoing) { queues_[outgoing.to].frames.push_back(std::move(outgoing)); }
-  // A frame that the transport itself sends; it goes between the parts of a long payload.
+  // Queues a frame of the transport itself, which may go between the parts of a long payload.
   void add_between(Outgoing outgoing) { queues_[outgoing.to].between.push_back(std::move(outgoing)); }
 
-  // Writes whatever can leave. `told`: how many frames of add() a peer has fewer, and whether it is gone.
-  // False if a peer's socket had no room, so that writing has to be tried again.
+  // Writes all frames that can be sent. `told` learns how many frames of add() left a peer's queue, and
+  // whether the peer is gone. Returns false if a peer's socket had no room, so that writing must be retried.
   using Told = std::function<void(Rank peer, std::size_t frames, bool gone)>;
   bool write(Wire& wire, const Told& told);
 
-  // What a peer wants of the long payload that is on its way to it; false if that is impossible.
+  // Takes a peer's request for more of the long payload that it is being sent. Returns false if invalid.
   bool hear(Rank from, const FrameHeader& want);
-  // Whether a heartbeat has to go between the parts of a long payload, which may stand still.
+  // Returns whether a heartbeat has to go between the parts of a long payload, which may stall.
   bool needs_heartbeat(Rank to) const;
   void drop(Rank peer) { queues_.erase(peer); }
 
@@ -32,7 +32,7 @@ class ZmqOutbox {
   struct Queue {
     std::deque<Outgoing> between;
     std::deque<Outgoing> frames;
-    std::optional<OutgoingPayload> payload;  // of the first of `frames`
+    std::optional<OutgoingPayload> payload;  // the transfer of the first of `frames`
   };
   enum class Progress { done, waits, blocked, gone };
   static Progress write_between(Wire& wire, Queue& queue);

@@ -20,14 +20,14 @@ namespace {
 
 using AddressList = std::unique_ptr<addrinfo, decltype(&freeaddrinfo)>;
 
-// Empty unless the address is tcp://.
+// Returns the host of a tcp:// address; empty for any other address.
 std::string tcp_host_of(const std::string& address) {
   return address.starts_with("tcp://") ? address.substr(6, address.rfind(':') - 6) : "";
 }
 
 std::string tcp_port_of(const std::string& address) { return address.substr(address.rfind(':') + 1); }
 
-// Only names are resolved here; libzmq reads all other hosts.
+// Returns whether the host is a name, which is resolved here; libzmq parses all other hosts.
 bool is_host_name(const std::string& host) {
   return host.find_first_of("[;*/ ") == std::string::npos &&
          std::ranges::any_of(host, [](unsigned char c) { return std::isalpha(c) != 0; });
@@ -47,7 +47,7 @@ bool becomes_ready(const Descriptor& socket, decltype(pollfd::events) events) {
   return ::poll(&item, 1, kPatienceMs) == 1;
 }
 
-// Returns 0, or an errno.
+// Connects with a short timeout. Returns 0, or an errno.
 int connect_briefly(const Descriptor& socket, const addrinfo& to) {
   if (socket.get() < 0 || (::connect(socket.get(), to.ai_addr, to.ai_addrlen) != 0 && errno != EINPROGRESS))
     return errno;
@@ -57,7 +57,7 @@ int connect_briefly(const Descriptor& socket, const addrinfo& to) {
   return error;
 }
 
-// A ZeroMQ server speaks first, and a web server only if it is asked.
+// Returns a server's first bytes. A ZeroMQ server speaks first; a web server only after a request.
 std::string first_bytes_from(const Descriptor& socket) {
   constexpr std::string_view kRequest = "HEAD / HTTP/1.0\r\n\r\n";
   if (!becomes_ready(socket, POLLIN)) ::send(socket.get(), kRequest.data(), kRequest.size(), MSG_NOSIGNAL);

@@ -10,32 +10,32 @@
 
 namespace gossamer {
 
-// Returns the address for a listening socket: of a host's name, the first one that this machine has.
+// Returns the address for a listening socket. A host name becomes its first address on this machine.
 ZmqAddress bindable(const ZmqAddress& address);
 
 // Connects once, and returns why no ZeroMQ server answers there, with the remedy. Not set if one does, or
 // if the address is not numeric. Takes up to 1.5 s.
 std::optional<LinkFailure> find_obstacle(const ZmqAddress& address);
 
-// The addresses to which a client's socket connects: each one of a name in turn, or that of its relay.
+// The addresses to which a client's socket connects: each of a host name's in turn, or its relay's.
 class ZmqRoute {
  public:
   // Throws like make_zmq_client().
   explicit ZmqRoute(const ZmqClientSettings& settings);
 
-  // For people.
+  // Returns the server's address for messages.
   const std::string& server() const noexcept { return server_; }
-  // If so, next() may wait for a name server.
+  // Returns whether the server has a host name, so that next() may wait for DNS.
   bool has_name() const noexcept { return !name_.empty(); }
 
   bool has_relay() const noexcept { return relay_ != nullptr; }
 
-  // Not set if the name is unknown.
+  // Returns the next address to try; nothing if the host name is unknown.
   std::optional<ZmqAddress> next();
   bool has_untried() const noexcept { return !untried_.empty(); }
-  // This address has led to the server, and is the next one too.
+  // Makes an address that has reached the server the next one to try.
   void keep(const ZmqAddress& address) { untried_ = {address}; }
-  // Why the last attempt has failed before libzmq had a part in it; once.
+  // Returns, once, why the last attempt failed outside libzmq: in DNS or in the relay.
   std::optional<LinkFailure> take_failure();
 
  private:

@@ -36,8 +36,8 @@ std::int64_t most_files() {
   return static_cast<std::int64_t>(limit.rlim_cur);
 }
 
-// Each connection is a peer of its own, under a name that libzmq gives it: so nobody takes another's place by
-// saying that he is him. Who a peer is, is for the coordinator to judge.
+// A server's wire. Each connection is a separate peer, under a name that libzmq gives it, so that no client
+// can take another's place by claiming its name. The coordinator judges who a peer is.
 class RouterWire final : public Wire {
  public:
   RouterWire(zmq::context_t& context, const ZmqServerSettings& settings)
@@ -132,7 +132,7 @@ class RouterWire final : public Wire {
     if (retired_.contains(name)) return true;
     if (!frame && is_long) watch_.end(fd);
     if (fd < 0) frame = Fault{FaultKind::malformed, "not a ZMTP 3 peer"};
-    // Before a new peer takes a descriptor over: who had it before is known to be lost by then.
+    // Handle pending events first, so that a reused descriptor's previous peer is known to be lost.
     note_events();
     watch_.heard(fd);
 
@@ -143,7 +143,7 @@ class RouterWire final : public Wire {
       return true;
     }
     if (known != ranks_.end() && peers_.at(known->second).fd != fd) {
-      // It has chosen its name itself, and is here anew.
+      // The peer chose its own name, and has reconnected under it.
       report_loss(known->second, sink);
       known = ranks_.end();
     }
@@ -154,7 +154,7 @@ class RouterWire final : public Wire {
     }
     const Rank rank = known == ranks_.end() ? -1 : known->second;
     if (!frame && rank < 0 && settings_.limits.resume_timeout.count() > 0) {
-      // It may have opened a session, and what follows must not pass for a peer without one.
+      // The lost frame may have opened a session, so later ones must not pass for a peer without one.
       watch_.end(fd);
       retire(name);
     }
@@ -180,7 +180,7 @@ class RouterWire final : public Wire {
         ++refused_;
         continue;
       }
-      // One whose first frame has not been read yet holds nothing: it is found missing when it is written to.
+      // A peer whose first frame is still unread has no entry; its loss is found when it is written to.
       if (const auto holder = holders_.extract(event->fd)) {
         lost_.insert(holder.mapped());
         if (watch_.has_timed_out(event->fd)) timed_out_.insert(holder.mapped());
@@ -206,17 +206,17 @@ class RouterWire final : public Wire {
 
  private:
   struct Peer {
-    std::string name;     // its routing id
-    std::string address;  // for people
-    int fd;               // over which it speaks
-    std::string key{};    // its public key, with keys
+    std::string name;     // the ZeroMQ routing id
+    std::string address;  // for messages
+    int fd;               // the connection's descriptor
+    std::string key{};    // the public key, with CURVE
   };
 
   Sent write_to(const std::string& name, const Outgoing& outgoing) {
     try {
       const auto more = zmq::send_flags::sndmore | zmq::send_flags::dontwait;
       if (!socket_.send(zmq::buffer(name), more)) return Sent::blocked;
-      // Room was found with the first part: the others cannot block.
+      // The first part found room, so the other parts cannot block.
       auto parts = parts_of(outgoing);
       for (std::size_t i = 0; i < parts.size(); ++i) {
         (void)socket_.send(parts[i], i + 1 < parts.size() ? more : zmq::send_flags::dontwait);
@@ -250,8 +250,8 @@ class RouterWire final : public Wire {
     }
   }
 
-  // If libzmq found no descriptor for a new connection, its thread would try again and again and do nothing
-  // else. So the last ones stay free, and who comes is sent away, to come again.
+  // Refuses a connection to keep the last descriptors free; the client will retry. Without a free descriptor,
+  // libzmq's thread would spin on accepting and do nothing else.
   void turn_away(int fd) {
     shutdown(fd, SHUT_RDWR);
     if (!std::exchange(has_said_so_, true))
@@ -260,8 +260,8 @@ class RouterWire final : public Wire {
                 " files; raise its limit (ulimit -n)");
   }
 
-  // After an error libzmq reports the end of a connection before it hands over the last messages, which must
-  // not pass for a new peer's. Its own names begin with a zero and are not used again.
+  // Remembers a lost peer's name: after an error libzmq reports the end of a connection before its last
+  // messages, which must not pass for a new peer's. libzmq's names begin with a zero and are never reused.
   void retire(const std::string& name) {
     if (!name.starts_with('\0') || !retired_.insert(name).second) return;
     retirement_order_.push_back(name);
@@ -297,9 +297,9 @@ class RouterWire final : public Wire {
   Rank last_rank_ = 0;
   std::unordered_map<Rank, Peer> peers_;
   std::unordered_map<std::string, Rank> ranks_;  // by name
-  std::unordered_map<int, Rank> holders_;        // of descriptors
-  std::set<Rank> lost_;                          // but what they had said may not have been read yet
-  std::unordered_set<Rank> timed_out_;           // a subset of those
+  std::unordered_map<int, Rank> holders_;        // the peer on each descriptor
+  std::set<Rank> lost_;                          // lost peers, whose last messages may be unread
+  std::unordered_set<Rank> timed_out_;           // the lost peers that timed out
   std::unordered_set<int> mute_;             // with keys: connections that ended before a message was read
   std::size_t refused_ = 0;                  // connections without an admitted key that have yet to end
   std::unordered_set<std::string> retired_;  // names of lost peers

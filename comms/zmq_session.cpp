@@ -27,7 +27,7 @@ Frame encode_session_word(SessionWord word, std::uint64_t session) {
 
 void Session::attach(Rank connection) {
   connection_ = connection;
-  // With nothing to repeat, the first messages need not wait for the answer.
+  // With nothing to repeat, the first messages need not wait for the other end's `open`.
   may_send_ = written_ == 0;
 }
 
@@ -86,7 +86,7 @@ Result<bool> Session::hear(const Frame& frame) {
   if (stamp_) return hear_stamped(frame);
   position_ += length_on_wire(frame);
   const FrameHeader& header = frame.header;
-  // From the wire itself, or from a release without sessions.
+  // A refusal has no number if it comes from the wire itself, or from a release without sessions.
   if (header.type == FrameType::refuse) return true;
   if (header.type != FrameType::heartbeat) return malformed("a message without its number");
   const SessionWord word = session_word(header);
@@ -94,7 +94,7 @@ Result<bool> Session::hear(const Frame& frame) {
   if (word == SessionWord::open) return hear_open(header);
   if (!is_open_) return malformed("the session was not opened");
   if (word == SessionWord::none) {
-    breaks_ = 0;  // it follows all repeated messages
+    breaks_ = 0;  // a heartbeat follows all repeated messages
     return true;
   }
   if (static_cast<std::uint64_t>(header.round) > next_ || !confirm(header.round))
@@ -137,7 +137,7 @@ bool Session::confirm(Round received) {
   return true;
 }
 
-// A changed bit in a length of ZMTP makes libzmq wait for up to 256 KiB, which heartbeats fill in an hour.
+// A flipped bit in a ZMTP length makes libzmq wait for up to 256 KiB, which heartbeats take an hour to fill.
 bool Session::is_stuck(std::uint64_t bytes_read) {
   const std::uint64_t handshake = has_keys_ ? kCurveHandshake : kPlainHandshake;
   const bool is_beyond =
@@ -156,7 +156,7 @@ std::uint64_t Session::length_on_wire(const Frame& frame) const noexcept {
   return part(frame.wire_bytes() - payload) + (payload > 0 ? part(payload) : 0);
 }
 
-// Frames have their own checksums, but for the parts of a long payload. CURVE checks those too.
+// Returns a checksum for a part of a long payload without CURVE; otherwise 0, as the frame is checked anyway.
 std::uint64_t Session::checksum(const Frame& frame) const noexcept {
   const bool is_part = frame.header.type == FrameType::chunk || is_long(frame.header);
   return is_part && !has_keys_ ? checksum_of(frame.payload.bytes) : 0;

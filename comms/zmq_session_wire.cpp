@@ -16,7 +16,7 @@
 namespace gossamer {
 namespace {
 
-// A session ends if so many connections in a row break before anything arrives.
+// A session ends after this many connections in a row break before anything arrives.
 constexpr int kMostBreaks = 8;
 constexpr std::chrono::seconds kStuckInterval{1};
 // Chunks are confirmed several at a time, since each receipt wakes four threads.
@@ -36,7 +36,7 @@ class SessionWire final : public Wire {
     if (!is_server_) begin_client_session();
   }
 
-  // Spares the other ends their wait for a new connection.
+  // Closes all sessions, so that the other ends do not wait for a new connection.
   ~SessionWire() override {
     try {
       for (auto& [rank, peer] : peers_) {
@@ -66,7 +66,7 @@ class SessionWire final : public Wire {
     if (const auto plain = plain_.find(outgoing.to); plain != plain_.end())
       return wire_->write({plain->second, outgoing.frame, outgoing.departure});
     const auto found = peers_.find(outgoing.to);
-    // A client has a new session once the loss of the last is reported.
+    // A client gets a new session only once the loss of the last one is reported.
     if (found == peers_.end()) return is_server_ ? Sent::gone : Sent::blocked;
     Session& session = found->second.session;
     if (outgoing.frame.header.type == FrameType::heartbeat) {
@@ -112,12 +112,12 @@ class SessionWire final : public Wire {
  private:
   struct Peer {
     Session session;
-    std::string damage{};     // why its last connection was ended, if this end knows
-    std::string loss{};       // the wire's words for that
+    std::string damage{};     // why the last connection was ended, if this end knows
+    std::string loss{};       // the wire's description of that loss
     std::string needed{};     // the client's name, if the run cannot spare it
-    bool is_awaited = false;  // beyond resume_timeout
+    bool is_awaited = false;  // the peer is awaited even beyond resume_timeout
   };
-  // In connections_: nothing counts any more that comes over this one.
+  // Marks an entry of connections_ whose further frames are ignored.
   static constexpr Rank kAbandoned = -1;
 
   void note_name(Peer& peer, const FrameHeader& header) const {
@@ -163,8 +163,8 @@ class SessionWire final : public Wire {
     static_cast<void>(wire_->write({connection, encode_session_word(SessionWord::close, id), nullptr}));
   }
 
-  // The server ends the connection once it has read `close`. If the client ended it first, libzmq could drop
-  // the last messages there, and the server would wait for the client's return.
+  // Waits for the server to end the connection after reading `close`. If the client ended it first, libzmq
+  // could drop the last messages at the server, which would then wait for the client's return.
   void await_disconnection() {
     std::array<zmq::pollitem_t, 2> items{
         {{wire_->monitor().handle(), 0, ZMQ_POLLIN, 0}, {wire_->socket().handle(), 0, ZMQ_POLLIN, 0}}};
@@ -214,7 +214,7 @@ class SessionWire final : public Wire {
     sink(std::move(item));
   }
 
-  // The first frame of a connection to a server.
+  // Handles the first frame of a new connection to a server.
   void meet(Result<Message> item, const Sink& sink) {
     if (!item) return sink(Fault{item.fault().kind, item.fault().reason});
     const Rank connection = item.value().from;
@@ -228,7 +228,7 @@ class SessionWire final : public Wire {
     if (word != SessionWord::open) return abandon(connection);
     auto session = ranks_.find(header.run_id);
     if (session == ranks_.end() && header.sequence != 0) {
-      connections_[connection] = kAbandoned;  // the client ends it
+      connections_[connection] = kAbandoned;  // the client will end the connection
       return say_close(connection, header.run_id);
     }
     if (session == ranks_.end()) {
@@ -267,7 +267,7 @@ class SessionWire final : public Wire {
     if (is_for_caller.value()) sink(std::move(message));
   }
 
-  // After a changed bit, ZMTP's own framing cannot be trusted either.
+  // Abandons a damaged connection: after a flipped bit, ZMTP's own framing cannot be trusted either.
   void repair(Rank rank, const std::string& damage, const Sink& sink) {
     Peer& peer = peers_.at(rank);
     peer.damage = damage;
@@ -284,7 +284,7 @@ class SessionWire final : public Wire {
     if (wait_for_return(rank, sink) && wire_->has_timed_out(loss.peer)) finish(rank);
   }
 
-  // Returns false if the session is over instead.
+  // Detaches a session to await a new connection. Returns false if the session is over instead.
   bool wait_for_return(Rank rank, const Sink& sink) {
     Peer& peer = peers_.at(rank);
     peer.session.detach();
@@ -326,11 +326,11 @@ class SessionWire final : public Wire {
   Rank last_rank_ = 0;
   std::unordered_map<Rank, Peer> peers_;
   std::unordered_map<Rank, Rank> plain_;           // peers without a session, and their connections
-  std::unordered_map<Rank, Rank> connections_;     // the wire's ranks, and whose they are
+  std::unordered_map<Rank, Rank> connections_;     // the peer behind each of the wire's ranks
   std::unordered_map<std::uint64_t, Rank> ranks_;  // a server's sessions, by id
-  std::map<Rank, Clock::time_point> broken_;       // until when each may come back
-  std::set<Rank> due_;                             // may have something to write
-  std::set<Rank> owed_receipts_;                   // are due at receipts_at_
+  std::map<Rank, Clock::time_point> broken_;       // each detached session's deadline to reconnect
+  std::set<Rank> due_;                             // sessions that may have something to write
+  std::set<Rank> owed_receipts_;                   // sessions that owe a receipt at receipts_at_
   std::vector<Fault> losses_;
   Clock::time_point next_check_{}, receipts_at_ = Clock::time_point::max();
   std::uint64_t own_bytes_ = 0;

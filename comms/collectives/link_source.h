@@ -17,15 +17,15 @@ struct LinkGroup {
   std::vector<std::string> addresses;
 };
 
-// Makes one link after the other, for a peer whose group changes. One thread.
+// Creates successive links for a peer whose group changes. One thread.
 class LinkSource {
  public:
   virtual ~LinkSource() = default;
 
   // Returns the address of the next link. Requires that the last link has been destroyed.
   virtual std::string listen() = 0;
-  // Once after listen(). May wait for the others as long as `is_wanted` returns true; a fault names a rank,
-  // or -1.
+  // Connects the link; call once per listen(). Waits for the others while `is_wanted` returns true. A fault
+  // names a rank, or -1.
   virtual Result<std::unique_ptr<Link>> connect(const Topology& topology, const LinkGroup& group, Rank self,
                                                 const std::function<bool()>& is_wanted) = 0;
 };

@@ -10,20 +10,20 @@
 
 namespace gossamer {
 
-// One collective of messages under way, stage by stage and in segments. Sends and receives move separately,
-// so that a link can begin the next collective in one direction while it ends this one in the other.
+// One running collective of messages, advanced stage by stage and in segments. Sends and receives advance
+// separately, so that a link can begin the next collective in one direction while it ends this one.
 class MessagePass {
  public:
-  // Begins the first stage. The references outlive it. `bytes` grows by what moves, and the handler's work
-  // counts as compressing on the stopwatch, if there is one.
+  // Begins the first stage. The references must outlive this object. Adds the traffic to `bytes`, and counts
+  // the handler's work as compressing on the stopwatch, if there is one.
   MessagePass(const Routes& routes, MessageHandler& handler, ExchangeBytes& bytes, Stopwatch* stopwatch);
 
   bool sent() const noexcept { return is_over() || (is_last_stage() && has_sent_stage()); }
   bool received() const noexcept { return is_over() || (is_last_stage() && has_received_stage()); }
-  // A segment to each receiver that has room. Both return whether anything has moved.
+  // Send a segment to each receiver with room, or receive some. Both return whether they made progress.
   bool send_some(Link& link);
   Result<bool> receive_some(Link& link);
-  // The rank whose message comes next, or -1.
+  // Returns the rank whose message comes next, or -1.
   Rank awaited() const noexcept {
     return is_over() || has_received_stage() ? -1 : stage().receives[receive_].from;
   }
@@ -33,7 +33,7 @@ class MessagePass {
     Rank to = 0;
     SharedBytes message;
     std::size_t prefix = 0;
-    std::size_t sent = 0;  // bytes, with the prefix
+    std::size_t sent = 0;  // bytes sent so far, including the prefix
 
     bool has_left() const noexcept { return sent == prefix + message.size(); }
   };
@@ -53,10 +53,10 @@ class MessagePass {
   ExchangeBytes* bytes_;
   Stopwatch* stopwatch_;
   std::size_t stages_, stage_ = 0;
-  std::vector<Leaving> leaving_;       // in this stage
+  std::vector<Leaving> leaving_;       // this stage's outgoing messages
   ByteBuffer first_segment_;           // a prefix, and the beginning of its message
-  std::size_t receive_ = 0;            // the awaited one of this stage
-  std::optional<ByteBuffer> message_;  // the awaited one, once its length is known
+  std::size_t receive_ = 0;            // the index of the awaited receive in this stage
+  std::optional<ByteBuffer> message_;  // the awaited message, once its length is known
   std::size_t arrived_ = 0;            // bytes in message_
 };
 

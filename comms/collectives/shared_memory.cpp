@@ -19,7 +19,7 @@ std::byte* map_shared(int fd, std::size_t bytes) {
   return data == MAP_FAILED ? nullptr : static_cast<std::byte*>(data);
 }
 
-// Takes the pages themselves: a file that is only made longer finds out later that there is no room.
+// Allocates the file's pages now: a file that is only extended would find out later that there is no room.
 bool reserve(int fd, std::size_t bytes) {
   int error = EINTR;
   while (error == EINTR) error = posix_fallocate(fd, 0, static_cast<off_t>(bytes));

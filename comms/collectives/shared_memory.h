@@ -7,16 +7,16 @@
 
 namespace gossamer {
 
-// Memory that processes of one machine share, in /dev/shm, which is small in containers. All of it is there
-// from the start: too little room is no memory, rather than a signal when it is first written to.
-// Page-aligned, zero at first. Each process lets go of it by itself.
+// Memory that processes of one machine share, in /dev/shm, which is small in containers. It is reserved in
+// full, so a lack of room fails at creation rather than by a signal at the first write. Page-aligned and
+// initially zero. Each process unmaps it on its own.
 class SharedMemory {
  public:
-  // A new piece under a name of its own; none where there is no room, or no permission.
+  // Creates a segment with a unique name. Returns nothing if there is no room or no permission.
   static std::optional<SharedMemory> create(std::size_t bytes);
-  // One that another process has created; none where this process does not see it.
+  // Opens a segment that another process has created. Returns nothing if this process cannot see it.
   static std::optional<SharedMemory> open(std::uint64_t key, std::size_t bytes);
-  // What can still be created, in bytes.
+  // Returns the free bytes in /dev/shm.
   static std::size_t room() noexcept;
 
   ~SharedMemory();
@@ -25,8 +25,8 @@ class SharedMemory {
 
   std::uint64_t key() const noexcept { return key_; }  // never 0
   std::byte* data() const noexcept { return data_; }
-  // Nobody can open it any more, and nothing stays behind when those that have it end. Its creator's
-  // destructor does that too.
+  // Unlinks the segment, so that nobody else can open it and it disappears with its last user. The creator's
+  // destructor does so too.
   void hide() noexcept;
 
  private:
@@ -36,7 +36,7 @@ class SharedMemory {
   std::uint64_t key_;
   std::byte* data_;
   std::size_t bytes_;
-  bool named_;  // by this process
+  bool named_;  // this process created the name, and has not unlinked it
 };
 
 }  // namespace gossamer

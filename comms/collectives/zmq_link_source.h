@@ -5,8 +5,8 @@
 
 namespace gossamer {
 
-// Each link has a ZmqEndpoint of its own, and listen() throws as that does. connect() waits for
-// settings.heartbeat_timeout at most. `wrap` gets each link before the caller does.
+// Creates a source of ZeroMQ links. Each has its own ZmqEndpoint, whose exceptions listen() passes on.
+// connect() waits at most settings.heartbeat_timeout. `wrap` gets each link before the caller does.
 std::unique_ptr<LinkSource> make_zmq_link_source(
     ZmqLinkSettings settings, std::function<std::unique_ptr<Link>(std::unique_ptr<Link>)> wrap);
 

@@ -42,7 +42,7 @@ Frame encode_copies(std::uint64_t run_id, const CopyMessage& message, ClientId c
 }
 
 Result<CopyMessage> decode_copies(const Frame& frame) {
-  constexpr std::size_t kMostBytes = 1U << 16U;  // which every connection takes
+  constexpr std::size_t kMostBytes = 1U << 16U;  // every connection accepts this much
   auto message = decode_control<CopyMessage>(frame, FrameType::copies, kMostBytes);
   if (!message) return message;
   if (const auto* const roster = std::get_if<CopyRoster>(&message.value())) {

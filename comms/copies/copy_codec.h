@@ -15,15 +15,15 @@
 
 namespace gossamer {
 
-// The frames of a server whose ranges have copies (docs/internals/copies.md); the rules are codec.h's.
+// The frames of a server whose ranges have replicas (docs/internals/copies.md). codec.h's rules apply.
 
-// Bit s stands for shard s.
+// A set of shards, in which bit s stands for shard s.
 using ShardSet = std::uint64_t;
 constexpr ShardSet only_shard(std::size_t shard) noexcept { return ShardSet{1} << shard; }
 
-// Shards 1 to S - 1 form a ring, in which each holds its own range and a copy of its predecessor's (Li et
-// al.: "Scaling distributed machine learning with the parameter server", OSDI 2014). The journal is the copy
-// of range 0. Ranges and shards are counted from 1 here.
+// Places the replicas. Shards 1 to S - 1 form a ring, in which each holds its own range and a replica of its
+// predecessor's (Li et al.: "Scaling distributed machine learning with the parameter server", OSDI 2014). The
+// journal is the replica of range 0. Ranges and shards are counted from 1 here.
 class CopyPlan {
  public:
   static constexpr std::int64_t kLeastShards = 3;
@@ -32,37 +32,37 @@ class CopyPlan {
 
   std::size_t shards() const noexcept { return shards_; }
   ShardSet all() const noexcept { return (ShardSet{2} << (shards_ - 1)) - 2; }
-  // In both, the first one is the shard's own range.
+  // Return a range's two holders, or a shard's two ranges. The first entry is the argument itself.
   std::array<std::size_t, 2> holders_of(std::size_t range) const noexcept {
     return {range, range % (shards_ - 1) + 1};
   }
   std::array<std::size_t, 2> ranges_of(std::size_t shard) const noexcept {
     return {shard, shard == 1 ? shards_ - 1 : shard - 1};
   }
-  // The holder that sends the range to clients; not set if neither is among `holders`.
+  // Returns the holder that sends the range to clients; nothing if neither is among `holders`.
   std::optional<std::size_t> server_of(std::size_t range, ShardSet holders) const noexcept;
-  // The first range without a holder.
+  // Returns the first range that none of `holders` holds, if any.
   std::optional<std::size_t> lost_range(ShardSet holders) const noexcept;
 
  private:
   std::size_t shards_;
 };
 
-// A further shard's answer to the welcome of shard 0. Without copies it is an `address` frame.
+// A shard's answer to the welcome of shard 0. Without replicas it is sent as an `address` frame.
 struct CopyRegistration {
-  std::string address;         // where clients find it
+  std::string address;         // the shard's address for clients
   std::uint64_t position = 0;  // the number of its next order; 0: it has no ranges
 };
 
-// From shard 0 to a client: an address per shard, empty for shard 0 and for a lost one.
+// The shards' addresses, which shard 0 sends to a client. Empty for shard 0 and for a lost shard.
 struct CopyRoster {
   std::vector<std::string> addresses;
 };
 
-// From shard 0 to another shard. Orders are numbered, and the number of a `serve` is its serving.
+// A command of shard 0 to another shard. Orders are numbered; a `serve` order's number is its "serving".
 struct CopyCommand {
   enum class Kind : std::uint8_t {  // numbered without gaps, up to kLast
-    carry_out = 1,                  // the orders, on both ranges
+    carry_out = 1,                  // apply the orders to both ranges
     show,                           // answer these unnumbered orders for the served ranges, then CopyDone
     reset,                          // forget both ranges; sections or pieces of snapshots follow
     start,                          // the ranges are complete at `position`; answer with CopyDone
@@ -83,21 +83,21 @@ struct ShardTraffic {
   std::uint64_t down = 0, up = 0, copies = 0;
 };
 
-// A shard has a client's part for one range. Not `well`: the part is no change of this range.
+// A shard's notice that it has a client's part for one range. `well` is false if the part is invalid.
 struct CopyNotice {
   ClientId client = 0;
   std::size_t range = 0;
   std::uint64_t serving = 0;
-  std::uint64_t checksum = 0;  // the payload's
+  std::uint64_t checksum = 0;  // the checksum of the part's payload
   bool well = true;
-  ShardTraffic traffic{};  // since the shard's last notice
+  ShardTraffic traffic{};  // the shard's traffic since its last notice
 };
 
 using CopyMessage = std::variant<CopyRegistration, CopyRoster, CopyCommand, CopyDone, CopyNotice>;
-// `client`: the receiver of a roster.
+// Encodes a message about replicas. `client` is the receiver of a roster.
 Frame encode_copies(std::uint64_t run_id, const CopyMessage& message, ClientId client = 0);
 Result<CopyMessage> decode_copies(const Frame& frame);
-// `malformed` also if the frame has another message.
+// Decodes a message of the type `Wanted`. Returns `malformed` for any other message too.
 template <class Wanted>
 Result<Wanted> decode_copies_as(const Frame& frame) {
   auto message = decode_copies(frame);
@@ -105,13 +105,13 @@ Result<Wanted> decode_copies_as(const Frame& frame) {
   if (auto* const wanted = std::get_if<Wanted>(&message.value())) return std::move(*wanted);
   return malformed("an unexpected message about replicas");
 }
-// The addresses in a CopyRoster, or in the `roster` frame of a server without copies.
+// Returns the addresses in a CopyRoster, or in the `roster` frame of a server without replicas.
 Result<std::vector<std::string>> decode_shard_addresses(const Frame& frame);
 
-// The orders in pieces of at most kOrdersPerFrame.
+// Splits the orders into batches of at most kOrdersPerFrame.
 std::vector<std::span<const ShardOrder>> per_frame(std::span<const ShardOrder> orders);
 
-// A model has its serving in `samples`.
+// Returns the number of the order that served a model, which its header has in `samples`.
 inline std::uint64_t serving_of_model(const FrameHeader& model) noexcept {
   return static_cast<std::uint64_t>(model.samples);
 }
@@ -120,8 +120,8 @@ inline Frame with_serving(Frame model, std::uint64_t serving) {
   return model;
 }
 
-// A part for a further shard names its range and the serving that it answers. The first part alone has the
-// update's own `samples` and `sequence`.
+// Returns the range of an update's part for another shard. Such a header has the range in `samples` and the
+// serving that it answers in `sequence`; only shard 0's part has the update's own values there.
 inline std::size_t range_of_part(const FrameHeader& part) noexcept {
   return static_cast<std::size_t>(part.samples);
 }
@@ -132,7 +132,7 @@ inline Frame as_part(Frame update, std::size_t range, std::uint64_t serving) {
   return update;
 }
 
-// For a section, or for a `state` frame with a piece of a snapshot.
+// Marks a section, or a `state` frame with a piece of a snapshot, as belonging to `range`.
 inline Frame for_range(Frame frame, std::size_t range) {
   frame.header.shard = static_cast<std::uint8_t>(range);
   return frame;

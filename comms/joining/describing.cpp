@@ -81,7 +81,7 @@ std::unique_ptr<Transport> describing(std::unique_ptr<Transport> listener,
 
 std::optional<RunDescription> ask_for_description(Transport& server, const DescriptionRequest& request) {
   using Clock = Transport::Clock;
-  constexpr std::chrono::milliseconds kBetweenLooks{50};  // for a request to stop
+  constexpr std::chrono::milliseconds kBetweenLooks{50};  // between checks for a request to stop
   const std::string name = "the server at " + server.endpoint();
   Handshake handshake({request.client}, request.patience, Clock::now());
   while (!request.stop_requested()) {

@@ -11,18 +11,18 @@
 // Both ends of a client's first, short connection (docs/internals/wire_format.md).
 namespace gossamer {
 
-// `listener`, except that it answers questions for the description itself, during receive().
+// Wraps `listener` so that its receive() itself answers requests for the run's description.
 std::unique_ptr<Transport> describing(std::unique_ptr<Transport> listener, const RunDescription& description);
 
 struct DescriptionRequest {
   ClientId client = kUnassignedClient;
   std::chrono::duration<double> patience{};
   std::function<bool()> stop_requested = [] { return false; };
-  bool skips_ended_run = false;  // the client has taken part in it, and waits for the next one
+  bool skips_ended_run = false;  // wait for the next run, since the client took part in the ended one
 };
 
-// Not set after a request to stop, or if the server has no description. Throws ConfigError for a refusal, and
-// RunError for a silent server or an invalid description.
+// Fetches the run's description. Returns nothing after a request to stop, or if the server has none. Throws
+// ConfigError for a refusal, and RunError for a silent server or an invalid description.
 std::optional<RunDescription> ask_for_description(Transport& server, const DescriptionRequest& request);
 
 }  // namespace gossamer

@@ -24,7 +24,7 @@ class Handshake {
   using Clock = Transport::Clock;
   static constexpr std::chrono::seconds kHelloInterval{1};
 
-  // A hello to be sent.
+  // A hello that is due to be sent.
   struct Greeting {
     Rank to = 0;
     ClientId client = 0;
@@ -37,33 +37,34 @@ class Handshake {
 
   enum class News : std::uint8_t {
     none,
-    welcome,  // the first one for this client from this rank, on this connection
-    lost,     // the connection to a rank of the server
+    welcome,  // this client's first welcome from this rank, on this connection
+    lost,     // the connection to a rank of the server was lost
   };
 
   // A single kUnassignedClient takes the id of its first welcome. Patience counts from `now`.
   Handshake(std::vector<ClientId> clients, std::chrono::duration<double> patience, Clock::time_point now,
             std::uint64_t attempt = first_attempt());
 
-  // One for each client and rank without a welcome: at once, and then every kHelloInterval.
+  // Returns a hello for each client and rank without a welcome: at once, and then every kHelloInterval.
   std::vector<Greeting> due(Clock::time_point now);
   // Takes every result of Transport::receive(). Ranks that are not the server's are ignored; a loss without
   // a rank is that of rank 0. After a loss the clients register with that rank again, in a new attempt.
   News hear(const Result<Message>& received, Clock::time_point now);
 
-  // `last_bytes` is Transport::last_heard(). Parts of a slow frame count only after a welcome from rank 0.
+  // Returns whether the server was silent for too long. `last_bytes` is Transport::last_heard(); such parts
+  // of a slow frame count only after a welcome from rank 0.
   bool is_out_of_patience(Clock::time_point now, Clock::time_point last_bytes);
-  // Patience counts from here, since this process was busy and did not listen.
+  // Restarts the patience, after this process was busy and did not listen.
   void renew_patience(Clock::time_point now) noexcept { last_heard_ = now; }
-  // "no message from `server` for 60 s", and the cause if the transport has told one.
+  // Returns "no message from `server` for 60 s", with the cause if the transport has reported one.
   std::string silence(std::string_view server) const;
 
-  // The server has this many ranks, and all can be reached.
+  // Sets the number of the server's ranks, all of which can now be reached.
   void reach(std::size_t ranks);
-  // The client registers with all ranks again, as a newcomer, who is sent a whole model.
+  // Makes the client register with all ranks again as a newcomer, which is sent a whole model.
   void start_anew(ClientId client);
   void remove(ClientId client);
-  // All clients register with this rank again, at once.
+  // Makes all clients register with this rank again, at once.
   void greet_again(Rank rank);
 
   const std::vector<ClientId>& clients() const noexcept { return clients_; }
@@ -75,7 +76,7 @@ class Handshake {
   bool is_server(Rank rank) const noexcept { return rank >= 0 && rank < std::ssize(welcomed_); }
 
   std::vector<ClientId> clients_;
-  std::vector<std::set<ClientId>> welcomed_;  // by rank
+  std::vector<std::set<ClientId>> welcomed_;  // the welcomed clients, by rank
   std::chrono::duration<double> patience_;
   std::uint64_t attempt_;
   Clock::time_point last_heard_;

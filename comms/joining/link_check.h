@@ -7,7 +7,7 @@
 
 namespace gossamer {
 
-// Tries each LinkStep in turn, and sends no frame. Throws like make_zmq_client().
+// Tries each LinkStep without sending a frame, and returns the first failure. Throws like make_zmq_client().
 std::optional<LinkFailure> try_link(const ZmqClientSettings& settings);
 
 }  // namespace gossamer

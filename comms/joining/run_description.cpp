@@ -21,7 +21,7 @@ std::uint64_t read_at_most(ControlReader& reader, std::uint64_t most) {
   return number;
 }
 
-// `offset` is at most kMostDescribedFloats, and so is the end of the tensor.
+// Reads a tensor that begins at `offset`. Its start and its end are at most kMostDescribedFloats.
 TensorSpec read_described_tensor(ControlReader& reader, std::size_t offset) {
   TensorSpec tensor{"", {}, offset, 1, TensorRole::parameter};
   reader(tensor.name);

@@ -12,14 +12,14 @@
 
 namespace gossamer {
 
-// All that a server tells a client before it joins. It has no code, no path and no values of a model.
+// Everything that a server tells a client before it joins. It has no code, no paths and no model values.
 struct RunDescription {
-  std::map<std::string, std::string> keys;  // resolved; none with Scope::site
+  std::map<std::string, std::string> keys;  // the resolved settings, except those with Scope::site
   std::vector<TensorSpec> tensors;          // in the layout's order, with offsets and sizes
   std::uint64_t digest = 0;                 // for Hello::config_digest
   std::uint64_t layout_fingerprint = 0;     // for Hello::layout_fingerprint
   std::uint64_t max_payload = 0;            // for ZmqLimits::max_payload_bytes
-  bool tensors_only = false;                // the keys of data and model mean nothing to this server
+  bool tensors_only = false;                // this server ignores the data and model settings
 };
 
 inline constexpr std::size_t kMostDescriptionBytes = std::size_t{16} << 20U;
@@ -27,14 +27,14 @@ inline constexpr std::size_t kMostDescriptionBytes = std::size_t{16} << 20U;
 // The hello that asks for the description. It is a hello so that an older server refuses it by its version.
 inline constexpr Hello kDescriptionQuestion{.config_digest = ~std::uint64_t{0},
                                             .layout_fingerprint = ~std::uint64_t{0}};
-// The refusal of that hello by a server that has no description.
+// The text with which a server without a description refuses kDescriptionQuestion.
 inline constexpr const char* kNoDescription = "this server does not describe its run";
 
 Frame encode_description(const RunDescription& description);
-// The same frame again, from the bytes of its payload.
+// Rebuilds the frame of encode_description() from its payload.
 Frame description_frame(std::string_view payload);
-// `malformed` beyond kMostDescriptionBytes, for a length that the payload cannot hold, and for tensors that
-// make no ParameterLayout. The keys are not checked here.
+// Decodes a description, without checking its settings. Returns `malformed` beyond kMostDescriptionBytes, for
+// a length that the payload cannot hold, and for tensors that make no ParameterLayout.
 Result<RunDescription> decode_description(const Frame& frame);
 // The `sequence` of a description whose run has ended.
 inline constexpr std::uint64_t kRunIsOver = 1;

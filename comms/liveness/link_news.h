@@ -4,7 +4,7 @@
 
 #include "comms/transport.h"
 
-// A client's `timeout` from Transport::receive() tells the state of its link by its code.
+// The code of a client's `timeout` fault from Transport::receive() tells the state of its link.
 namespace gossamer {
 
 // Returns whether a long payload has advanced, either way, since the last timeout.

@@ -12,10 +12,10 @@
 namespace gossamer {
 namespace {
 
-// More than twice the whole messages that libzmq holds per connection (zmq_frames.cpp).
+// The limit for undelivered bytes: over twice the whole messages that libzmq holds (zmq_frames.cpp).
 constexpr std::uint64_t kMostUndelivered = std::uint64_t{4} << 20U;
 
-// 0 where the socket is not TCP, or the kernel does not count.
+// Returns the kernel's count of received bytes; 0 if the socket is not TCP, or the kernel does not count.
 std::uint64_t bytes_received(int fd) {
   tcp_info info{};
   socklen_t length = sizeof info;
@@ -24,7 +24,7 @@ std::uint64_t bytes_received(int fd) {
   return length >= kNeeded ? info.tcpi_bytes_received : 0;
 }
 
-// The kernel's number for the socket behind a descriptor, never used again.
+// Returns the kernel's id of the socket behind a descriptor, which is never reused.
 std::uint64_t socket_of(int fd) {
   std::uint64_t cookie = 0;
   socklen_t length = sizeof cookie;
@@ -62,7 +62,7 @@ bool TcpWatch::has_timed_out(int fd) const {
   return found != connections_.end() && found->second.timed_out;
 }
 
-// Bytes that arrive between the two questions make the result too low, never too high.
+// Bytes that arrive between the two system calls make the result too low, never too high.
 std::uint64_t TcpWatch::bytes_read(int fd) const {
   const auto found = connections_.find(fd);
   if (found == connections_.end() || socket_of(fd) != found->second.socket) return 0;
@@ -90,7 +90,7 @@ void TcpWatch::look(bool reading) {
 }
 
 void TcpWatch::check_length(int fd, Connection& connection) {
-  // Bytes may arrive between two questions to the kernel. Their order makes each error favour the peer.
+  // Bytes may arrive between the two system calls. Their order makes each error favour the peer.
   int waiting = 0;
   if (ioctl(fd, FIONREAD, &waiting) != 0) return;
   const auto unread = static_cast<std::uint64_t>(waiting);
@@ -101,7 +101,7 @@ void TcpWatch::check_length(int fd, Connection& connection) {
   }
 }
 
-// A message without an end takes memory until it is seen, and a look costs a system call per connection.
+// A trade-off: an endless message takes memory until it is seen, but look() calls the kernel per connection.
 std::chrono::milliseconds TcpWatch::interval() const {
   const std::chrono::milliseconds longest(std::clamp<std::size_t>(connections_.size() / 10, 100, 1000));
   return std::clamp<std::chrono::milliseconds>(patience_ / 8, std::chrono::milliseconds(5), longest);

@@ -74,15 +74,15 @@ template <class T>
 void CEREAL_SAVE_FUNCTION_NAME(ControlWriter& archive, const cereal::SizeTag<T>& tag) {
   archive(tag.size);
 }
-// cereal allocates a list before it reads the elements. Each of them takes a byte at least.
+// Reads and bounds a list's size, which cereal allocates up front. Each element takes at least one byte.
 template <class T>
 void CEREAL_LOAD_FUNCTION_NAME(ControlReader& archive, cereal::SizeTag<T>& tag) {
   archive(tag.size);
   if (tag.size > archive.left()) throw cereal::Exception("a list is longer than the message");
 }
 
-// An element must take at least a quarter of its memory on the wire, as an empty string does. cereal calls
-// this before it reads the list.
+// Bounds a list's memory before cereal reads it: an element must take at least a quarter of its memory on the
+// wire, as an empty string does.
 template <class T>
 void prologue(ControlReader& archive, const std::vector<T>& /*list*/) {
   constexpr std::size_t kMostGrowth = 4;
@@ -99,7 +99,7 @@ void CEREAL_SERIALIZE_FUNCTION_NAME(Archive& archive, cereal::NameValuePair<T>& 
   archive(named.value);
 }
 
-// `client` is the sender or the receiver, whichever is not the server.
+// Encodes a control message as a frame. `client` is the sender or the receiver, whichever is not the server.
 template <class Message>
 Frame encode_control(FrameType type, std::uint64_t run_id, ClientId client, const Message& message) {
   ByteBuffer bytes;
@@ -108,7 +108,7 @@ Frame encode_control(FrameType type, std::uint64_t run_id, ClientId client, cons
   return make_frame({.type = type, .run_id = run_id, .client = client}, SharedBytes::of(std::move(bytes)));
 }
 
-// `malformed` unless the payload is exactly one Message of at most `most_bytes`.
+// Decodes a control message. Returns `malformed` unless the payload is one Message of at most `most_bytes`.
 template <class Message>
 Result<Message> decode_control(const Frame& frame, FrameType type, std::size_t most_bytes) {
   if (frame.header.type != type) return unexpected(frame.header.type);
@@ -127,5 +127,5 @@ Result<Message> decode_control(const Frame& frame, FrameType type, std::size_t m
 
 }  // namespace gossamer
 
-// cereal needs the pair for enumerations.
+// cereal needs the reader paired with the writer to serialise enumerations.
 CEREAL_SETUP_ARCHIVE_TRAITS(gossamer::ControlReader, gossamer::ControlWriter)

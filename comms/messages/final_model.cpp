@@ -14,7 +14,7 @@
 namespace gossamer {
 namespace {
 
-// The `sequence` of a server's `state`.
+// The values of `sequence` in a server's `state` frame.
 constexpr std::uint64_t kFinalWithEpsilon = 1, kFirstLayers = 2;
 
 Result<std::monostate> read_pruned_floats(const Frame& frame, std::span<float> values) {
@@ -92,7 +92,7 @@ bool is_first_layers(const FrameHeader& header) noexcept {
 
 Result<Message> ForwardingTransport::receive(Clock::time_point deadline) {
   Result<Message> message = inner_.receive(deadline);
-  // Every frame is counted on both sides; what more there is, the transport has sent on its own.
+  // Both transports count every frame, so any excess is the inner transport's own traffic.
   const std::uint64_t sent = inner_.traffic().control_bytes, counted = traffic().control_bytes;
   if (sent > counted) count_control(sent - counted);
   return message;
@@ -108,14 +108,14 @@ Result<std::monostate> ModelOutbox::send_frame(Rank to, const Frame& frame) {
   std::optional<Frame> before;
   if (type == FrameType::welcome) welcomed_.insert(to);
   if (type == FrameType::model && welcomed_.erase(to) > 0) before = first_layers_();
-  // A run that a signal has stopped is going to be resumed.
+  // A run that a signal has stopped will be resumed, so its model is not final.
   if (type == FrameType::finish && !is_failure(frame) && decode_text(frame).value_or("") != "signal") {
     if (finished_.empty()) final_frame_ = final_model_();
     if (finished_.insert(to).second) before = final_frame_;
   }
   if (before) {
     before->header.client = frame.header.client;
-    static_cast<void>(forward(to, *before));  // the next one fails alike
+    static_cast<void>(forward(to, *before));  // the next send reports any failure
   }
   return forward(to, frame);
 }

@@ -18,20 +18,20 @@ struct FinalModel {
   SharedFloats values;
   Round version = 0;
   std::optional<double> epsilon{};            // set in a private run, if it is finite
-  std::optional<double> epsilon_outsiders{};  // likewise, with privacy.placement = distributed
+  std::optional<double> epsilon_outsiders{};  // set like epsilon, with privacy.placement = distributed
 };
 Frame encode_final_model(std::uint64_t run_id, const FinalModel& model);
-// The same for a pruned model: its values that are not zero, and a bit for each place.
+// Encodes a pruned final model: its non-zero values, and one bit per position.
 Frame encode_pruned_final_model(std::uint64_t run_id, const FinalModel& model);
-// The same in 16 bits, if the run has_narrow_models().
+// Encodes a final model in the 16-bit NarrowForm, for a run that has_narrow_models().
 Frame encode_narrow_final_model(std::uint64_t run_id, const FinalModel& model, const NarrowForm& form);
-// `malformed` unless the frame has so many floats, all of them finite.
+// Decodes a final model. Returns `malformed` unless it has `floats` values, all of them finite.
 Result<FinalModel> decode_final_model(const Frame& frame, std::size_t floats);
 
 Frame encode_first_layers(std::uint64_t run_id, const SharedFloats& values);
 bool is_first_layers(const FrameHeader& header) noexcept;
 
-// Passes everything on to a transport that outlives it.
+// A transport that forwards every call to an inner one, which must outlive it.
 class ForwardingTransport : public Transport {
  public:
   explicit ForwardingTransport(Transport& inner) : inner_(inner) {}
@@ -54,11 +54,11 @@ class ForwardingTransport : public Transport {
   Transport& inner_;
 };
 
-// A server's side. Sends the first layers before the first model that follows a welcome, and the final model
-// before a `finish` of a run that has come to its end.
+// A server's transport that sends the initial personal layers before the first model after a welcome, and the
+// final model before the `finish` of a run that has come to its end.
 class ModelOutbox final : public ForwardingTransport {
  public:
-  // Returns nothing if there is no such frame.
+  // A function that returns the frame, or nothing if the run has none.
   using Source = std::function<std::optional<Frame>()>;
   ModelOutbox(Transport& inner, Source first_layers, Source final_model);
 
@@ -70,13 +70,13 @@ class ModelOutbox final : public ForwardingTransport {
   std::optional<Frame> final_frame_;
 };
 
-// A client's or an aggregator's side: keeps both frames as they pass.
+// A client's or an aggregator's transport that keeps the initial personal layers and the final model.
 class ModelInbox final : public ForwardingTransport {
  public:
   using ForwardingTransport::ForwardingTransport;
 
   Result<Message> receive(Clock::time_point deadline) override;
-  // For a message that was received before.
+  // Keeps either frame from a message that was received earlier.
   void note(const Message& message);
 
   const std::optional<Frame>& first_layers() const noexcept { return first_layers_; }

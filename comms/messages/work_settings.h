@@ -8,8 +8,8 @@
 #include "core/byte_source.h"
 #include "core/result.h"
 
-// If a run's strategy plans, each request to train ends with the client's settings and their length. So does
-// each request to evaluate, if it plans those.
+// Appends a client's settings and their length to a request. Requests to train have them if the run's
+// strategy plans, and requests to evaluate if it plans evaluations.
 namespace gossamer {
 
 inline SharedBytes with_settings(const SharedBytes& request, const SharedBytes& settings) {
@@ -20,7 +20,7 @@ inline SharedBytes with_settings(const SharedBytes& request, const SharedBytes& 
   return all.size() > kFirstPart ? all : in_memory(all);  // only a long payload is sent piece by piece
 }
 
-// Removes the settings from an untrusted request. They are a copy, so that its memory can be reused.
+// Removes the settings from an untrusted request, and returns a copy, so that its memory can be reused.
 inline Result<std::string> take_settings(SharedBytes& request) {
   std::uint64_t size = 0;
   if (request.size() < sizeof size) return malformed("a model without its settings");

@@ -8,7 +8,7 @@
 namespace gossamer {
 namespace {
 
-// So much may be on its way from one peer: enough for a line of 1 Gbit/s over 130 ms.
+// The most bytes in flight from one peer: enough for a link of 1 Gbit/s over 130 ms.
 constexpr std::uint64_t kWindow = std::uint64_t{16} << 20U;
 
 bool is_same(const FrameHeader& one, const FrameHeader& other) {
@@ -24,12 +24,12 @@ bool is_long_update(const FrameHeader& header) noexcept {
 
 std::optional<Frame> OutgoingPayload::next() const {
   if (!begun_) return Frame{frame_.header, part(0, kFirstPart)};
-  // Slow receivers cannot take all of the group's memory from the others.
+  // Each payload may always hold a few chunks, so that slow receivers cannot starve the others.
   constexpr long kOwnChunks = 4, kGroupChunks = kWindow / kChunk;
   if (next_ >= until_ || (own_.use_count() > kOwnChunks && group_.use_count() > kGroupChunks))
     return std::nullopt;
   const std::uint64_t length = std::min<std::uint64_t>(kChunk, frame_.payload.size() - next_);
-  // Its checksum is left to that of the whole.
+  // A chunk has no checksum; the whole payload's covers it.
   return Frame{{.type = FrameType::chunk, .sequence = next_, .payload_bytes = length}, part(next_, length)};
 }
 
@@ -76,7 +76,7 @@ std::optional<Fault> IncomingPayloads::begin(Rank from, Frame beginning, Clock::
     return std::nullopt;
   }
   if (!waiting_.empty() || !make_room(beginning.header.payload_bytes)) {
-    // Its first part is asked for again, so that those who wait hold no memory.
+    // Drop the first part and request it again later, so that waiting transfers hold no memory.
     waiting_.emplace_back(from, beginning.header);
     return std::nullopt;
   }
@@ -124,7 +124,7 @@ void IncomingPayloads::lose(Rank from, Clock::time_point now) {
     Incoming& incoming = lost.mapped();
     incoming.broke_off = now;
     incoming.asked = 0;
-    // A client has one payload under way at a time.
+    // Drop older interrupted transfers: a client sends one payload at a time.
     std::erase_if(kept_, [&](const Incoming& other) {
       const bool is_older = other.header.type == incoming.header.type &&
                             other.header.run_id == incoming.header.run_id &&

@@ -17,39 +17,39 @@
 #include "core/buffers.h"
 #include "core/checksum.h"
 
-// Payloads that are too long for one message (docs/internals/wire_format.md). Their frame comes with the
-// first part; the receiver asks for the others as it has room for them, and those come as chunks. A transfer
-// that broke off goes on with the bytes that had arrived, if the same payload is sent again.
+// Payloads that are too long for one message (docs/internals/wire_format.md). Their frame carries the first
+// part; the receiver requests the rest, in chunks, as it has room. An interrupted transfer resumes after the
+// bytes that had arrived, if the same payload is sent again.
 namespace gossamer {
 
 inline constexpr std::size_t kFirstPart = std::size_t{1} << 18U;
 inline constexpr std::size_t kChunk = std::size_t{1} << 18U;
 
 inline bool is_long(const FrameHeader& header) noexcept { return header.payload_bytes > kFirstPart; }
-// Of training, not the answer to a phase: a server may keep it on disk.
+// Returns whether the frame is a long training update (not a poll's answer), which a server may keep on disk.
 bool is_long_update(const FrameHeader& header) noexcept;
 
-// How far a long payload has come.
+// The progress of a long payload's transfer.
 struct Transfer {
   std::uint64_t done = 0, bytes = 0;
   std::chrono::steady_clock::time_point began;
 };
 
-// A long payload on its way out, to one peer.
+// A long payload that is being sent to one peer.
 class OutgoingPayload {
  public:
-  // A payload with a ByteSource takes memory for each chunk until that has arrived. All payloads with the
-  // same `group` share a limit for it.
+  // A payload with a ByteSource holds memory for each chunk until the chunk has arrived. All payloads with
+  // the same `group` share one limit for that memory.
   explicit OutgoingPayload(Frame frame, std::shared_ptr<const void> group = {})
       : frame_(std::move(frame)), group_(std::move(group)) {}
 
-  // The next message, if one may leave now, and that it has left.
+  // next() returns the next message, if one may be sent now; went() confirms that it was sent.
   std::optional<Frame> next() const;
   void went() noexcept;
-  // What the receiver asks for; false if no receiver would say it.
+  // Grants credit for the byte range that the receiver requests. Returns false if the request is invalid.
   bool hear(const FrameHeader& want) noexcept;
   bool is_done() const noexcept { return next_ == frame_.payload.size(); }
-  // Whether next() waits for memory, not for the receiver's want.
+  // Returns whether next() waits for memory rather than for the receiver's request.
   bool lacks_memory() const noexcept { return next_ < until_; }
 
  private:
@@ -63,28 +63,28 @@ class OutgoingPayload {
   bool asked_ = false;
 };
 
-// Long payloads on their way in, from all peers.
+// The long payloads that are being received from all peers.
 class IncomingPayloads {
  public:
   using Clock = std::chrono::steady_clock;
-  // Bytes that arrived before their connection broke wait so long for the rest.
+  // How long the bytes of an interrupted transfer are kept for its resumption.
   static constexpr std::chrono::minutes kKept{10};
 
-  // Memory for so many bytes is taken at once, or for one payload; the others wait for their turn.
+  // Receives at most `most_bytes` of payloads at a time, or a single longer one; the others wait.
   explicit IncomingPayloads(std::uint64_t most_bytes, ChoosePlace choose = {})
       : most_bytes_(most_bytes), choose_(std::move(choose)) {}
 
-  // A frame whose payload is the first part only. Nothing, or the fault of the peer.
+  // Starts a transfer from a frame with only the first part of its payload. Returns the peer's fault, if any.
   std::optional<Fault> begin(Rank from, Frame beginning, Clock::time_point now);
-  // The whole frame, once its last chunk is here.
+  // Adds a chunk. Returns the whole frame once its last chunk has arrived.
   Result<std::optional<Frame>> add(Rank from, const Frame& chunk);
   void lose(Rank from, Clock::time_point now);
   void forget_old(Clock::time_point now);
-  // To be called regularly, with the time that was spent reading since the last call. Returns the peers whose
-  // next chunk is now overdue. They hold memory that others may wait for.
+  // Returns the peers whose next chunk is overdue; they hold memory that others may wait for. Call it
+  // regularly, with the time spent reading since the last call.
   std::vector<Rank> overdue(Clock::duration passed, Clock::duration limit);
 
-  // What peers are to be asked for since the last call.
+  // Returns the requests for chunks that have become due since the last call, each with its peer.
   std::vector<std::pair<Rank, Frame>> wants() { return std::exchange(wants_, {}); }
   std::uint64_t bytes() const noexcept { return bytes_; }
   std::vector<Transfer> transfers() const;
@@ -98,7 +98,7 @@ class IncomingPayloads {
     std::uint64_t asked = 0;
     RunningScan seen;
     Clock::time_point broke_off{};
-    Clock::duration waited{};  // for the next chunk
+    Clock::duration waited{};  // the time waited for the next chunk
   };
 
   bool make_room(std::uint64_t bytes);
@@ -109,10 +109,10 @@ class IncomingPayloads {
 
   std::uint64_t most_bytes_;
   ChoosePlace choose_;
-  std::uint64_t bytes_ = 0;  // of started and kept payloads
+  std::uint64_t bytes_ = 0;  // the total size of started_ and kept_
   std::map<Rank, Incoming> started_;
   std::deque<std::pair<Rank, FrameHeader>> waiting_;
-  std::list<Incoming> kept_;  // the oldest first
+  std::list<Incoming> kept_;  // interrupted transfers, the oldest first
   std::vector<std::pair<Rank, Frame>> wants_;
   std::shared_ptr<SpareBuffer> spare_ = std::make_shared<SpareBuffer>();
 };

@@ -10,13 +10,13 @@
 
 namespace gossamer {
 
-// Keeps the memory of the last long payload for the next one: to get fresh pages from the system takes as
-// long as to receive them. Any thread may give a buffer back.
+// Keeps the memory of the last long payload for the next one: getting fresh pages from the system takes as
+// long as receiving them. Any thread may return a buffer.
 class SpareBuffer : public std::enable_shared_from_this<SpareBuffer> {
  public:
   using Clock = std::chrono::steady_clock;
 
-  // A buffer of this length, whose bytes are not set.
+  // Returns an uninitialised buffer of this length.
   ByteBuffer take(std::size_t size) {
     ByteBuffer buffer;
     {
@@ -27,13 +27,13 @@ class SpareBuffer : public std::enable_shared_from_this<SpareBuffer> {
     return buffer;
   }
 
-  // The buffer's bytes; it comes back once nobody needs them.
+  // Returns the buffer as shared bytes. It becomes the spare again when their last owner is gone.
   SharedBytes lend(ByteBuffer buffer) {
     const auto lent = std::make_shared<const Lent>(std::move(buffer), shared_from_this());
     return {lent, {lent->buffer.data(), lent->buffer.size()}};
   }
 
-  // Frees what has not been needed for a while.
+  // Frees the spare buffer if it has been unused for a while.
   void forget_old(Clock::time_point now) {
     constexpr std::chrono::seconds kKept{5};
     const std::lock_guard lock(mutex_);

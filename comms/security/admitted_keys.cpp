@@ -23,7 +23,7 @@ std::int64_t nanoseconds(const timespec& time) {
   return std::int64_t{time.tv_sec} * 1'000'000'000 + time.tv_nsec;
 }
 
-// From a file's name without its extension.
+// Parses the client id in a file's name without its extension.
 std::optional<ClientId> number_in(const std::string& name) {
   const ClientId client = parse_number<ClientId>(name).value_or(-1);
   if (client < 0 || std::to_string(client) != name) return std::nullopt;  // 03 would be a second 3
@@ -75,13 +75,13 @@ std::optional<std::string> AdmittedKeys::objection(FrameHeader& header, const st
          std::to_string(header.client);
 }
 
-// Reads what has changed. `strict`: throws if something is wrong; otherwise it warns.
+// Reads the folder's changed files, and returns whether any changed. Errors throw if `strict`, or else warn.
 bool AdmittedKeys::look(bool strict) {
   const auto warn = [&](const std::string& what) {
     if (strict) throw ConfigError("security.clients: " + what);
     log_warning("security.clients: " + what);
   };
-  // Before the names are read: what comes in between is found by the next look.
+  // Take the folder's time before listing it, so that the next scan finds any file added in between.
   struct stat status {};
   std::error_code error;
   fs::directory_iterator entries;
@@ -124,7 +124,7 @@ bool AdmittedKeys::look(bool strict) {
     }
     files.emplace(*client, std::move(file));
   }
-  if (error) return false;  // half a list would shut the others out
+  if (error) return false;  // a partial listing would lock the other clients out
   if (!strict && files == files_) return false;
   files_ = std::move(files);
   assign(strict);
@@ -135,7 +135,7 @@ void AdmittedKeys::assign(bool strict) {
   owners_.clear();
   owners_.emplace(server_key_, kServer);
   for (const auto& [client, file] : files_) {
-    if (file.key.empty() || file.key == server_key_) continue;  // a peer finds its own among the others'
+    if (file.key.empty() || file.key == server_key_) continue;  // a peer finds its own key here too
     const auto [owner, is_new] = owners_.emplace(file.key, client);
     if (is_new) continue;
     const std::string what =

@@ -31,12 +31,12 @@ std::string text_of(const KeyText& key) { return {key.data(), kCurveKeyCharacter
   throw RunError("cannot write " + path.string() + ": " + std::generic_category().message(error));
 }
 
-// Never over a file that is there.
+// Writes a key to a new file; never overwrites one.
 void write_key(const fs::path& path, mode_t mode, const std::string& key) {
   Descriptor file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode));
   if (file.get() < 0) cannot_write(path, errno);
   const std::string line = key + '\n';
-  errno = ENOSPC;  // of a write that stops half-way
+  errno = ENOSPC;  // the error to report for a partial write
   const bool written = ::write(file.get(), line.data(), line.size()) == static_cast<ssize_t>(line.size());
   if (written && ::fsync(file.get()) == 0 && file.close()) return;
   const int error = errno;

@@ -8,8 +8,8 @@
 
 namespace gossamer {
 
-// Keys of CURVE, which encrypts ZeroMQ's connections and tells who is at the other end: 32 bytes as 40
-// characters of Z85. docs/security.md.
+// The length of a key of CURVE, which encrypts and authenticates ZeroMQ's connections: 32 bytes as 40
+// characters of Z85. See docs/security.md.
 inline constexpr std::size_t kCurveKeyCharacters = 40;
 
 struct CurvePair {
@@ -18,17 +18,17 @@ struct CurvePair {
 };
 
 CurvePair make_curve_pair();
-// Requires a valid key.
+// Derives the public key from a secret key, which must be valid, and returns the pair.
 CurvePair curve_pair_of(const std::string& secret_key);
-// Whether the text has the form of a key, public or secret.
+// Returns whether the text has the form of a key, public or secret.
 bool is_curve_key(const std::string& text);
 
-// A key file has one key and a line end. Throws FileError: without the content, which may be secret.
+// Reads a file with one key and a newline. Throws FileError, which omits the possibly secret content.
 std::string read_public_key(const std::filesystem::path& file);
-// The same, and refuses a file that everybody on the machine may read.
+// Like read_public_key(), but also refuses a world-readable file.
 std::string read_secret_key(const std::filesystem::path& file);
 
-// For a folder with the public keys of clients.
+// Returns the path of a client's public key in the folder `clients`.
 std::filesystem::path public_key_file(const std::filesystem::path& clients, ClientId client);
 
 // A folder of key files: server.pub and clients/K.pub for everybody to read, secret/server.key and
@@ -44,10 +44,10 @@ class KeyFolder {
     return path_ / "secret" / (std::to_string(client) + ".key");
   }
 
-  // Makes this secret if it is missing, but no public file. Throws RunError and FileError.
+  // Creates the client's secret key if it is missing, but no public file. Throws RunError and FileError.
   CurvePair make_client_secret(ClientId client) const;
-  // Makes the pairs that are missing for the server and clients 0 to `clients` - 1; returns their number. A
-  // pair of which one file is there is left alone. Throws RunError with path and reason.
+  // Creates the missing key pairs of the server and of clients 0 to `clients` - 1, and returns how many.
+  // Skips a pair if either of its files exists. Throws RunError with path and reason.
   std::int64_t fill(std::int64_t clients) const;
 
  private:

@@ -16,18 +16,18 @@ class FloodGuard {
   using Clock = std::chrono::steady_clock;
 
   static constexpr const char* kReason = "it sends far more than it is asked for";
-  // Answers to models of an earlier server process, for example.
+  // Unrequested answers that are tolerated, such as those to an earlier server process.
   static constexpr std::int64_t kSpareAnswers = 4;
-  // A client that starts before its server queues a hello per second, up to two full queues.
+  // A token bucket's size and rate. A client that starts early queues a hello per second, up to two queues.
   static constexpr double kBurstFrames = 4096, kFramesPerSecond = 10;
-  // A frame counts once more per so many bytes, but never for more than a quarter of the burst.
+  // A frame costs one more token per this many bytes, but never more than a quarter of the burst.
   static constexpr double kBytesPerFrame = 256;
 
-  // The client may send so many more updates or readies.
+  // Allows the client `answers` more updates or ready frames.
   void ask(ClientId client, std::int64_t answers) { unasked_[client] -= answers; }
-  // Returns whether the client may send one more of these. Its count outlives its connections.
+  // Returns whether the client may send one more update or ready. The count survives reconnections.
   bool admits_answer(ClientId client);
-  // Returns whether the connection may send one more frame that is no answer of an admitted client.
+  // Returns whether the connection may send one more frame other than an admitted client's answer.
   bool admits_other(Rank rank, std::uint64_t bytes, Clock::time_point now);
   // Returns whether a frame is of a later round than all earlier ones of its type and client.
   bool is_of_new_round(const FrameHeader& header);

@@ -9,12 +9,12 @@
 
 namespace gossamer {
 
-// Warnings that others can cause as often as they like: one line every few seconds, with the number of those
-// that it stands for.
+// Rate-limits warnings that remote peers can cause at will: one line every few seconds, with the number of
+// suppressed ones.
 class ThrottledWarning {
  public:
   using Clock = std::chrono::steady_clock;
-  // For warnings whose reasons differ and matter, such as those of refused clients.
+  // The `free_lines` for warnings whose reasons differ and matter, such as those about refused clients.
   static constexpr std::uint64_t kManyLines = 100;
 
   // The first `free_lines` are all logged.

@@ -29,7 +29,7 @@ std::vector<zmq::message_t> receive_all(zmq::socket_t& socket, zmq::message_t fi
   return parts;
 }
 
-// Empty if the request is not about a CURVE key.
+// Returns the public key in a ZAP request; empty if the request is not about a CURVE key.
 std::string key_in(const std::vector<zmq::message_t>& request) {
   if (request.size() != kRequestParts || request[kMechanismPart].to_string_view() != "CURVE" ||
       request[kKeyPart].size() != kKeyBytes)

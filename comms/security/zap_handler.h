@@ -13,16 +13,16 @@ namespace gossamer {
 // before a socket binds and destroyed after it. One thread, that of the socket.
 class ZapHandler {
  public:
-  // Throws as AdmittedKeys does.
+  // Throws like the constructor of AdmittedKeys.
   ZapHandler(zmq::context_t& context, const ZmqServerKeys& keys);
 
-  // Answers all who wait. Those that are admitted have their public key as the property "User-Id" of each
-  // message.
+  // Answers all waiting handshakes. An admitted peer's messages carry its public key as the property
+  // "User-Id".
   void answer();
-  // Readable while somebody waits.
+  // Returns the socket to poll, which is readable while a handshake waits.
   zmq::socket_t& socket() noexcept { return socket_; }
   AdmittedKeys& keys() noexcept { return keys_; }
-  // For the log: others decide how often.
+  // Returns the throttled log of refusals, which strangers can cause at any rate.
   ThrottledWarning& refusals() noexcept { return refusals_; }
 
  private:

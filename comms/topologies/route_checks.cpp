@@ -10,7 +10,7 @@
 namespace gossamer {
 namespace {
 
-// One of a topology's collectives, for vectors of any length.
+// A topology that has just one of another's collectives, for vectors of any length.
 struct OneCollective final : Topology {
   std::vector<Routes> all_reduce_routes(Rank self, int) const override {
     Routes routes = of_ranks[self];
@@ -39,7 +39,7 @@ void check_route_numbers(const std::vector<Routes>& of_ranks) {
   }
 }
 
-// A gather is the sum of vectors that are zero outside their rank's chunk.
+// Runs and checks one collective. A gather is tested as a sum of vectors that are zero outside their chunk.
 void try_collective(const OneCollective& collective, bool gathers) {
   check_route_numbers(collective.of_ranks);
   const std::size_t ranks = collective.of_ranks.size(), width = 2 * chunk_size(1, 1);

@@ -5,13 +5,13 @@
 
 #include "comms/topologies/topology.h"
 
-// Questions about routes that a user has written.
+// Checks of the routes of a user's topology.
 namespace gossamer {
 
-// Tries all sums and the gather in this process, for up to 256 ranks. Returns what is wrong, if anything.
+// Runs all all-reduces and the gather in this process, for up to 256 ranks. Returns any error found.
 std::optional<std::string> fault_of_routes(const Topology& topology, int world_size);
 
-// Whether the first half of the stages adds each chunk up at one rank, and the second only passes it on.
+// Returns whether the first half of the stages sums each chunk at one rank, and the second only forwards it.
 bool reduces_then_copies(const Topology& topology, int world_size);
 
 }  // namespace gossamer

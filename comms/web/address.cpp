@@ -14,14 +14,14 @@
 namespace gossamer {
 namespace {
 
-// The 4 or 16 bytes of an IP number; empty for a name.
+// Returns the 4 or 16 bytes of an IP address; empty for a host name.
 std::string ip_bytes(const std::string& host) {
   std::array<char, sizeof(in6_addr)> bytes{};
   if (inet_pton(AF_INET, host.c_str(), bytes.data()) == 1) return {bytes.data(), sizeof(in_addr)};
   return {bytes.data(), inet_pton(AF_INET6, host.c_str(), bytes.data()) == 1 ? bytes.size() : 0};
 }
 
-// `rest` follows "SCHEME://".
+// Parses `rest`, the part of an address after "SCHEME://".
 std::optional<WebAddress> read_address(std::string scheme, std::string_view rest, const char* default_port) {
   const std::size_t slash = std::min(rest.find('/'), rest.size());
   const auto parts = split_host_and_port(in_lower_case(rest.substr(0, slash)), default_port);
@@ -49,7 +49,7 @@ std::string percent_decoded(std::string_view text) {
   return plain;
 }
 
-// `network`: an IP number, with or without /BITS.
+// Returns whether the host lies in `network`, an IP address with or without /BITS.
 bool is_in_network(const std::string& host, const std::string& network) {
   const std::size_t slash = network.find('/');
   const std::string ours = ip_bytes(host), theirs = ip_bytes(network.substr(0, slash));
@@ -129,7 +129,7 @@ std::optional<Proxy> proxy_for(const WebAddress& server, std::string_view proxy,
 
 std::optional<Proxy> proxy_for(const WebAddress& server) {
   std::string_view proxy = variable("https_proxy", "HTTPS_PROXY");
-  // It often names a SOCKS proxy for other programs.
+  // ALL_PROXY counts only if it is an HTTP proxy: it often names a SOCKS proxy for other programs.
   const std::string_view general = variable("all_proxy", "ALL_PROXY");
   if (proxy.empty() && (in_lower_case(general).starts_with("http://") || general.find("://") == general.npos))
     proxy = general;

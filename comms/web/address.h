@@ -17,28 +17,28 @@ std::optional<HostAndPort> split_host_and_port(std::string_view text, std::strin
 
 struct WebAddress {
   std::string scheme;  // ws or wss; tcp only for try_link()
-  std::string host;    // an IPv6 number without its brackets
+  std::string host;    // a name or an address; IPv6 without its brackets
   std::string port;
   std::string target;  // the path, from its slash on
 
-  // HOST:PORT
+  // Returns HOST:PORT.
   std::string authority() const;
   std::string name() const;  // the host without a final dot, which only DNS takes
   std::string text() const { return scheme + "://" + authority() + (target == "/" ? "" : target); }
 };
 
 bool is_web_address(std::string_view text) noexcept;
-// SCHEME://HOST[:PORT][/PATH]; the port may be *. Throws ConfigError, which names `key`.
+// Parses SCHEME://HOST[:PORT][/PATH]; the port may be *. Throws ConfigError, which names the setting `key`.
 WebAddress parse_web_address(const std::string& key, const std::string& text);
 
 struct Proxy {
   WebAddress address;
-  std::string credentials;  // USER:PASSWORD, or empty; never for a message
+  std::string credentials;  // USER:PASSWORD, or empty; must never appear in a message
 };
 
-// By the values of HTTPS_PROXY and NO_PROXY. Loopback has no proxy. Throws ConfigError without the value.
+// Returns the proxy from HTTPS_PROXY and NO_PROXY; none for loopback. Throws ConfigError, without the value.
 std::optional<Proxy> proxy_for(const WebAddress& server, std::string_view proxy, std::string_view exceptions);
-// The same by this process's environment, in which the lower-case names come first.
+// Returns the proxy by this process's environment, in which the lower-case names take precedence.
 std::optional<Proxy> proxy_for(const WebAddress& server);
 
 }  // namespace gossamer

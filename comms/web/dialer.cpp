@@ -24,7 +24,7 @@ std::string in_base64(const std::string& text) {
   return {letters.begin(), letters.begin() + length};
 }
 
-// Each step ends in the next one, or in fail().
+// Opens a WebSocket in asynchronous steps. Each step ends by starting the next one, or in fail().
 class Dialer : public std::enable_shared_from_this<Dialer> {
  public:
   Dialer(Route& route, std::shared_ptr<Tunnel> tunnel, std::function<void(std::optional<LinkFailure>)> done)

@@ -17,8 +17,8 @@ struct Route {
 
   WebAddress server;
   std::optional<Proxy> proxy;
-  TlsContext tls;                 // null without
-  std::size_t first_address = 0;  // among those of the name: the one after the last that has failed
+  TlsContext tls;                 // null without TLS
+  std::size_t first_address = 0;  // which of the name's addresses to try first: the next after a failure
 };
 
 // Opens the tunnel's WebSocket, and calls `done` once. `route` outlives the tunnel's operations.

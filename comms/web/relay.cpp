@@ -21,11 +21,11 @@ namespace {
 
 constexpr std::chrono::seconds kForRequest{10}, kForLastBytes{2};
 constexpr std::uint32_t kMostRequestBytes = 16 << 10;
-// libzmq's handshake is shorter, so a connection that has been sent more is an admitted peer's.
+// A connection that was sent more bytes than this is an admitted peer's, since libzmq's handshake is shorter.
 constexpr std::uint64_t kBytesForStranger = 400;
 constexpr std::ptrdiff_t kMostStrangers = 512;
 
-// Signals belong to the program's own threads, and OpenSSL raises SIGPIPE.
+// Starts a thread with all signals blocked: they belong to the program's threads, and OpenSSL raises SIGPIPE.
 template <class Body>
 std::thread thread_without_signals(Body body) {
   sigset_t all;
@@ -37,7 +37,7 @@ std::thread thread_without_signals(Body body) {
   return thread;
 }
 
-// If a name has several addresses, this takes the first that belongs to this machine.
+// Resolves the address to listen on. Of several addresses, takes the first that belongs to this machine.
 Tcp::endpoint own_endpoint(asio::io_context& io, const WebAddress& address) {
   const std::string host = address.host == "*"           ? "0.0.0.0"
                            : address.host == "localhost" ? "127.0.0.1"
@@ -56,7 +56,7 @@ Tcp::endpoint own_endpoint(asio::io_context& io, const WebAddress& address) {
 
 class ListeningRelay final : public Relay {
  public:
-  // Takes over a new connection, as a tunnel.
+  // A callback that turns a new connection into a tunnel.
   using Open = std::function<std::shared_ptr<Tunnel>(Tcp::socket, ListeningRelay&)>;
 
   ListeningRelay(WebAddress address, Open open) : open_(std::move(open)) {
@@ -109,13 +109,13 @@ class ListeningRelay final : public Relay {
       if (!acceptor_.is_open()) return;
       make_room(error ? 1 : kMostStrangers);
       if (!error) tunnels_.push_back(open_(std::move(socket), *this));
-      // Without a free descriptor, the next attempt would fail at once.
+      // Pause after an error: without a free descriptor, the next attempt would fail at once.
       pause_.expires_after(std::chrono::milliseconds(error ? 100 : 0));
       pause_.async_wait([this](NetError) { accept(); });
     });
   }
 
-  // The oldest stranger goes: a site needs a moment, and a slow request would keep its place.
+  // Closes the oldest unadmitted connection if there are too many: a real site is admitted in a moment.
   void make_room(std::ptrdiff_t most_strangers) {
     std::erase_if(tunnels_, [](const auto& weak) {
       const auto tunnel = weak.lock();
@@ -130,7 +130,7 @@ class ListeningRelay final : public Relay {
   asio::io_context io_{1};
   Tcp::acceptor acceptor_{io_};
   asio::steady_timer pause_{io_};
-  std::list<std::weak_ptr<Tunnel>> tunnels_;  // those not yet admitted
+  std::list<std::weak_ptr<Tunnel>> tunnels_;  // tunnels whose peers are not admitted yet
   int listener_ = -1;
   std::string endpoint_;
   std::mutex mutex_;  // guards failure_

@@ -12,7 +12,7 @@
 // WebSocket around ZeroMQ's byte stream: a relay at each end talks TCP on loopback with libzmq.
 namespace gossamer {
 
-// In the order in which a site gets to them.
+// The steps of a site's connection to the server, in their order.
 enum class LinkStep : std::uint8_t { name, proxy, connection, tls, websocket, server, key, admission };
 
 struct LinkFailure {
@@ -21,27 +21,27 @@ struct LinkFailure {
   bool is_lasting = false;  // somebody has to change a setting or a certificate
 };
 
-// It has a thread. The destructor gives open connections two seconds to deliver their last bytes.
+// A relay with its own thread. The destructor gives open connections two seconds to deliver their last bytes.
 class Relay {
  public:
   virtual ~Relay() = default;
 
-  // The address on which it listens, with the port that it has taken.
+  // Returns the address on which the relay listens, with the port that it has bound.
   virtual std::string endpoint() const = 0;
   virtual int listener() const = 0;
-  // A client's: why its last connection did not reach the server; once. It is set before that one is closed.
+  // Returns, once, why a client's last connection did not reach the server. Set before that one is closed.
   virtual std::optional<LinkFailure> take_failure() = 0;
 };
 
 // All three throw ConfigError for an invalid proxy, and FileError for an invalid file.
 
-// Listens on loopback, and carries each connection to the server.
+// Creates a relay that listens on loopback, and carries each connection to the server.
 std::unique_ptr<Relay> make_client_relay(const WebAddress& server, const TlsFiles& tls);
-// Carries each WebSocket to this port on loopback. It ends a connection that has accepted no byte for
-// `patience`. Throws TransportError if it cannot listen.
+// Creates a relay that carries each WebSocket to this port on loopback. It ends a connection that has
+// accepted no byte for `patience`. Throws TransportError if it cannot listen.
 std::unique_ptr<Relay> make_server_relay(const WebAddress& listen, const TlsFiles& tls, std::uint16_t port,
                                          std::chrono::milliseconds patience);
-// Connects once, as far as LinkStep::websocket.
+// Connects once, as far as LinkStep::websocket. Returns the failure, if any.
 std::optional<LinkFailure> try_connection(const WebAddress& server, const TlsFiles& tls);
 
 }  // namespace gossamer

@@ -6,7 +6,7 @@ namespace gossamer {
 
 // PEM files, for wss://.
 struct TlsFiles {
-  std::string ca_file{};  // a client's; empty: the system's certificates
+  std::string ca_file{};  // the CAs that a client trusts; empty: the system's certificates
   std::string certificate{};
   std::string certificate_key{};
 };

@@ -31,11 +31,11 @@ TlsContext make_tls(const SSL_METHOD* method) {
 void require_loaded(int result, const std::string& key, const std::string& file, const char* expected) {
   ERR_clear_error();
   if (result == 1) return;
-  static_cast<void>(InputFile(file));  // says why it cannot be read
+  static_cast<void>(InputFile(file));  // throws with the reason if the file cannot be read
   throw FileError(key + " = " + file + ": expected " + expected);
 }
 
-// A wheel's OpenSSL knows only the folder of its own distribution.
+// Loads the system's CA certificates. A wheel's OpenSSL knows only the folder of its own distribution.
 void load_system_certificates(SSL_CTX* context) {
   SSL_CTX_set_default_verify_paths(context);
   std::error_code ignored;
@@ -132,7 +132,7 @@ void TlsStream::read(asio::mutable_buffer into, Done done) {
 
 void TlsStream::write(asio::const_buffer bytes, Done done) {
   if (!ssl_) return socket_.async_write_some(bytes, std::move(done));
-  // OpenSSL writes each record by itself, and each packet would wake the receiver.
+  // Cork the socket: OpenSSL writes each record separately, and each packet would wake the receiver.
   const auto cork = [this](int is_on) {
     setsockopt(socket_.native_handle(), IPPROTO_TCP, TCP_CORK, &is_on, sizeof is_on);
   };
@@ -149,7 +149,7 @@ void TlsStream::repeat(Call call, Done done) {
   ERR_clear_error();
   std::size_t bytes = 0;
   int status = SSL_ERROR_SYSCALL;
-  // The descriptor of a closed socket may be another one's.
+  // The descriptor of a closed socket may have been reused.
   if (socket_.is_open()) {
     const int result = call(bytes);
     status = result == 1 ? SSL_ERROR_NONE : SSL_get_error(ssl_.get(), result);

@@ -19,11 +19,11 @@ using Tcp = asio::ip::tcp;
 using NetError = boost::system::error_code;
 using TlsContext = std::shared_ptr<SSL_CTX>;
 
-// Both throw FileError, and ConfigError if a server's file is not named.
+// Create TLS contexts. Both throw FileError, and ConfigError if a server's file is not named.
 TlsContext client_tls(const TlsFiles& files);
 TlsContext server_tls(const TlsFiles& files);
 
-// server_tls(), read again whenever its files have changed.
+// A server's TLS context, reloaded whenever its files have changed.
 class ServerTls {
  public:
   explicit ServerTls(TlsFiles files);
@@ -38,8 +38,8 @@ class ServerTls {
   TlsContext context_;
 };
 
-// A TCP connection that may turn to TLS, as a stream for Beast. Unlike Asio's, it is one type for both, which
-// halves the time to compile, and it reads many records at once.
+// A TCP connection with optional TLS, as a stream for Beast. Unlike Asio's, it is one type for both, which
+// halves the compile time, and it reads many records at once.
 class TlsStream {
  public:
   using executor_type = Tcp::socket::executor_type;  // NOLINT(readability-identifier-naming)
@@ -50,9 +50,9 @@ class TlsStream {
   executor_type get_executor() noexcept { return socket_.get_executor(); }
   Tcp::socket& socket() noexcept { return socket_; }
 
-  // `host`: the name that a client expects in the certificate; empty at a server.
+  // Starts the TLS handshake. `host` is the name that a client expects in the certificate; empty at a server.
   void start_tls(const TlsContext& context, const std::string& host, Done done);
-  // After a client's start_tls(): X509_V_OK, or why the certificate is refused.
+  // Returns X509_V_OK, or why the certificate was refused. Call after a client's start_tls().
   long verdict() const { return SSL_get_verify_result(ssl_.get()); }  // NOLINT(google-runtime-int)
 
   template <class Buffers, class Handler>
@@ -63,14 +63,14 @@ class TlsStream {
   template <class Buffers, class Handler>
   void async_write_some(const Buffers& buffers, Handler&& handler) {
     auto bytes = first_of<asio::const_buffer>(buffers);
-    // A frame's header must not travel alone.
+    // Gather short buffers, so that a WebSocket frame's header is not sent alone.
     if (bytes.size() < gathered_.size())
       bytes = asio::buffer(gathered_, asio::buffer_copy(asio::buffer(gathered_), buffers));
     write(bytes, copyable(std::forward<Handler>(handler)));
   }
 
  private:
-  // An OpenSSL call: it returns 1 and adds to its argument, or fails.
+  // An OpenSSL call, which returns 1 on success and adds the bytes that it moved to its argument.
   using Call = std::function<int(std::size_t&)>;
 
   template <class Buffer, class Buffers>

@@ -7,7 +7,7 @@
 namespace gossamer {
 namespace {
 
-// A fork of this process may have the descriptor too, so closing it would not be enough.
+// Shuts the socket down before closing it, since a fork of this process may have the descriptor too.
 void shut(Tcp::socket& socket) {
   NetError ignored;
   socket.shutdown(Tcp::socket::shutdown_both, ignored);
@@ -20,7 +20,7 @@ Tunnel::Tunnel(Tcp::socket outer, Tcp::socket local)
     : web_(std::move(outer)), local_(std::move(local)), timer_(local_.get_executor()) {
   web_.binary(true);
   web_.auto_fragment(false);
-  web_.write_buffer_bytes(sizeof(Buffer));  // for a client's mask
+  web_.write_buffer_bytes(sizeof(Buffer));  // the buffer in which a client masks its frames
   web_.read_message_max(0);                 // messages are passed on in pieces
 }
 
@@ -54,7 +54,7 @@ void Tunnel::close_after(std::chrono::seconds time) {
   });
 }
 
-// Both read on after a failed write: closing a connection with unread bytes would destroy those on their way.
+// Both directions read on after a failed write: closing with unread bytes would destroy those in flight.
 void Tunnel::carry_inward() {
   const TlsStream::Done pass_on = [this, self = shared_from_this()](NetError error, std::size_t bytes) {
     if (error) return end_writing(local_);

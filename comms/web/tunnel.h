@@ -22,7 +22,7 @@ void async_teardown(beast::role_type /*role*/, TlsStream& stream, Handler&& hand
   asio::post(stream.get_executor(), beast::bind_front_handler(std::forward<Handler>(handler), NetError()));
 }
 
-// A WebSocket and a connection on loopback, which get each other's bytes. It lives as long as one of its
+// Forwards bytes both ways between a WebSocket and a connection on loopback. It lives as long as one of its
 // operations is pending. Used by the relay's thread.
 class Tunnel : public std::enable_shared_from_this<Tunnel> {
  public:
@@ -35,10 +35,10 @@ class Tunnel : public std::enable_shared_from_this<Tunnel> {
   TlsStream& stream() noexcept { return web_.next_layer(); }
   Tcp::socket& local() noexcept { return local_; }
 
-  // Once both are connected. It cancels close_after().
+  // Starts forwarding once both sides are connected. Cancels close_after().
   void carry();
   void close();
-  // Replaces an earlier call. Closes only the outer connection unless it carries.
+  // Closes the tunnel after `time`; before carry(), only its outer connection. Replaces an earlier call.
   void close_after(std::chrono::seconds time);
 
   bool is_carrying() const noexcept { return inward_ != nullptr; }
@@ -59,7 +59,7 @@ class Tunnel : public std::enable_shared_from_this<Tunnel> {
   bool is_ending_ = false;
 };
 
-// Asio's descriptors would outlive an exec().
+// Sets FD_CLOEXEC, without which Asio's descriptors would outlive an exec().
 void close_on_exec(int descriptor);
 
 }  // namespace gossamer

@@ -6,16 +6,16 @@
 
 namespace gossamer {
 
-// The server's choices that come before a request. A secure sum is bound to them, or else a server could give
-// all clients but one a learning rate of 0, a scale that wipes out their features, or another order of the
-// tensors. agreed_digest() and the layout's fingerprint are not enough, since a collision of these checksums
-// can be constructed.
+// A digest of the server's choices before a request. A secure sum is bound to them, or else a server could
+// give all clients but one a learning rate of 0, a scale that wipes out their features, or another order of
+// the tensors. agreed_digest() and the layout's fingerprint are not enough, since a collision of these
+// checksums can be constructed.
 class AgreedSettings {
  public:
   AgreedSettings(const Options& options, const ParameterLayout& layout);
 
-  // The `encoding` of request_digest(). `scale`: the content of WorkTerms::kScale; empty without one, and in
-  // the sum of kMeasure. `encoding`: RoundEncoding::settings(), or empty.
+  // Returns the `encoding` argument of request_digest(). `scale`: the content of WorkTerms::kScale; empty
+  // without one, and in the sum of kMeasure. `encoding`: RoundEncoding::settings(), or empty.
   secure_sum::Digest with(secure_sum::ByteSpan scale, secure_sum::ByteSpan encoding) const;
 
  private:

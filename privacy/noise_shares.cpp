@@ -15,7 +15,7 @@
 namespace gossamer {
 namespace {
 
-// A client's probability to be in a cohort; 1 unless cohorts are Poisson samples.
+// Returns a client's probability of being in a cohort; 1 unless cohorts are Poisson samples.
 double poisson_rate(const Options& options) {
   if (options.text("cohort.sampler") != "poisson") return 1;
   const auto size = static_cast<double>(options.integer("cohort.size"));
@@ -23,7 +23,7 @@ double poisson_rate(const Options& options) {
                   : options.real("cohort.fraction");
 }
 
-// Chernoff's bound on the probability that a binomial count is `count`, or further from its mean.
+// Returns Chernoff's bound on the probability that a binomial count is `count`, or further from its mean.
 double binomial_tail(std::int64_t count, std::int64_t clients, double rate) {
   const auto part = [](double seen, double expected) {
     return seen > 0 ? seen * std::log(seen / expected) : 0;
@@ -100,7 +100,7 @@ MakeAccountant counting_failed_sums(MakeAccountant make) {
   return [make = std::move(make)] { return std::make_unique<FailedSumAccountant>(make); };
 }
 
-// A run that ends at a client's budget, or that leaves out late clients, depends on its cohorts.
+// Sampling does not count if the run ends at a client's budget or drops late clients: both depend on cohorts.
 bool counts_sampling(const Options& options) {
   return noise_shares(options).hides_cohorts && !privacy_plan(options).target_epsilon &&
          options.real("cohort.deadline_s") == 0;
@@ -111,7 +111,7 @@ double epsilon_against_outsiders(const Options& options, const DistributedReleas
   constexpr double kNoGuarantee = std::numeric_limits<double>::infinity();
   if (releases.most_participations == 0) return 0;
   if (plan.noise_multiplier == 0) return kNoGuarantee;
-  // Outsiders know no share, so those of colluders and of the server count too.
+  // Outsiders know no share of the noise, so the colluders' and the server's shares count too.
   const NoiseShares shares = noise_shares(options);
   const double in_sum = shares.hides_cohorts ? shares.most_clients : shares.least_survivors;
   const double multiplier = plan.noise_multiplier * std::sqrt(in_sum / shares.honest);
@@ -122,7 +122,7 @@ double epsilon_against_outsiders(const Options& options, const DistributedReleas
   }
   const double delta = plan.delta - 2 * kSumFailure * static_cast<double>(releases.rounds);
   if (delta <= 0) return kNoGuarantee;
-  // The bound for sampling needs only the divergences, which are those of this one value.
+  // The bound for sampling needs only the divergences, so a release of one value stands in for the model.
   constexpr double kUnits = 1e9;
   const DistributedGaussian release{kUnits, 1, multiplier * rounded_norm(kUnits, 1), 1};
   return distributed_epsilon(release, poisson_rate(options), releases.rounds, delta).epsilon;

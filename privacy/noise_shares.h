@@ -1,4 +1,4 @@
-// privacy.placement = distributed: the division of the noise among a cohort, and its worth against outsiders
+// privacy.placement = distributed: how a cohort shares the noise, and the epsilon against outsiders
 // (docs/internals/distributed_noise.md).
 #pragma once
 
@@ -13,36 +13,36 @@ namespace gossamer {
 // that it is too large.
 inline constexpr double kSumFailure = 0x1p-40;
 
-// The sizes of a round's cohort if all clients are present. They differ for Poisson cohorts.
+// The smallest and largest cohort if all clients are present. They differ only for Poisson cohorts.
 struct CohortRange {
   std::uint32_t least, most;
 };
 CohortRange cohort_range(const Options& options);
 
-// Fixed for the run, so that all releases are one mechanism.
+// How the noise is shared among a sum's clients. Fixed for the run, so that all releases are one mechanism.
 struct NoiseShares {
-  std::uint32_t most_clients;     // in a sum
-  std::uint32_t least_survivors;  // in a sum that is unmasked
-  std::uint32_t honest;           // survivors whose shares are the whole noise
-  // The cohorts are secret Poisson samples, and the server fills each sum up to `most_clients` shares.
+  std::uint32_t most_clients;     // the largest number of clients in a sum
+  std::uint32_t least_survivors;  // the fewest clients in a sum that is unmasked
+  std::uint32_t honest;           // the number of survivors whose shares make up the whole noise
+  // True if cohorts are secret Poisson samples; the server then fills each sum up to `most_clients` shares.
   bool hides_cohorts;
 };
-// Requires secure aggregation. Throws ConfigError if no honest client is left.
+// Returns the shares of a run with secure aggregation. Throws ConfigError if no honest client is left.
 NoiseShares noise_shares(const Options& options);
 
-// The same accountants, with kSumFailure per release taken out of delta.
+// Wraps a factory so that its accountants take kSumFailure per release out of delta.
 MakeAccountant counting_failed_sums(MakeAccountant make);
 
 // The releases of a run so far.
 struct DistributedReleases {
-  std::uint64_t most_participations = 0;  // of one client
-  std::uint64_t rounds = 0;               // that were begun, with repetitions
+  std::uint64_t most_participations = 0;  // the most rounds that any one client took part in
+  std::uint64_t rounds = 0;               // rounds that were begun, including repeated ones
   bool any_given_up = false;
 };
-// Against those who see only the models, if the server and all clients follow the protocol. Infinite without
-// noise.
+// Returns the epsilon against observers of the models only, if the server and all clients follow the
+// protocol. Infinite without noise.
 double epsilon_against_outsiders(const Options& options, const DistributedReleases& releases);
-// Whether that epsilon counts the sampling of clients, as long as no round is given up.
+// Returns whether epsilon_against_outsiders() counts the sampling of clients, while no round is given up.
 bool counts_sampling(const Options& options);
 
 }  // namespace gossamer

@@ -39,7 +39,7 @@ Result<SumRequest> SumRequest::decode(const SharedBytes& payload) {
 
 secure_sum::Digest request_digest(std::uint64_t run, const WorkTerms& terms, secure_sum::ByteSpan content,
                                   secure_sum::ByteSpan encoding) {
-  // In a question `steps` is the number of its poll, which changes no answer.
+  // Outside training `steps` is the number of the poll, which changes no answer.
   const std::int64_t steps = terms.task == WorkTerms::kTrain ? terms.steps : 0;
   secure_sum::Bytes settings;
   secure_sum::put(settings, run, steps, std::uint64_t{terms.method},
@@ -47,7 +47,7 @@ secure_sum::Digest request_digest(std::uint64_t run, const WorkTerms& terms, sec
   return secure_sum::model_digest(terms.task, content, settings);
 }
 
-// Every message of a sum begins with its version, which is not 0.
+// A decline begins with 0, whereas every message of a sum begins with its non-zero version.
 SharedBytes decline(std::string_view reason, FailureCode code) {
   const secure_sum::ByteSpan text = std::as_bytes(std::span(reason.substr(0, kMostDeclineBytes)));
   ByteBuffer answer(2 + text.size());
@@ -57,7 +57,7 @@ SharedBytes decline(std::string_view reason, FailureCode code) {
   return SharedBytes::of(std::move(answer));
 }
 
-// In the journal of an earlier release, the text follows the zero.
+// In the journal of an earlier release a decline has no code: the text follows the zero.
 FailureCode code_of_decline(secure_sum::ByteSpan answer) {
   const bool has_code = answer.size() > 1 && answer[0] == std::byte{0} && answer[1] < std::byte{' '};
   return has_code ? static_cast<FailureCode>(answer[1]) : FailureCode::none;

@@ -20,7 +20,7 @@ using AnswerTotals = std::vector<std::uint64_t>;
 using PooledTotals = std::span<const std::uint64_t>;
 
 constexpr WideTotals kGradientDigits{3};
-constexpr WideTotals kMomentDigits{13};  // for the square of any float, times 2^53
+constexpr WideTotals kMomentDigits{13};  // enough for the square of any float, times 2^53
 
 constexpr std::size_t kTotalsPerFeature = 1 + 2 * kMomentDigits.digits;
 constexpr std::size_t kEvaluationTotals = 7 + 6 * kMomentDigits.digits + kNamedMetricTotals,
@@ -33,7 +33,7 @@ std::uint64_t take_count(PooledTotals& totals) {
   return count;
 }
 
-// Means and squared differences do not add up; sums of values and of squares do.
+// Appends the sums of values and of squares, which add up, unlike means and squared differences.
 void append_moments(long double count, long double mean, long double squares, AnswerTotals& totals) {
   kMomentDigits.append(count * mean, totals);
   kMomentDigits.append(squares + count * mean * mean, totals);
@@ -45,7 +45,7 @@ std::pair<double, double> take_mean_and_squares(long double count, PooledTotals&
   return {static_cast<double>(sum / count), static_cast<double>(std::max(0.0L, squares - sum * sum / count))};
 }
 
-// A total before the number counts the clients at which it is not finite.
+// Appends a number that may not be finite, after a total that counts the clients at which it is not.
 void append_any_number(double value, AnswerTotals& totals) {
   const std::size_t flag = totals.size();
   totals.push_back(0);
@@ -123,7 +123,7 @@ Result<CompressedUpdate> pooled_evaluation(PooledTotals totals, std::size_t clas
   all.loss_sum = take_any_number(totals);
   const auto [mean, squares] = take_mean_and_squares(count, totals);
   const NumberSums numbers{count, mean, squares, take_any_number(totals), take_any_number(totals)};
-  // A foreign loop reports neither numbers nor classes.
+  // A user's own loop reports neither regression sums nor class counts.
   if (examples() == all.count) all.numbers = numbers;
   all.metrics = summed_named_metrics(totals.first(kNamedMetricTotals));
   totals = totals.subspan(kNamedMetricTotals);

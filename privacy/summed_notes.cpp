@@ -19,7 +19,7 @@ namespace gossamer {
 namespace {
 
 constexpr WideTotals kNoteNumber{};
-// Two of 32 names share all their cells in 5 of a million sets; other failures are much rarer.
+// The table's size. Two of 32 names share all their cells in 5 of a million sets; other failures are rarer.
 constexpr std::size_t kNameRows = 7, kNameColumns = 14;
 // A cell: the number of reports, the name's words and checksum, the metric's sum and weight.
 constexpr std::size_t kNameWordBytes = 6;
@@ -47,7 +47,7 @@ void change_cells(std::span<std::uint64_t> table, std::string_view name, std::sp
   }
 }
 
-// Empty unless all reports in the cell have one name.
+// Returns the name in a cell if all its reports have the same one; otherwise "".
 std::string only_name_in(std::span<const std::uint64_t> cell) {
   const std::uint64_t reports = cell.front();
   if (reports == 0) return {};
@@ -69,7 +69,7 @@ struct ReadNames {
 ReadNames read_names(std::span<const std::uint64_t> totals) {
   std::vector<std::uint64_t> table(totals.begin(), totals.end());
   ReadNames read;
-  // Each name empties a cell, so honest clients need no more passes.
+  // Each decoded name empties a cell, so honest clients' names need at most one pass per cell.
   bool has_found = true;
   for (std::size_t pass = 0; std::exchange(has_found, false) && pass < kNameRows * kNameColumns; ++pass) {
     for (std::size_t at = 0; at < table.size(); at += kCellTotals) {

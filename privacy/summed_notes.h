@@ -13,32 +13,32 @@
 
 namespace gossamer {
 
-// Named metrics take so many totals, whatever their names.
+// The number of totals that named metrics take, whatever their names.
 inline constexpr std::size_t kNamedMetricTotals = 1862;
-// Leaves out a metric whose sum or weight is beyond 2^72. Requires names without refusal_of_names().
+// Appends the metrics' totals, but none with a sum or weight beyond 2^72. Requires no refusal_of_names().
 void append_named_metrics(const NamedMetrics& metrics, std::vector<std::uint64_t>& totals);
-// The sums by name. Requires kNamedMetricTotals totals, from peers; names that cannot be read are left out.
+// Decodes the sums by name from kNamedMetricTotals untrusted totals. Omits names that cannot be read.
 NamedMetrics summed_named_metrics(std::span<const std::uint64_t> totals);
-// Returns whether summed_named_metrics() leaves out names, and the round's note for that.
+// Returns whether summed_named_metrics() omits names. kLostNamedMetrics is the round's note for that.
 bool loses_named_metrics(std::span<const std::uint64_t> totals);
 inline constexpr const char* kLostNamedMetrics =
     "some named metrics cannot be read from the secure aggregation; all clients together may report 32 names";
 
-// FedNova's steps and a foreign loop's metrics, behind the totals of an update. A private run has none.
+// Sums FedNova's steps and a user loop's metrics, as totals after those of an update. A private run has none.
 class SummedNotes {
  public:
   explicit SummedNotes(const Options& options);
 
   std::size_t size(bool with_names) const noexcept;
-  // Named metrics are appended if the sum, with `asked` totals in all, has room for them.
+  // Appends an update's notes; its named metrics only if the sum, with `asked` totals in all, has room.
   void append(const UpdateInfo& info, std::vector<std::uint64_t>& totals, std::size_t asked) const;
 
   struct Sums {
-    std::optional<double> denominator{};  // of FedNova's mean (server/terms/effective_steps.cpp)
+    std::optional<double> denominator{};  // for FedNova's mean (server/terms/effective_steps.cpp)
     NamedMetrics named{};
     bool loses_names = false;
   };
-  // Requires one of the two size()s.
+  // Decodes the summed notes. `totals` must have one of the two size()s.
   Sums read(std::span<const std::uint64_t> totals) const;
 
  private:

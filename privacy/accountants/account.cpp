@@ -39,7 +39,7 @@ class AccountSettings {
   [[noreturn]] void refuse(const std::string& key, const std::string& reason) const {
     throw ConfigError(name(key) + " = " + given_.at(key) + ": " + reason);
   }
-  // `letter` stands for the value in the command's help.
+  // Fails if the setting is missing. `letter` stands for the value in the command's help.
   void require(const std::string& key, const std::string& letter, bool target_would_do = false) const {
     if (has(key)) return;
     fail(usage(key, letter) + " is missing" +
@@ -67,7 +67,7 @@ class AccountSettings {
     if (*value != std::floor(*value)) refuse(key, "expected a whole number");
     return static_cast<std::uint64_t>(*value);
   }
-  // The first choice is the default.
+  // Returns the setting's value, which must be one of `choices`; the first is the default.
   std::string choice(const std::string& key, const std::vector<std::string>& choices) const {
     if (!has(key)) return choices.front();
     if (std::ranges::find(choices, given_.at(key)) == choices.end())
@@ -90,7 +90,7 @@ std::string nine_digits(double value) {
   return text;
 }
 
-// The printed digits are never less than the value.
+// Formats the value with nine digits, rounded up.
 std::string nine_digits_up(double value) {
   if (std::strtod(nine_digits(value).c_str(), nullptr) >= value) return nine_digits(value);
   return nine_digits(value + std::pow(10.0, std::floor(std::log10(value)) - 8));
@@ -182,7 +182,7 @@ AccountAnswer account_central(const AccountSettings& settings, NoiseKind mechani
   return concluded(answer, settings, question, accountant->explain(question.delta));
 }
 
-// Bisects between a number that keeps to the target and one that does not, and returns the last good one.
+// Bisects between a number that meets the target and one that does not, and returns the last that meets it.
 template <class Number, class Keeps>
 Number last_keeping(Number good, Number bad, const Keeps& keeps) {
   while (true) {

@@ -11,7 +11,7 @@ struct AccountAnswer {
   double epsilon = 0;
   double delta = 0;
   double noise = 0;                      // noise_multiplier, or sigma of discrete_gaussian; given or found
-  std::uint64_t steps = 0;               // given or found
+  std::uint64_t steps = 0;               // given, or found for target_epsilon
   std::vector<std::string> explanation;  // lines without line breaks
   std::string answer;                    // epsilon, or the noise or the steps for target_epsilon
 };

@@ -32,7 +32,7 @@ class DivergenceBound {
 
   double at(double order) const { return std::min(order * slope_ + offset_, order * slope_without_offset_); }
 
-  // Zhu and Wang's sum is taken less 1, so that all terms are positive and a small rate loses no digits.
+  // Returns Zhu and Wang's bound. Summing less 1 keeps all terms positive, so a small rate loses no digits.
   double sampled_at(int order, double rate) const {
     if (rate == 1) return at(order);
     std::vector<double> log_terms;
@@ -81,7 +81,7 @@ double summation_error(double sigma, std::uint64_t honest_clients) {
   double sum = 0;
   for (std::uint64_t k = 1; k < honest_clients; ++k) {
     const double term = std::exp(exponent * static_cast<double>(k) / static_cast<double>(k + 1));
-    if (term == 0) break;  // the terms fall
+    if (term == 0) break;  // later terms are smaller still
     sum += term;
   }
   return 10 * sum;

@@ -13,21 +13,21 @@ inline constexpr double kLeastSigma = 0.5;  // the paper's bound on sums needs i
 inline constexpr double kMostAccountedUnits = 1e15;
 inline constexpr std::uint64_t kMostHonestClients = 1'000'000;
 
-// One release, in integer units: after scaling.
+// The parameters of one release, in the integer units after scaling.
 struct DistributedGaussian {
-  double clip_norm = 1;              // L2, before rounding
+  double clip_norm = 1;              // the L2 bound before rounding
   std::uint64_t dimension = 1;       // number of rounded values
-  double sigma = 1;                  // per client
-  std::uint64_t honest_clients = 1;  // whose noise is in the sum and unknown to the adversary
+  double sigma = 1;                  // the deviation of one client's noise
+  std::uint64_t honest_clients = 1;  // clients whose noise is in the sum and unknown to the adversary
 };
 
-// The L2 sensitivity: the norm that conditional rounding allows (beta = exp(-1/2)).
+// Returns the L2 sensitivity: the norm that conditional rounding allows (beta = exp(-1/2)).
 double rounded_norm(double clip_norm, std::uint64_t dimension);
 
-// The paper's tau: a bound on the difference between the clients' summed noise and one discrete Gaussian.
+// Returns the paper's tau: a bound on how far the clients' summed noise is from one discrete Gaussian.
 double summation_error(double sigma, std::uint64_t honest_clients);
 
-// A bound on the Renyi divergence of one release without sampling. Requires order > 1.
+// Returns a bound on the Renyi divergence of one release without sampling. Requires order > 1.
 double distributed_divergence(const DistributedGaussian& release, double order);
 
 struct EpsilonAtOrder {

@@ -24,7 +24,7 @@ VectorSurvey survey_floats(const float* values, std::size_t count) {
   return {std::bit_cast<float>(peak), std::uint64_t{sum} << 32U | parity};
 }
 
-// A sum with 1.5 * 2^52 is rounded to an integer, and has that integer's residue in its low bits. The dither
+// Rounds at random: adding 1.5 * 2^52 rounds to an integer, whose residue is then in the low bits. The dither
 // stays 2^-17 inside +-1/2, so integers stay, and the error of the product cannot pass the last unit.
 GOSSAMER_MULTIVERSION
 void round_with_dither(const float* __restrict values, std::size_t count, double factor, std::uint64_t key,

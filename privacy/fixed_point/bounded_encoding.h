@@ -6,28 +6,28 @@
 
 namespace gossamer {
 
-// One pass over a vector.
+// Statistics from one pass over a vector.
 struct VectorSurvey {
   float peak = 0;          // the largest magnitude; not finite if a value is not
-  std::uint64_t mark = 0;  // depends on all values
+  std::uint64_t mark = 0;  // a checksum of all values
 };
 VectorSurvey survey_of(std::span<const float> values);
 
-// Immutable.
+// Encodes bounded values as fixed-point residues whose sum cannot overflow. Immutable.
 class BoundedEncoding {
  public:
-  // The largest magnitude that each of `clients` summands may have. Requires 2 <= bits <= 63 and clients > 0.
+  // Returns the largest magnitude for each of `clients` summands. Requires 2 <= bits <= 63 and clients > 0.
   static std::uint64_t units_per_client(unsigned bits, std::uint64_t clients) noexcept {
     return ((std::uint64_t{1} << (bits - 1)) - 1) / clients;
   }
 
-  // For weighted values within +-bound. Throws ConfigError if the bits leave no unit per client.
+  // Scales for weighted values within +-bound. Throws ConfigError if the bits leave no unit per client.
   BoundedEncoding(unsigned bits, std::uint64_t clients, double bound);
 
-  // Integer units per 1.
+  // Returns the number of integer units that stand for the value 1.
   double scale() const noexcept { return scale_; }
 
-  // Rounds scale * weight * value at random, without bias; `key` names the draws. Requires finite values,
+  // Rounds scale * weight * value at random, without bias; `key` seeds the draws. Requires finite values,
   // weight * |value| <= bound, and as many residues as values.
   void encode(std::span<const float> values, double weight, std::uint64_t key,
               std::span<std::uint32_t> residues) const;

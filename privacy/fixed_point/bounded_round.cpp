@@ -1,4 +1,4 @@
-// A round without distributed noise. Each tensor has a bound on its weighted values, which follows the run.
+// A round without distributed noise. Each tensor has a bound on its weighted values, which adapts over time.
 #include <algorithm>
 #include <array>
 #include <cmath>
@@ -23,13 +23,13 @@ namespace gossamer {
 namespace {
 
 constexpr std::uint64_t kLeastUnits = 8;  // per client; rounding then adds about a third to the variance
-constexpr std::uint64_t kUnrotatedUnits = 1 << 16;  // so many have room for the peaks of a plain update
+constexpr std::uint64_t kUnrotatedUnits = 1 << 16;  // this many units hold an unrotated update's peaks
 constexpr double kWideningError = 0.001;
 
 constexpr double kMostSummedWeight = 0x1p32;
-constexpr double kMostSummedCount = 0x1p38;  // samples, and their loss
+constexpr double kMostSummedCount = 0x1p38;  // the limit for samples, and for their loss
 
-// Indices of the totals. Those of the parts follow.
+// Indices of the round's own totals. The tensors' totals follow them.
 constexpr std::size_t kWeightTotal = 0, kSamplesTotal = 1, kLossTotal = 2, kWithoutLossTotal = 3;
 constexpr std::size_t kOwnTotals = 4;
 
@@ -39,11 +39,11 @@ struct BoundedFloats {
   TravellingFloats floats;
   bool are_statistics;
 
-  // The sum of a few values is often far below their bound, by chance.
+  // Returns whether these floats always take 64 bits. A sum of few values is often far below its bound.
   bool is_always_wide() const noexcept { return are_statistics || floats.size() <= ScaledPart::kSketchSize; }
 };
 
-// A private run tells no single tensor's scale. Its noise gives all parameters the same.
+// Groups the floats by bound. A private run hides each tensor's scale, which its noise equalises anyway.
 std::vector<BoundedFloats> bounded_parts(const ParameterLayout& layout, bool is_private) {
   std::vector<BoundedFloats> parts;
   if (is_private) {
@@ -133,8 +133,8 @@ class BoundedRound final : public RoundEncoding {
       update.totals[kWithoutLossTotal] = 1;
     }
     const double weight = uniform_ ? 1 : weights.decode(update.totals[kWeightTotal]);
-    // All values are in the key, so that a run repeats and the server still does not know the draws. A
-    // private update has its noise already, and no peak of a single tensor.
+    // Seed the draws with all values, so that a run is repeatable and the server still cannot know them. A
+    // private update already has its noise, and no peak of a single tensor.
     Rng draws(is_private_ ? seed_ : seed_ ^ survey_of(values).mark, Purpose::compression,
               static_cast<std::uint64_t>(info.client), static_cast<std::uint64_t>(sum.round));
     std::vector<float> room;
@@ -193,19 +193,19 @@ class BoundedRound final : public RoundEncoding {
     return bounds.empty() ? SumBound{0, true} : bounds.at(part);
   }
 
-  // Before the first measurement there is room for 10^9 examples with updates of 100, in units of 2^-24.
+  // Returns a part's encoding. An unmeasured bound has room for 10^9 examples with updates of 100, in 2^-24.
   ScaledPart scaled(std::size_t part, const SumRound& sum) const {
     SumBound bound = bound_of(part, sum.bounds);
     if (bound.most == 0) bound.most = uniform_ ? 0x1p30 : 0x1p38;
     return {parts_[part].floats.size(), bound, bits_, sum.clients};
   }
 
-  // A bound falls slowly, since large clients may be in only some cohorts, but at once if it costs too much
-  // precision. More bits go to precision and to headroom in equal parts.
+  // Returns the next bound. It falls slowly, since large clients may be in only some cohorts, but at once if
+  // it costs too much precision. More bits go to precision and to headroom in equal parts.
   SumBound next_bound(std::size_t part, const SumRound& sum, const ScaledPart::Sum& read) const {
     const SumBound last = bound_of(part, sum.bounds);
     if (read.peaks == 0) return last;
-    // Whoever has chosen fewer bits wants to save bytes.
+    // Widen only from 32 bits: a user who has chosen fewer wants to save bytes.
     const bool widens = bits_ == 32 && last.most > 0 && (last.is_wide || read.error >= kWideningError);
     const bool is_wide = widens || parts_[part].is_always_wide();
     const double half = 0.4 * std::sqrt(BoundedEncoding::units_per_client(bits_, sum.clients));
@@ -222,13 +222,13 @@ class BoundedRound final : public RoundEncoding {
   }
 
   bool is_private_;
-  std::vector<BoundedFloats> parts_;  // as SumBounds
+  std::vector<BoundedFloats> parts_;  // in the order of SumBounds
   std::size_t floats_;
   std::uint32_t bits_;
   std::uint64_t seed_;
   bool uniform_;
   bool rotates_ = false;
-  std::optional<double> denominator_;  // of the distributed placement with a noise multiplier of 0
+  std::optional<double> denominator_;  // set for the distributed placement without noise
 };
 
 }  // namespace

@@ -15,14 +15,14 @@ namespace {
 
 static_assert(DiscreteGaussian::kLeast == kLeastSigma);
 
-constexpr unsigned kAmpleBits = 24;         // from here on eight deviations of a sum fit, and not four
+constexpr unsigned kAmpleBits = 24;         // from this width on, eight deviations of a sum fit, not four
 constexpr double kMostScaledNorm = 0x1p31;  // squared norms then fit 64 bits
 
 std::uint64_t honest_survivors(const NoisySettings& settings) {
   return settings.clients - settings.lost - settings.colluding;
 }
 
-// One client's deviation before scaling.
+// Returns the deviation of one client's noise before scaling.
 double share_deviation(const NoisySettings& settings) {
   return settings.noise_multiplier * settings.clip_norm /
          std::sqrt(static_cast<double>(honest_survivors(settings)));
@@ -45,7 +45,7 @@ void check_noisy_settings(const NoisySettings& settings) {
                       std::to_string(settings.clients) + " clients together");
 }
 
-// A summed value has the variance scale^2 (signal + noise) + clients / 4 at most; the last term is rounding.
+// Returns the scale that fits a sum of variance up to scale^2 (signal + noise) + clients / 4 (rounding).
 double fitting_scale(const NoisySettings& settings) {
   check_noisy_settings(settings);
   const auto clients = static_cast<double>(settings.clients);
@@ -71,7 +71,7 @@ NoisyEncoding::NoisyEncoding(const NoisySettings& settings)
       scale_(fitting_scale(settings)),
       release_{scale_ * settings.clip_norm, settings.values, scale_ * share_deviation(settings),
                honest_survivors(settings)},
-      // The fit keeps sigma at or below the sampler's limit, but for the rounding of doubles.
+      // fitting_scale() keeps sigma within the sampler's limit, except for the rounding of doubles.
       noise_(std::min(release_.sigma, DiscreteGaussian::kMost)) {}
 
 std::vector<std::int64_t> NoisyEncoding::round(std::span<const float> update, const RandomRotation& rotation,

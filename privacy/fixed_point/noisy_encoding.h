@@ -16,14 +16,14 @@ namespace gossamer {
 struct NoisySettings {
   std::size_t values = 1;
   unsigned bits = 16;
-  double clip_norm = 1;         // L2
+  double clip_norm = 1;         // the L2 bound of an update
   double noise_multiplier = 1;  // deviation of the honest survivors' summed noise, over clip_norm
-  std::uint64_t clients = 1;    // most summands
+  std::uint64_t clients = 1;    // the most clients in a sum
   std::uint64_t colluding = 0;  // most clients whose noise the adversary knows
   std::uint64_t lost = 0;       // most clients that may be missing from a sum that is unmasked
 };
 
-// Immutable.
+// Encodes an update as fixed-point residues with one client's share of the noise. Immutable.
 class NoisyEncoding {
  public:
   // Chooses the scale so that four deviations of the sum fit, or eight from 24 bits on. A value beyond them
@@ -31,9 +31,9 @@ class NoisyEncoding {
   // client is left, or the bits are too few for a sigma of 1/2.
   explicit NoisyEncoding(const NoisySettings& settings);
 
-  // Integer units per 1.
+  // Returns the number of integer units that stand for the value 1.
   double scale() const noexcept { return scale_; }
-  // The input of the accountant.
+  // Returns the release's parameters for the accountant.
   const DistributedGaussian& release() const noexcept { return release_; }
 
   // Clips, scales, rotates and rounds. The result's norm is at most rounded_norm(), checked in integers. An
@@ -42,16 +42,16 @@ class NoisyEncoding {
   std::vector<std::int64_t> round(std::span<const float> update, const RandomRotation& rotation,
                                   ExactCoins& coins) const;
 
-  // round(), plus noise, modulo 2^bits. `secret` must never repeat its bytes for another sum. The caller
-  // checks that this sum's least survivors, less its colluding clients, are at least
+  // Returns round() plus noise, modulo 2^bits. `secret` must never repeat its bytes for another sum. The
+  // caller checks that this sum's least survivors, less its colluding clients, are at least
   // release().honest_clients.
   std::vector<std::uint32_t> encode(std::span<const float> update, const RandomRotation& rotation,
                                     NoiseSource& secret) const;
 
-  // Adds the noise of so many further clients to a sum.
+  // Adds the noise of `shares` further clients to a sum.
   void add_shares(std::span<std::uint32_t> sum, std::uint64_t shares, NoiseSource& secret) const;
 
-  // The noisy sum of the clipped updates; not their mean.
+  // Returns the noisy sum of the clipped updates, not their mean.
   std::vector<float> decode(std::span<const std::uint32_t> sum, const RandomRotation& rotation) const;
 
  private:

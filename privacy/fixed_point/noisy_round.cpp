@@ -16,15 +16,15 @@
 namespace gossamer {
 namespace {
 
-constexpr double kMostRaise = 1.5;  // of the noise, to make up for rounding
-// From here on a sum of shares differs from one discrete Gaussian by less than kRaiseMargin covers, for any
-// number of shares. The epsilon against outsiders counts more shares than the encoding does.
+constexpr double kMostRaise = 1.5;  // the largest factor by which the noise makes up for rounding
+// The sigma from which a sum of any number of shares differs from one discrete Gaussian by less than
+// kRaiseMargin covers. The epsilon against outsiders counts more shares than the encoding does.
 constexpr double kLeastShareSigma = 2;
 constexpr double kRaiseMargin = 1e-6;
 
-// Rounding lengthens an update. The noise is raised until a release has at most the Renyi divergences of a
-// Gaussian one with the run's multiplier, so the ledgers need neither the bits nor the size of the model.
-// Not set if that takes too much noise.
+// Returns an encoding whose noise makes up for rounding, which lengthens an update: its Renyi divergences are
+// at most a Gaussian's with the run's multiplier, so the ledgers need neither the bits nor the model's size.
+// Returns nothing if that takes too much noise.
 std::optional<NoisyEncoding> worth_its_multiplier(NoisySettings settings) {
   const double asked = settings.noise_multiplier;
   const double order = renyi_orders().front();  // a bound here holds for the higher orders too
@@ -136,7 +136,7 @@ class NoisyRound final : public RoundEncoding {
   }
 
  private:
-  // The least survivors of this sum.
+  // Returns the fewest survivors that this sum needs.
   std::int64_t needed(const SumRound& sum) const noexcept {
     return std::max<std::int64_t>(shares_.least_survivors, std::int64_t{shares_.honest} + sum.colluding);
   }

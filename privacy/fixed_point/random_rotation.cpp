@@ -11,9 +11,9 @@
 namespace gossamer {
 namespace {
 
-constexpr std::uint64_t kRotationStream = ~std::uint64_t{0};  // no client has this number
+constexpr std::uint64_t kRotationStream = ~std::uint64_t{0};  // no client has this id
 
-// Two stages at once, on four runs of `count` values.
+// Applies two stages of the Hadamard transform at once, to four runs of `count` values.
 GOSSAMER_MULTIVERSION
 void hadamard_of_quarters(double* __restrict a, double* __restrict b, double* __restrict c,
                           double* __restrict d, std::size_t count) {
@@ -40,7 +40,7 @@ void small_hadamard(double* values) {
   }
 }
 
-// Without the factor. Recursion keeps the short distances within the cache.
+// The unnormalised Walsh-Hadamard transform. Recursion keeps the short strides within the cache.
 void walsh_hadamard(std::span<double> values) {
   double* const first = values.data();
   if (values.size() < 2) return;

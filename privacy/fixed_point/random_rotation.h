@@ -17,10 +17,10 @@ class RandomRotation {
  public:
   RandomRotation(std::size_t size, std::uint64_t seed, std::uint64_t round);
 
-  // The largest power of two up to `size`. A rotated value's variance is at most norm^2 / window.
+  // Returns the largest power of two up to `size`. A rotated value's variance is at most norm^2 / window.
   static std::size_t window(std::size_t size) noexcept;
 
-  // In place. Both throw std::logic_error if `values` has another size.
+  // Apply or invert the rotation in place. Both throw std::logic_error if `values` has another size.
   void apply(std::span<double> values) const;
   void undo(std::span<double> values) const;
 

@@ -18,18 +18,18 @@ inline std::uint32_t residue_of(std::int64_t value, unsigned bits) noexcept {
   return static_cast<std::uint32_t>(value) & (~std::uint32_t{0} >> (32 - bits));
 }
 
-// The integer in [-2^(bits-1), 2^(bits-1)) with this residue. Higher bits are ignored.
+// Returns the integer in [-2^(bits-1), 2^(bits-1)) with this residue. Higher bits are ignored.
 inline std::int32_t centred_residue(std::uint32_t residue, unsigned bits) noexcept {
   return static_cast<std::int32_t>(residue << (32 - bits)) >> (32 - bits);
 }
 
-// Rounds up with the probability of the fraction (to 2^-32), so the mean is the value. Integers stay.
+// Rounds without bias: up with the probability of the fraction (to 2^-32). Integers are unchanged.
 inline std::int64_t round_at_random(double value, ExactCoins& coins) {
   const double lower = std::floor(value);
   return static_cast<std::int64_t>(lower) + (coins.word() < (value - lower) * 0x1p32 ? 1 : 0);
 }
 
-// Centres a sum of residues, undoes the rotation unless it is null, and divides.
+// Converts a sum of residues to floats: centres it, undoes the rotation unless it is null, and divides.
 std::vector<float> decode_residues(std::span<const std::uint32_t> sum, unsigned bits,
                                    const RandomRotation* rotation, double divisor);
 

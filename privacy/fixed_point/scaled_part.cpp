@@ -14,10 +14,10 @@ namespace {
 
 constexpr WideTotals kPeakNumber{5};
 constexpr double kWideUnits = 0x1p62;
-constexpr double kSketchUnits = 0x1p24;  // per unit of a value
+constexpr double kSketchUnits = 0x1p24;  // sketch units per integer unit of a value
 
-// A count sketch (Charikar, Chen and Farach-Colton, 2002): it is linear, and its norm estimates the vector's.
-// Values of one block of kSketchSize go to different totals.
+// Appends a count sketch (Charikar, Chen and Farach-Colton, 2002): it is linear, and its norm estimates the
+// vector's. Values of one block of kSketchSize go to different totals.
 template <class ValueAt>
 void append_sketch(std::size_t size, const ValueAt& value_at, std::vector<std::uint64_t>& totals) {
   constexpr std::size_t kBlock = ScaledPart::kSketchSize;
@@ -61,7 +61,7 @@ void ScaledPart::encode(std::span<const float> values, double weight, Rng& draws
   const double peak = weight * survey.peak;
   if (!kPeakNumber.append(peak * (1 + draws.uniform()), update.totals))
     throw RunError("the update holds NaN or infinity (a lower client.lr may help)");
-  // The server then discards this sum, but zeros in place of the values would show it the other clients'.
+  // Scale an oversized tensor down. The server discards this sum, but zeros would expose the other clients.
   if (peak > bound_.most) weight = bound_.most / survey.peak;
   const double factor = units_ / bound_.most * weight;
   if (bound_.is_wide) {
@@ -87,7 +87,7 @@ std::optional<ScaledPart::Sum> ScaledPart::take(std::span<const std::uint32_t>& 
   const auto sketch = take_first(totals, std::min(size_, kSketchSize));
   if (sum.peaks < 0) return std::nullopt;
   if (sum.peaks == 0) return sum;
-  // Rounding adds up to one unit per client. Below one unit it would give only rare values, far too large.
+  // Reject a sum that may overflow (rounding adds a unit per client), or is below one unit and so only noise.
   const double scale = units_ / bound_.most;
   if (const double fill = scale * sum.peaks; fill < 1 || fill + clients_ > units_) {
     sum.error = 1;

@@ -11,33 +11,31 @@
 
 namespace gossamer {
 
-// Each client adds its weighted values, their largest magnitude and a sketch of its rounding errors. The sum
-// of the magnitudes tells whether the values may have overflowed, and that of the sketches how far the sum is
-// from the exact one. Immutable.
+// Encodes one tensor. Each client adds its weighted values, their largest magnitude and a sketch of its
+// rounding errors. The summed magnitudes tell whether the values may have overflowed, and the summed sketches
+// how far the sum is from the exact one. Immutable.
 class ScaledPart {
  public:
-  // Up to so many values, the sketch has one total for each.
+  // The most totals in a sketch. A tensor of up to this many values has one total per value.
   static constexpr std::size_t kSketchSize = 16;
-  // Each largest magnitude is raised by a secret factor from 1 to 2, with this mean. With exact ones, the two
-  // sums of a single value would give its positive and its negative summands apart.
+  // The mean of the secret factor, from 1 to 2, by which each largest magnitude is raised. With exact ones,
+  // the two sums of a single value would reveal its positive and its negative summands separately.
   static constexpr double kMeanBlur = 1.5;
 
-  // `bits` are those of a value, unless the bound is wide. Requires bound.most > 0.
+  // `bits` is the width of a value, unless bound.is_wide. Requires bound.most > 0.
   ScaledPart(std::size_t size, SumBound bound, unsigned bits, std::uint32_t clients);
 
   static std::size_t totals(std::size_t size, bool is_wide) noexcept;
 
-  // Appends to the values and totals. The server must not know the draws. Throws RunError if a value is not
-  // finite.
+  // Appends the tensor to `update`. The server must not know `draws`. Throws RunError on a non-finite value.
   void encode(std::span<const float> values, double weight, Rng& draws, EncodedUpdate& update) const;
 
   struct Sum {
-    double peaks = 0;              // the sum of the clients' largest weighted magnitudes, raised
+    double peaks = 0;              // the sum of the clients' largest weighted magnitudes, each blurred
     std::vector<double> values{};  // empty if all are zero, or beyond the range
-    double error = 0;              // over the norm of the values; at most 1
+    double error = 0;              // the error relative to the values' norm; at most 1
   };
-  // Reads from the front of both spans, and removes what it has read. Not set if no honest clients give
-  // these.
+  // Reads this tensor's sum off the front of both spans. Returns nothing if honest clients cannot give it.
   std::optional<Sum> take(std::span<const std::uint32_t>& values,
                           std::span<const std::uint64_t>& totals) const;
 
@@ -45,7 +43,7 @@ class ScaledPart {
   std::size_t size_;
   SumBound bound_;
   unsigned bits_;
-  double units_;  // of the bound
+  double units_;  // the integer units that stand for bound_.most
   std::uint32_t clients_;
 };
 

@@ -9,14 +9,14 @@ namespace gossamer {
 // epsilon must not send these. Immutable.
 class TotalEncoding {
  public:
-  // For up to `clients` numbers within +-bound. Throws ConfigError unless bound >= 1 and
-  // 1 <= clients * bound < 2^53.
+  // Scales for up to `clients` numbers within +-bound. Throws ConfigError unless bound >= 1 and 1 <= clients
+  // * bound < 2^53.
   TotalEncoding(std::uint64_t clients, double bound);
 
-  // A power of two, at most 2^-9.
+  // Returns the resolution: a power of two, at most 2^-9.
   double unit() const noexcept { return unit_; }
 
-  // Throws RunError if the value is beyond the bound or not a number.
+  // Returns the value in fixed point. Throws RunError if it is beyond the bound or not a number.
   std::uint64_t encode(double value) const;
   double decode(std::uint64_t sum) const noexcept;
 

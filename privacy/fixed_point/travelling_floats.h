@@ -9,7 +9,7 @@
 
 namespace gossamer {
 
-// The floats of a layout that have one role and travel.
+// Selects the floats of a layout that have one role and are sent.
 class TravellingFloats {
  public:
   TravellingFloats(const ParameterLayout& layout, TensorRole role) {
@@ -22,13 +22,13 @@ class TravellingFloats {
     }
   }
 
-  // One tensor.
+  // Selects a single tensor.
   explicit TravellingFloats(const TensorSpec& tensor)
       : runs_{{tensor.offset, tensor.size}}, size_(tensor.size) {}
 
   std::size_t size() const noexcept { return size_; }
 
-  // Returns them side by side: in place, or in `room` if they have gaps.
+  // Returns the selected floats contiguously: as a view of `whole`, or in `room` if they have gaps.
   std::span<const float> gather(std::span<const float> whole, std::vector<float>& room) const {
     if (runs_.size() == 1) return whole.subspan(runs_.front().begin, size_);
     room.clear();

@@ -13,7 +13,7 @@ namespace gossamer {
 struct WideTotals {
   std::size_t digits = 3;
 
-  // Appends zeros and returns false if the value is out of range or not a number.
+  // Appends the value's digits. If it is out of range or not a number, appends zeros and returns false.
   bool append(long double value, std::vector<std::uint64_t>& totals) const;
   // Reads a sum from the front of `totals` and removes it. Requires at least `digits` totals.
   long double take(std::span<const std::uint64_t>& totals) const;

@@ -8,7 +8,7 @@
 
 namespace gossamer {
 
-// P(x) is proportional to exp(-x^2 / (2 sigma^2)) on the integers. Immutable.
+// A sampler with P(x) proportional to exp(-x^2 / (2 sigma^2)) on the integers. Immutable.
 class DiscreteGaussian {
  public:
   static constexpr double kLeast = 0.5;
@@ -18,7 +18,7 @@ class DiscreteGaussian {
   // kLeast <= sigma <= kMost.
   explicit DiscreteGaussian(double sigma);
 
-  // After that rounding.
+  // Returns sigma^2 as the constructor has rounded it.
   double sigma_squared() const noexcept;
 
   std::int64_t draw(ExactCoins& coins) const;

@@ -10,7 +10,7 @@
 
 namespace gossamer {
 
-// Reads ahead from its source, which must outlive it, and erases the bytes at its end. Not thread-safe.
+// Reads ahead from its source, which must outlive it, and wipes those bytes when destroyed. Not thread-safe.
 class ExactCoins {
  public:
   __extension__ using Wide = unsigned __int128;
@@ -31,7 +31,7 @@ class ExactCoins {
     return bits;
   }
 
-  // Uniform in [0, bound), by Lemire's rejection. Requires bound > 0.
+  // Returns a uniform integer in [0, bound), by Lemire's rejection. Requires bound > 0.
   std::uint32_t below(std::uint32_t bound) {
     for (;;) {
       const std::uint64_t product = std::uint64_t{word()} * bound;
@@ -40,7 +40,7 @@ class ExactCoins {
     }
   }
 
-  // True with probability numerator / denominator. Compares the fraction with a uniform number whose digits
+  // Returns true with probability numerator / denominator, by comparing with a uniform number whose digits
   // are drawn only as far as needed. Requires numerator <= denominator and 0 < denominator < 2^120.
   bool bernoulli(Wide numerator, Wide denominator) {
     for (;;) {
@@ -51,7 +51,7 @@ class ExactCoins {
     }
   }
 
-  // True with probability exp(-numerator / denominator). Requires denominator > 0.
+  // Returns true with probability exp(-numerator / denominator). Requires denominator > 0.
   bool bernoulli_exp(Wide numerator, std::uint64_t denominator) {
     for (; numerator > denominator; numerator -= denominator) {
       if (!bernoulli_exp_of_fraction(1, 1)) return false;

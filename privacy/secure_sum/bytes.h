@@ -85,7 +85,7 @@ class Cursor {
     if (const ByteSpan bytes = take(sizeof value); ok_) std::memcpy(&value, bytes.data(), sizeof value);
     return value;
   }
-  // Allocates only if the bytes are there.
+  // Reads `count` values. Allocates only if their bytes are there.
   template <Plain T, class Allocator>
   void get(std::vector<T, Allocator>& values, std::size_t count) {
     ok_ = ok_ && count <= rest_.size() / sizeof(T);

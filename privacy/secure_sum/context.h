@@ -12,7 +12,7 @@ namespace gossamer::secure_sum {
 
 enum class Scheme : std::uint8_t { bonawitz, two_servers };
 
-// The sums of a run ascend. A round can have several: its updates, a line search's trials, an evaluation.
+// A sum's id, ascending within a run. A round can have several: updates, line search trials, evaluation.
 struct SumId {
   Round round = 0;
   std::int64_t number = 0;
@@ -26,15 +26,15 @@ struct Terms {
   std::uint64_t run = 0;
   SumId id{};
   std::vector<ClientId> cohort{};  // ascending
-  std::uint32_t colluding = 0;     // at most so many of the cohort
-  std::uint32_t lost = 0;          // likewise, in all steps together
+  std::uint32_t colluding = 0;     // the most clients of the cohort that may collude
+  std::uint32_t lost = 0;          // the most clients that may be lost, in all steps together
   Shape shape{};
 };
 
 // A client's index in the cohort.
 using Position = std::uint32_t;
 
-// Valid terms and their consequences, the same on all sides.
+// A sum's validated terms, and the plan and graph derived from them; the same on all sides.
 class Context {
  public:
   static Result<Context> of(Terms terms);
@@ -45,13 +45,13 @@ class Context {
 
   const Terms& terms() const noexcept { return terms_; }
   const Plan& plan() const noexcept { return plan_; }
-  // Covers terms and plan. Every key, mask and signature of the sum depends on it.
+  // Returns the digest of terms and plan. Every key, mask and signature of the sum depends on it.
   const Digest& digest() const noexcept { return digest_; }
   std::uint32_t size() const noexcept { return static_cast<std::uint32_t>(terms_.cohort.size()); }
   bool is_signed() const noexcept { return terms_.threat == Threat::lying; }
 
   std::optional<Position> position_of(ClientId client) const;
-  // A client and its neighbours, ascending: the holders of its shares, and the owners of those it holds.
+  // Returns a client and its neighbours, ascending. They hold its shares, and it holds theirs.
   std::vector<Position> holders(Position position) const;
   bool operator==(const Context& other) const noexcept { return digest_ == other.digest_; }
 
@@ -66,15 +66,15 @@ class Context {
 
 // A site's own demands, which no server can lower.
 struct SiteRules {
-  std::uint64_t run = 0;           // one that the site has not used before
-  std::uint32_t least_cohort = 3;  // vectors in any sum that is unmasked
-  double colluding = 0;            // the terms must withstand at least this share
-  double lost = 1;                 // and may tolerate at most this share
-  // A lying server chooses the cohort, and can put all its accomplices into a small one.
+  std::uint64_t run = 0;           // a run id that the site has not used before
+  std::uint32_t least_cohort = 3;  // the fewest vectors in any sum that is unmasked
+  double colluding = 0;            // the terms must withstand at least this share of colluders
+  double lost = 1;                 // the terms may tolerate at most this share of lost clients
+  // The fewest colluders to withstand: a lying server can put all its accomplices into a small cohort.
   std::uint32_t least_colluding = 0;
 };
 
-// A party with a roster accepts only terms for a lying server, and one without only those for a curious one.
+// Checks terms against a site's rules. With a roster they must assume a lying server; without, a curious one.
 std::optional<Fault> check_terms(const Context& context, Scheme scheme, const SiteRules& rules,
                                  bool has_roster);
 

@@ -9,9 +9,9 @@
 
 namespace gossamer::secure_sum {
 
-// Names the computation behind a vector: the task, the model as the client received it, and every setting
-// that the server chooses, such as learning rate, steps, scale and bound. A setting that is left out lets a
-// server turn all vectors but one into zeros.
+// Returns a digest of the computation behind a vector: the task, the model as the client received it, and
+// every setting that the server chooses, such as learning rate, steps, scale and bound. Omitting a setting
+// would let a server turn all vectors but one into zeros.
 inline Digest model_digest(std::int64_t task, ByteSpan model, ByteSpan settings) {
   return hash("model", task, model, settings);
 }
@@ -30,7 +30,7 @@ struct Contribution {
   void put_masked(Bytes& out, std::span<const Mask> masks) const;
 };
 
-// Ends the refusal of a sum that is not after a party's latest.
+// The end of the refusal of a sum whose id is not later than the party's latest.
 inline constexpr const char* kAnsweredBefore = "; a run that begins anew needs another run.seed";
 
 // The latest models whose sums a party has helped to unmask. A second sum over one of them, with one client

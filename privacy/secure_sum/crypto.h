@@ -15,14 +15,14 @@ using Digest = std::array<unsigned char, 32>;
 using PublicKey = std::array<unsigned char, 32>;
 using Key = Wiped<std::array<unsigned char, 32>>;
 
-// Selects the fastest code for this processor. Throws RunError if the system has no randomness.
+// Initialises libsodium with the fastest code for this CPU. Throws RunError if the system has no randomness.
 void start_crypto();
-// From the operating system.
+// Fills the bytes with randomness from the operating system.
 void fill_randomly(std::span<std::byte> bytes);
 Key random_key();
 
 Digest hash_parts(std::string_view label, std::initializer_list<ByteSpan> parts);
-// BLAKE2b of the label and the parts, each behind its length. Every use has a label of its own.
+// Returns the BLAKE2b of the label and the parts, each prefixed by its length. Every use has its own label.
 template <class... Parts>
 Digest hash(std::string_view label, const Parts&... parts) {
   return hash_parts(label, {bytes_of(parts)...});
@@ -43,12 +43,12 @@ inline constexpr std::size_t kSealOverhead = 32 + 16;
 [[nodiscard]] bool seal(Bytes& out, const PublicKey& receiver, ByteSpan plain);
 [[nodiscard]] bool unseal(std::span<std::byte> plain, const Key& secret, const PublicKey& own, ByteSpan box);
 
-// Saved state ends with a hash of its kind and content.
+// Appends to a saved state a hash of its kind and content.
 template <class Allocator>
 void put_checksum(std::vector<std::byte, Allocator>& state, std::string_view kind) {
   put(state, hash(kind, state));
 }
-// Returns the content. Throws FileError if the checksum is wrong.
+// Returns a saved state's content without its checksum. Throws FileError if the checksum is wrong.
 Cursor checked_state(ByteSpan state, std::string_view kind);
 // Throws FileError unless `fits`.
 void require_of_state(bool fits, std::string_view kind);

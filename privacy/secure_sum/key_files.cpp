@@ -57,7 +57,7 @@ Key make_secret_file(const std::filesystem::path& file) {
   Descriptor out(::open(file.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
   if (out.get() < 0) throw failure();
   std::string line = hex_of(key.value) + '\n';
-  errno = ENOSPC;  // of a write that stops half-way
+  errno = ENOSPC;  // the error to report for a partial write
   const bool written = ::write(out.get(), line.data(), line.size()) == static_cast<ssize_t>(line.size());
   wipe(line.data(), line.size());
   if (written && ::fsync(out.get()) == 0 && out.close() &&

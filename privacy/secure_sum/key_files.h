@@ -11,12 +11,12 @@
 namespace gossamer::secure_sum {
 
 std::string hex_of(const PublicKey& key);
-// Blanks around the digits are skipped.
+// Parses a key from hexadecimal digits, ignoring blanks around them.
 std::optional<PublicKey> key_of_hex(std::string_view text);
 
-// Throws FileError.
+// Reads a public key. Throws FileError.
 PublicKey read_public_file(const std::filesystem::path& file);
-// Throws FileError, without the content, if the file is invalid or everybody on the machine may read it.
+// Reads a secret key. Throws FileError, without the content, if the file is invalid or world-readable.
 Key read_secret_file(const std::filesystem::path& file);
 // Writes a random key with mode 0600, durably, and returns it. Throws RunError, also if the file exists.
 Key make_secret_file(const std::filesystem::path& file);

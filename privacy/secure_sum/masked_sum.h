@@ -13,12 +13,12 @@ class MaskedSum {
   explicit MaskedSum(const Context& context);
 
   void expect_model(const Digest& model) noexcept { model_ = model; }
-  // Throws std::bad_optional_access before expect_model().
+  // Returns the expected model's digest. Throws std::bad_optional_access before expect_model().
   const Digest& model() const { return model_.value(); }
 
-  // Takes the end of an answer: the model's digest and the packed vector. A fault changes nothing.
+  // Adds the end of an answer: the model's digest and the packed vector. A fault changes nothing.
   std::optional<Fault> add(Cursor in);
-  // Once, after the last add().
+  // Returns the sum. Call once, after the last add().
   Residues take_sum() noexcept { return std::move(sum_); }
   bool operator==(const MaskedSum&) const = default;
 

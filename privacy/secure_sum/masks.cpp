@@ -9,7 +9,7 @@
 namespace gossamer::secure_sum {
 namespace {
 
-// All masks pass over one stretch at a time, which stays in the first-level cache.
+// The bytes that all masks pass over at a time, so that they stay in the L1 cache.
 constexpr std::size_t kStretchBytes = 8192;
 constexpr std::size_t kCipherBlockBytes = 64;
 alignas(64) constexpr std::array<unsigned char, kStretchBytes> kZeros{};
@@ -26,7 +26,7 @@ GOSSAMER_MULTIVERSION void add_words(Sum* __restrict sum, const void* __restrict
 
 constexpr std::uint32_t low_bits(std::uint32_t bits) { return ~0U >> (32 - bits); }
 
-// `part` begins at the index `offset` of its vector, which is a multiple of a stretch.
+// Applies the masks to `part`, which begins at index `offset` of its vector, a multiple of a stretch.
 template <class Word, class Sum>
 void mask_part(std::span<Sum> part, std::size_t offset, std::span<const Mask> masks) {
   constexpr std::size_t kWords = kStretchBytes / sizeof(Word);

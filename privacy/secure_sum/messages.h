@@ -11,18 +11,18 @@
 
 namespace gossamer::secure_sum {
 
-// A sum has `consistency` only if it is signed. With two servers it has `mask` and `unmask` alone.
+// The protocol's steps. Only a signed sum has `consistency`; two servers use only `mask` and `unmask`.
 enum class Step : std::uint8_t { advertise, share, mask, consistency, unmask, done, given_up };
 inline constexpr std::size_t kSteps = 5;
 
 constexpr std::size_t index_of(Step step) noexcept { return static_cast<std::size_t>(step); }
 const char* name_of(Step step) noexcept;
-// Requires a step before `done`.
+// Returns the next step of this sum. Requires a step before `done`.
 Step step_after(Step step, const Context& context) noexcept;
 
 inline constexpr std::uint8_t kVersion = 1;
 
-// Begins every question and answer.
+// The header of every question and answer.
 struct Header {
   std::uint8_t version;
   Step step;
@@ -77,21 +77,21 @@ struct SharePair {
 inline constexpr std::size_t kShareBoxBytes = sizeof(SharePair) + kBoxOverhead;
 constexpr std::uint32_t share_x(Position holder) noexcept { return holder + 1; }
 
-// Upper bounds of whole messages of Scheme::bonawitz, for the transport's limits. They hold for all cohorts
-// of at most so many clients.
+// Return upper bounds on the sizes of whole messages of Scheme::bonawitz, for the transport's limits. They
+// hold for all cohorts of at most `clients`.
 std::size_t most_question_bytes(Step step, std::size_t clients) noexcept;
 std::size_t most_answer_bytes(Step step, std::size_t clients, const Shape& shape) noexcept;
 
 Digest question_digest(ByteSpan question);
 Digest advert_statement(const Context& context, Position client, const Advert& advert);
-// `adverts` is the question_digest() of `share`. It covers fresh keys, so no old signature fits.
+// Returns the digest to sign. `adverts`, the question_digest() of `share`, has fresh keys against replays.
 Digest survivors_statement(const Context& context, const Digest& adverts, const Digest& model,
                            const Members& survivors);
 Digest seed_commitment(const Context& context, Position client, const Secret& seed);
 
 Key mask_key_of(const Secret& secret);
 Mask own_mask(const Context& context, const Digest& model, Position client, ByteSpan seed);
-// The mask that `client` applies for `other`, who applies its negative. Not set if the key is invalid.
+// Returns the mask that `client` applies for `other`, who applies its negative; nothing for an invalid key.
 std::optional<Mask> pair_mask(const Context& context, const Digest& model, Position client, const Key& secret,
                               Position other, const PublicKey& other_key);
 

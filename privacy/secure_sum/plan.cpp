@@ -16,13 +16,13 @@ constexpr double kPrivacyFailure = 0x1p-41;  // once for a cut ring, once for to
 constexpr double kSumFailure = 0x1p-20;
 constexpr std::uint32_t kMostRingNeighbours = 2048;
 
-// P(X = x) for x from 0 to `drawn`, if X counts the marked ones in a draw without replacement.
+// Returns P(X = x) for x from 0 to `drawn`, where X counts the marked items in a draw without replacement.
 std::vector<double> hypergeometric(std::uint32_t all, std::uint32_t marked, std::uint32_t drawn) {
   const std::uint32_t least = drawn - std::min(drawn, all - marked), most = std::min(drawn, marked);
   const auto next_over_this = [&](double x) {
     return (marked - x) * (drawn - x) / ((x + 1) * (x + 1 + all - marked - drawn));
   };
-  // From the mode outwards, so that nothing overflows.
+  // Compute from the mode outwards, so that nothing overflows.
   const std::uint32_t mode = std::clamp((drawn + 1) * (marked + 1) / (all + 2), least, most);
   std::vector<double> mass(drawn + 1);
   mass[mode] = 1;

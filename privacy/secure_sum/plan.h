@@ -7,30 +7,30 @@
 namespace gossamer::secure_sum {
 
 inline constexpr std::uint32_t kMostClients = 1U << 14;
-// A smaller ring saves little, and its threshold may be as low as 2.
+// The smallest cohort that uses a ring. A smaller ring saves little, and its threshold may be as low as 2.
 inline constexpr std::uint32_t kLeastRingClients = 50;
 
 enum class Threat : std::uint8_t {
   curious,  // the server follows the protocol
-  lying,    // it sends anything; the clients need a roster
+  lying,    // the server may send anything; the clients need a roster
 };
 
 struct Plan {
   std::uint32_t neighbours = 0;       // per client; clients - 1 in the full graph
-  std::uint32_t threshold = 0;        // shares that give a secret
-  std::uint32_t least_survivors = 0;  // vectors in a sum, those of colluding clients included
+  std::uint32_t threshold = 0;        // the shares needed to recover a secret
+  std::uint32_t least_survivors = 0;  // the fewest vectors in a sum, including colluders'
 };
 
-// The share of so many clients, rounded down. Throws ConfigError unless it is from 0 to 1.
+// Returns share * clients, rounded down. Throws ConfigError unless the share is from 0 to 1.
 std::uint32_t count_of_share(double share, std::size_t clients);
 
-// The full graph, with the threshold clients - lost. Fails if a sum might hold fewer than two honest clients.
+// Returns the full graph, with threshold clients - lost. Fails if a sum might have under two honest clients.
 Result<Plan> full_plan(std::uint32_t clients, std::uint32_t colluding, std::uint32_t lost);
 
-// Against a curious server, the sparsest ring of Bell et al., "Secure single-server aggregation with
-// (poly)logarithmic overhead" (2020), that fails privacy with at most 2^-40 and the sum with at most 2^-20.
-// The full graph if there is no such ring, below kLeastRingClients, and against a lying server, which could
-// choose the ring.
+// Against a curious server, returns the sparsest ring of Bell et al., "Secure single-server aggregation with
+// (poly)logarithmic overhead" (2020), whose privacy fails with probability at most 2^-40 and whose sum with
+// at most 2^-20. Returns the full graph if there is no such ring, below kLeastRingClients, and against a
+// lying server, which could choose the ring.
 Result<Plan> choose_plan(std::uint32_t clients, std::uint32_t colluding, std::uint32_t lost, Threat threat);
 
 }  // namespace gossamer::secure_sum

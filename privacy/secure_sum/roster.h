@@ -30,16 +30,16 @@ class SigningKey {
 
 class Roster {
  public:
-  // A line per client: its id, a blank, and its key as 64 hexadecimal digits. Empty lines and those that
-  // begin with # are skipped. A fault names the line.
+  // Parses one line per client: its id, a blank, and its key as 64 hexadecimal digits. Skips empty lines and
+  // those that begin with #. A fault names the line.
   static Result<Roster> parse(std::string_view text);
   std::string text() const;
 
-  // Fails if the key is invalid, or if client or key are there already.
+  // Adds a client. Fails if the key is invalid, or if the client or the key is already listed.
   std::optional<Fault> add(ClientId client, const PublicKey& key);
   bool has(ClientId client) const { return keys_.contains(client); }
   bool lists(ClientId client, const PublicKey& key) const;
-  // False also if the client is not listed.
+  // Returns whether the client has signed the statement; false also if the client is not listed.
   bool verifies(ClientId client, const Digest& statement, const Signature& signature) const;
 
  private:

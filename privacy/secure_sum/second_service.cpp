@@ -39,7 +39,7 @@ void SecondService::open_run(std::uint64_t run) {
 Result<Bytes> SecondService::answer(ByteSpan question) {
   const Result<Context> context = terms_of_question(question);
   if (!context) return context.fault();
-  // The sum of the masks, and its packed form.
+  // A sum needs memory for the summed masks, and for their packed form.
   const Shape& shape = context.value().terms().shape;
   if (const std::uint64_t needed = Shape{shape.values, 32, shape.totals}.bytes() + shape.bytes();
       needed > memory_)

@@ -9,8 +9,7 @@
 
 namespace gossamer::secure_sum {
 
-// A second server for one run after the other, which learns each run's id from its questions. Not
-// thread-safe.
+// A second server for successive runs, which learns each run's id from its questions. Not thread-safe.
 class SecondService {
  public:
   // `folder` gets one small file per run; empty: nothing is stored, and only the latest run is remembered.
@@ -18,7 +17,7 @@ class SecondService {
   SecondService(const Key& secret, SiteRules rules, std::shared_ptr<const Roster> roster,
                 std::filesystem::path folder = {}, std::uint64_t memory = usable_memory() / 2);
 
-  // The state is on disk before this returns an answer. Throws FileError if a stored state is damaged, and
+  // Answers a question, after saving the state to disk. Throws FileError if a stored state is damaged, and
   // RunError if it cannot be written.
   Result<Bytes> answer(ByteSpan question);
 
@@ -30,11 +29,11 @@ class SecondService {
   SiteRules rules_;
   std::shared_ptr<const Roster> roster_;
   std::filesystem::path folder_;
-  std::uint64_t memory_;                // that one sum may take
-  std::optional<SecondServer> server_;  // for rules_.run
+  std::uint64_t memory_;                // the bytes that one sum may take
+  std::optional<SecondServer> server_;  // the state of the run rules_.run
 };
 
-// The terms of a question for the second server.
+// Returns the terms of a question for the second server.
 Result<Context> terms_of_question(ByteSpan question);
 
 }  // namespace gossamer::secure_sum

@@ -13,7 +13,7 @@
 
 namespace gossamer::secure_sum {
 
-// The keys of secure aggregation. All but `least_cohort` are the same in every process of a run.
+// The settings of secure aggregation. All but `least_cohort` are the same in every process of a run.
 struct Settings {
   Scheme scheme = Scheme::bonawitz;
   Threat threat = Threat::curious;  // `lying` exactly if there is a roster
@@ -25,22 +25,22 @@ struct Settings {
 
   std::uint32_t colluding_of(std::size_t clients) const;
   std::uint32_t lost_of(std::size_t clients) const;
-  // The server's terms for one sum. Fails if the cohort, which must ascend, is too small for the settings.
+  // Returns the server's terms for one sum. Fails if the ascending `cohort` is too small for the settings.
   Result<Context> context(std::uint64_t run, SumId id, std::vector<ClientId> cohort, Shape shape) const;
-  // The demands of a client or a second server.
+  // Returns the demands of a client or a second server.
   SiteRules rules(std::uint64_t run) const;
 };
 
-// Not set unless has_secure_aggregation(). Reads no file.
+// Returns the settings if the run has_secure_aggregation(); otherwise nothing. Reads no file.
 std::optional<Settings> settings_of(const Options& options);
 
-// The file of security.roster; null if the key is not set. Throws FileError.
+// Reads the file of security.roster; null if that is not set. Throws FileError.
 std::shared_ptr<const Roster> roster_of(const Options& options);
 
-// The key for which clients seal their seeds: security.second_server_key, or else that of the stand-in.
+// Returns the key for which clients seal their seeds: security.second_server_key, or else the stand-in's.
 // resolve() permits a stand-in only in a simulation and under mpirun. Throws FileError.
 PublicKey second_server_key(const Options& options);
-// The secret of a second server inside the first one's process. It is public, and protects nothing.
+// Returns the secret of a second server inside the first one's process. It is public, and protects nothing.
 Key stand_in_secret();
 
 MethodGroup protocol_descriptions();

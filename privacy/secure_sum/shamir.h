@@ -21,7 +21,7 @@ struct Shamir {
     Elements y;
   };
 
-  // The first coefficient is the secret, and the threshold is their number.
+  // Returns the share at x. The first coefficient is the secret, and their number is the threshold.
   static Elements evaluate(std::span<const Elements> coefficients, std::uint32_t x) noexcept {
     Elements y{};
     for (std::size_t power = coefficients.size(); power-- > 0;)
@@ -29,7 +29,7 @@ struct Shamir {
     return y;
   }
 
-  // Lagrange's interpolation at 0. Requires distinct x.
+  // Recovers the secret by Lagrange's interpolation at 0. Requires distinct x.
   static Elements combine(std::span<const Point> points) noexcept {
     // The terms are added as fractions, so that one inversion serves all. Term j is y_j / (x_j prod (x_m -
     // x_j)), times the product of all x.
@@ -71,9 +71,9 @@ using Sharing = Shamir<kPrime, 9>;
 using Secret = Sharing::Elements;
 using Share = Sharing::Elements;
 
-// Uniform, from the operating system.
+// Draws a uniform secret from the operating system's randomness.
 void draw_secret(Secret& secret);
-// The coefficients of a random polynomial for Sharing::evaluate(). Requires threshold >= 1.
+// Returns the coefficients of a random polynomial for Sharing::evaluate(). Requires threshold >= 1.
 WipedVector<Secret> draw_polynomial(const Secret& secret, std::size_t threshold);
 bool is_in_field(const Share& share) noexcept;
 

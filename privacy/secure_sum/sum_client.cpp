@@ -49,7 +49,7 @@ Result<Bytes> SumClient::answer(ByteSpan question) {
   return reply;
 }
 
-// Every question after the first lists the clients that have answered the step before it.
+// Checks a question's header and its list of the clients that answered the previous step. Returns the rest.
 Result<Cursor> SumClient::open_question(ByteSpan question, Step step, Members& listed) const {
   if (!sum_ || sum_->next != step)
     return malformed(std::string("an unexpected question of step ") + name_of(step));
@@ -289,7 +289,7 @@ void SumClient::restore(ByteSpan state) {
         step.question = in.get<Digest>();
         in.get(step.answer, in.get<std::uint64_t>());
       }
-      // Commit 1b86fe9 had rings in small cohorts too. Their open sum is left.
+      // Earlier versions had rings in small cohorts too. Such an open sum is abandoned.
       require_of_state(in.has_exactly(0) || sum.context.size() < kLeastRingClients, kClientState);
       if (!in.has_exactly(0)) open.reset();
     }

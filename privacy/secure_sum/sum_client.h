@@ -19,19 +19,19 @@ class SumClient {
   // Throws ConfigError if the identity's roster does not list this client with its key.
   SumClient(ClientId self, SiteRules rules, std::optional<Identity> identity = std::nullopt);
 
-  // For all steps but `mask`. The terms of a later sum end the open one.
+  // Answers a question of any step but `mask`. The terms of a later sum end the open one.
   Result<Bytes> answer(ByteSpan question);
-  // A repeated question needs the same contribution, since two vectors under one mask give their difference.
+  // Answers `mask`. A repeat needs the same contribution: two vectors under one mask leak their difference.
   Result<Bytes> mask(ByteSpan question, const Contribution& contribution);
 
-  // Null before the first sum, and after abandon().
+  // Returns the open sum's context; null before the first sum, and after abandon().
   const Context* context() const noexcept { return sum_ ? &sum_->context : nullptr; }
   // Wipes the secrets of the open sum, which cannot be begun again.
   void abandon() noexcept { sum_.reset(); }
 
-  // Holds the secrets of the open sum, unencrypted.
+  // Returns the state, which holds the secrets of the open sum unencrypted.
   SecretBytes save() const;
-  // Throws FileError if the state is damaged, or belongs to another client or run.
+  // Loads a state from save(). Throws FileError if it is damaged, or belongs to another client or run.
   void restore(ByteSpan state);
 
  private:
@@ -40,7 +40,7 @@ class SumClient {
     Secret mask_key;
     Secret seed;
   };
-  // One of Context::holders(); the client itself is among them.
+  // The client's record of one of its Context::holders(), which include the client itself.
   struct Peer {
     Position position;
     std::uint32_t has_shared;

@@ -63,7 +63,7 @@ std::optional<Fault> SumServer::take_body(Position position, Cursor in) {
   return std::nullopt;
 }
 
-// A wrong signature that was passed on would make every receiver leave the sum.
+// Validates an answer. A wrong signature that was passed on would make every receiver leave the sum.
 std::optional<Fault> SumServer::check_body(Position position, Cursor in) const {
   const auto signed_by_client = [&](const Digest& statement) -> std::optional<Fault> {
     if (roster_->verifies(context_.terms().cohort[position], statement, in.get<Signature>()))
@@ -95,7 +95,7 @@ std::optional<Fault> SumServer::check_body(Position position, Cursor in) const {
 
 std::optional<Fault> SumServer::close_step() {
   if (!is_open()) throw RunError("secure aggregation: no step is open");
-  // In the last step the shares count, not their senders.
+  // The last step needs enough shares of each secret, not enough senders.
   std::optional<Fault> fault = step_ == Step::unmask ? unmask() : check_enough(answered(step_), context_);
   inboxes_.clear();
   if (fault) {
@@ -149,7 +149,7 @@ std::optional<Fault> SumServer::unmask() {
   return std::nullopt;
 }
 
-// The secret is checked first: a wrong share must not become a wrong sum.
+// Appends the masks from a recovered secret, after checking it: a wrong share must not give a wrong sum.
 std::optional<Fault> SumServer::add_masks_of(Position owner, const Secret& secret,
                                              std::vector<Mask>& masks) const {
   const auto mask_key = [&](Position of) { return Cursor(body(Step::advertise, of)).get<Advert>().mask_key; };

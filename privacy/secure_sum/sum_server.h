@@ -25,21 +25,21 @@ class SumServer {
   const Context& context() const noexcept { return context_; }
   Step step() const noexcept { return step_; }
   bool is_open() const noexcept { return step_ < Step::done; }
-  // Required before the first answer of `mask`, and not to be changed after it.
+  // Sets the model's digest. Required before the first answer of `mask`, and must not change after it.
   void expect_model(const Digest& model) noexcept { masked_.expect_model(model); }
 
-  // The clients of the open step, ascending.
+  // Returns the clients of the open step, ascending.
   std::vector<ClientId> asked() const;
-  // Throws RunError if the client is not asked.
+  // Returns the open step's question for a client. Throws RunError if the client is not asked.
   Bytes question(ClientId client) const;
-  // An invalid, late, second or unasked answer is a fault, and changes nothing.
+  // Takes a client's answer. An invalid, late, second or unasked one is a fault, and changes nothing.
   std::optional<Fault> take(ClientId client, ByteSpan answer);
-  // Clients without an answer are lost. Returns the reason if the sum is given up. Requires is_open().
+  // Ends a step; clients without an answer are lost. Returns why the sum is given up, if so. Needs is_open().
   std::optional<Fault> close_step();
 
-  // The clients whose vectors are in the sum, once `mask` is closed.
+  // Returns the clients whose vectors are in the sum, once `mask` is closed.
   std::vector<ClientId> survivors() const { return answered(Step::mask).clients(context_); }
-  // Each value is below 2^bits. Throws RunError unless the step is `done`.
+  // Returns the unmasked sum; each value is below 2^bits. Throws RunError unless the step is `done`.
   const Residues& sum() const;
 
   bool operator==(const SumServer&) const = default;
@@ -62,7 +62,7 @@ class SumServer {
   std::array<Members, kSteps> answered_;
   std::array<std::vector<Bytes>, kSteps> bodies_;  // answers without their headers; empty for `mask`
   std::vector<Bytes> inboxes_;                     // during `mask`: the boxes for each client
-  Digest adverts_{};  // in a signed sum all clients get the same question of `share`
+  Digest adverts_{};  // the digest of `share`'s question, equal for all clients in a signed sum
   MaskedSum masked_;
   Residues sum_;
 };

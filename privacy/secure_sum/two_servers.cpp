@@ -11,14 +11,14 @@ namespace {
 constexpr std::string_view kSecondState = "second server's state";
 
 struct SealedSeed {
-  Digest address;  // so that the seed counts for no other sum, model or client
+  Digest address;  // binds the seed to one sum, model and client
   std::array<unsigned char, 32> seed;
   std::uint8_t fresh_noise;
 };
 
 constexpr std::size_t kSealedBytes = sizeof(SealedSeed) + kSealOverhead;
 
-// An envelope is a sealed seed, and in a signed sum the client's signature of it.
+// Returns the size of an envelope: a sealed seed, and in a signed sum the client's signature of it.
 constexpr std::size_t envelope_bytes(bool is_signed) {
   return kSealedBytes + (is_signed ? sizeof(Signature) : 0);
 }

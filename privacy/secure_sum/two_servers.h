@@ -12,33 +12,33 @@
 
 namespace gossamer::secure_sum {
 
-// Upper bounds of whole messages, for cohorts of at most so many clients.
+// Upper bounds on the sizes of whole messages, for cohorts of at most a given size.
 struct TwoServerLimits {
   std::size_t invitation, client_answer, question, second_answer;
 };
 TwoServerLimits two_server_limits(std::size_t clients, const Shape& shape) noexcept;
 
-// A client has no state: every answer has a new seed, and the second server counts one per client.
+// A client's side, without state: every answer has a new seed, and the second server counts one per client.
 struct TwoServerClient {
   ClientId self;
   SiteRules rules;
-  PublicKey second_server;  // known outside the run
+  PublicKey second_server;  // obtained outside the run
   std::optional<SigningKey> key{};
 
-  // Throws ConfigError if the second server's key is invalid.
+  // Returns the masked vector and its sealed seed. Throws ConfigError if the second server's key is invalid.
   Result<Bytes> answer(ByteSpan invitation, const Contribution& contribution) const;
 };
 
-// One sum: `mask` with the clients, then `unmask` with the second server. It uses no randomness.
+// The first server's side of one sum: `mask` with the clients, `unmask` with the second. Deterministic.
 class FirstServer {
  public:
   // Throws ConfigError unless there is a roster exactly if the context is signed.
   FirstServer(Context context, const Digest& model, std::shared_ptr<const Roster> roster = nullptr);
 
   Step step() const noexcept { return step_; }
-  // The same for all clients; it can travel with the model.
+  // Returns the invitation, which is the same for all clients and can be sent with the model.
   Bytes invitation() const;
-  // An invalid, late, second or unasked answer is a fault, and changes nothing.
+  // Takes a client's answer. An invalid, late, second or unasked one is a fault, and changes nothing.
   std::optional<Fault> take(ClientId client, ByteSpan answer);
   // Ends `mask`, and returns the question for the second server, or the reason why the sum is given up.
   // Further calls return the same.
@@ -54,13 +54,13 @@ class FirstServer {
   std::shared_ptr<const Roster> roster_;
   Step step_ = Step::mask;
   Members survivors_;
-  Bytes envelopes_;  // one place per client
+  Bytes envelopes_;  // one slot per client for its sealed seed
   MaskedSum masked_;
 };
 
-// All sums of one run. It answers one question per sum, again if that is repeated, and only for at least the
-// least survivors of the terms, which each client has checked against its own rules. The caller must store
-// save() durably before it sends an answer, and take questions from the first server alone.
+// The second server's side of a run's sums. It answers one question per sum, also if repeated, and only for
+// at least the terms' least survivors, which each client has checked against its own rules. The caller must
+// store save() durably before it sends an answer, and take questions from the first server alone.
 class SecondServer {
  public:
   // `most_bytes` limits Shape::bytes().
@@ -68,12 +68,12 @@ class SecondServer {
                std::shared_ptr<const Roster> roster = nullptr);
 
   const PublicKey& public_key() const noexcept { return public_; }
-  // A refused question changes nothing.
+  // Returns the sum of the survivors' masks. A refused question changes nothing.
   Result<Bytes> answer(ByteSpan question);
 
-  // Holds no secret.
+  // Returns the state, which holds no secret.
   Bytes save() const;
-  // Throws FileError if the state is damaged or belongs to another run.
+  // Loads a state from save(). Throws FileError if it is damaged or belongs to another run.
   void restore(ByteSpan state);
 
  private:

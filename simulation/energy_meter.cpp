@@ -39,7 +39,7 @@ Seconds EnergyMeter::Span::before(Seconds end) const {
   return end >= begin + seconds ? seconds : std::max(0.0, end - begin);
 }
 
-// A resumed clock starts before the time that clients took to evaluate the last model.
+// Shifts the radios' tails: a resumed clock omits the time that clients took to evaluate the last model.
 void EnergyMeter::start_at(Seconds now) {
   for (auto& [client, account] : accounts_) account.radio_until += now - round_end_;
   round_end_ = now;

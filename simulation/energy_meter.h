@@ -18,18 +18,18 @@ namespace gossamer {
 // which a resumed run repeats counts once. Not thread-safe.
 class EnergyMeter {
  public:
-  // Names a round of work from asked() until ended(). Other work costs nothing.
+  // The id of a round of work, from asked() until ended(). Work with any other id costs nothing.
   using Work = std::uint32_t;
 
   explicit EnergyMeter(DeviceModel devices) : devices_(std::move(devices)) {}
 
-  // The clock's time at the start of a run, or of its resumption.
+  // Sets the clock's time at the start of a run, or at its resumption.
   void start_at(Seconds now);
   void asked(Work work, ClientId client, Round round, Seconds now);
-  // The model leaves at `begin` and is there at `here`; then the client trains.
+  // Notes that the model is sent at `begin` and arrives at `here`; then the client trains.
   void downloads(Work work, std::size_t bytes, Seconds begin, Seconds here);
   void trains(Work work, double samples, Seconds seconds);
-  // One after the other, from the end of the training.
+  // Notes round trips to the server, which run one after the other from the end of the training.
   void exchanges(Work work, std::vector<RoundTrip> trips);
   void uploads(Work work, std::size_t bytes, Seconds begin);
   // Charges the part of the work that lies before `end`.
@@ -44,11 +44,11 @@ class EnergyMeter {
   double spent_j(ClientId client) const;
   bool is_empty(ClientId client) const;
   std::int64_t empty_devices() const noexcept { return empty_devices_; }
-  // An empty device has been put out of the run. After close_round(), `with_round` makes that part of it.
+  // Notes that an empty device was removed. After close_round(), `with_round` counts that in the last round.
   void retire(ClientId client, bool with_round);
   bool is_retired(ClientId client) const { return account_of(client).retired != 0; }
 
-  // The state at the end of the last round.
+  // Saves the state at the end of the last round.
   void save(CheckpointWriter& writer) const;
   void restore(const CheckpointReader& reader);
 
@@ -56,7 +56,7 @@ class EnergyMeter {
   struct Account {
     ClientId client = 0;
     double spent_j = 0;
-    Seconds radio_until = 0;  // the end of a tail that is paid for
+    Seconds radio_until = 0;  // the end of the radio's tail that is already charged
     std::int64_t retired = 0;
   };
   struct Span {
@@ -77,14 +77,14 @@ class EnergyMeter {
   bool is_empty(const Account& account) const;
   void charge(ClientId client, double Energy::*part, double joules);
   void charge_transfer(ClientId client, Span span, bool up, Seconds end);
-  // Returns the seconds for which the radio was busy.
+  // Charges a work's round trips, and returns the seconds for which the radio was busy.
   Seconds charge_trips(const Timeline& line, Seconds end);
   void charge_waiting(ClientId client, Seconds seconds);
 
   DeviceModel devices_;
   std::map<Work, Timeline> work_;
-  std::map<ClientId, int> at_work_;      // late clients may be at two rounds
-  std::map<ClientId, Seconds> waiting_;  // since when, for the round's end or for new work
+  std::map<ClientId, int> at_work_;      // open rounds per client; a late client may have two
+  std::map<ClientId, Seconds> waiting_;  // since when each client waits for the round's end or new work
   std::map<ClientId, Account> accounts_;
   std::map<ClientId, Account> at_round_end_;  // earlier values of the accounts that have changed since
   Seconds round_end_ = 0;
@@ -92,7 +92,7 @@ class EnergyMeter {
   std::int64_t empty_devices_ = 0;
 };
 
-// The same coordinator, whose checkpoints have the meter too.
+// Wraps a coordinator so that its checkpoints include the meter.
 std::unique_ptr<Coordinator> saving_meter(std::unique_ptr<Coordinator> coordinator,
                                           std::shared_ptr<EnergyMeter> meter);
 

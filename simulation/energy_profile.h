@@ -7,7 +7,7 @@
 
 namespace gossamer {
 
-// The constants of one device's energy, named and in the units of the keys of [energy].
+// The constants of one device's energy model, with the names and units of the [energy] settings.
 struct EnergyProfile {
   double capacitance = 0, cycles_per_sample = 0, ghz = 0;
   double up_mw_per_mbps = 0, down_mw_per_mbps = 0, radio_mw = 0, tail_mw = 0, tail_s = 0;
@@ -15,20 +15,20 @@ struct EnergyProfile {
   double budget_j = 0;  // 0: no limit
 
   double joules_per_sample() const noexcept;
-  // While the radio transfers at this rate.
+  // Returns the radio's power while it transfers at this rate.
   double watts(double mbps, bool up) const noexcept;
 };
 
-inline constexpr double kLargestEnergyConstant = 1e15;  // their products stay finite
+inline constexpr double kLargestEnergyConstant = 1e15;  // keeps products of constants finite
 
 EnergyProfile energy_profile(const Options& options);
 
-// The constant of that name, with or without "energy." before it; null if there is none.
+// energy_constant() returns the field of that name, with or without the prefix "energy."; null if unknown.
 using EnergyConstant = double EnergyProfile::*;
 EnergyConstant energy_constant(std::string_view name);
 std::string energy_constant_names();
 
-// [energy].
+// Declares the [energy] settings.
 void add_energy_options(OptionSchema& schema);
 
 }  // namespace gossamer

@@ -7,8 +7,8 @@
 
 namespace gossamer {
 
-// When the last of a model is with its client. Frames of several shards leave by a line each, and share the
-// client's link: it has them when the last one has left its shard, and when its link has had time for all.
+// Returns when a model has fully reached its client. Each shard's frame leaves by its own line, and all share
+// the client's link, so both the last shard's line and that link must have finished.
 Seconds EventLoop::deliver(const Slot& slot, Seconds begin) {
   const Parcel& model = slot.model;
   const ClientId client = model.header().client;
@@ -30,7 +30,7 @@ Seconds EventLoop::deliver(const Slot& slot, Seconds begin) {
   return std::max(here, first + devices_.download_seconds(model.wire_bytes(), client, round));
 }
 
-// When the last of an update, which begins to come in now, has passed the server's lines.
+// Returns when an update that begins to arrive at `begin` has fully passed the server's lines.
 Seconds EventLoop::take_in(const Slot& slot, ClientId client, Seconds begin) {
   const auto length = [&](std::size_t s) {
     if (!update_lengths_.empty()) return update_lengths_[s];
@@ -43,7 +43,7 @@ Seconds EventLoop::take_in(const Slot& slot, ClientId client, Seconds begin) {
   return last;
 }
 
-// An update of so many bytes leaves its client.
+// Schedules the upload of an update of `bytes` that leaves its client at `leaves`.
 void EventLoop::push(Work work, std::size_t bytes, Seconds leaves) {
   const FrameHeader& model = slots_[work].model.header();
   const Seconds last_byte = leaves + devices_.upload_seconds(bytes, model.client, model.round);

@@ -62,7 +62,7 @@ void PeerLoop::take(PeerProtocol::Actions actions) {
   std::ranges::move(actions, std::back_inserter(actions_));
 }
 
-// The recorder's answer to one action comes behind the other actions.
+// Performs the queued actions. The recorder's answer to one is queued behind the others.
 void PeerLoop::perform_all() {
   while (!actions_.empty() && !recorder_->end()) {
     PeerProtocol::Action action = std::move(actions_.front());
@@ -72,7 +72,7 @@ void PeerLoop::perform_all() {
 }
 
 void PeerLoop::perform(const PeerProtocol::Train& work) {
-  // A checkpoint's copies arrive before the first round.
+  // Deliver a checkpoint's public copies before the first round.
   if (!sent_.empty() && sent_.front().share.round < work.round) deliver();
   granted_.erase(granted_.begin(), granted_.lower_bound(work.round));
   const auto i = static_cast<std::size_t>(work.client);
@@ -95,16 +95,16 @@ void PeerLoop::perform(const PeerProtocol::Train& work) {
 Seconds PeerLoop::beginning_of(const PeerProtocol::Train& work) {
   if (!lockstep_) return now_;
   const auto i = static_cast<std::size_t>(work.client);
-  // A trial of a line search follows a sum of its own round.
+  // A trial of a line search follows an all-reduce of its own round.
   const Round needed = summed_.contains(work.round) ? work.round : work.round - 1 - pace_.lag();
   summed_.erase(summed_.begin(), summed_.lower_bound(needed));
   const Seconds has_model = summed_.contains(needed) ? summed_.at(needed)[i] : 0;
   return std::max({ready_[i], granted_.at(work.round), has_model});
 }
 
-// All begin with their grant, now. The cancel arrives one round trip after all but the backups have trained.
+// Starts all peers now. Stragglers are cancelled one round trip after all but the backups have trained.
 void PeerLoop::begin_with_backups() {
-  std::vector<Seconds> waits, lasts, ends;  // from now_, so that their rounding does not depend on it
+  std::vector<Seconds> waits, lasts, ends;  // relative to now_, which must not affect their rounding
   for (const PeerProtocol::Train& work : held_) {
     waits.push_back(devices_.waiting_seconds(work.client, now_));
     lasts.push_back(devices_.training_seconds(peers_.examples(work.client), work.client, work.round));
@@ -169,7 +169,7 @@ void PeerLoop::pass_time(const std::vector<Seconds>& clocks) {
   now_ = std::max(now_, std::ranges::max(clocks));
 }
 
-// The round of all peers that are left.
+// Returns the round that all remaining peers are in.
 Round PeerLoop::common_round() const { return *std::ranges::max_element(round_); }
 
 void PeerLoop::deliver() {
@@ -226,7 +226,7 @@ std::vector<ExchangeBytes> PeerLoop::exchange_messages(const std::vector<PeerPro
   return bytes;
 }
 
-// Peers that exchange gradients: on the virtual clock each step trains, then sums; nothing overlaps.
+// Advances the clocks of peers that exchange gradients: each step trains, then all-reduces, without overlap.
 void PeerLoop::time_steps(VirtualPeers::StepExchange floats) {
   const std::int64_t steps = floats.steps;
   std::vector<Seconds> step(ready_.size());

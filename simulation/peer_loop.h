@@ -22,7 +22,7 @@ namespace gossamer {
 // of its peers really ends.
 class PeerLoop {
  public:
-  // `options` and `peers` outlive it.
+  // `options` and `peers` must outlive this object.
   PeerLoop(const Options& options, const ParameterLayout& layout, VirtualPeers& peers);
 
   // Runs to the end; returns the reason for the end. Throws RunError if the run failed.
@@ -45,7 +45,7 @@ class PeerLoop {
   Seconds beginning_of(const PeerProtocol::Train& work);
   void begin_with_backups();
   void end_training(ClientId client);
-  // In lockstep all peers are in the same phase: training, then messages or a sum.
+  // Advances a lockstep run, in which all peers are in one phase: training, then messages or an all-reduce.
   void go_on_together();
   void pass_time(const std::vector<Seconds>& clocks);
   Round common_round() const;
@@ -53,7 +53,7 @@ class PeerLoop {
   void sum();
   std::vector<ExchangeBytes> exchange_messages(const std::vector<PeerProtocol::Sum>& sums);
   void time_steps(VirtualPeers::StepExchange floats);
-  // Otherwise one event comes after the other.
+  // Advances an asynchronous run, one event after the other.
   void go_on_freely();
 
   const Options& options_;
@@ -66,17 +66,17 @@ class PeerLoop {
   PeerProtocol protocol_;
   std::optional<PeerRecorder> recorder_;
 
-  // By client: its round, when that began, and when its work so far ends.
+  // By client: its round, when that round began, and when its work so far ends.
   std::vector<Round> round_;
   std::vector<Seconds> began_, ready_;
-  // Sums have clocks of their own, since training may be ahead of them: by client, and after each round.
+  // The all-reduces' own clocks, since training may be ahead of them: by client, now and after each round.
   std::vector<Seconds> summing_;
   std::map<Round, std::vector<Seconds>> summed_;
   std::map<Round, Seconds> granted_;
   std::deque<PeerProtocol::Action> actions_;
 
-  std::vector<ClientId> trainers_;                    // lockstep: at work, as are these
-  std::vector<PeerProtocol::Train> held_;             // with backup workers: until the times of all are known
+  std::vector<ClientId> trainers_;         // lockstep: the peers that are training
+  std::vector<PeerProtocol::Train> held_;  // with backup workers: work held until all times are known
   std::map<ClientId, std::shared_ptr<double>> done_;  // the share of its steps that a late peer has made
   std::vector<PeerProtocol::Send> sent_;
   std::vector<PeerProtocol::Sum> sums_;
@@ -84,7 +84,7 @@ class PeerLoop {
   Seconds now_ = 0;
   std::uint64_t order_ = 0;
   using Event = std::variant<ClientId, PeerProtocol::Send>;    // a peer that has trained, or a message
-  std::map<std::pair<Seconds, std::uint64_t>, Event> events_;  // by time, then by their making
+  std::map<std::pair<Seconds, std::uint64_t>, Event> events_;  // ordered by time, then by creation
 };
 
 }  // namespace gossamer

@@ -42,15 +42,14 @@ void PooledClients::begin(Work work, const Parcel& model) {
 
 Result<Parcel> PooledClients::outcome(Work work) {
   Trained trained = training_[work].get();
-  // Each thread has a heap, which keeps the memory that is freed in it. All states are to be in this
-  // thread's.
+  // Copy a grown state into this thread's heap: each thread's heap keeps the memory that is freed in it.
   if (trained.grown) *trained.state = ClientState(*trained.state);
   keep(work, trained.client, std::move(trained.state));
   return std::move(trained.update);
 }
 
 void PooledClients::go_on(Work work, const FrameHeader& model) {
-  // As many states are borrowed as are worked on, and not those of all who wait for a thread.
+  // Borrow only the states that are being worked on, not those of all clients that wait for a thread.
   while (keeps_state_ && !borrowed_.empty() && borrowed_.size() >= ahead()) give_back(borrowed_.front());
   ClientState* state = nullptr;
   if (keeps_state_) {

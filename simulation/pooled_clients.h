@@ -13,7 +13,7 @@ namespace gossamer {
 // Clients whose work is done on the pool's threads.
 class PooledClients final : public SimulatedClients {
  public:
-  // `data` and `pool` outlive it.
+  // `data` and `pool` must outlive this object.
   PooledClients(const Options& options, const FederatedData& data, TrainerPool& pool, ClientStates states);
   // Waits for the work under way, which uses the states of this object.
   ~PooledClients() override;
@@ -22,7 +22,7 @@ class PooledClients final : public SimulatedClients {
 
   const ShardPlan& shards() const override { return pool_.clients().front()->shards(); }
   std::int64_t examples(ClientId client) const override { return data_.examples(client); }
-  // One more than there are threads, so that a thread that ends early has a next one.
+  // Returns how much work to begin ahead: one more than the threads, so that an early finisher has work.
   std::size_t ahead() const override { return static_cast<std::size_t>(pool_.threads()) + 1; }
 
   void begin(Work work, const Parcel& model) override;
@@ -34,8 +34,8 @@ class PooledClients final : public SimulatedClients {
  private:
   struct Trained {
     ClientId client;
-    std::optional<ClientState> state;  // afterwards
-    bool grown;                        // in the worker's memory
+    std::optional<ClientState> state;  // the client's state after the work
+    bool grown;                        // the state was resized, in the worker thread's heap
     Result<Parcel> update;
   };
   struct Borrowed {
@@ -44,15 +44,15 @@ class PooledClients final : public SimulatedClients {
     bool operator==(const Borrowed&) const = default;
   };
 
-  // Waits until its work is done.
+  // Returns a borrowed state to the store, after waiting for its work.
   void give_back(Borrowed borrowed);
 
   const FederatedData& data_;
   TrainerPool& pool_;
   const bool keeps_state_;
-  std::vector<std::future<Trained>> training_;  // by work
+  std::vector<std::future<Trained>> training_;  // indexed by Work
   std::vector<std::future<void>> going_on_;
-  std::deque<Borrowed> borrowed_;  // by the clients that go on, in the order in which they began
+  std::deque<Borrowed> borrowed_;  // states of clients that train on after answering, oldest first
 };
 
 }  // namespace gossamer

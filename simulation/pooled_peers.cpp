@@ -12,7 +12,7 @@
 namespace gossamer {
 namespace {
 
-constexpr int kBusyTurns = 64;  // of a trainer that waits for others
+constexpr int kBusyTurns = 64;  // polls before a trainer that waits for others yields
 
 }  // namespace
 
@@ -54,7 +54,7 @@ PooledPeers::~PooledPeers() {
 
 void PooledPeers::begin(const PeerProtocol::Train& work) {
   const auto i = static_cast<std::size_t>(work.client);
-  // Not always on the same thread, but never on two at once.
+  // A peer's exchange may move between threads, but is never used by two at once.
   GradientExchange* const exchange = exchanges_.empty() ? nullptr : exchanges_[i].get();
   training_[i].state = work.state;
   training_[i].copy = work.state == nullptr ? nullptr : std::make_shared<TrainingState>(*work.state);
@@ -82,7 +82,7 @@ Result<PrivateUpdate> PooledPeers::outcome(ClientId client) {
 // Peers that exchange gradients use objects of this thread until the last one is done.
 VirtualPeers::StepExchange PooledPeers::wait_for_all() {
   for (const auto& training : training_) training.update.wait();
-  if (first_failure_) std::rethrow_exception(first_failure_);  // the others were only called off
+  if (first_failure_) std::rethrow_exception(first_failure_);  // the others were only cancelled
   return {step_floats_.summed, step_floats_.gathered, common_steps_per_round(options_, data_), step_means_};
 }
 

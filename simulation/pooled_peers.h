@@ -11,13 +11,13 @@
 
 namespace gossamer {
 
-// The steps of a round of peers that exchange gradients, for plans and the virtual clock.
+// Returns the steps per round of peers that exchange gradients, for plans and the virtual clock.
 std::int64_t common_steps_per_round(const Options& options, const FederatedData& data);
 
 // Peers whose training is done on the pool's threads.
 class PooledPeers final : public VirtualPeers {
  public:
-  // All references outlive it. Requires threads_for_peers() in the pool.
+  // All references must outlive this object. The pool must have threads_for_peers() threads.
   PooledPeers(const Options& options, const FederatedData& data, TrainerPool& pool);
   ~PooledPeers() override;
 
@@ -30,7 +30,7 @@ class PooledPeers final : public VirtualPeers {
   ExchangeBytes take_bytes(ClientId client) override;
 
  private:
-  // Work is done on a copy of the state, since the peer may show its own meanwhile.
+  // A peer's running work. It uses a copy of the state, since the peer may report its own meanwhile.
   struct Training {
     std::future<Result<PrivateUpdate>> update;
     std::shared_ptr<TrainingState> copy;
@@ -41,10 +41,10 @@ class PooledPeers final : public VirtualPeers {
   const FederatedData& data_;
   TrainerPool& pool_;
   std::unique_ptr<Topology> topology_;
-  std::atomic<bool> broken_{false};  // a peer's training threw, for which the others would wait
+  std::atomic<bool> broken_{false};  // a peer's training threw, so the others must not wait for it
   std::exception_ptr first_failure_;
   std::atomic<bool> is_ending_{false};
-  // By client; the first two are empty if peers exchange no gradients.
+  // The vectors below are by client; the first two are empty if peers exchange no gradients.
   std::vector<std::unique_ptr<AllReduce>> gradient_sums_;
   std::vector<std::unique_ptr<GradientExchange>> exchanges_;
   StepFloats step_floats_;

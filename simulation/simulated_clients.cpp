@@ -50,7 +50,7 @@ std::size_t SimulatedClients::answer_bytes(const Parcel& model) const {
 }
 
 void SimulatedClients::keep(Work work, ClientId client, std::optional<ClientState> state) {
-  under_way_.erase(work);  // of earlier work under this number, which was called off on its way
+  under_way_.erase(work);  // left by cancelled earlier work with the same id
   if (state) under_way_.try_emplace(work, client, *std::move(state));
   if (!saves_under_way_) arrived(work);
 }
@@ -64,10 +64,10 @@ void SimulatedClients::arrived(Work work) {
 }
 
 EventLoop::Lengths update_lengths(const Options& options, const ShardPlan& plan) {
-  // Answers are of several kinds.
+  // With phases or pruning, answers vary in length.
   if (has_round_phases(options) || pruning_plan(options).method != PruningMethod::none) return {};
   if (is_split_learning(options)) return {};  // an update leaves after exchanges of unknown length
-  if (has_narrow_updates(options, plan.layout(0).tensors())) return {};  // or 32 bits
+  if (has_narrow_updates(options, plan.layout(0).tensors())) return {};  // 16 or 32 bits
   EventLoop::Lengths lengths;
   for (const auto& up : one_a_shard(up_compressors(), options, plan)) {
     const auto payload = up->payload_bytes();

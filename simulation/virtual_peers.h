@@ -8,29 +8,29 @@
 
 namespace gossamer {
 
-// The real work behind the peers of a PeerLoop. A peer has one round of work at a time. All calls come from
-// the loop's thread.
+// The interface through which a PeerLoop trains its peers. A peer has one round of work at a time. All calls
+// come from the loop's thread.
 class VirtualPeers {
  public:
   // The floats that peers exchange in each local step.
   struct StepExchange {
     std::size_t summed = 0;
     std::size_t gathered = 0;
-    std::int64_t steps = 1;  // per round
+    std::int64_t steps = 1;  // local steps per round
     std::span<const RoutedMessages> means{};
   };
   virtual ~VirtualPeers() = default;
 
   virtual std::int64_t examples(ClientId client) const = 0;
   virtual void begin(const PeerProtocol::Train& work) = 0;
-  // Waits for the update.
+  // Waits for a peer's update, and returns it.
   virtual Result<PrivateUpdate> outcome(ClientId client) = 0;
 
-  // The rest is for peers that exchange gradients while they train.
+  // Returns whether peers exchange gradients while they train. The functions below serve only such peers.
   virtual bool exchanges_gradients() const { return false; }
-  // Waits until all of them have trained.
+  // Waits until all peers have trained, and returns their traffic per step.
   virtual StepExchange wait_for_all() { return {}; }
-  // The bytes of a peer since the last call.
+  // Returns the bytes that a peer has exchanged since the last call.
   virtual ExchangeBytes take_bytes(ClientId /*client*/) { return {}; }
 };
 

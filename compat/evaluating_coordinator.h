@@ -11,10 +11,9 @@
 
 namespace gossamer {
 
-// Released, and not used by the program: see make_evaluation_phase().
-// server.evaluate = clients: between a round and its commit all clients that are here evaluate the new model,
-// each on its own test examples. Events that the other coordinator has to hear wait until then. Not
-// thread-safe.
+// Kept for compatibility; the program uses make_evaluation_phase(). Implements server.evaluate = clients:
+// between a round and its commit, all connected clients evaluate the new model on their own test examples.
+// Events for the wrapped coordinator wait until then. Not thread-safe.
 class EvaluatingCoordinator final : public WrappingCoordinator {
  public:
   EvaluatingCoordinator(const Options& options, std::unique_ptr<Coordinator> trains);
@@ -34,11 +33,11 @@ class EvaluatingCoordinator final : public WrappingCoordinator {
   const Round rounds_, every_;
   const Seconds deadline_s_;
   Phase phase_;
-  std::optional<Commit> held_;  // until it is over
-  std::vector<Event> later_;    // for the other coordinator
+  std::optional<Commit> held_;  // the commit that waits for the evaluation
+  std::vector<Event> later_;    // events held for the wrapped coordinator
 };
 
-// The coordinator itself unless server.evaluate = clients.
+// Wraps `trains` in an EvaluatingCoordinator if server.evaluate = clients; otherwise returns it unchanged.
 std::unique_ptr<Coordinator> with_evaluation(const Options& options, std::unique_ptr<Coordinator> trains);
 
 }  // namespace gossamer

@@ -23,9 +23,9 @@ Actions ScalingCoordinator::handle(Event event, Seconds now) {
   if (const auto* arrived = std::get_if<Arrived>(&event)) {
     const auto answer = arrived->update.info.notes.get<AnswerNote>();
     if (answer && (answer->task == WorkTerms::kMeasure || answer->task == WorkTerms::kScale))
-      return {};  // too late
+      return {};  // a late answer
   }
-  // They pass through here one by one, as they do in a roll call.
+  // The wrapped coordinator's held events pass through handle() one by one, as they do in a roll call.
   std::vector<Event> held;
   if (std::holds_alternative<Committed>(event)) held = trains_->take_held_events();
   Actions actions = watch(trains_->handle(std::move(event), now), now);
@@ -57,7 +57,7 @@ Actions ScalingCoordinator::watch(Actions actions, Seconds now) {
   return ask(WorkTerms::kScale, brief_of_scale(scale_).content, now);
 }
 
-// Those who are here, or who do not know yet.
+// Polls the connected clients that do not know the scale yet.
 Actions ScalingCoordinator::ask(std::int64_t task, Compressed content, Seconds now) {
   asked_.clear();
   const ClientId first = children().first;
@@ -96,7 +96,7 @@ Actions ScalingCoordinator::release(Seconds now) {
     actions.emplace_back(Finish{false, kNoFeatureSums});
     return actions;
   }
-  // The work has not begun before now.
+  // Shift the held work's times, since it begins only now.
   for (Action& action : actions) {
     auto* send = std::get_if<SendModel>(&action);
     if (send == nullptr) continue;

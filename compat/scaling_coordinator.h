@@ -11,13 +11,12 @@
 
 namespace gossamer {
 
-// Released, and not used by the program: see make_scaling_phase().
-// data.standardize = shared: before the first model leaves, all clients that are here tell sums over their
-// features, and nobody gets a model before the scale that follows from them. Events that the other
-// coordinator has to hear wait meanwhile. Not thread-safe.
+// Kept for compatibility; the program uses make_scaling_phase(). Implements data.standardize = shared: before
+// the first model is sent, all connected clients send their feature sums, and no client gets a model before
+// the resulting scale. Events for the wrapped coordinator wait meanwhile. Not thread-safe.
 class ScalingCoordinator final : public WrappingCoordinator {
  public:
-  // `scale`: what is settled already, or nothing.
+  // `scale` is an already known scale, or empty.
   ScalingCoordinator(std::size_t features, std::vector<float> scale, std::unique_ptr<Coordinator> trains);
 
   Actions handle(Event event, Seconds now) override;
@@ -27,24 +26,24 @@ class ScalingCoordinator final : public WrappingCoordinator {
   void restore(const CheckpointReader& reader) override;
 
  private:
-  // Holds actions back in which a model goes to a client that does not know the scale.
+  // Holds back actions that send a model to a client that does not know the scale.
   Actions watch(Actions actions, Seconds now);
   Actions ask(std::int64_t task, Compressed content, Seconds now);
   Actions end_phase(Seconds now);
   Actions release(Seconds now);
 
   const std::size_t features_;
-  std::vector<float> scale_;     // means and deviations; empty: not settled
-  bool announced_ = false;       // to the driver
-  std::set<ClientId> informed_;  // since they came
+  std::vector<float> scale_;     // means and deviations; empty until they are known
+  bool announced_ = false;       // the driver has been told the scale
+  std::set<ClientId> informed_;  // clients that got the scale since they joined
   Phase phase_;
-  std::set<ClientId> asked_;  // in it
+  std::set<ClientId> asked_;  // the clients asked in phase_
   Actions held_;
-  Seconds since_ = 0;         // when they were held back
-  std::vector<Event> later_;  // for the other coordinator
+  Seconds since_ = 0;         // when the actions in held_ were held back
+  std::vector<Event> later_;  // events held for the wrapped coordinator
 };
 
-// The coordinator itself unless data.standardize = shared. `scale`: data.shared_scale.
+// Wraps `trains` if data.standardize = shared; otherwise returns it. `scale` is data.shared_scale.
 std::unique_ptr<Coordinator> with_scaling(const Options& options, std::size_t features,
                                           std::vector<float> scale, std::unique_ptr<Coordinator> trains);
 

@@ -63,7 +63,7 @@ void EarlyGradients::backward(const at::Tensor& loss, GradientFlow& flow) {
   std::size_t left = parameters.size();
   if (accumulates_once_.value_or(false)) {
     hooks.after_each = [&] {
-      while (left > 0 && !hooks.is_awaited(left - 1)) give(--left, flow);
+      while (left > 0 && !hooks.is_awaited(left - 1)) send_gradient(--left, flow);
     };
     flow.overlap([&] { loss.backward(); });
   } else {
@@ -78,10 +78,10 @@ void EarlyGradients::backward(const at::Tensor& loss, GradientFlow& flow) {
                      "first step too");
     if (hooks.count(i) != 1) accumulates_once_ = false;
   }
-  while (left > 0) give(--left, flow);
+  while (left > 0) send_gradient(--left, flow);
 }
 
-void EarlyGradients::give(std::size_t parameter, GradientFlow& flow) {
+void EarlyGradients::send_gradient(std::size_t parameter, GradientFlow& flow) {
   const TensorSpec& spec = model_.layout()->tensors()[parameter];
   const at::Tensor gradient = std::exchange(dense_gradient(model_.parameters()[parameter]), {});
   if (gradient.defined()) {

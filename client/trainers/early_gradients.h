@@ -19,7 +19,7 @@ class EarlyGradients {
   void backward(const at::Tensor& loss, GradientFlow& flow);
 
  private:
-  void give(std::size_t parameter, GradientFlow& flow);
+  void send_gradient(std::size_t parameter, GradientFlow& flow);
 
   Model& model_;
   // Whether autograd accumulates each gradient once, which a reentrant checkpoint breaks. The first pass

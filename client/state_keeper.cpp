@@ -54,13 +54,13 @@ ClientState* StateKeeper::current(ClientId client) {
 
 ClientState* StateKeeper::before_training(ClientId client, Round round, bool went_back) {
   if (folder_) {
-    look_back(client, round);
+    load_stored_state(client, round);
   } else if (went_back && keeps_state_ && !rewind_to(round - 1) && is_used_) {
     log_warning("the server went back to round " + std::to_string(round) + "; client " +
                 std::to_string(client) +
                 " goes on with its state of a later round, which changes the result (see run.resume)");
   }
-  if (expects_returns_) keep_before(round);
+  if (expects_restarts_) snapshot_before(round);
   return with_first_layers(current(client));
 }
 
@@ -70,7 +70,7 @@ void StateKeeper::after_training(ClientId client, Round round, bool has_update) 
 }
 
 ClientState* StateKeeper::after(ClientId client, Round round) {
-  if (folder_ && !looked_back_.contains(client) && round < std::numeric_limits<Round>::max()) {
+  if (folder_ && !last_asked_.contains(client) && round < std::numeric_limits<Round>::max()) {
     if (auto state = folder_->before(round + 1, client)) states_.put(client, std::move(*state));
   }
   return with_first_layers(current(client));
@@ -94,13 +94,13 @@ void StateKeeper::note_use() {
 }
 
 void StateKeeper::save(Round version, std::span<const ClientId> clients) {
-  for (const auto& [client, round] : looked_back_) folder_->keep_for_checkpoint(client, round);
+  for (const auto& [client, round] : last_asked_) folder_->keep_for_checkpoint(client, round);
   // In a tree, several aggregators may ask one rank.
   if (checkpoint_dir_.empty() || clients.empty() || std::exchange(saved_, version) == version) return;
   save_rank_states(checkpoint_dir_, version, clients, states_);
 }
 
-void StateKeeper::expect_returns() { expects_returns_ = in_checkpoints_ && in_lockstep(options_); }
+void StateKeeper::expect_returns() { expects_restarts_ = in_checkpoints_ && in_lockstep(options_); }
 
 ClientState* StateKeeper::with_first_layers(ClientState* state) const {
   if (state != nullptr && state->training.empty() && !first_layers_.empty())
@@ -109,7 +109,7 @@ ClientState* StateKeeper::with_first_layers(ClientState* state) const {
 }
 
 // Snapshots the states before `round` changes them, if the coordinator may roll back to them.
-void StateKeeper::keep_before(Round round) {
+void StateKeeper::snapshot_before(Round round) {
   if (trained_ >= round) return;
   std::vector<Round> points = return_points(schedule_, rounds_per_version_, round);
   // The answer of the round before is repeated from the AnswerBook.
@@ -117,28 +117,28 @@ void StateKeeper::keep_before(Round round) {
   const auto is_needed = [&](Round from, Round until) {
     return std::ranges::any_of(points, [&](Round point) { return from <= point && point < until; });
   };
-  std::erase_if(kept_, [&](const auto& kept) { return !is_needed(kept.first, kept.second.until); });
+  std::erase_if(snapshots_, [&](const auto& kept) { return !is_needed(kept.first, kept.second.until); });
   if (!is_needed(trained_, round)) return;
   CheckpointWriter writer;
   states_.save(writer);
-  kept_[trained_] = {round, writer.encode()};
+  snapshots_[trained_] = {round, writer.encode()};
 }
 
 bool StateKeeper::rewind_to(Round round) {
-  kept_.erase(kept_.upper_bound(round), kept_.end());
-  if (kept_.empty() || kept_.rbegin()->second.until <= round) return false;
-  const auto& [after, kept] = *kept_.rbegin();
+  snapshots_.erase(snapshots_.upper_bound(round), snapshots_.end());
+  if (snapshots_.empty() || snapshots_.rbegin()->second.until <= round) return false;
+  const auto& [after, kept] = *snapshots_.rbegin();
   states_.load(CheckpointReader(kept.states, "the clients' states of round " + std::to_string(after)));
   trained_ = after;
   return true;
 }
 
 // Loads a client's state from client.state_dir if it has just started, or its coordinator has rolled back.
-void StateKeeper::look_back(ClientId client, Round round) {
-  const auto last = looked_back_.find(client);
-  const bool began = last == looked_back_.end();
+void StateKeeper::load_stored_state(ClientId client, Round round) {
+  const auto last = last_asked_.find(client);
+  const bool began = last == last_asked_.end();
   const bool back = !began && last->second >= round;
-  looked_back_[client] = round;
+  last_asked_[client] = round;
   if (!began && !back) return;
   folder_->resumes_after(client, round - 1);
   if (auto state = folder_->before(round, client)) {

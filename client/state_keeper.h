@@ -40,20 +40,20 @@ class StateKeeper {
   void expect_no_state() noexcept { is_used_ = false; }
   void note_use();
   // Sets the personal layers with which clients begin: those of the server's model.initial.
-  void begin_with(FloatBuffer personal_layers) { first_layers_ = std::move(personal_layers); }
+  void set_initial_layers(FloatBuffer personal_layers) { first_layers_ = std::move(personal_layers); }
 
   ClientStates& all() noexcept { return states_; }
 
  private:
   ClientState* with_first_layers(ClientState* state) const;
-  void keep_before(Round round);
+  void snapshot_before(Round round);
   bool rewind_to(Round round);
-  void look_back(ClientId client, Round round);
+  void load_stored_state(ClientId client, Round round);
 
   const Options& options_;
   bool keeps_state_;
   bool in_checkpoints_;  // whether the coordinator's checkpoints can hold the states
-  bool expects_returns_ = false;
+  bool expects_restarts_ = false;
   bool is_used_ = true;
   std::vector<ClientId> lost_;  // clients whose lost state has not been warned of yet
   CheckpointSchedule schedule_;
@@ -62,16 +62,16 @@ class StateKeeper {
   FloatBuffer first_layers_;
   std::filesystem::path checkpoint_dir_;  // empty unless shared with the coordinator
   Round saved_ = 0;                       // the last version saved in checkpoint_dir_
-  // A snapshot of all states for a rollback. kept_ indexes snapshots by the round that produced them.
-  struct Kept {
+  // A snapshot of all states for a rollback. snapshots_ indexes snapshots by the round that produced them.
+  struct StateSnapshot {
     Round until = 0;  // the round that next changed the states
     ByteBuffer states;
   };
-  std::map<Round, Kept> kept_;
+  std::map<Round, StateSnapshot> snapshots_;
   Round trained_ = 0;  // the round that produced the current states, in lockstep runs
-  // Set with client.state_dir, which then replaces checkpoints and kept_.
+  // Set with client.state_dir, which then replaces checkpoints and snapshots_.
   std::optional<StateFolder> folder_;
-  std::map<ClientId, Round> looked_back_;  // the last round that each client was asked to train
+  std::map<ClientId, Round> last_asked_;  // the last round that each client was asked to train
 };
 
 }  // namespace gossamer

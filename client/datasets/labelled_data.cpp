@@ -132,7 +132,7 @@ Division divide_training(const Options& options, const std::string& dataset, con
 }
 
 // Returns whether a site alone would compute fill values or a scale from its own examples.
-bool measures_alone(const Options& options) {
+bool computes_own_statistics(const Options& options) {
   if (scales_together(options)) return false;
   return options.flag("data.standardize") || options.flag("data.standardize_target") ||
          (missing_rule(options) == MissingRule::mean && options.text("data.fill").empty());
@@ -234,7 +234,7 @@ std::unique_ptr<FederatedData> divide_among_owners(const Options& options, const
   warn_of_scale(options, train.set);
   Division division = divide_training(options, dataset, *partition, train, clients);
   if (by_site && !is_private_run(options)) warn_of_empty_clients(division);
-  if (by_site && natural && measures_alone(options)) {
+  if (by_site && natural && computes_own_statistics(options)) {
     facts.own = measure_each(options, train, division, facts.preparation);
     facts.plain_test = test.set;
   } else {

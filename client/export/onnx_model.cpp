@@ -66,7 +66,7 @@ void add_outputs(OnnxGraph& graph, std::string logits, const std::string& validi
 }
 
 // Converts to UTF-8 the names in an older code page, which a description stores as lists of bytes.
-void spell_names(nlohmann::json& names) {
+void names_to_utf8(nlohmann::json& names) {
   for (nlohmann::json& name : names) {
     if (!name.is_array()) continue;
     const auto bytes = name.get<std::vector<std::uint8_t>>();
@@ -96,16 +96,16 @@ std::map<std::string, std::string> onnx_metadata(const std::string& description)
   std::map<std::string, std::string> metadata;
   if (const auto classes = model["output"]["classes"].get<std::int64_t>(); classes > 1) {
     nlohmann::json& names = model["output"]["names"];
-    spell_names(names);
+    names_to_utf8(names);
     while (std::ssize(names) < classes) names.push_back(std::to_string(names.size()));
     metadata["classes"] = names.dump();
   }
   nlohmann::json& columns = model["input"]["columns"];
   for (nlohmann::json& column : columns) {
     nlohmann::json name = nlohmann::json::array({column["name"]});
-    spell_names(name);
+    names_to_utf8(name);
     column["name"] = name.front();
-    spell_names(column["categories"]);
+    names_to_utf8(column["categories"]);
   }
   if (!columns.empty()) metadata["columns"] = columns.dump();
   if (!model["privacy"].is_null()) metadata["privacy"] = model["privacy"].dump();

@@ -13,14 +13,14 @@ std::int64_t task_asked_by(const Parcel& request) {
   return request.header().notes.get_or_default<WorkTerms>().task;
 }
 
-std::vector<std::uint64_t> marks_of_frames(const Parcel& question) {
-  std::vector<std::uint64_t> marks;
-  marks.reserve(2 * question.frames());
+std::vector<std::uint64_t> fingerprints_of_frames(const Parcel& question) {
+  std::vector<std::uint64_t> fingerprints;
+  fingerprints.reserve(2 * question.frames());
   for (std::size_t s = 0; s < question.frames(); ++s) {
-    marks.push_back(base_of(question[s].header));
-    marks.push_back(question[s].header.payload_checksum);
+    fingerprints.push_back(base_of(question[s].header));
+    fingerprints.push_back(question[s].header.payload_checksum);
   }
-  return marks;
+  return fingerprints;
 }
 
 }  // namespace
@@ -39,7 +39,7 @@ std::shared_ptr<const Parcel> AnswerBook::find(const Parcel& request) const {
   if (found == phases_.end()) return nullptr;
   const PhaseEntry& entry = found->second;
   if (!entry.answer || entry.round != header.round || entry.notes != header.notes) return nullptr;
-  return entry.marks == marks_of_frames(request) ? entry.answer : nullptr;
+  return entry.fingerprints == fingerprints_of_frames(request) ? entry.answer : nullptr;
 }
 
 std::shared_ptr<const Parcel> AnswerBook::update_of(ClientId client) const {
@@ -97,8 +97,8 @@ bool AnswerBook::begin_update(ClientId client, Round round) {
 
 void AnswerBook::begin_answer(const Parcel& question) {
   const FrameHeader& header = question.header();
-  phases_[{header.client, task_asked_by(question)}] = {header.round, header.notes, marks_of_frames(question),
-                                                       nullptr};
+  phases_[{header.client, task_asked_by(question)}] = {header.round, header.notes,
+                                                       fingerprints_of_frames(question), nullptr};
 }
 
 void AnswerBook::record(const Parcel& answer) {

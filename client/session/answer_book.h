@@ -23,7 +23,7 @@ class AnswerBook {
   explicit AnswerBook(const Options& options);
 
   // Stores the spent budget in this folder, unless the path is empty. Call it before the first request.
-  void keep_in(std::filesystem::path state_dir) { state_dir_ = std::move(state_dir); }
+  void store_in(std::filesystem::path state_dir) { state_dir_ = std::move(state_dir); }
 
   // Returns the cached answer to this request, or null. A client trains once per round, whatever the model. A
   // phase may ask several questions per round, so its answer matches only an identical question.
@@ -51,7 +51,7 @@ class AnswerBook {
   struct PhaseEntry {
     Round round = 0;
     Notes notes;
-    std::vector<std::uint64_t> marks;  // identify the question: base and payload checksum per frame
+    std::vector<std::uint64_t> fingerprints;  // identify the question: base and payload checksum per frame
     std::shared_ptr<const Parcel> answer;
   };
   struct UpdateEntry {

@@ -35,7 +35,7 @@ Result<Opened> ClientHost::open(const Parcel& models) {
   if (const auto given = answers_.find(models)) return Opened(*given);
   const std::int64_t task = models.header().notes.get_or_default<WorkTerms>().task;
   if (task != WorkTerms::kTrain) return open_phase(models, task);
-  if (auto fault = turns_ ? turns_->objection_to(client, round) : std::nullopt) return *fault;
+  if (auto fault = turns_ ? turns_->turn_violation(client, round) : std::nullopt) return *fault;
 
   const bool went_back = answers_.last_round(client) >= round;
   SiteSums* const sums = journey_.sums();
@@ -106,9 +106,9 @@ bool ClientHost::stays() const {
 
 void ClientHost::expect_returns() {
   states_.expect_returns();
-  answers_.keep_in(options_.text("client.state_dir"));
-  if (turns_) turns_->keep_in(options_.text("client.state_dir"));
-  if (SiteSums* const sums = journey_.sums()) sums->keep_in(options_.text("client.state_dir"));
+  answers_.store_in(options_.text("client.state_dir"));
+  if (turns_) turns_->store_in(options_.text("client.state_dir"));
+  if (SiteSums* const sums = journey_.sums()) sums->store_in(options_.text("client.state_dir"));
 }
 
 Hello ClientHost::hello_of(ClientId client) const {

@@ -38,7 +38,7 @@ ClientSession::ClientSession(ClientHost& host, Transport& transport, SessionSett
       opened_(std::move(settings.opened)),
       takes_folders_(settings.takes_folders),
       // Under mpirun there is no address and no waiting to log.
-      has_greeted_(!settings.heard.empty() || transport.endpoint().empty()),
+      has_logged_welcome_(!settings.heard.empty() || transport.endpoint().empty()),
       handshake_(std::move(settings.clients), settings.patience, Clock::now(), settings.attempt),
       mailbox_(transport, std::move(settings.heard)),
       models_(host.journey().shards().shards()),
@@ -48,8 +48,8 @@ ClientSession::ClientSession(ClientHost& host, Transport& transport, SessionSett
   // Under mpirun no client outlives its coordinator.
   if (!transport.endpoint().empty()) host_.expect_returns();
   // An mpirun job rolls back as a whole, and repeats the sums and turns since its checkpoint: store none.
-  if (SiteSums* const sums = host.journey().sums(); sums != nullptr && takes_folders_) sums->keep_in({});
-  if (host.turns() != nullptr && takes_folders_) host.turns()->keep_in({});
+  if (SiteSums* const sums = host.journey().sums(); sums != nullptr && takes_folders_) sums->store_in({});
+  if (host.turns() != nullptr && takes_folders_) host.turns()->store_in({});
 }
 
 std::optional<Assignment> ClientSession::next(Clock::time_point deadline) {
@@ -69,7 +69,7 @@ std::optional<Assignment> ClientSession::next(Clock::time_point deadline) {
 }
 
 bool ClientSession::called_off(const Assignment& work) {
-  if (work_ != Work::called_off && (end_ || mailbox_.calls_off(work.client, work.round)))
+  if (work_ != Work::called_off && (end_ || mailbox_.is_cancelled(work.client, work.round)))
     work_ = Work::called_off;
   if (!end_) send_due();
   return work_ == Work::called_off;
@@ -116,7 +116,7 @@ std::optional<Assignment> ClientSession::step(Clock::time_point deadline) {
   for (const auto& due : handshake_.due(Clock::now())) {
     send(due.frame(host_.hello_of(due.client)), due.to);
     // Give up on a silent shard, or shard 0 would wait for ever for this client. Hellos are a second apart.
-    if (copies_ && copies_->greeted(due.to) > patience_.count())
+    if (copies_ && copies_->count_hello(due.to) > patience_.count())
       throw RunError(
           handshake_.silence("shard " + std::to_string(due.to) + " at " + copies_->address_of(due.to)));
   }
@@ -156,12 +156,12 @@ void ClientSession::take_welcome(const Message& message, bool is_first) {
   if (message.from == 0 && header.sequence != kPreliminaryWelcome && !std::exchange(has_resumed_, true))
     host_.states().resume(header.round, clients(),
                           takes_folders_ ? decode_text(message.frame).value_or("") : "");
-  if (!std::exchange(has_greeted_, true))
+  if (!std::exchange(has_logged_welcome_, true))
     log_info("taking part as client " + std::to_string(header.client) + " (" + transport_.endpoint() +
              "); waiting for its first model");
   if (!is_first) return;
   if (copies_ && message.from > 0) {
-    copies_->welcomed(message.from);
+    copies_->note_welcome(message.from);
     return send_parts(header.client, message.from);
   }
   served_.erase(header.client);
@@ -180,7 +180,7 @@ void ClientSession::take_roster(const Frame& frame) {
   if (!copies_ && frame.header.type == FrameType::copies && shards >= CopyPlan::kLeastShards)
     copies_ = std::make_shared<CopyRoutes>(shards);
   if (!copies_) return;
-  for (const Rank shard : copies_->follow(addresses.value())) handshake_.greet_again(shard);
+  for (const Rank shard : copies_->set_addresses(addresses.value())) handshake_.greet_again(shard);
 }
 
 std::optional<Assignment> ClientSession::take_model(const Parcel& models, Clock::time_point arrived) {
@@ -193,7 +193,7 @@ std::optional<Assignment> ClientSession::take_model(const Parcel& models, Clock:
   } else if (!opened) {
     // If a delta cannot be applied here, the client reconnects and is sent a whole model.
     const bool lacks_base = base_of(models.header()) != 0 && opened.fault().kind == FaultKind::malformed;
-    give_up(client, opened.fault(), lacks_base || opened.fault().code == FailureCode::missing_mask);
+    leave_after_fault(client, opened.fault(), lacks_base || opened.fault().code == FailureCode::missing_mask);
   } else if (auto* const work = std::get_if<Assignment>(&opened.value())) {
     if (opened_) opened_(*work);
     return std::move(*work);
@@ -217,7 +217,7 @@ void ClientSession::take_notice(const Message& message) {
       return;
     case FrameType::state:
       if (message.from == 0 && is_first_layers(frame.header))
-        host_.states().begin_with(first_layers_in(frame, host_.journey()));
+        host_.states().set_initial_layers(first_layers_in(frame, host_.journey()));
       return;
     case FrameType::repeat:
       if (!handshake_.is_welcome(client, message.from) || (waits_ && waits_->holds(client, round))) return;
@@ -251,7 +251,7 @@ void ClientSession::take_notice(const Message& message) {
 
 bool ClientSession::deliver(ClientId client, const Result<Parcel>& answer) {
   if (!answer) {
-    give_up(client, answer.fault(), false);
+    leave_after_fault(client, answer.fault(), false);
     return false;
   }
   if (waits_) {
@@ -296,7 +296,7 @@ void ClientSession::send_parts(ClientId client, Rank shard) {
   for (const Frame& part : copies_->parts_for(shard, *answer)) send(part, shard);
 }
 
-void ClientSession::give_up(ClientId client, const Fault& fault, bool comes_back) {
+void ClientSession::leave_after_fault(ClientId client, const Fault& fault, bool comes_back) {
   log_error(fault.reason);
   send(encode_text(FrameType::leave, 0, client, fault.reason));
   if (comes_back) return handshake_.start_anew(client);

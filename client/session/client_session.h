@@ -102,7 +102,7 @@ class ClientSession {
   void send_answer(ClientId client, const Parcel& answer);
   void send_due();
   void send_parts(ClientId client, Rank shard);
-  void give_up(ClientId client, const Fault& fault, bool comes_back);
+  void leave_after_fault(ClientId client, const Fault& fault, bool comes_back);
   void send(const Frame& frame, Rank to = 0);
   void remove(ClientId client);
 
@@ -111,7 +111,7 @@ class ClientSession {
   decltype(SessionSettings::reach) reach_;
   decltype(SessionSettings::opened) opened_;
   bool takes_folders_;
-  bool has_greeted_;  // the first welcome needs no further log line
+  bool has_logged_welcome_;  // the first welcome needs no further log line
   bool has_resumed_ = false;
   Work work_ = Work::closed;  // state of the last assignment; not `none`, so the timeout starts at next()
   Handshake handshake_;

@@ -4,7 +4,7 @@
 
 namespace gossamer {
 
-std::vector<Rank> CopyRoutes::follow(const std::vector<std::string>& addresses) {
+std::vector<Rank> CopyRoutes::set_addresses(const std::vector<std::string>& addresses) {
   std::vector<Rank> changed;
   for (std::size_t shard = 1; shard < shards_.size(); ++shard) {
     if (shards_[shard].address == addresses[shard]) continue;
@@ -14,7 +14,9 @@ std::vector<Rank> CopyRoutes::follow(const std::vector<std::string>& addresses) 
   return changed;
 }
 
-std::int64_t CopyRoutes::greeted(Rank shard) { return at(shard).address.empty() ? 0 : at(shard).hellos++; }
+std::int64_t CopyRoutes::count_hello(Rank shard) {
+  return at(shard).address.empty() ? 0 : at(shard).hellos++;
+}
 
 std::optional<Parcel> CopyRoutes::add(Rank from, const Frame& model) {
   const auto sender = static_cast<std::size_t>(from);

@@ -19,10 +19,10 @@ class CopyRoutes {
   explicit CopyRoutes(std::size_t shards) : plan_(shards), shards_(shards) {}
 
   // Sets the shards' addresses, one per shard. Returns the shards whose address has changed.
-  std::vector<Rank> follow(const std::vector<std::string>& addresses);
+  std::vector<Rank> set_addresses(const std::vector<std::string>& addresses);
   // Counts a Hello sent to this shard. Returns how many earlier ones are unanswered; 0 for a lost shard.
-  std::int64_t greeted(Rank shard);
-  void welcomed(Rank shard) { at(shard).hellos = 0; }
+  std::int64_t count_hello(Rank shard);
+  void note_welcome(Rank shard) { at(shard).hellos = 0; }
   const std::string& address_of(Rank shard) { return at(shard).address; }
 
   // Adds a model frame. Returns the whole model once all ranges of one request have arrived, and only once.

@@ -15,7 +15,7 @@ TurnGuard::TurnGuard(const Options& options)
       rounds_(options.integer("run.rounds")),
       run_(agreed_digest(options)) {}
 
-std::optional<Fault> TurnGuard::objection_to(ClientId client, Round round) {
+std::optional<Fault> TurnGuard::turn_violation(ClientId client, Round round) {
   const std::string asked = "cohort.sampler = turns: client " + std::to_string(client) +
                             " is asked to train in round " + std::to_string(round);
   const auto refusal = [&](const std::string& why) { return Fault{FaultKind::failed, asked + why}; };

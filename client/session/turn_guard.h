@@ -19,11 +19,11 @@ class TurnGuard {
   explicit TurnGuard(const Options& options);
 
   // Stores used turns in this folder, unless the path is empty. Call it before the first request.
-  void keep_in(std::filesystem::path state_dir) { state_dir_ = std::move(state_dir); }
+  void store_in(std::filesystem::path state_dir) { state_dir_ = std::move(state_dir); }
 
   // Returns why the client must not train in this round. A used turn gives skipped(), since an honest server
   // asks again after a crash.
-  std::optional<Fault> objection_to(ClientId client, Round round);
+  std::optional<Fault> turn_violation(ClientId client, Round round);
   // Marks the turn as used. Call it before the update is sent.
   void note_update(ClientId client, Round round);
 

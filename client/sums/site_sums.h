@@ -15,7 +15,7 @@ namespace gossamer {
 
 // The client side of secure aggregation for all clients of one process: their secrets, their record of
 // earlier sums, and their privacy ledger for distributed noise. The server's questions are untrusted. Faults
-// depend on no data, so they may be reported. Thread-safe, except for keep_in() and the ledger, which a
+// depend on no data, so they may be reported. Thread-safe, except for store_in() and the ledger, which a
 // simulation does not have.
 class SiteSums {
  public:
@@ -28,7 +28,7 @@ class SiteSums {
   SiteSums(const Options& options, Clients clients);
 
   // Stores each answer in this folder before it is returned. Call it before the first question.
-  void keep_in(std::filesystem::path state_dir) { state_dir_ = std::move(state_dir); }
+  void store_in(std::filesystem::path state_dir) { state_dir_ = std::move(state_dir); }
 
   // Answers a question of WorkTerms::kSum. The question of step `mask` is kept for mask(), and gets an empty
   // answer. Throws like SumFolder, and ConfigError if the roster does not list the client's key.

@@ -31,7 +31,7 @@ void check_finite(const TrainTask& task, const Update& update) {
 }
 
 // Runs `trial`, but ignores device asserts: one example can cause them, so only the final exit code may tell.
-void try_machine(const std::function<void()>& trial) {
+void probe_machine(const std::function<void()>& trial) {
   try {
     trial();
   } catch (const std::exception& error) {
@@ -98,7 +98,7 @@ std::optional<Fault> ClientTraining::run(const TrainTask& task, const std::funct
   } catch (const std::exception& error) {
     if (machine_fault_line(error)) {
       if (!is_private_) throw;
-      if (trial_) try_machine(trial_);
+      if (trial_) probe_machine(trial_);
     }
     return Fault{FaultKind::failed, TrainingError(task.client, task.round, torch_reason(error)).what()};
   }

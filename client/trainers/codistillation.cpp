@@ -42,7 +42,7 @@ class Teachers {
   // Returns the mean of the teachers' probabilities, [labels, classes].
   at::Tensor predict(const at::Tensor& features) {
     const at::NoGradGuard no_grad;
-    const Lent lent(model_);
+    const BorrowedReplica borrowed(model_);
     at::Tensor sum;
     for (FloatBuffer& values : models_) {
       model_.view_into(values);
@@ -54,15 +54,15 @@ class Teachers {
 
  private:
   // Lends the replica to the teachers, and restores it for the trainer even if a prediction throws.
-  class Lent {
+  class BorrowedReplica {
    public:
-    explicit Lent(Model& model) : model_(model) { model_.set_training(false); }
-    ~Lent() {
+    explicit BorrowedReplica(Model& model) : model_(model) { model_.set_training(false); }
+    ~BorrowedReplica() {
       model_.view_into(model_.values());
       model_.set_training(true);
     }
-    Lent(const Lent&) = delete;
-    Lent& operator=(const Lent&) = delete;
+    BorrowedReplica(const BorrowedReplica&) = delete;
+    BorrowedReplica& operator=(const BorrowedReplica&) = delete;
 
    private:
     Model& model_;

@@ -27,7 +27,7 @@ Result<Parcel> frames_of(const Assignment& work, Result<CompressedUpdate> answer
   return encode_update_parcel(work.run_id, answer.value());
 }
 
-Result<Opened> answered(Result<Parcel> answer) {
+Result<Opened> as_opened(Result<Parcel> answer) {
   if (!answer) return answer.fault();
   return Opened(std::move(answer).value());
 }
@@ -72,7 +72,7 @@ Result<Opened> Journey::open(const Parcel& models, ClientState* state) {
   const auto terms = terms_of(header, encoder_ ? encoder_->choices() : 0);
   if (!terms) return malformed("a model that asks for an update by an unknown method");
   Assignment work{header.client, header.round, *terms, {}, {}, header.notes, state, header.run_id};
-  if (auto step = encoder_->answer_step(work, models.first.payload)) return answered(frames_of(work, *step));
+  if (auto step = encoder_->answer_step(work, models.first.payload)) return as_opened(frames_of(work, *step));
 
   const PhaseHandler* const phase = handler(terms->task);
   if (phase == nullptr && terms->task != WorkTerms::kTrain) return malformed("a request for an unknown task");
@@ -82,12 +82,12 @@ Result<Opened> Journey::open(const Parcel& models, ClientState* state) {
 
   const auto sum = decoder_->decode(models, phase, work);
   if (!sum) return sum.fault();
-  if (auto declined = encoder_->prepare(work, sum.value())) return answered(frames_of(work, *declined));
+  if (auto declined = encoder_->prepare(work, sum.value())) return as_opened(frames_of(work, *declined));
 
   if (phase == nullptr && work.state != nullptr && !work.state->failure.empty())
     return Fault{FaultKind::failed, work.state->failure};
   if (phase == nullptr || !phase->answer) return Opened(std::move(work));
-  return answered(reply(work, phase->answer(work)));
+  return as_opened(reply(work, phase->answer(work)));
 }
 
 Result<Parcel> Journey::close(const Assignment& work, Result<Update> update) {

@@ -90,7 +90,7 @@ class CompressingEncoder final : public UpdateEncoder {
 };
 
 // Logs a failure's reason locally, since it may reveal data, and returns a generic fault for the server.
-Fault concealed(const Fault& failure, const Assignment& work) {
+Fault redacted(const Fault& failure, const Assignment& work) {
   log_warning(failure.reason);
   return {failure.kind, "client " + std::to_string(work.client) + ", round " + std::to_string(work.round) +
                             ": its work failed; with secure aggregation only its own log has the reason"};
@@ -143,7 +143,7 @@ class SecureSumEncoder final : public UpdateEncoder {
   }
 
   Result<CompressedUpdate> encode(const Assignment& work, Result<PrivateUpdate> released) override {
-    if (!released) return is_skip(released.fault()) ? released.fault() : concealed(released.fault(), work);
+    if (!released) return is_skip(released.fault()) ? released.fault() : redacted(released.fault(), work);
     if (!work.sum) throw std::logic_error("an update without a secure aggregation");
     use_packing(work.packing);
     const std::span<float> state = residuals(work.state, form_->state_floats());
@@ -161,7 +161,7 @@ class SecureSumEncoder final : public UpdateEncoder {
   Result<CompressedUpdate> reply(const Assignment& question, Result<CompressedUpdate> answer) override {
     if (!answer && is_skip(answer.fault()))
       return bare_answer(question, question.sum ? decline(skipped().reason) : SharedBytes());
-    if (!answer) return question.sum ? concealed(answer.fault(), question) : answer.fault();
+    if (!answer) return question.sum ? redacted(answer.fault(), question) : answer.fault();
     if (question.sum) return mask_totals(question, answer.value());
     sums_->note_scale(question.content);  // the agreed scale: the only question without a sum
     return bare_answer(question, {});

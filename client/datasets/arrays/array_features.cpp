@@ -86,7 +86,7 @@ ArrayFeatures read_input(ArrayFile file, const std::string& name, bool may_miss,
   return features;
 }
 
-ArrayFeatures side_by_side(const std::vector<ArrayFeatures>& inputs) {
+ArrayFeatures concatenated_inputs(const std::vector<ArrayFeatures>& inputs) {
   ArrayFeatures all;
   all.examples = inputs.front().examples;
   all.shape.kind = FeatureKind::reals;
@@ -177,7 +177,7 @@ ArrayFeatures read_inputs(ArrayFiles& files, const std::vector<std::string>& nam
     inputs.push_back(read_input(std::move(file), name, may_miss, names.size() == 1));
     check_example_count(place, inputs.back().examples, inputs.front().examples, names.front());
   }
-  return inputs.size() == 1 ? std::move(inputs.front()) : side_by_side(inputs);
+  return inputs.size() == 1 ? std::move(inputs.front()) : concatenated_inputs(inputs);
 }
 
 bool have_same_features(const ExampleShape& one, const ExampleShape& other) {

@@ -41,8 +41,8 @@ struct IdxPart {
 };
 
 // Finds the file `begin`-`end`; some copies of the data sets have a point in place of that hyphen.
-std::optional<std::filesystem::path> look_for(const std::filesystem::path& folder, const std::string& begin,
-                                              const std::string& end) {
+std::optional<std::filesystem::path> idx_file_if_present(const std::filesystem::path& folder,
+                                                         const std::string& begin, const std::string& end) {
   std::error_code ignored;
   for (const char* const between : {"-", "."}) {
     std::string name = begin;
@@ -56,7 +56,7 @@ std::optional<std::filesystem::path> look_for(const std::filesystem::path& folde
 }
 
 std::filesystem::path find_idx_file(const IdxNames& names, const std::string& begin, const std::string& end) {
-  if (auto file = look_for(names.folder, begin, end)) return std::move(*file);
+  if (auto file = idx_file_if_present(names.folder, begin, end)) return std::move(*file);
   return find_data_file(names.folder, begin + "-" + end, names.hint);  // throws the error for a missing file
 }
 
@@ -64,7 +64,7 @@ std::filesystem::path find_idx_file(const IdxNames& names, const std::string& be
 std::filesystem::path find_folder(const IdxNames& names, const std::vector<std::string>& below) {
   for (const std::string& name : below) {
     auto folder = name.empty() ? names.folder : names.folder / name;
-    if (look_for(folder, names.train + "-images", "idx3-ubyte")) return folder;
+    if (idx_file_if_present(folder, names.train + "-images", "idx3-ubyte")) return folder;
   }
   return names.folder;
 }

@@ -73,8 +73,8 @@ std::string stored_checksum(const RunFolder& folder) {
 }
 
 // Throws or warns because the examples have changed. `run` and `way_out` are parts of the message.
-void object_to_change(const Options& options, bool held_out, const std::string& run,
-                      const std::string& way_out) {
+void report_changed_data(const Options& options, bool held_out, const std::string& run,
+                         const std::string& way_out) {
   const std::string changed = path_setting(options) + ": the examples have changed since " + run;
   const bool keep_sides = splits_by_site(options) || splits_by_content(options);
   if (!held_out || (keep_sides && options.text(kChecksumKey) == "new")) {
@@ -113,8 +113,8 @@ void settle_checksum(Options& options, const FederatedData& data) {
   if (resumes && !now.empty()) {
     const RunFolder folder(resumed_folder(options));
     if (const std::string before = stored_checksum(folder); !before.empty() && before != now)
-      object_to_change(options, source.held_out, "the run in " + folder.path().string() + " began",
-                       "begin a new run");
+      report_changed_data(options, source.held_out, "the run in " + folder.path().string() + " began",
+                          "begin a new run");
   }
   if (resumes && is_private_run(options) && source.held_out && !splits_by_content(options))
     log_info(path_setting(options) +
@@ -135,8 +135,8 @@ void check_site_data(const Options& options, const FederatedData& data, ClientId
   const std::string before = std::filesystem::exists(file, ignored) ? read_text(file) : "";
   if (before == now) return;
   if (round > 1 && before.starts_with(run))
-    object_to_change(options, source.held_out, "this client joined the run",
-                     "for a new run delete " + file.string());
+    report_changed_data(options, source.held_out, "this client joined the run",
+                        "for a new run delete " + file.string());
   make_folder(folder);
   write_atomically(file, now);
 }

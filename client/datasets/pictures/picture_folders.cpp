@@ -20,7 +20,7 @@ constexpr auto kTrainFolders = std::to_array<std::string_view>({"train", "traini
 bool has_hidden_name(const std::filesystem::path& path) { return path.filename().string().starts_with('.'); }
 
 // Returns whether this is a hidden file that is not a picture, such as macOS's ._NAME.png.
-bool is_clutter(const std::filesystem::path& path) {
+bool is_hidden_non_picture(const std::filesystem::path& path) {
   std::error_code ignored;
   if (!has_hidden_name(path) || std::filesystem::is_directory(path, ignored)) return false;
   return path.filename().string().starts_with("._") || !is_picture_file(path);
@@ -53,7 +53,7 @@ void add_files(const std::filesystem::directory_entry& found, PictureList& list,
   if (!found.is_directory(ignored)) {
     if (!has_hidden_name(path) && is_picture_file(path)) {
       list.pictures.push_back(path.string());
-    } else if (!is_clutter(path)) {
+    } else if (!is_hidden_non_picture(path)) {
       list.left_out.push_back(path);
     }
     return;
@@ -92,8 +92,8 @@ std::filesystem::path first_part(const FolderEntries& entries, std::span<const s
   return {};
 }
 
-void leave_out(const std::filesystem::path& entry, PictureFolders& all) {
-  if (!is_clutter(entry)) all.left_out.push_back(entry);
+void note_left_out(const std::filesystem::path& entry, PictureFolders& all) {
+  if (!is_hidden_non_picture(entry)) all.left_out.push_back(entry);
 }
 
 std::vector<ClassFolder> class_folders(const FolderEntries& entries, const std::filesystem::path& place,
@@ -101,7 +101,7 @@ std::vector<ClassFolder> class_folders(const FolderEntries& entries, const std::
   std::vector<ClassFolder> classes;
   for (const std::filesystem::path& entry : entries) {
     if (!is_picture_folder(entry)) {
-      leave_out(entry, all);
+      note_left_out(entry, all);
       continue;
     }
     PictureList list = files_below(entry, {place, entry.parent_path()});
@@ -166,7 +166,7 @@ PictureFolders find_picture_folders(const std::filesystem::path& place) {
   all.train = class_folders(train_part.empty() ? train_entries : sorted_entries(train_part), place, all);
   find_test_part(others, place, all);
   for (const auto& entry : others) {
-    if (entry.path() != all.test_place) leave_out(entry, all);
+    if (entry.path() != all.test_place) note_left_out(entry, all);
   }
   std::erase_if(all.left_out, [&](const auto& file) { return file.lexically_normal() == all.test_table; });
   return all;

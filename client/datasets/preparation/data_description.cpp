@@ -28,7 +28,7 @@ std::size_t columns_in_shape(const ExampleShape& shape) {
 }
 
 // Returns the layout of a headerless file that these settings could read; unknown if they name columns.
-TableForm form_by_keys(const Options& options, std::size_t features) {
+TableForm form_by_settings(const Options& options, std::size_t features) {
   CsvColumns wanted;
   wanted.label = options.text("data.label");
   wanted.client = options.text("data.client_column");
@@ -100,7 +100,7 @@ DataDescription describe_table(const Options& options, ExampleShape shape, const
       described.names.push_back(column_text(parse_column(column)));
   }
   description.form =
-      source.form.fields > 0 ? source.form : form_by_keys(options, columns_in_shape(described));
+      source.form.fields > 0 ? source.form : form_by_settings(options, columns_in_shape(described));
   // A rare spelling would reveal that its row is in the data.
   if (is_private_run(options) || splits_by_content(options)) description.form.spellings.clear();
   description.label = source.label.empty() ? options.text("data.label") : source.label;

@@ -22,7 +22,7 @@ namespace {
 constexpr std::uint64_t kHeldOut = 1;
 constexpr std::uint64_t kValidated = 3;
 
-struct TwoParts {
+struct HeldOutSplit {
   std::vector<std::uint32_t> held, train;
 };
 
@@ -43,8 +43,8 @@ std::vector<std::int64_t> held_out_of(const std::vector<std::int64_t>& counts, d
   return held_out;
 }
 
-TwoParts split_by_position(const std::string& dataset, const LabelledExamples& examples, double fraction,
-                           Rng rng) {
+HeldOutSplit split_by_position(const std::string& dataset, const LabelledExamples& examples, double fraction,
+                               Rng rng) {
   PartitionTask all;
   all.examples = examples.set->size();
   const auto counts =
@@ -53,7 +53,7 @@ TwoParts split_by_position(const std::string& dataset, const LabelledExamples& e
   if (std::ranges::all_of(wanted, [](std::int64_t count) { return count == 0; }))
     throw FileError(dataset + ": one example" + (counts.size() > 1 ? " of each client" : "") +
                     "; expected at least one to train and one to test on");
-  TwoParts parts;
+  HeldOutSplit parts;
   for (const std::uint32_t i : shuffled_examples(all, rng)) {
     std::int64_t& left = wanted[examples.owners.empty() ? 0 : static_cast<std::size_t>(examples.owners[i])];
     (left > 0 ? parts.held : parts.train).push_back(i);
@@ -62,8 +62,8 @@ TwoParts split_by_position(const std::string& dataset, const LabelledExamples& e
   return parts;
 }
 
-TwoParts split_by_draws(const std::vector<double>& draws, double fraction) {
-  TwoParts parts;
+HeldOutSplit split_by_draws(const std::vector<double>& draws, double fraction) {
+  HeldOutSplit parts;
   for (std::uint32_t i = 0; i < draws.size(); ++i)
     (draws[i] < fraction ? parts.held : parts.train).push_back(i);
   return parts;
@@ -125,7 +125,7 @@ LabelledExamples hold_out(const Options& options, const std::string& dataset, He
   const double fraction = tests ? test_fraction(options) : options.real("data.validation_fraction");
   const std::uint64_t stream = tests ? kHeldOut : kValidated;
   const auto seed = static_cast<std::uint64_t>(options.integer("run.seed"));
-  TwoParts parts =
+  HeldOutSplit parts =
       splits_by_content(options) || splits_by_site(options)
           ? split_by_draws(draws_by_content(examples, natural, seed, stream), fraction)
           : split_by_position(dataset, examples, fraction, Rng(seed, Purpose::partition, stream));

@@ -24,12 +24,12 @@ class SitesData final : public WrappedData {
 
   const ExampleShape& shape() const override { return shape_; }
   std::shared_ptr<const ExampleSet> client(ClientId client) const override {
-    return as_at_site(data_->client(client), client);
+    return prepared_for_site(data_->client(client), client);
   }
   std::shared_ptr<const ExampleSet> test_of(ClientId client) const override {
     auto all = facts_.own.empty() ? data_->test() : facts_.plain_test;
-    if (tests_.empty()) return as_at_site(test_part(std::move(all), client, clients()), client);
-    return as_at_site(pick(std::move(all), tests_[static_cast<std::size_t>(client)]), client);
+    if (tests_.empty()) return prepared_for_site(test_part(std::move(all), client, clients()), client);
+    return prepared_for_site(pick(std::move(all), tests_[static_cast<std::size_t>(client)]), client);
   }
   std::shared_ptr<const ExampleSet> scaled_alike(std::shared_ptr<const ExampleSet> others) const override {
     return prepared(std::move(others), facts_.preparation);
@@ -45,7 +45,8 @@ class SitesData final : public WrappedData {
   DataSource source() const override { return facts_.source; }
 
  private:
-  std::shared_ptr<const ExampleSet> as_at_site(std::shared_ptr<const ExampleSet> set, ClientId client) const {
+  std::shared_ptr<const ExampleSet> prepared_for_site(std::shared_ptr<const ExampleSet> set,
+                                                      ClientId client) const {
     if (facts_.own.empty()) return set;
     return prepared(std::move(set), facts_.own[static_cast<std::size_t>(client)]);
   }

@@ -15,16 +15,16 @@ class TestPart final : public ExampleSet {
   }
   const ExampleShape& shape() const override { return test_->shape(); }
   void gather(std::span<const std::int64_t> indices, float* features, std::int64_t* labels) const override {
-    test_->gather(in_test(indices), features, labels);
+    test_->gather(indices_in_test(indices), features, labels);
   }
   void gather(std::span<const std::int64_t> indices, std::int64_t* tokens,
               std::int64_t* labels) const override {
-    test_->gather(in_test(indices), tokens, labels);
+    test_->gather(indices_in_test(indices), tokens, labels);
   }
   Origin origin(std::int64_t index) const override { return test_->origin(first_ + index * step_); }
 
  private:
-  std::vector<std::int64_t> in_test(std::span<const std::int64_t> indices) const {
+  std::vector<std::int64_t> indices_in_test(std::span<const std::int64_t> indices) const {
     std::vector<std::int64_t> there;
     there.reserve(indices.size());
     for (const std::int64_t index : indices) there.push_back(first_ + index * step_);

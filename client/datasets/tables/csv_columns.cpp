@@ -39,10 +39,10 @@ bool comes_before(std::string_view a, std::string_view b) {
   return a.size() < b.size();
 }
 
-class Planner {
+class ColumnPlanner {
  public:
-  Planner(std::string_view file, const std::vector<std::string>& first, const std::vector<bool>& blank,
-          bool named, const CsvColumns& wanted)
+  ColumnPlanner(std::string_view file, const std::vector<std::string>& first, const std::vector<bool>& blank,
+                bool named, const CsvColumns& wanted)
       : file_(file), first_(first), named_(named), wanted_(wanted), free_(blank) {
     free_.flip();
     for (const std::string& name : first) names_.push_back(plain_column_name(name));
@@ -296,7 +296,7 @@ class Planner {
 
 CsvPlan plan_columns(std::string_view file, const std::vector<std::string>& first,
                      const std::vector<bool>& blank, bool named, const CsvColumns& wanted) {
-  return Planner(file, first, blank, named, wanted).plan();
+  return ColumnPlanner(file, first, blank, named, wanted).plan();
 }
 
 TableForm form_of_plan(const CsvPlan& plan, const std::vector<bool>& blank, bool named) {

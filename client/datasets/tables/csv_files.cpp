@@ -70,8 +70,8 @@ void warn_of_first_class(const std::string& file, const CsvTable& table) {
 }
 
 // Warns of likely typos, such as Setosa beside setosa. `what` names the list: classes, or categories.
-void warn_of_like_names(const std::string& file, const std::string& what,
-                        const std::vector<std::string>& names) {
+void warn_of_similar_names(const std::string& file, const std::string& what,
+                           const std::vector<std::string>& names) {
   std::map<std::string, std::string> seen;
   for (const std::string& name : names) {
     std::string plain;
@@ -111,7 +111,7 @@ std::string text_of_categories(const CsvTable& table) {
 void warn_of_columns(const std::string& file, const CsvTable& table) {
   for (const std::string& name : table.names) {
     const FeatureColumn column = parse_column(name);
-    warn_of_like_names(file, "categories of " + column.name, column.categories);
+    warn_of_similar_names(file, "categories of " + column.name, column.categories);
   }
   for (const std::string& column : table.counting) {
     std::string warning = file;
@@ -120,7 +120,7 @@ void warn_of_columns(const std::string& file, const CsvTable& table) {
   }
 }
 
-void describe(const std::string& file, const CsvTable& table, const CsvColumns& columns) {
+void log_table_summary(const std::string& file, const CsvTable& table, const CsvColumns& columns) {
   const std::size_t features =
       table.names.empty() ? static_cast<std::size_t>(table.columns) : feature_names(table.names).size();
   const std::string categories = text_of_categories(table);
@@ -136,7 +136,7 @@ void describe(const std::string& file, const CsvTable& table, const CsvColumns& 
     log_warning(file + ": the first line is taken for names of columns, though some are numbers");
   std::vector<std::string> classes = table.class_names.empty() ? columns.classes : table.class_names;
   std::erase_if(classes, [](const std::string& name) { return TableText("").number(name).has_value(); });
-  warn_of_like_names(file, "classes", classes);  // without numbers: -1 and 1 are no typo
+  warn_of_similar_names(file, "classes", classes);  // without numbers: -1 and 1 are no typo
   warn_of_columns(file, table);
   if (table.label_found_by_name && columns.features.empty())
     log_warning(file + ": the class is taken from column " + table.label_column +
@@ -270,7 +270,7 @@ std::unique_ptr<FederatedData> make_csv(const Options& options) {
   if (!table.absent.empty() && !own)
     throw ConfigError("data.columns = " + options.text("data.columns") + ": no file in " + what +
                       " has the column " + table.absent.front());
-  describe(what, table, columns);
+  log_table_summary(what, table, columns);
   if (table.labels.size() < 2 && tests.empty())
     refuse_file(what, 0, "one row; expected at least one to train and one to test on");
   DataSource source;

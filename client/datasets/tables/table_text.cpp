@@ -12,7 +12,7 @@ namespace {
 bool is_blank(char c) { return c == ' ' || c == '\t' || c == '\r'; }
 
 // Returns whether the line has the character outside of quotes.
-bool has(std::string_view line, char wanted) {
+bool has_unquoted(std::string_view line, char wanted) {
   bool quoted = false;
   for (const char c : line) {
     if (c == '"') quoted = !quoted;
@@ -49,12 +49,12 @@ char separator_of(std::string_view text) {
     if (!line.empty() && line.front() != '#') {
       if (const char noted = noted_separator(line); noted != '\0') return noted;
       for (const char separator : {';', '\t'}) {
-        if (has(line, separator)) return separator;
+        if (has_unquoted(line, separator)) return separator;
       }
       const std::size_t here = words_in(line);
       const bool has_digit = line.find_first_of("0123456789") != std::string_view::npos;
       if (lines == 1 && words > 1 && has_digit && (here == words || here == words + 1)) return ' ';
-      if (has(line, ',')) return ',';
+      if (has_unquoted(line, ',')) return ',';
       if (lines == 0) words = here;
       ++lines;
     }

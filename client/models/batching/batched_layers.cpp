@@ -42,7 +42,7 @@ struct TappedLinear : torch::autograd::Function<TappedLinear> {
   }
 };
 
-struct Sliding {
+struct ConvGeometry {
   Extents stride, padding, dilation, output_padding;
   bool transposed = false;
   std::int64_t groups = 1;
@@ -62,31 +62,31 @@ struct Sliding {
 // A convolution with per-example weight gradients: `weights` repeats the one weight for each example.
 struct ExpandedConvolution : torch::autograd::Function<ExpandedConvolution> {
   static at::Tensor forward(torch::autograd::AutogradContext* ctx, const at::Tensor& x,
-                            const at::Tensor& weights, const Sliding& sliding) {
+                            const at::Tensor& weights, const ConvGeometry& geometry) {
     ctx->save_for_backward({x, weights});
-    ctx->saved_data["stride"] = sliding.stride;
-    ctx->saved_data["padding"] = sliding.padding;
-    ctx->saved_data["dilation"] = sliding.dilation;
-    ctx->saved_data["output_padding"] = sliding.output_padding;
-    ctx->saved_data["transposed"] = sliding.transposed;
-    ctx->saved_data["groups"] = sliding.groups;
-    return sliding.convolve(x, weights[0]);
+    ctx->saved_data["stride"] = geometry.stride;
+    ctx->saved_data["padding"] = geometry.padding;
+    ctx->saved_data["dilation"] = geometry.dilation;
+    ctx->saved_data["output_padding"] = geometry.output_padding;
+    ctx->saved_data["transposed"] = geometry.transposed;
+    ctx->saved_data["groups"] = geometry.groups;
+    return geometry.convolve(x, weights[0]);
   }
 
   static torch::autograd::variable_list backward(torch::autograd::AutogradContext* ctx,
                                                  torch::autograd::variable_list gradients) {
     const torch::autograd::variable_list saved = ctx->get_saved_variables();
     auto& data = ctx->saved_data;
-    const Sliding sliding{data["stride"].toIntVector(),   data["padding"].toIntVector(),
-                          data["dilation"].toIntVector(), data["output_padding"].toIntVector(),
-                          data["transposed"].toBool(),    data["groups"].toInt()};
+    const ConvGeometry geometry{data["stride"].toIntVector(),   data["padding"].toIntVector(),
+                                data["dilation"].toIntVector(), data["output_padding"].toIntVector(),
+                                data["transposed"].toBool(),    data["groups"].toInt()};
     const at::Tensor &x = saved[0], weight = saved[1][0], delta = gradients[0].contiguous();
     const std::int64_t each = x.size(0) / saved[1].size(0);
     const at::Tensor grad_weights = at::empty(saved[1].sizes(), at::kFloat);
     for (std::int64_t i = 0; i < grad_weights.size(0); ++i)
       grad_weights[i].copy_(
-          sliding.gradient(delta.narrow(0, i * each, each), x.narrow(0, i * each, each), weight, true));
-    return {x.requires_grad() ? sliding.gradient(delta, x, weight, false) : at::Tensor(), grad_weights,
+          geometry.gradient(delta.narrow(0, i * each, each), x.narrow(0, i * each, each), weight, true));
+    return {x.requires_grad() ? geometry.gradient(delta, x, weight, false) : at::Tensor(), grad_weights,
             at::Tensor()};
   }
 };
@@ -154,7 +154,7 @@ at::Tensor traced_linear(const BatchedCall& call, const at::Tensor& x, const at:
 }
 
 // Returns the call's stride, padding and dilation. Pads x if the padding is "same" and not symmetric.
-Sliding sliding_of(const BatchedCall& call, const at::Tensor& weight, at::Tensor& x) {
+ConvGeometry geometry_of_call(const BatchedCall& call, const at::Tensor& weight, at::Tensor& x) {
   const auto axes = static_cast<std::size_t>(weight.dim() - 2);
   const auto per_axis = [&](std::string_view name) {
     const c10::IValue* const value = call.find(name);
@@ -164,29 +164,29 @@ Sliding sliding_of(const BatchedCall& call, const at::Tensor& weight, at::Tensor
     return extents;
   };
   const c10::IValue* const transposed = call.find("transposed");
-  Sliding sliding{per_axis("stride"),
-                  per_axis("padding"),
-                  per_axis("dilation"),
-                  per_axis("output_padding"),
-                  transposed != nullptr ? transposed->toBool() : call.find("output_padding") != nullptr,
-                  call.argument("groups").toInt()};
+  ConvGeometry geometry{per_axis("stride"),
+                        per_axis("padding"),
+                        per_axis("dilation"),
+                        per_axis("output_padding"),
+                        transposed != nullptr ? transposed->toBool() : call.find("output_padding") != nullptr,
+                        call.argument("groups").toInt()};
   const c10::IValue& padding = call.argument("padding");
-  if (!padding.isString() || padding.toStringRef() != "same") return sliding;
+  if (!padding.isString() || padding.toStringRef() != "same") return geometry;
   Extents at_ends(2 * axes, 0);
   for (std::size_t axis = 0; axis < axes; ++axis) {
-    const std::int64_t both = sliding.dilation[axis] * (weight.sizes()[axis + 2] - 1);
-    sliding.padding[axis] = both / 2;
+    const std::int64_t both = geometry.dilation[axis] * (weight.sizes()[axis + 2] - 1);
+    geometry.padding[axis] = both / 2;
     at_ends[2 * (axes - axis) - 1] = both % 2;
   }
   if (std::ranges::count(at_ends, 1) > 0) x = at::constant_pad_nd(x, at_ends);
-  return sliding;
+  return geometry;
 }
 
 // Returns whether this is a plain square 2-D convolution, the only kind that a LayerTrace can describe.
-bool is_square(const Sliding& sliding, const at::Tensor& weight) {
-  return weight.dim() == 4 && weight.size(2) == weight.size(3) && !sliding.transposed &&
-         sliding.groups == 1 && sliding.stride[0] == sliding.stride[1] &&
-         sliding.padding[0] == sliding.padding[1] && sliding.dilation == Extents{1, 1};
+bool is_square(const ConvGeometry& geometry, const at::Tensor& weight) {
+  return weight.dim() == 4 && weight.size(2) == weight.size(3) && !geometry.transposed &&
+         geometry.groups == 1 && geometry.stride[0] == geometry.stride[1] &&
+         geometry.padding[0] == geometry.padding[1] && geometry.dilation == Extents{1, 1};
 }
 
 // Takes a norm's scale or shift out of its arguments.
@@ -196,10 +196,10 @@ at::Tensor take_affine(const BatchedCall& call, std::string_view name) {
   return tensor;
 }
 
-void give_affine(const BatchedCall& call, const at::Tensor& scale, const at::Tensor& shift) {
+void set_affine_result(const BatchedCall& call, const at::Tensor& scale, const at::Tensor& shift) {
   at::Tensor y = call.stack[0].toTensor();
   if (scale.defined()) y = y * scale;
-  call.give(shift.defined() ? y + shift : y);
+  call.set_result(shift.defined() ? y + shift : y);
 }
 
 // Runs and traces one LSTM direction as two dense layers: on x, and on the hidden states before each step.
@@ -224,7 +224,7 @@ LstmStates traced_direction(const BatchedCall& call, const at::Tensor& x, const 
 void linear_rule(const BatchedCall& call) {
   const at::Tensor x = call.values.batched(call.tensor("input")), weight = call.tensor("weight");
   const at::Tensor bias = call.tensor("bias");
-  if (is_shared_weight(call, weight)) return call.give(traced_linear(call, x, weight, bias));
+  if (is_shared_weight(call, weight)) return call.set_result(traced_linear(call, x, weight, bias));
   // The weight is computed, such as a slice of a parameter, so it cannot be traced as a layer.
   call.require(x.dim() >= 2 && call.values.rank_of(weight) == 2 &&
                (!bias.defined() || call.values.rank_of(bias) <= 1));
@@ -233,30 +233,31 @@ void linear_rule(const BatchedCall& call) {
   const at::Tensor y =
       at::bmm(x.reshape({x.size(0), -1, x.size(-1)}), call.values.batched(weight).transpose(1, 2))
           .view(sizes);
-  call.give(bias.defined() ? y + call.values.aligned(bias, y.dim() - 1) : y);
+  call.set_result(bias.defined() ? y + call.values.aligned(bias, y.dim() - 1) : y);
 }
 
 void convolution_rule(const BatchedCall& call) {
   const at::Tensor apart = call.values.batched(call.tensor("input")), weight = call.tensor("weight");
   call.require(is_shared_weight(call, weight) && weight.dim() >= 3 && apart.dim() == weight.dim() + 1);
   at::Tensor x = channels_first(apart.flatten(0, 1));
-  const Sliding sliding = sliding_of(call, weight, x);
+  const ConvGeometry geometry = geometry_of_call(call, weight, x);
   const bool expands =
-      call.values.is_parameter(weight) && !(is_square(sliding, weight) && apart.size(1) == 1);
+      call.values.is_parameter(weight) && !(is_square(geometry, weight) && apart.size(1) == 1);
   LayerTrace trace{.kind = LayerTrace::Kind::convolution,
                    .weight = expands ? at::Tensor() : weight,
                    .bias = call.tensor("bias"),
-                   .padding = sliding.padding[0],
-                   .stride = sliding.stride[0],
+                   .padding = geometry.padding[0],
+                   .stride = geometry.stride[0],
                    .input = x};
-  const at::Tensor y = with_bias(call, trace,
-                                 expands ? ExpandedConvolution::apply(x, call.values.batched(weight), sliding)
-                                         : sliding.convolve(x, weight.detach()));
+  const at::Tensor y =
+      with_bias(call, trace,
+                expands ? ExpandedConvolution::apply(x, call.values.batched(weight), geometry)
+                        : geometry.convolve(x, weight.detach()));
   call.values.add_layer(std::move(trace));
   Extents sizes = y.sizes().vec();
   sizes[0] = apart.size(1);
   sizes.insert(sizes.begin(), apart.size(0));
-  call.give(at::_unsafe_view(y.contiguous(), sizes));
+  call.set_result(at::_unsafe_view(y.contiguous(), sizes));
 }
 
 void embedding_rule(const BatchedCall& call) {
@@ -264,14 +265,14 @@ void embedding_rule(const BatchedCall& call) {
   // scale_grad_by_freq would count tokens over the whole batch.
   call.require(is_shared_weight(call, weight) && !call.argument("scale_grad_by_freq").toBool());
   const at::Tensor y = at::embedding(weight.detach(), tokens);
-  if (!call.values.is_parameter(weight)) return call.give(y);
+  if (!call.values.is_parameter(weight)) return call.set_result(y);
   const at::Tensor rows = tokens.reshape({tokens.size(0), -1}).to(at::kLong);
   const at::Tensor zeros = expanded_leaf(at::zeros({}), {rows.size(0), rows.size(1), weight.size(1)});
   call.values.add_layer(
       {.kind = LayerTrace::Kind::embedding, .weight = weight, .bias = {}, .input = rows, .output = zeros});
   const std::int64_t padding = call.argument("padding_idx").toInt();
   const at::Tensor addend = padding < 0 ? zeros : zeros.masked_fill(rows.eq(padding).unsqueeze(2), 0);
-  call.give(y + addend.reshape(y.sizes()));
+  call.set_result(y + addend.reshape(y.sizes()));
 }
 
 void lstm_rule(const BatchedCall& call) {
@@ -308,7 +309,7 @@ void trailing_norm_rule(const BatchedCall& call) {
   for (at::Tensor* affine : {&scale, &shift}) {
     if (affine->defined()) *affine = call.values.aligned(*affine, rank);
   }
-  give_affine(call, scale, shift);
+  set_affine_result(call, scale, shift);
 }
 
 void channel_norm_rule(const BatchedCall& call) {
@@ -319,12 +320,12 @@ void channel_norm_rule(const BatchedCall& call) {
   for (at::Tensor* affine : {&scale, &shift}) {
     if (affine->defined()) *affine = along_channels(call, *affine, call.stack[0].toTensor());
   }
-  give_affine(call, scale, shift);
+  set_affine_result(call, scale, shift);
 }
 
 void prelu_rule(const BatchedCall& call) {
   const at::Tensor x = call.values.batched(call.stack[0].toTensor());
-  call.give(at::where(x > 0, x, x * along_channels(call, call.tensor("weight"), x)));
+  call.set_result(at::where(x > 0, x, x * along_channels(call, call.tensor("weight"), x)));
 }
 
 }  // namespace gossamer

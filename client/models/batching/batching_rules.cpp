@@ -11,7 +11,7 @@ namespace gossamer {
 namespace {
 
 // Replaces the tensor arguments from `first` on by zeros of the shape and type that the module sees.
-void hide_values(const BatchedCall& call, std::size_t first) {
+void replace_by_zeros(const BatchedCall& call, std::size_t first) {
   for (std::size_t i = first; i < call.stack.size(); ++i) {
     if (!call.stack[i].isTensor()) continue;
     const at::Tensor tensor = call.stack[i].toTensor();
@@ -21,12 +21,12 @@ void hide_values(const BatchedCall& call, std::size_t first) {
 }
 
 void shape_query_rule(const BatchedCall& call) {
-  hide_values(call, 0);
+  replace_by_zeros(call, 0);
   call.operation(call.stack);
 }
 
 void conversion_rule(const BatchedCall& call) {
-  hide_values(call, 1);
+  replace_by_zeros(call, 1);
   if (!call.values.varies(call.stack[0])) return call.operation(call.stack);
   call.stack[0] = call.values.batched(call.stack[0].toTensor());
   call.run();
@@ -72,7 +72,7 @@ void product_rule(const BatchedCall& call) {
   call.require(call.stack.size() == 2);
   require_matrices(call, 0, 2);
   align_operands(call);
-  call.give(at::matmul(call.stack[0].toTensor(), call.stack[1].toTensor()));
+  call.set_result(at::matmul(call.stack[0].toTensor(), call.stack[1].toTensor()));
 }
 
 void added_product_rule(const BatchedCall& call) {
@@ -83,7 +83,7 @@ void added_product_rule(const BatchedCall& call) {
   const at::Tensor product =
       at::matmul(call.stack[1].toTensor(), call.stack[2].toTensor()) * call.argument("alpha").toScalar();
   // With beta = 0 the first operand is ignored, even if it is NaN.
-  call.give(beta.toDouble() == 0 ? product : product.add(call.stack[0].toTensor(), beta));
+  call.set_result(beta.toDouble() == 0 ? product : product.add(call.stack[0].toTensor(), beta));
 }
 
 void attention_rule(const BatchedCall& call) {
@@ -150,26 +150,27 @@ void permute_rule(const BatchedCall& call) {
 void matrix_transpose_rule(const BatchedCall& call) {
   const at::Tensor matrix = call.values.batched(call.stack[0].toTensor());
   call.require(matrix.dim() == 3);
-  call.give(matrix.transpose(1, 2));
+  call.set_result(matrix.transpose(1, 2));
 }
 
 // The rule of operators whose second argument is the new shape, or a tensor that has it.
 template <bool kExpands>
 void new_shape_rule(const BatchedCall& call) {
-  hide_values(call, 1);
+  replace_by_zeros(call, 1);
   if (!call.values.varies(call.stack[0])) return call.operation(call.stack);
   call.require(call.stack[1].isTensor() || call.stack[1].isIntList());
   const std::vector<std::int64_t> sizes =
       preceded_by(call.values.examples(), call.stack[1].isTensor() ? call.stack[1].toTensor().sizes().vec()
                                                                    : call.stack[1].toIntVector());
   const at::Tensor x = call.stack[0].toTensor();
-  call.give(kExpands ? call.values.aligned(x, std::ssize(sizes) - 1).expand(sizes)
-                     : call.values.batched(x).reshape(sizes));
+  call.set_result(kExpands ? call.values.aligned(x, std::ssize(sizes) - 1).expand(sizes)
+                           : call.values.batched(x).reshape(sizes));
 }
 
 void repeat_rule(const BatchedCall& call) {
   const std::vector<std::int64_t> times = call.stack[1].toIntVector();
-  call.give(call.values.aligned(call.stack[0].toTensor(), std::ssize(times)).repeat(preceded_by(1, times)));
+  call.set_result(
+      call.values.aligned(call.stack[0].toTensor(), std::ssize(times)).repeat(preceded_by(1, times)));
 }
 
 // The rule of operators that, given at least kRank axes, treat each index of the first one independently.
@@ -296,7 +297,7 @@ void BatchedCall::run_merged() const {
     result = values.mark(result.toTensor().unflatten(0, x.sizes().slice(0, 2)));
 }
 
-void BatchedCall::give(const at::Tensor& result) const { stack.assign(1, values.mark(result)); }
+void BatchedCall::set_result(const at::Tensor& result) const { stack.assign(1, values.mark(result)); }
 
 BatchingRule batching_rule(std::string_view name) {
   const bool in_place = name.ends_with('_') && !name.ends_with("__");

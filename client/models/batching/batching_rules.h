@@ -29,7 +29,7 @@ struct BatchedCall {
   void run() const;
   // Runs the operator with the axis of examples merged into the first axis of its first argument.
   void run_merged() const;
-  void give(const at::Tensor& result) const;
+  void set_result(const at::Tensor& result) const;
 };
 
 // Computes for each example the results that the operator gives for that example alone. No rule lets an

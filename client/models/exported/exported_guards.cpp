@@ -74,13 +74,13 @@ class GuardReader {
     return 0;
   }
 
-  bool comes(std::string_view text) {
+  bool is_next(std::string_view text) {
     while (rest_.starts_with(' ')) rest_.remove_prefix(1);
     return rest_.starts_with(text);
   }
 
   bool take(std::string_view text) {
-    if (!comes(text)) return false;
+    if (!is_next(text)) return false;
     rest_.remove_prefix(text.size());
     return true;
   }
@@ -130,7 +130,7 @@ class GuardReader {
     double value = ++depth > kDeepest ? fail() : operand(depth);
     while (true) {
       const auto* const infix =
-          std::ranges::find_if(kInfixes, [&](const Infix& one) { return comes(one.sign); });
+          std::ranges::find_if(kInfixes, [&](const Infix& one) { return is_next(one.sign); });
       if (infix == std::end(kInfixes) || infix->precedence < least_precedence) return value;
       take(infix->sign);
       value = infix->operation(value, expression(std::min(infix->precedence + 1, kPower), depth));

@@ -154,7 +154,7 @@ class ModuleBuilder {
       stored[variables[tensor.variable.index]] = &tensor;
     }
     emit_program(program, std::move(variables), *graph);
-    generalize(*graph, stored);
+    adapt_exported_graph(*graph, stored);
     limit_chains(*graph);
     return graph;
   }
@@ -169,7 +169,7 @@ class ModuleBuilder {
     const auto training = graph_of(program, stored),
                evaluation = second ? graph_of(*second, stored) : training;
     root_.register_attribute(kExportWarning, c10::StringType::get(),
-                             joined(surprises_in(*training, *evaluation, stored), "; "));
+                             joined(differences_from_pytorch(*training, *evaluation, stored), "; "));
     if (!program.guards.empty())
       root_.register_attribute(kTrainingGuards, c10::ListType::ofStrings(), program.guards);
     if (second) root_.register_attribute(kEvaluationGuards, c10::ListType::ofStrings(), second->guards);

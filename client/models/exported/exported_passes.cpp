@@ -15,7 +15,7 @@ namespace {
 namespace jit = torch::jit;
 using Values = std::unordered_set<const jit::Value*>;
 
-bool gives_view(const jit::Node* node) {
+bool returns_view(const jit::Node* node) {
   if (node->kind() == c10::prim::ListUnpack) return true;
   const c10::FunctionSchema* const schema = node->maybeSchema();
   return schema != nullptr && !schema->arguments().empty() && schema->arguments().front().alias_info();
@@ -31,7 +31,7 @@ Values written_values(jit::Graph& graph) {
       const auto& alias = schema->arguments()[i].alias_info();
       if (!alias || !alias->isWrite()) continue;
       for (const jit::Value* value = node->input(i);
-           written.insert(value).second && gives_view(value->node());)
+           written.insert(value).second && returns_view(value->node());)
         value = value->node()->input(0);
     }
   }
@@ -57,7 +57,7 @@ void protect_tensor(jit::Node* source, const Tensor& tensor, bool is_written) {
 }
 
 // Makes stochastic depth follow the training mode: its mask, bernoulli_(p).div_(p), is dropout of ones.
-void give_mode_to_mask(jit::Node* division) {
+void make_mask_follow_mode(jit::Node* division) {
   jit::Node* const draw = division->input(0)->node();
   if (draw->kind() != c10::aten::bernoulli_ || draw->output()->uses().size() != 1 ||
       division->inputs().size() != 2)
@@ -103,7 +103,7 @@ jit::Node* division_beside(const jit::Value* mask, double divisor) {
 }
 
 // Makes stochastic depth of the form floor(rand() + p), with a division by p, follow the training mode.
-void give_mode_to_floor(jit::Node* floor) {
+void make_floor_follow_mode(jit::Node* floor) {
   if (!is_sole_use(floor->input(0), {c10::aten::add, c10::aten::add_})) return;
   jit::Node *const sum = floor->input(0)->node(), *const draw = sum->input(0)->node();
   const double kept = number_at(sum, 1);
@@ -141,7 +141,7 @@ bool trains_in_evaluation_mode(jit::Graph& graph, const StoredValues& stored) {
 
 }  // namespace
 
-void generalize(torch::jit::Graph& graph, const StoredValues& stored) {
+void adapt_exported_graph(torch::jit::Graph& graph, const StoredValues& stored) {
   const Values written = written_values(graph);
   for (jit::Node* node : nodes_in(graph.block())) {
     if (node->outputs().size() != 1) continue;
@@ -149,9 +149,9 @@ void generalize(torch::jit::Graph& graph, const StoredValues& stored) {
     if (const auto tensor = stored.find(node->output()); tensor != stored.end()) {
       protect_tensor(node, *tensor->second, is_written);
     } else if (node->kind() == c10::aten::div_) {
-      give_mode_to_mask(node);
+      make_mask_follow_mode(node);
     } else if (is_sole_use(node->output(), {c10::aten::floor, c10::aten::floor_})) {
-      give_mode_to_floor(node);
+      make_floor_follow_mode(node);
     } else if (node->kind() == c10::aten::view && input_named(node, {"size"}) && !is_written) {
       // view() becomes reshape(): the exporter drops a no-op contiguous(), but layouts differ here.
       node->replaceWithNewSymbol(c10::aten::reshape);
@@ -160,8 +160,8 @@ void generalize(torch::jit::Graph& graph, const StoredValues& stored) {
   }
 }
 
-std::vector<std::string> surprises_in(torch::jit::Graph& training, torch::jit::Graph& evaluation,
-                                      const StoredValues& stored) {
+std::vector<std::string> differences_from_pytorch(torch::jit::Graph& training, torch::jit::Graph& evaluation,
+                                                  const StoredValues& stored) {
   std::vector<std::string> clauses;
   if (trains_in_evaluation_mode(training, stored))
     clauses.emplace_back(

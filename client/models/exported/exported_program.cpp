@@ -396,18 +396,18 @@ class ProgramParser {
     const Json& graph = node.at("inputs").at(place).at("arg").at("as_graph").at("graph");
     Scope other;
     for (const Json& input : list_of(graph.at("inputs")))
-      other[name_in(input)] = passed(node.at("inputs").at(++place).at("arg"));
+      other[name_in(input)] = block_operand(node.at("inputs").at(++place).at("arg"));
     std::swap(scope_, other);
     add_calls(graph, without_gradient);
     for (std::size_t i = 0; i < list_of(node.at("outputs")).size(); ++i) {
       if (const std::string name = name_in(node.at("outputs").at(i)); !name.empty())
-        other[name] = passed(graph.at("outputs").at(i));
+        other[name] = block_operand(graph.at("outputs").at(i));
     }
     std::swap(scope_, other);
   }
 
   // Returns an operand that is passed to or from a block. Refuses strings, which each use would copy.
-  Operand passed(const Json& value) {
+  Operand block_operand(const Json& value) {
     Operand found = operand(value);
     expect(!std::holds_alternative<std::string>(found), "tensors and numbers");
     return found;

@@ -56,7 +56,7 @@ void drop_chunks(const DropoutMask& mask, const float* x, std::size_t count, flo
 }
 
 // exp(x) for x <= 0, without subnormal results, which are slow.
-HWY_INLINE FloatVector falling_power(FloatVector x) {
+HWY_INLINE FloatVector exp_of_nonpositive(FloatVector x) {
   const Floats d;
   const auto least = hn::Set(d, -80.0F);
   const auto power = hn::IfThenZeroElse(hn::Lt(x, least), hn::Exp(d, hn::Max(x, least)));
@@ -75,7 +75,7 @@ void softmax_row(float* scores, std::size_t length, const float* addend) {
   highest = hn::MaxOfLanes(d, highest);
   if (hn::GetLane(highest) == kHiddenScore) highest = hn::Zero(d);
   for (std::size_t i = 0; i < length; i += kRowLanes) {
-    const auto power = falling_power(hn::Sub(load_some(scores + i, length - i, kHiddenScore), highest));
+    const auto power = exp_of_nonpositive(hn::Sub(load_some(scores + i, length - i, kHiddenScore), highest));
     sums = hn::Add(sums, power);
     store_some(power, length - i, scores + i);
   }
@@ -136,7 +136,7 @@ std::size_t keys_in_bands(const AttentionHead& head, std::size_t query) {
 }
 
 // Returns the attention weights after dropout, which may be stored in `room`.
-const float* kept_weights(const AttentionHead& head, FloatBuffer& room) {
+const float* weights_after_dropout(const AttentionHead& head, FloatBuffer& room) {
   if (head.dropout.probability == 0) return head.weights;
   room.resize(head.queries * head.keys);
   drop_values(head.dropout, head.weights, room.size(), room.data());
@@ -164,7 +164,7 @@ void attend(const AttentionHead& head, MatrixLines<const float> addend, MatrixLi
     HWY_DYNAMIC_DISPATCH(softmax_row)(row, length, addend.values == nullptr ? nullptr : addend[query]);
   }
   FloatBuffer room;
-  const float* const kept = kept_weights(head, room);
+  const float* const kept = weights_after_dropout(head, room);
   for (const KeyBand& band : bands) {
     const ProductFactor weights{band.corner(kept, head.keys)}, values{band.rows(head.value)};
     multiply_matrices(
@@ -176,7 +176,7 @@ void attend_back(const AttentionHead& head, MatrixLines<const float> grad_y,
                  const AttentionGradients& gradients) {
   const std::vector<KeyBand> bands = key_bands(head);
   FloatBuffer room, gradient(head.queries * head.keys);
-  const float* const kept = kept_weights(head, room);
+  const float* const kept = weights_after_dropout(head, room);
   for (const KeyBand& band : bands) {
     const ProductFactor weights{band.corner(kept, head.keys), true}, of_y{band.rows(grad_y)},
         values{band.rows(head.value), true};

@@ -23,7 +23,8 @@ struct Pixel {
   }
 };
 
-HWY_INLINE Pixel under(const DepthwiseShape& shape, std::size_t row, std::size_t column, std::size_t tap) {
+HWY_INLINE Pixel pixel_under_tap(const DepthwiseShape& shape, std::size_t row, std::size_t column,
+                                 std::size_t tap) {
   return {row * shape.stride + tap / 3 - 1, column * shape.stride + tap % 3 - 1};
 }
 
@@ -39,7 +40,7 @@ void forward_row(DepthwiseShape shape, std::size_t row, const float* x, const fl
       auto sum = hn::Zero(d);
 #pragma GCC unroll 9
       for (std::size_t tap = 0; tap < kTaps; ++tap) {
-        if (const Pixel pixel = under(shape, row, column, tap); pixel.is_in(shape))
+        if (const Pixel pixel = pixel_under_tap(shape, row, column, tap); pixel.is_in(shape))
           sum = hn::MulAdd(taps[tap], hn::LoadU(d, x + pixel.offset(shape) + channel), sum);
       }
       hn::StoreU(sum, d, y + column * shape.channels + channel);
@@ -61,7 +62,7 @@ void backward_row(DepthwiseShape shape, std::size_t row, const float* x, const f
       const auto gradient = hn::LoadU(d, grad_y + column * shape.channels + channel);
 #pragma GCC unroll 9
       for (std::size_t tap = 0; tap < kTaps; ++tap) {
-        const Pixel pixel = under(shape, row, column, tap);
+        const Pixel pixel = pixel_under_tap(shape, row, column, tap);
         if (!pixel.is_in(shape)) continue;
         const std::size_t at = pixel.offset(shape) + channel;
         sums[tap] = hn::MulAdd(gradient, hn::LoadU(d, x + at), sums[tap]);

@@ -23,7 +23,7 @@ MatrixLines<Float> lines_of_head(const at::Tensor& x, std::int64_t head) {
 at::Tensor with_dense_rows(const at::Tensor& x) { return x.stride(3) == 1 ? x : x.contiguous(); }
 
 // Allocates x's gradient, in x's memory order if possible, which saves a copy in the backward pass of views.
-at::Tensor gradient_room(const at::Tensor& x) {
+at::Tensor empty_gradient_like(const at::Tensor& x) {
   at::Tensor room = at::empty_like(x);
   return room.stride(3) == 1 ? room : at::empty(x.sizes(), at::kFloat);
 }
@@ -86,8 +86,8 @@ struct AttentionNode : torch::autograd::Function<AttentionNode> {
                              context->saved_data["scale"].toDouble(),
                              dropout,
                              context->saved_data["causal"].toBool()};
-    const at::Tensor grad_y = with_dense_rows(gradients[0]), grad_query = gradient_room(call.query);
-    const at::Tensor grad_key = gradient_room(call.key), grad_value = gradient_room(call.value);
+    const at::Tensor grad_y = with_dense_rows(gradients[0]), grad_query = empty_gradient_like(call.query);
+    const at::Tensor grad_key = empty_gradient_like(call.key), grad_value = empty_gradient_like(call.value);
     for (std::int64_t i = 0; i < call.heads(); ++i) {
       attend_back(call.head(i), lines_of_head<const float>(grad_y, i),
                   {lines_of_head<float>(grad_query, i), lines_of_head<float>(grad_key, i),

@@ -25,7 +25,8 @@ std::optional<ProductFactor> as_factor(const at::Tensor& matrix) {
 }
 
 // Returns out = a b as a MatrixProduct; not set if it is better left to ATen, which also reports bad shapes.
-std::optional<MatrixProduct> own_product(const at::Tensor& out, const at::Tensor& a, const at::Tensor& b) {
+std::optional<MatrixProduct> as_matrix_product(const at::Tensor& out, const at::Tensor& a,
+                                               const at::Tensor& b) {
   const auto left = as_factor(a), right = as_factor(b), result = as_factor(out);
   if (!left || !right || !result || result->transposed || result->lines.step < matrix_extent(out, 1) ||
       a.size(1) != b.size(0) || out.size(0) != a.size(0) || out.size(1) != b.size(1) ||
@@ -48,7 +49,7 @@ struct LinearNode : torch::autograd::Function<LinearNode> {
     sizes.back() = weight.size(0);
     at::Tensor y = at::empty(sizes, at::kFloat), y_rows = last_axis_rows(y);
     const at::Tensor x_rows = last_axis_rows(x);
-    if (auto product = own_product(y_rows, x_rows, weight.t())) {
+    if (auto product = as_matrix_product(y_rows, x_rows, weight.t())) {
       if (bias) product->bias = bias->data_ptr<float>();
       multiply_matrices(*product);
     } else if (bias) {
@@ -71,7 +72,7 @@ struct LinearNode : torch::autograd::Function<LinearNode> {
     at::Tensor grad_x, grad_weight, grad_bias;
     if (x_rows.defined()) {
       grad_weight = at::empty({grad_y.size(1), x_rows.size(1)}, at::kFloat);
-      auto product = own_product(grad_weight, grad_y.t(), x_rows);
+      auto product = as_matrix_product(grad_weight, grad_y.t(), x_rows);
       if (product && product->left.transposed && trains_bias) {
         grad_bias = at::zeros({grad_y.size(1)}, at::kFloat);
         product->left_sums = grad_bias.data_ptr<float>();
@@ -93,7 +94,7 @@ struct LinearNode : torch::autograd::Function<LinearNode> {
 
 void multiply_into(const at::Tensor& out, const at::Tensor& a, const at::Tensor& b, float keep,
                    float factor) {
-  if (auto product = own_product(out, a, b)) {
+  if (auto product = as_matrix_product(out, a, b)) {
     product->keep = keep;
     product->factor = factor;
     multiply_matrices(*product);

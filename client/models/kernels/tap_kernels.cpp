@@ -22,7 +22,7 @@ std::size_t input_pixels(const TapShape& shape) { return shape.height.input * sh
 std::size_t output_pixels(const TapShape& shape) { return shape.height.output() * shape.width.output(); }
 
 // Returns the input coordinate that a tap reads for an output; one before the image wraps to a large number.
-std::size_t seen_by(const TapAxis& axis, std::size_t output, std::size_t tap) {
+std::size_t tap_input(const TapAxis& axis, std::size_t output, std::size_t tap) {
   return output * axis.stride + tap * axis.dilation - axis.padding;
 }
 
@@ -33,8 +33,8 @@ struct OutputRange {
 
 OutputRange outputs_inside(const TapAxis& axis, std::size_t tap) {
   OutputRange range{0, axis.output()};
-  while (range.size() > 0 && seen_by(axis, range.begin, tap) >= axis.input) ++range.begin;
-  while (range.size() > 0 && seen_by(axis, range.end - 1, tap) >= axis.input) --range.end;
+  while (range.size() > 0 && tap_input(axis, range.begin, tap) >= axis.input) ++range.begin;
+  while (range.size() > 0 && tap_input(axis, range.end - 1, tap) >= axis.input) --range.end;
   return range;
 }
 
@@ -89,10 +89,10 @@ std::vector<TapPixels> tap_pixels(const TapShape& shape) {
     pixels.outputs.reserve(examples * pixels.per_example);
     for (std::size_t example = 0; example < examples; ++example) {
       for (std::size_t row = rows.begin; row < rows.end; ++row) {
-        const std::size_t input = (example * height.input + seen_by(height, row, tap_row)) * width.input;
+        const std::size_t input = (example * height.input + tap_input(height, row, tap_row)) * width.input;
         const std::size_t output = (example * output_rows + row) * output_columns;
         for (std::size_t column = columns.begin; column < columns.end; ++column) {
-          pixels.inputs.push_back(static_cast<std::uint32_t>(input + seen_by(width, column, tap_column)));
+          pixels.inputs.push_back(static_cast<std::uint32_t>(input + tap_input(width, column, tap_column)));
           pixels.outputs.push_back(static_cast<std::uint32_t>(output + column));
         }
       }
@@ -142,12 +142,12 @@ class PatchRows {
       const std::size_t column = pixel % columns, row = pixel / columns % rows,
                         example = pixel / columns / rows;
       for (std::size_t tap = 0; tap < width.kernel;) {
-        const std::size_t left = seen_by(width, column, tap);
+        const std::size_t left = tap_input(width, column, tap);
         const bool inside = left < width.input;
         const std::size_t taps =
             inside && width.dilation == 1 ? std::min(width.kernel - tap, width.input - left) : 1;
         for (std::size_t tap_row = 0; inside && tap_row < height.kernel; ++tap_row) {
-          const std::size_t top = seen_by(height, row, tap_row);
+          const std::size_t top = tap_input(height, row, tap_row);
           if (top >= height.input) continue;
           use(values_.data() + (pixel - first_) * length_ + (tap_row * width.kernel + tap) * shape_.in,
               ((example * height.input + top) * width.input + left) * shape_.in, taps * shape_.in);

@@ -16,14 +16,14 @@ namespace gossamer {
 namespace {
 
 // Installs hooks on a model for this object's lifetime.
-class Hooked {
+class ScopedNetworkHooks {
  public:
-  Hooked(Model& model, NetworkHooks hooks) : model_(dynamic_cast<NetworkModel&>(model)) {
+  ScopedNetworkHooks(Model& model, NetworkHooks hooks) : model_(dynamic_cast<NetworkModel&>(model)) {
     model_.set_hooks(std::move(hooks));
   }
-  ~Hooked() { model_.set_hooks({}); }
-  Hooked(const Hooked&) = delete;
-  Hooked& operator=(const Hooked&) = delete;
+  ~ScopedNetworkHooks() { model_.set_hooks({}); }
+  ScopedNetworkHooks(const ScopedNetworkHooks&) = delete;
+  ScopedNetworkHooks& operator=(const ScopedNetworkHooks&) = delete;
 
  private:
   NetworkModel& model_;
@@ -78,7 +78,7 @@ std::map<std::string, ValueRange> measure_ranges(Model& model, const ExampleSet&
     found[name].widen(range);
     return output;
   };
-  const Hooked hooked(model, {.output = note});
+  const ScopedNetworkHooks hooked(model, {.output = note});
   const at::NoGradGuard no_grad;
   if (at::get_num_threads() != 1) at::set_num_threads(1);
   model.set_training(false);
@@ -109,7 +109,7 @@ at::Tensor forward_rounded(Model& model, const at::Tensor& features) {
     return at::fake_quantize_per_tensor_affine(output, static_cast<double>(grid->second.scale),
                                                grid->second.zero_point, 0, Grid::kLastLevel);
   };
-  const Hooked hooked(model, {.weight = round_weight, .output = round_output});
+  const ScopedNetworkHooks hooked(model, {.weight = round_weight, .output = round_output});
   return model.forward(features);
 }
 

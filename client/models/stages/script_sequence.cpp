@@ -27,7 +27,7 @@ std::optional<std::string> attribute_path(const torch::jit::Value* value) {
 }
 
 // Returns whether a value is a constant or an attribute, which every block can compute for itself.
-bool needs_no_link(const torch::jit::Value* value) {
+bool is_constant_or_attribute(const torch::jit::Value* value) {
   return value->node()->kind() == c10::prim::Constant || attribute_path(value).has_value();
 }
 
@@ -38,7 +38,7 @@ std::string called_part(const torch::jit::Node* node) {
 }
 
 // Inlines one call of the module's other methods, or of a Sequential. Returns whether there was such a call.
-bool open_one_call(torch::jit::Graph& graph) {
+bool inline_one_call(torch::jit::Graph& graph) {
   for (torch::jit::Node* node : nodes_in(graph.block())) {
     if (node->kind() != c10::prim::CallMethod) continue;
     const std::optional<std::string> path = attribute_path(node->input(0));
@@ -84,7 +84,7 @@ bool ScriptSequence::Link::has_use_of(const std::string& attribute) const {
 ScriptSequence::ScriptSequence(const torch::jit::Module& module)
     : schema_(module.get_method("forward").function().getSchema()),
       graph_(module.get_method("forward").graph()->copy()) {
-  while (open_one_call(*graph_)) {
+  while (inline_one_call(*graph_)) {
   }
   for (torch::jit::Node* node : graph_->nodes()) nodes_.push_back(node);
   find_links();
@@ -104,8 +104,9 @@ void ScriptSequence::find_links() {
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
     note_uses(nodes_[i], link);
     live.insert(live.end(), nodes_[i]->outputs().begin(), nodes_[i]->outputs().end());
-    std::erase_if(live,
-                  [&](torch::jit::Value* value) { return last_use[value] <= i || needs_no_link(value); });
+    std::erase_if(live, [&](torch::jit::Value* value) {
+      return last_use[value] <= i || is_constant_or_attribute(value);
+    });
     if (const std::string part = called_part(nodes_[i]); !part.empty()) {
       link.calls.push_back(part);
       // A submodule that is called again names only the block of its first call.

@@ -95,7 +95,7 @@ c10::IValue supplied_lanczos(OperatorInputs in) {
 }
 
 template <bool kAll>
-c10::IValue supplied_truth(OperatorInputs in) {
+c10::IValue supplied_any_all(OperatorInputs in) {
   const at::Tensor& x = in[0].toTensor();
   at::Tensor result = x.ne(0);
   for (const std::int64_t axis : axes_from_last(x, in[1]))
@@ -192,8 +192,8 @@ std::vector<SuppliedOperator> supplied_operators() {
       {"aten::_upsample_lanczos2d_aa.vec(Tensor input, int[]? output_size, bool align_corners, "
        "float[]? scale_factors) -> Tensor",
        supplied_lanczos},
-      {"aten::all.dims(Tensor self, int[]? dim=None, bool keepdim=False) -> Tensor", supplied_truth<true>},
-      {"aten::any.dims(Tensor self, int[]? dim=None, bool keepdim=False) -> Tensor", supplied_truth<false>},
+      {"aten::all.dims(Tensor self, int[]? dim=None, bool keepdim=False) -> Tensor", supplied_any_all<true>},
+      {"aten::any.dims(Tensor self, int[]? dim=None, bool keepdim=False) -> Tensor", supplied_any_all<false>},
       {"aten::squeeze.dims(Tensor(a) self, int[] dim) -> Tensor(a)", supplied_squeeze<false>},
       {"aten::squeeze_.dims(Tensor(a!) self, int[] dim) -> Tensor(a!)", supplied_squeeze<true>},
       {"aten::var" + spread + " -> Tensor", supplied_variance<false, false>},

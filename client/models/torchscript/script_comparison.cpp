@@ -20,8 +20,8 @@ double gap_between(const at::Tensor& a, const at::Tensor& b) {
 
 // Describes the first differing result. `perturbed`: the reference's for a slightly changed batch, or null.
 std::optional<std::string> first_difference(const TrialResults& expected, const TrialResults& found,
-                                            const TrialResults* shaken) {
-  constexpr double kShare = 1e-3, kRounding = 1e-4, kShakes = 3;
+                                            const TrialResults* perturbed) {
+  constexpr double kShare = 1e-3, kRounding = 1e-4, kPerturbationFactor = 3;
   for (const auto kind : {&TrialResults::others, &TrialResults::gradients}) {
     // Some results are pure rounding error, such as the gradient of a bias before a batch norm.
     double squares = 0;
@@ -30,7 +30,8 @@ std::optional<std::string> first_difference(const TrialResults& expected, const 
       const auto& [name, right] = (expected.*kind)[i];
       const double size = finite_norm(right), gap = gap_between(right, (found.*kind)[i].second);
       double bound = kShare * size + kRounding * std::sqrt(squares);
-      if (shaken != nullptr) bound += kShakes * gap_between(right, (shaken->*kind)[i].second);
+      if (perturbed != nullptr)
+        bound += kPerturbationFactor * gap_between(right, (perturbed->*kind)[i].second);
       if (gap <= bound) continue;
       std::ostringstream text;
       text.precision(2);
@@ -48,15 +49,15 @@ std::optional<std::string> first_difference(const TrialResults& expected, const 
 std::optional<std::string> find_difference(const ScriptTrial& reference, const ScriptTrial& candidate,
                                            const std::function<at::Tensor()>& draw) {
   constexpr int kBatches = 3;
-  constexpr double kShake = 1e-4;
+  constexpr double kPerturbation = 1e-4;
   std::optional<std::string> difference;
   for (int batch = 0; batch < kBatches; ++batch) {
     const at::Tensor features = draw();
     const TrialResults expected = reference(features), found = candidate(features);
     difference = first_difference(expected, found, nullptr);
     if (difference && features.is_floating_point()) {
-      const TrialResults shaken = reference(features + kShake * draw());
-      difference = first_difference(expected, found, &shaken);
+      const TrialResults perturbed = reference(features + kPerturbation * draw());
+      difference = first_difference(expected, found, &perturbed);
     }
     if (!difference) break;
   }

@@ -50,7 +50,7 @@ void move_constant(torch::jit::Node* node, at::Device device) {
 }
 
 // Sets the device of a factory call such as torch.arange(n), which would make its result on the CPU.
-void give_device_to_factory(torch::jit::Node* node, at::Device device) {
+void set_factory_device(torch::jit::Node* node, at::Device device) {
   const auto place = input_named(node, {"device"});
   const auto is_tensor = [](const torch::jit::Value* value) {
     return value->type()->kind() == c10::TypeKind::TensorType;
@@ -60,7 +60,7 @@ void give_device_to_factory(torch::jit::Node* node, at::Device device) {
 }
 
 // Moves the lengths of packed sequences to and from the CPU, the only device on which libtorch handles them.
-void carry_lengths(torch::jit::Node* node, at::Device device) {
+void move_packed_lengths(torch::jit::Node* node, at::Device device) {
   if (node->kind() == c10::aten::_pack_padded_sequence)
     node->replaceInput(1, moved(node->input(1), at::kCPU));
   if (node->kind() != c10::aten::_pad_packed_sequence) return;
@@ -82,8 +82,8 @@ bool move_graph(torch::jit::Graph& graph, at::Device device) {
     if (replace_named_device(node, device)) changed = true;
     if (device.is_cpu()) continue;
     move_constant(node, device);
-    give_device_to_factory(node, device);
-    carry_lengths(node, device);
+    set_factory_device(node, device);
+    move_packed_lengths(node, device);
   }
   return changed;
 }

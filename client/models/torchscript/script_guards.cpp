@@ -33,18 +33,18 @@ ScriptGuards::ScriptGuards(const torch::jit::Module& module, const std::vector<c
 
 at::Tensor ScriptGuards::run(bool training, const at::Tensor& features, const Pass& pass) {
   const std::int64_t examples = features.size(0);
-  if (broken_by(training, examples) == nullptr) return pass(features);
+  if (failed_guard(training, examples) == nullptr) return pass(features);
   std::vector<at::Tensor> parts;
   for (std::int64_t done = 0, size = 0; done < examples; done += size) {
     const std::int64_t left = examples - done;
     if (size == 0 || size > left) size = nearest_batch(training, left);
     if (training || size == 0)
-      throw ConfigError(path_ + ": is right only if " + exported::shown_name(*broken_by(training, examples)) +
-                        ", which excludes a batch of " + std::to_string(examples) + "; " +
-                        (size > 0
-                             ? "let every batch have a size like client.batch_size = " + std::to_string(size)
-                             : "export it with an example like the data") +
-                        ", or train the module in a Python loop");
+      throw ConfigError(
+          path_ + ": is right only if " + exported::shown_name(*failed_guard(training, examples)) +
+          ", which excludes a batch of " + std::to_string(examples) + "; " +
+          (size > 0 ? "let every batch have a size like client.batch_size = " + std::to_string(size)
+                    : "export it with an example like the data") +
+          ", or train the module in a Python loop");
     // Pads a part that would be too small by repeating the last example.
     const at::Tensor chosen = at::arange(done, done + size).clamp_max(examples - 1);
     const at::Tensor rows = pass(features.index_select(0, chosen.to(features.device())));
@@ -53,7 +53,7 @@ at::Tensor ScriptGuards::run(bool training, const at::Tensor& features, const Pa
   return at::cat(parts);
 }
 
-const std::string* ScriptGuards::broken_by(bool training, std::int64_t examples) {
+const std::string* ScriptGuards::failed_guard(bool training, std::int64_t examples) {
   sizes_.batch = std::max<std::int64_t>(examples, 2);  // the exporter assumes >= 2; its graphs work for 1
   for (const std::string& guard : training ? of_training_ : of_evaluation_) {
     if (!exported::guard_holds(guard, sizes_).value_or(true)) return &guard;
@@ -65,10 +65,10 @@ const std::string* ScriptGuards::broken_by(bool training, std::int64_t examples)
 std::int64_t ScriptGuards::nearest_batch(bool training, std::int64_t examples) {
   constexpr std::int64_t kLargest = 4096;
   for (std::int64_t size = std::min(examples, kLargest); size > 1; --size) {
-    if (broken_by(training, size) == nullptr) return size;
+    if (failed_guard(training, size) == nullptr) return size;
   }
   for (std::int64_t size = examples + 1; size <= kLargest; ++size) {
-    if (broken_by(training, size) == nullptr) return size;
+    if (failed_guard(training, size) == nullptr) return size;
   }
   return 0;
 }

@@ -26,7 +26,7 @@ class ScriptGuards {
   const std::string& warning() const noexcept { return warning_; }
 
  private:
-  const std::string* broken_by(bool training, std::int64_t examples);
+  const std::string* failed_guard(bool training, std::int64_t examples);
   std::int64_t nearest_batch(bool training, std::int64_t examples);
 
   std::vector<std::string> of_training_, of_evaluation_;

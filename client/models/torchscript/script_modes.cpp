@@ -22,7 +22,7 @@ bool depends_on_mode(const torch::jit::Node* node) {
 }
 
 // Makes attention's dropout follow the mode: it has only a probability, which a trace records as in training.
-void unfix_attention_dropout(torch::jit::Node* node) {
+void make_attention_follow_mode(torch::jit::Node* node) {
   const auto position = input_named(node, {"dropout_p"});
   if (!position || !drops_out(node) || node->input(*position)->node()->kind() != c10::prim::Constant) return;
   torch::jit::Graph& graph = *node->owningGraph();
@@ -34,12 +34,12 @@ void unfix_attention_dropout(torch::jit::Node* node) {
 
 // Replaces the constant modes in a traced submodule's methods; scripted code has none there, as it passes the
 // mode to torch.nn.functional. Returns whether an operator is left in evaluation mode for good.
-bool unfix_traced_modes(const torch::jit::Module& part) {
+bool replace_traced_modes(const torch::jit::Module& part) {
   bool never_trains = false;
   for (const torch::jit::Method& method : part.get_methods()) {
     const auto graph = method.graph();
     for (torch::jit::Node* node : nodes_in(graph->block())) {
-      unfix_attention_dropout(node);
+      make_attention_follow_mode(node);
       const std::optional<bool> trains = constant_mode_of(node);
       if (!trains) continue;
       if (*trains) {
@@ -78,7 +78,7 @@ ScriptModes::ScriptModes(const torch::jit::Module& module) {
     if (!part.value.hasattr("training")) continue;
     const bool training = part.value.attr("training").toBool(), trains = training || !whole_trains;
     parts_.push_back({part.value, training, trains});
-    if (!has_both_graphs(module) && unfix_traced_modes(part.value) && trains) never_trains = true;
+    if (!has_both_graphs(module) && replace_traced_modes(part.value) && trains) never_trains = true;
     if (!trains && trained_in_evaluation.empty() && has_trained_parameter(part.value))
       trained_in_evaluation = part.name;
   }

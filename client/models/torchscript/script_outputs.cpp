@@ -21,7 +21,7 @@ bool has_axes(const at::Tensor& tensor, std::initializer_list<std::vector<std::i
   return found == wanted;
 }
 
-std::string gives(const at::Tensor& output) {
+std::string output_shape_clause(const at::Tensor& output) {
   return "forward() gives " + shown_extents(output.sizes().vec());
 }
 
@@ -71,14 +71,14 @@ std::optional<std::string> ScriptOutputs::check_rows(const at::Tensor& output, s
   const bool is_one_logit = output.size(0) == labels && output.size(1) == 1;
   if (allows_one_logit_ && is_one_logit) return std::nullopt;
   if (needs_one_logit_)
-    return gives(output) + " for " + std::to_string(labels) +
+    return output_shape_clause(output) + " for " + std::to_string(labels) +
            " labels; model.loss = binary_cross_entropy needs one logit per label";
   if (shape_.classes == 2 && output.numel() == labels)
     return "forward() gives one number per example for 2 classes; if that is a logit, give model.loss = "
            "binary_cross_entropy";
   if (output.size(0) != labels || output.size(1) < shape_.classes)
-    return gives(output) + " for " + std::to_string(labels) + " labels of " + std::to_string(shape_.classes) +
-           " classes; it has to give [labels, classes]" +
+    return output_shape_clause(output) + " for " + std::to_string(labels) + " labels of " +
+           std::to_string(shape_.classes) + " classes; it has to give [labels, classes]" +
            (shape_.labels > 1 ? ", or [N, T, vocabulary] with the logits of every position" : "");
   if (shape_.has_numbers() && output.size(1) != 1)
     return "forward() gives " + std::to_string(output.size(1)) +
@@ -96,7 +96,7 @@ std::optional<std::string> ScriptOutputs::learn_axes(const at::Tensor& predictio
   has_classes_first_ = width_ > 1 && has_axes(prediction, {{examples, width_}, extents});
   std::vector<std::int64_t> target = extents;
   target.insert(target.begin(), examples);
-  const std::string found = gives(prediction) + " for targets of " + shown_extents(target);
+  const std::string found = output_shape_clause(prediction) + " for targets of " + shown_extents(target);
   if (is_last && width_ == 1) {
     if (shape_.has_numbers() || allows_one_logit_) return std::nullopt;
     if (shape_.classes == 2)

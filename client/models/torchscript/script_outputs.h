@@ -25,7 +25,7 @@ class ScriptOutputs {
   // Infers the axes from a prediction for at least 2 examples. Returns the reason if it does not fit them.
   std::optional<std::string> learn(const at::Tensor& prediction, std::int64_t examples);
   // Marks the module as having no prediction: rows() then passes its output on, and target() needs none.
-  void give_up() noexcept { has_prediction_ = false; }
+  void drop_prediction() noexcept { has_prediction_ = false; }
   // Reshapes a prediction to [labels, classes], or [labels, 1] for numbers and single logits. Needs learn().
   at::Tensor rows(const at::Tensor& prediction) const;
   // Returns the labels as a module's own loss gets them: classes as integers [examples, extents...]; numbers

@@ -156,7 +156,7 @@ bool is_fast_layer(const jit::Node* node) {
 }
 
 // Returns whether the operator takes any memory layout, and returns a new tensor that may have the same.
-bool passes_layout_on(const jit::Node* node) {
+bool preserves_layout(const jit::Node* node) {
   if (!is_any(node, {"aten::relu", "aten::hardtanh", "aten::silu", "aten::hardswish", "aten::leaky_relu",
                      "aten::sigmoid", "aten::tanh", "aten::avg_pool2d", "aten::add", "aten::mul",
                      "aten::max_pool2d", "aten::adaptive_avg_pool2d", "aten::max_pool1d",
@@ -174,7 +174,7 @@ bool changes_in_place(const jit::Node* node) {
 bool layout_matters(const jit::Value* image) {
   return std::ranges::any_of(image->uses(), [](const jit::Use& use) {
     if (changes_in_place(use.user)) return use.offset == 0 && layout_matters(use.user->output());
-    return !is_fast_layer(use.user) && !passes_layout_on(use.user) &&
+    return !is_fast_layer(use.user) && !preserves_layout(use.user) &&
            !is_any(use.user, {"aten::size", "aten::dim"});
   });
 }
@@ -227,7 +227,7 @@ void restore_layouts(jit::Graph& graph) {
       restore_gradient_layouts(node, rearranged);
     }
     if (!is_fast_layer(node) &&
-        !(passes_layout_on(node) && std::ranges::any_of(node->inputs(), is_rearranged)))
+        !(preserves_layout(node) && std::ranges::any_of(node->inputs(), is_rearranged)))
       continue;
     restore_gradient_layouts(node, rearranged);
     if (layout_matters(node->output())) {
@@ -277,7 +277,7 @@ void drop_traced_settings(jit::Node* node) {
 // Changes an inlined copy of forward() so that it can train here, with the same results: sparse gradients
 // become dense, and PyTorch's attention layers do without their fused operators for inference, whose masks
 // have another meaning in older versions of libtorch. Returns whether it has changed the graph.
-bool mend_operators(jit::Graph& graph, at::Device device = at::kCPU) {
+bool make_graph_trainable(jit::Graph& graph, at::Device device = at::kCPU) {
   bool changed = move_graph(graph, device);
   for (jit::Node* node : nodes_in(graph.block())) {
     if (make_gradient_dense(node) || avoid_fused_inference(node)) changed = true;
@@ -290,7 +290,7 @@ bool mend_operators(jit::Graph& graph, at::Device device = at::kCPU) {
 std::shared_ptr<torch::jit::Graph> with_fast_layers(torch::jit::Graph& forward) {
   std::shared_ptr<jit::Graph> graph = forward.copy();
   jit::Inline(*graph);
-  mend_operators(*graph);
+  make_graph_trainable(*graph);
   jit::ConstantPropagation(graph);
   std::vector<jit::Node*> convolutions, norms;
   for (jit::Node* node : nodes_in(graph->block())) {
@@ -317,14 +317,14 @@ std::shared_ptr<torch::jit::Graph> with_fast_layers(torch::jit::Graph& forward) 
 std::shared_ptr<torch::jit::Graph> with_safe_gradients(torch::jit::Graph& forward) {
   std::shared_ptr<jit::Graph> graph = forward.copy();
   jit::Inline(*graph);
-  const bool is_mended = mend_operators(*graph), drops = replace_operators(*graph, own_dropout_for);
+  const bool is_mended = make_graph_trainable(*graph), drops = replace_operators(*graph, own_dropout_for);
   return guard_fragile_gradients(*graph) || is_mended || drops ? graph : nullptr;
 }
 
 std::shared_ptr<torch::jit::Graph> for_device(torch::jit::Graph& method, c10::Device device) {
   std::shared_ptr<jit::Graph> graph = method.copy();
   jit::Inline(*graph);
-  mend_operators(*graph, device);
+  make_graph_trainable(*graph, device);
   if (!device.is_cpu()) std::ranges::for_each(nodes_in(graph->block()), drop_traced_settings);
   guard_fragile_gradients(*graph);
   return graph;

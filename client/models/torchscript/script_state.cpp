@@ -242,14 +242,14 @@ c10::IValue ScriptState::run(bool training, const std::function<c10::IValue()>& 
       view.slot.set(view.of(view.is_trained ? view.owner : view.owner.detach()));
     output = pass();
   } catch (...) {
-    take_back(false);
+    restore_attributes(false);
     throw;
   }
-  take_back(training);
+  restore_attributes(training);
   return output;
 }
 
-void ScriptState::take_back(bool keep) {
+void ScriptState::restore_attributes(bool keep) {
   const at::NoGradGuard no_grad;
   for (Copied& attribute : copied_) {
     c10::IValue now = attribute.slot.get();

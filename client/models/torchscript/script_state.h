@@ -82,7 +82,7 @@ class ScriptState {
   bool tie_to(const Slot& owner, Slot& slot);
   void list_tensors(const std::vector<Slot>& slots);
   c10::IValue copy_of(const c10::IValue& value, Copies& copies) const;
-  void take_back(bool keep);
+  void restore_attributes(bool keep);
 
   std::string path_;
   Tensors tensors_;

@@ -74,13 +74,13 @@ std::optional<std::string> UsersModule::choose_inputs(
 void UsersModule::give_up_prediction(std::string reason) {
   traits_.misfit = std::move(reason);
   traits_.has_loss = traits_.has_loss && !loss_;
-  outputs_.give_up();
+  outputs_.drop_prediction();
 }
 
 void UsersModule::try_passes(const Options& options) {
   try_evaluation(options);
-  check_changes();
-  if (has_example_noise(options)) check_reach();
+  check_state_changes();
+  if (has_example_noise(options)) check_unused_parameters();
   if (shape_.may_ignore_labels() && !loss_ &&
       (options.schema().find("client.random_crop") == nullptr || options.integer("client.random_crop") != 0))
     traits_.ignores_labels = ignores_labels();
@@ -126,7 +126,7 @@ void UsersModule::try_evaluation(const Options& options) {
 }
 
 // Checks what forward() changes in training: only float buffers reach the server and the model file.
-void UsersModule::check_changes() {
+void UsersModule::check_state_changes() {
   const Trial trial(*this, /*training=*/true, traits_.evaluates_with_gradients);
   try {
     try_output(kTrialBatch);
@@ -161,7 +161,7 @@ std::vector<at::Tensor> UsersModule::gradients_of(const at::Tensor& output) {
 }
 
 // Looks for parameters that get no gradient. A plain step skips them; a private one must not reveal which.
-void UsersModule::check_reach() {
+void UsersModule::check_unused_parameters() {
   constexpr std::size_t kMostNamed = 4;
   if (!can_try_loss()) return;
   const Trial trial(*this, /*training=*/true, /*with_gradients=*/true);

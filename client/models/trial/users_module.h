@@ -78,8 +78,8 @@ class UsersModule : public Model {
   bool can_try_loss() const { return traits_.has_loss && trial_labels(1).defined(); }
   std::optional<std::string> failure_of_pass(bool training, bool with_gradients);
   void try_evaluation(const Options& options);
-  void check_changes();
-  void check_reach();
+  void check_state_changes();
+  void check_unused_parameters();
   bool ignores_labels();
   bool trains_on(std::int64_t examples);
   // Returns a gradient per parameter, which is undefined if `output` does not depend on it.

@@ -10,14 +10,14 @@ namespace gossamer {
 namespace {
 
 // Returns whether the schema has the setting; a program that uses the library may have only the clients'.
-bool has_key(const Options& options, const char* key) { return options.schema().find(key) != nullptr; }
+bool has_setting(const Options& options, const char* key) { return options.schema().find(key) != nullptr; }
 
 // Throws one error for all changed settings among `keys`: another algorithm's configuration has several.
-void refuse_changed_keys(const Options& options, std::initializer_list<const char*> keys,
-                         const std::string& why) {
+void refuse_if_changed(const Options& options, std::initializer_list<const char*> keys,
+                       const std::string& why) {
   std::vector<std::string> changed;
   for (const char* key : keys) {
-    if (has_key(options, key) && options.changed(key))
+    if (has_setting(options, key) && options.changed(key))
       changed.push_back(std::string(key) + " = " + options.raw(key));
   }
   if (changed.empty()) return;
@@ -28,32 +28,32 @@ void refuse_changed_keys(const Options& options, std::initializer_list<const cha
 
 void preset_line_search(Options& options) {
   const std::string name = options.text("algorithm.name");
-  refuse_changed_keys(options, {"privacy.mechanism"},
-                      "sends exact losses and gradients, several per round, which no epsilon counts");
+  refuse_if_changed(options, {"privacy.mechanism"},
+                    "sends exact losses and gradients, several per round, which no epsilon counts");
   if (options.integer("client.batch_size") == 0 || !options.given("client.batch_size"))
     options.preset("client.batch_size", "0", name);
-  refuse_changed_keys(
+  refuse_if_changed(
       options,
       {"client.batch_size", "client.local_epochs", "client.local_steps", "client.optimizer",
        "client.optimizer_state", "client.momentum", "client.nesterov", "client.lr", "client.lr_schedule",
        "client.warmup_rounds", "client.clip_gradients", "sync.local_steps", "server.optimizer", "server.lr"},
       "takes gradients over all examples and finds its own steps");
-  refuse_changed_keys(options, {"client.random_crop", "client.random_resized_crop", "client.random_flip"},
-                      "compares losses on the same examples");
-  refuse_changed_keys(
+  refuse_if_changed(options, {"client.random_crop", "client.random_resized_crop", "client.random_flip"},
+                    "compares losses on the same examples");
+  refuse_if_changed(
       options,
       {"compression.up", "compression.down", "server.aggregator", "server.neighbour_mixing", "attack.name"},
       "needs the exact mean of the gradients at the exact model");
-  refuse_changed_keys(options,
-                      {"cohort.sampler", "sync.backup_workers", "devices.dropout", "topology.min_peers"},
-                      "needs all clients in every round");
+  refuse_if_changed(options,
+                    {"cohort.sampler", "sync.backup_workers", "devices.dropout", "topology.min_peers"},
+                    "needs all clients in every round");
   // Slowed stragglers still do all their work; other stragglers would be dropped.
   if (options.real("devices.straggler_slowdown") <= 1)
-    refuse_changed_keys(options, {"devices.straggler_fraction"}, "needs all clients in every round");
-  refuse_changed_keys(options, {"server.shards", "model.personal"}, "needs the whole gradient in one place");
+    refuse_if_changed(options, {"devices.straggler_fraction"}, "needs all clients in every round");
+  refuse_if_changed(options, {"server.shards", "model.personal"}, "needs the whole gradient in one place");
   preset_whole_cohort(options, name);
   // No outlier filter: at the minimum the gradients cancel, and a small site's may be far longer than others.
-  if (has_key(options, "server.outlier_factor")) options.preset("server.outlier_factor", "0", name);
+  if (has_setting(options, "server.outlier_factor")) options.preset("server.outlier_factor", "0", name);
 }
 
 OptionSpec gradient_tolerance(const std::string& algorithm) {

@@ -15,7 +15,7 @@ namespace gossamer {
 namespace {
 
 // Converts CMYK to RGB. JPEG files store the inks inverted: 255 is no ink.
-void inks_to_colours(Raster& raster) {
+void cmyk_to_rgb(Raster& raster) {
   const std::size_t pixels = raster.pixels();
   for (std::size_t pixel = 0; pixel < pixels; ++pixel) {
     const std::uint32_t light = raster.at(4 * pixel + 3);
@@ -70,7 +70,7 @@ class JpegDecoder {
       }
       if (!skips) jpeg_finish_decompress(&jpeg_);
     });
-    if (raster.channels == 4) inks_to_colours(raster);
+    if (raster.channels == 4) cmyk_to_rgb(raster);
     return raster;
   }
 

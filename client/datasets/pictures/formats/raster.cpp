@@ -17,7 +17,7 @@ void drop_repeated_bytes(Raster& raster) {
   raster.is_deep = false;
 }
 
-void lay_on_white(Raster& raster) {
+void blend_onto_white(Raster& raster) {
   const auto colours = static_cast<std::size_t>(raster.channels) - 1;
   const std::size_t pixels = raster.pixels();
   const std::uint32_t white = raster.white(), first_alpha = raster.at(colours);
@@ -72,7 +72,7 @@ Raster blank_raster(int width, int height, int channels, bool is_deep) {
 
 Raster as_shown(Raster raster) {
   if (raster.is_deep) drop_repeated_bytes(raster);
-  if (raster.channels % 2 == 0) lay_on_white(raster);
+  if (raster.channels % 2 == 0) blend_onto_white(raster);
   if (raster.orientation >= 2 && raster.orientation <= 8) turn_upright(raster);
   return raster;
 }

@@ -73,7 +73,7 @@ class Client:
                     try:
                         yield work
                     except GeneratorExit:  # Python does not show an iterator the exception of its loop
-                        self._give_up(work, f"the loop was left{_place_of_loop()} before work.submit()")
+                        self._fail_work(work, f"the loop was left{_place_of_loop()} before work.submit()")
                         raise
             if not self._stay.goes_on:
                 return
@@ -125,7 +125,7 @@ class Client:
         layout = Layout([*shown.specs, *hidden], self._layout.personal, self._layout.ties)
         self._handle.declare(request.id, self._own, layout, examples)
 
-    def _give_up(self, work: Work, reason: str) -> None:
+    def _fail_work(self, work: Work, reason: str) -> None:
         if work.is_answered or not self._handle.is_usable:
             return
         with contextlib.suppress(Error, SystemExit):  # the server or Python may be ending, and nobody could catch it

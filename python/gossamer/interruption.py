@@ -27,16 +27,16 @@ class Interruption:
         if threading.current_thread() is threading.main_thread():
             self._taken = [number for number, default in _DEFAULTS.items() if signal.getsignal(number) == default]
         for number in self._taken:
-            signal.signal(number, self._note)
+            signal.signal(number, self._record_signal)
         return self
 
     def __exit__(self, *_: object) -> None:
         while self._taken:
             number = self._taken.pop()
-            if signal.getsignal(number) == self._note:
+            if signal.getsignal(number) == self._record_signal:
                 signal.signal(number, _DEFAULTS[number])
 
-    def _note(self, number: int, frame: object) -> None:
+    def _record_signal(self, number: int, frame: object) -> None:
         self._signal = number
         self.__exit__()
         if os.getpid() != self._process:  # a fork inherits the handler, but never reads the flag

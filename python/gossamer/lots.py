@@ -12,11 +12,11 @@ from .layout import Array
 from .library import CLots, library
 
 
-def _mapped(function: Callable[[Any], Any], tree: Any) -> Any:
+def _map_arrays(function: Callable[[Any], Any], tree: Any) -> Any:
     if isinstance(tree, Mapping):
-        return {name: _mapped(function, branch) for name, branch in tree.items()}
+        return {name: _map_arrays(function, branch) for name, branch in tree.items()}
     if isinstance(tree, (list, tuple)):
-        return getattr(tree, "_make", type(tree))(_mapped(function, branch) for branch in tree)
+        return getattr(tree, "_make", type(tree))(_map_arrays(function, branch) for branch in tree)
     return function(tree)
 
 
@@ -38,9 +38,9 @@ class Lots:
 
     def add_noise(self, sums: Any) -> Any:
         arrays: list[Array] = []
-        _mapped(lambda leaf: arrays.append(_array_of(leaf)), sums)
+        _map_arrays(lambda leaf: arrays.append(_array_of(leaf)), sums)
         flat = np.concatenate([array.reshape(-1) for array in arrays] or [np.empty(0)], dtype=np.float32)
         library().gossamer_add_noise(ctypes.byref(self.c), flat.ctypes.data, flat.size)
         parts = np.split(flat, np.cumsum([array.size for array in arrays]))
         noisy = (part.reshape(array.shape) for part, array in zip(parts, arrays))
-        return _mapped(lambda _: next(noisy), sums)
+        return _map_arrays(lambda _: next(noisy), sums)

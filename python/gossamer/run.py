@@ -37,7 +37,7 @@ class Failure(NamedTuple):
     """The traceback; empty if the function has raised nothing."""
 
 
-def _optional(module: str, use: str) -> Any:
+def _import_for(module: str, use: str) -> Any:
     try:
         return importlib.import_module(module)
     except ImportError as error:
@@ -100,20 +100,20 @@ class Run(Generic[Model]):
         self._personal, self._states = layout.personal, states
         return self
 
-    def _stored(self, client: int) -> dict[str, Any]:
+    def _stored_state(self, client: int) -> dict[str, Any]:
         if self._states is None:
             raise UsageError("only the result of simulate() has its clients' states and personal tensors")
         return self._states.of(client)
 
     def personal(self, client: int) -> dict[str, Array]:
         """Returns a simulated client's personal tensors by name; their initial values if it has never trained."""
-        own = self._stored(client).get(PERSONAL, {})
+        own = self._stored_state(client).get(PERSONAL, {})
         return Layout(spec for spec, _ in self._personal).named(
             own.get(spec.name, first).copy() for spec, first in self._personal)
 
     def state(self, client: int) -> dict[str, Any]:
         """Returns a copy of a simulated client's last `work.state`."""
-        return {key: value for key, value in self._stored(client).items() if key != PERSONAL}
+        return {key: value for key, value in self._stored_state(client).items() if key != PERSONAL}
 
     def _file(self, name: str) -> bytes:
         if name not in self._files:
@@ -158,7 +158,7 @@ class Run(Generic[Model]):
     @functools.cached_property
     def metrics(self) -> Any:
         """The records as a pandas DataFrame by round. Your own metrics are the columns `train_NAME` and `test_NAME`."""
-        frame = _optional("pandas", "Run.metrics").DataFrame(self._rows)
+        frame = _import_for("pandas", "Run.metrics").DataFrame(self._rows)
         return frame.set_index("round") if self._rows else frame
 
     @functools.cached_property
@@ -219,7 +219,7 @@ class Run(Generic[Model]):
         """
         x, y = self._column(x), self._column(metric)
         if ax is None:
-            ax = _optional("matplotlib.pyplot", "Run.plot()").subplots()[1]
+            ax = _import_for("matplotlib.pyplot", "Run.plot()").subplots()[1]
         # matplotlib reads text between dollar signs as a formula.
         label, x_label, y_label = (text.replace("$", r"\$") for text in (self.folder.name, x, y))
         ax.plot(*zip(*self._points(x, y)), **{"label": label, **style})

@@ -284,7 +284,7 @@ class Work:
             layout = self._source.layout
             arrays, masks = parts.read(model, layout.whole, mask)
             frozen.check(model, layout)
-            sent = self._since(start, arrays[:len(layout.sent)])
+            sent = self._relative_to(start, arrays[:len(layout.sent)])
             if layout.personal:
                 self._keep_personal(arrays[len(layout.sent):])
             self._answer(self._update(sent, examples, metrics, samples, weight, extra, masks))
@@ -354,7 +354,7 @@ class Work:
                       extras={} if extra is None else _extras_of(extra),
                       lots=bytes(self._lots.c) if self._lots else b"")
 
-    def _since(self, start: object, trained: list[Array]) -> list[Array]:
+    def _relative_to(self, start: object, trained: list[Array]) -> list[Array]:
         layout, config = self._source.layout, self._source.config
         state = self._request.state if "aggregate" in str(config["server.strategy"]) else b""
         compresses = is_compressor(config["compression.up"]) or is_compressor(config["compression.down"])

@@ -61,7 +61,7 @@ def _framework_of(model: object) -> str | None:
     return next((adapter for module, name, adapter in _FRAMEWORKS if is_a(model, module, name)), None)
 
 
-def _optional(function: str, model: object, *arguments: object) -> Any:
+def _call_hook(function: str, model: object, *arguments: object) -> Any:
     """Calls a function of the model's adapter, or returns None if it has none."""
     found = getattr(_adapter(kind), function, None) if (kind := _framework_of(model)) else None
     return found(model, *arguments) if found else None
@@ -136,7 +136,7 @@ def describe(model: object, roles: Mapping[str, str] | None = None, has_clients:
     Only a model that `has_clients` can have personal tensors.
     """
     tensors, given = _entries_of(model)[1], {}
-    if warning := _optional("warning_of", model):
+    if warning := _call_hook("warning_of", model):
         logger.warning("%s", warning)
     known = (*ROLES, "personal") if has_clients else ROLES
     own_names = {name: name for name in tensors} | (ties := ties_of(model))
@@ -172,7 +172,7 @@ def _run_names(tensors: Mapping[str, Any], layout: Layout) -> dict[str, str]:
     return names if len(set(names.values())) == len(names) else {name: name for name in tensors}
 
 
-def _renamed(model: object, layout: Layout) -> tuple[str, dict[str, Any], dict[str, str], dict[str, Any]]:
+def _in_run_names(model: object, layout: Layout) -> tuple[str, dict[str, Any], dict[str, str], dict[str, Any]]:
     """Returns the adapter's name and, by the run's names, the tensors, their own names, and copies of tied ones."""
     kind, entries = _entries_of(model)
     own = {name: key for key, name in _run_names(entries, layout).items()}
@@ -213,7 +213,7 @@ def _matched(tensors: Mapping[str, Any], layout: Layout, specs: Sequence[Spec]) 
 
 def smaller_layout(model: object, layout: Layout) -> Layout | None:
     """Returns the layout with the shapes of the model's tensors that are smaller than the run's, if it has any."""
-    tensors, specs = _renamed(model, layout)[1], []
+    tensors, specs = _in_run_names(model, layout)[1], []
     for spec in layout.specs:
         shape = tuple(getattr(tensors.get(spec.name), "shape", spec.shape))
         fits = len(shape) == len(spec.shape) and all(own <= full for own, full in zip(shape, spec.shape))
@@ -228,7 +228,7 @@ def named(model: object) -> Mapping[str, Any]:
 
 
 def by_run_names(model: object, layout: Layout) -> dict[str, Any]:
-    return _renamed(model, layout)[1]
+    return _in_run_names(model, layout)[1]
 
 
 def matched(tensors: Mapping[str, Any], layout: Layout) -> list[Any]:
@@ -242,7 +242,7 @@ def matched(tensors: Mapping[str, Any], layout: Layout) -> list[Any]:
 
 def copied(model: Model, layout: Layout) -> Model:
     """Returns a deep copy of the model, frozen tensors included: they may change too, as when LoRA is merged."""
-    other: Model | None = _optional("copied", model)
+    other: Model | None = _call_hook("copied", model)
     return copy.deepcopy(model) if other is None else other
 
 
@@ -280,8 +280,8 @@ def _is_dense(array: Array) -> bool:
 
 def read(model: object, layout: Layout, with_frozen: bool = False) -> list[Array]:
     """Returns the model's host arrays, which may share its memory; with `with_frozen`, one per layout.specs."""
-    _optional("before_read", model, layout)
-    _, tensors, _, copies = _renamed(model, layout)
+    _call_hook("before_read", model, layout)
+    _, tensors, _, copies = _in_run_names(model, layout)
     for name, tensor in copies.items():
         if not np.array_equal(host_of(tensor), host_of(tensors[layout.ties[name]]), equal_nan=True):
             raise TensorError(f"tensor {name}: tied to {layout.ties[name]} in the run, and different here; tie them")
@@ -299,8 +299,8 @@ def read(model: object, layout: Layout, with_frozen: bool = False) -> list[Array
 
 def write(model: Model, layout: Layout, fill: Callable[[list[Array]], object]) -> Model:
     """Lets `fill` write host arrays, and returns the model with their values: itself, or a new tree or list."""
-    _optional("before_write", model, layout)
-    kind, tensors, own, copies = _renamed(model, layout)
+    _call_hook("before_write", model, layout)
+    kind, tensors, own, copies = _in_run_names(model, layout)
     matches = _matched(tensors, layout, layout.sent)
     # Extra state is written through stored(), since get_extra_state() may return a copy.
     is_stored = [kind in _IMMUTABLE or (kind == "pytorch" and spec.name.endswith(EXTRA_STATE)) for spec in layout.sent]

@@ -20,7 +20,7 @@ from ..log import logger, warn_once
 from . import nodes
 from .apps import Project
 
-_PATIENT_S = 3600  # the default timeout of Flower's strategies
+_LONG_WAIT_S = 3600  # the default timeout of Flower's strategies
 
 
 def _expiry(message: Message) -> float:
@@ -117,7 +117,7 @@ class NodesGrid(Grid):  # type: ignore[misc, unused-ignore]
             # Real sites' answers arrive as one batch, so a timely one may arrive after its ttl.
             last = math.inf if self._nodes.enforce_timeouts else min(end, _expiry(header))
             while not answer.done() and (left := last - time.time()) > 0:
-                wait([answer], min(left, _PATIENT_S))
+                wait([answer], min(left, _LONG_WAIT_S))
         replies = self._pull(pushed, has_waited=True)
         with self._lock:
             for late in pushed.keys() & self._pushed.keys():
@@ -146,7 +146,7 @@ class NodesGrid(Grid):  # type: ignore[misc, unused-ignore]
                 own = header.metadata
                 patience = min(timeout or own.ttl, own.ttl)
                 sent.append(nodes.Sent(own.dst_node_id - nodes.FIRST_NODE, encoded, patience,
-                                       is_urgent or patience < _PATIENT_S, Future()))
+                                       is_urgent or patience < _LONG_WAIT_S, Future()))
                 pushed[own.message_id] = header, sent[-1].answer
         with self._lock:
             self._pushed |= pushed

@@ -74,7 +74,7 @@ class RealNodes:
                 self._waiting.setdefault(sent.client, collections.deque()).append(sent)
             self._changed.notify()
 
-    def _take(self) -> list[Sent]:
+    def _next_batch(self) -> list[Sent]:
         """Waits for messages, and returns the next one of each site; an empty list after close()."""
         with self._changed:
             self._changed.wait_for(lambda: self._waiting or self._is_closed)
@@ -85,7 +85,7 @@ class RealNodes:
         return taken
 
     def _deliver(self) -> None:
-        while taken := self._take():
+        while taken := self._next_batch():
             try:
                 answers = self._exchange(taken)
             except Exception as error:

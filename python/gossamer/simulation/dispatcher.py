@@ -61,7 +61,7 @@ class Dispatcher:
             if request.task == RECORDED:
                 self._progress.show(json.loads(request.text))
                 self._failures.end_round()
-                self._pool.pass_on_call_offs()
+                self._pool.forward_cancellations()
             elif request.task == EVALUATE and request.client < 0:
                 of_server = request
             elif request.task in (TRAIN, EVALUATE):
@@ -87,13 +87,13 @@ class Dispatcher:
 
     def _start_waiting(self) -> None:
         while self._waiting and (room := self._pool.room(len(self._waiting))):
-            if needed := [request for request in self._take(room)
+            if needed := [request for request in self._pop_waiting(room)
                           if request.id >= self._fresh_from or not self._release_if_called_off(request)]:
                 if needed[0].batch and len(needed) > 1:
                     self._in_batches.update(request.id for request in needed)
                 self._pool.start(needed)
 
-    def _take(self, room: int) -> list[Request]:
+    def _pop_waiting(self, room: int) -> list[Request]:
         """Returns the first waiting batch, or else up to `room` requests outside batches."""
         taken = [self._waiting.popleft()]
         if batch := taken[0].batch:

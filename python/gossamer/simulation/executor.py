@@ -93,7 +93,7 @@ class ExecutorPool:
         sender.began, self._warning_time = time.perf_counter(), time.monotonic() + self._patience_s
         task = self._submit(remote.work, pickle.dumps((sender.requests, setup), protocol=5), functions, models)
         self._tasks[task] = sender
-        task.add_done_callback(self._announce)
+        task.add_done_callback(self._wake_up)
 
     def _read_functions(self) -> bytes:
         if not self._functions:
@@ -118,7 +118,7 @@ class ExecutorPool:
             failed.set_exception(error)
             return failed
 
-    def _announce(self, _: object) -> None:
+    def _wake_up(self, _: object) -> None:
         with contextlib.suppress(OSError):  # the run is over, or the socket is full and wakes wait() anyway
             self._announcer.send(b".")
 
@@ -160,7 +160,7 @@ class ExecutorPool:
             sender.sends_functions = 0
         return reply.answers
 
-    def pass_on_call_offs(self) -> None:
+    def forward_cancellations(self) -> None:
         """Does nothing, since an executor cannot reach a task that has begun."""
 
     def close(self) -> None:

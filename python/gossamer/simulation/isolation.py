@@ -94,11 +94,11 @@ def _modules_of(model: Any) -> list[Any]:
     return [*layers, *model.modules()] if is_a(model, "torch.nn", "Module") else layers
 
 
-def _marks(value: Any, depth: int = 3) -> list[object]:
+def _checksums(value: Any, depth: int = 3) -> list[object]:
     """Returns checksums of the arrays in an attribute, except for those that are loaded or seeded."""
     if isinstance(value, (list, tuple, dict)) and depth:
         parts = list(value.values() if isinstance(value, dict) else value)[:8]  # samples a longer container
-        return [mark for part in parts for mark in _marks(part, depth - 1)]
+        return [mark for part in parts for mark in _checksums(part, depth - 1)]
     if is_a(value, "torch.nn", "Parameter") or (is_a(value, "keras", "Variable") and value.name != "rnn_state"):
         return []
     try:
@@ -116,7 +116,7 @@ def warn_of_leaks(seen: list[tuple[weakref.ref[Any], int, Any]], client: int, mo
         unsaved = {name: own["_buffers"].get(name) for name in own.get("_non_persistent_buffers_set", ())}
         for name, value in (own | unsaved | {"_buffers": None, "_self_unconditional_dependency_names": None}).items():
             if not any(name + end in own.get("_parameters", ()) for end in ("_v", "_orig")):  # weight_norm, pruning
-                now[id(own), name] = repr(value) if type(value) in (int, float) else _marks(value)
+                now[id(own), name] = repr(value) if type(value) in (int, float) else _checksums(value)
     seen.append((weakref.ref(model), client, {key: marks for key, marks in now.items() if marks}))
     _, first_client, first = next(one for one in seen if one[0]() is model)
     if first_client != client and (names := {key[1] for key in now if now[key] != first.get(key, [])}):

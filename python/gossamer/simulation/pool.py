@@ -46,7 +46,7 @@ class Pool(Protocol):
     def wait(self) -> list[Done]:
         """Waits briefly for completed work or for the library. The arrays are valid until the next start()."""
 
-    def pass_on_call_offs(self) -> None: ...
+    def forward_cancellations(self) -> None: ...
 
     def close(self) -> None: ...
 
@@ -91,7 +91,7 @@ class Processes:
         done: list[Done] = []
         events = self._poll.poll(WAIT_MS)
         if not events:
-            self.pass_on_call_offs()
+            self.forward_cancellations()
         for descriptor, _ in events:
             if (worker := self._workers.get(descriptor)) is None:
                 continue
@@ -115,7 +115,7 @@ class Processes:
                 self._start_on(self._new_worker(), left)
         return done
 
-    def pass_on_call_offs(self) -> None:
+    def forward_cancellations(self) -> None:
         for worker in self._workers.values():
             for request, slot in zip(worker.requests, worker.slots):
                 slot.flags[CALLED_OFF] = self._handle.called_off(request.id)
@@ -159,7 +159,7 @@ class InProcess:
                               f"{fault}; with workers=1 a new process would take over")
         return list(zip(requests, outcomes, (slot.arrays for slot in self._slots)))
 
-    def pass_on_call_offs(self) -> None:
+    def forward_cancellations(self) -> None:
         """Does nothing, since no call is running whenever this is called."""
 
     def close(self) -> None:

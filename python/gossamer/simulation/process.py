@@ -85,14 +85,14 @@ class Worker:
         try:
             message = pickle.loads(self.connection.recv_bytes())
         except (EOFError, OSError):
-            return self._death()
+            return self._exit_error()
         if isinstance(message, str):
             error = WorkerError(f"a worker cannot load the clients' functions: {message.splitlines()[-1]}")
             error.add_note(message)
             raise error
         return message
 
-    def _death(self) -> WorkerError:
+    def _exit_error(self) -> WorkerError:
         code = self.end(EXIT_S)
         cause = f"exit code {code}" if code >= 0 else f"signal {-code} ({signal.strsignal(-code)})"
         if code == -signal.SIGKILL:

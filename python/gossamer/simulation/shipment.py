@@ -135,7 +135,7 @@ class _Pickler(cloudpickle.CloudPickler):
                          tensor.requires_grad, vars(tensor))
 
 
-def _culprit(functions: list[Any]) -> str:
+def _name_unpicklable(functions: list[Any]) -> str:
     """Names the variable that cannot be pickled. The pickler has failed in one of the last of these functions."""
     for function in reversed(functions):
         for name, value in variables.of_function(function).items():
@@ -171,8 +171,8 @@ def pack(value: object) -> int:
     try:
         pickler.dump(value)
     except (pickle.PicklingError, TypeError, AttributeError, RuntimeError, ValueError) as error:
-        raise UsageError(f"{_culprit(pickler.copied_functions)} cannot go to a worker: {error}; create it inside the "
-                         "function, or use workers=0") from error
+        raise UsageError(f"{_name_unpicklable(pickler.copied_functions)} cannot go to a worker: {error}; create it "
+                         "inside the function, or use workers=0") from error
     pickler.dump(dict(pickler.of_script))
     with open(memory_file("gossamer-functions"), "wb") as file:
         places = _write_buffers(file, pickler.buffers)

@@ -89,7 +89,7 @@ def of_own_modules() -> Settings:
     return settings
 
 
-def _shown(module: types.ModuleType, name: str) -> str:
+def _repr_of(module: types.ModuleType, name: str) -> str:
     value = vars(module).get(name, object)
     return repr(value) if _is_setting(value) else "not set"
 
@@ -115,16 +115,16 @@ class Importer:
 
     @contextlib.contextmanager
     def importing(self, module: types.ModuleType, source: str) -> Iterator[None]:
-        earlier = [(*given, _shown(*given[:2])) for given in self._given]
+        earlier = [(*given, _repr_of(*given[:2])) for given in self._given]
         yield
         for other, name, pickled, shown in earlier:
-            if _shown(other, name) != shown:  # the script's value already includes this import's change
+            if _repr_of(other, name) != shown:  # the script's value already includes this import's change
                 setattr(other, name, pickle.loads(pickled))
         settings = self._settings[module.__name__][1]
         statements = [set(node.names) for node in ast.walk(ast.parse(source)) if isinstance(node, ast.Global)]
         for name, pickled in settings.items():
             self._given.append((module, name, pickled))
-            if (shown := _shown(module, name)) == repr(value := pickle.loads(pickled)):
+            if (shown := _repr_of(module, name)) == repr(value := pickle.loads(pickled)):
                 continue
             # A flag, or a variable that is set together with data, may mean "data is loaded", but the data is not sent.
             if any(name in names and (isinstance(value, bool) or names - settings.keys()) for names in statements):

@@ -41,7 +41,7 @@ class BackwardHooks:
         """Hooks the outputs to find the outermost backward pass, since reentrant checkpoints nest passes in it."""
         for tensor in tree_flatten(outputs)[0]:
             if isinstance(tensor, torch.Tensor) and tensor.grad_fn is not None:
-                tensor.register_hook(lambda _: self._queue())
+                tensor.register_hook(lambda _: self._queue_end())
             elif dataclasses.is_dataclass(tensor):
                 self.watch([getattr(tensor, field.name, None) for field in dataclasses.fields(tensor)])
 
@@ -55,7 +55,7 @@ class BackwardHooks:
         self._accumulators.append(tensor.expand_as(tensor).grad_fn.next_functions[0][0])  # PyTorch before 2.1
         return self._accumulators[-1].register_hook(hook)
 
-    def _queue(self) -> None:
+    def _queue_end(self) -> None:
         if self._queued() is not None:
             return
         engine: Any = torch.autograd.Variable._execution_engine
@@ -68,7 +68,7 @@ class BackwardHooks:
 
     def _accumulated(self, index: int, *_: object) -> None:
         with self._lock:
-            self._queue()
+            self._queue_end()
             if not self._has_begun:
                 self._counts = [0] * len(self._counts)
                 self._is_void = self._sent > 0  # an exception has ended the last pass

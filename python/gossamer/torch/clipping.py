@@ -15,10 +15,10 @@ Batch = dict[Any, Tensor]  # named tensors, each with a first axis of examples
 Sums = dict[Tensor, Tensor]  # summed gradients by parameter; a missing one is zero
 
 _MOST_EXAMPLES, _MOST_FLOATS = 1024, 2 ** 24  # limits of one pass
-_PROBED = 7
-_MIXES = "the model or the loss mixes examples"
-_ROUNDS = "in 16 bits, an example's rounding would depend on its batch; use float32 without autocast"
-_HALVES = (torch.float16, torch.bfloat16)
+_PROBE_EXAMPLES = 7
+_MIXING_REASON = "the model or the loss mixes examples"
+_ROUNDING_REASON = "in 16 bits, an example's rounding would depend on its batch; use float32 without autocast"
+_HALF_TYPES = (torch.float16, torch.bfloat16)
 _TOLERANCE = 2e-3
 
 
@@ -63,7 +63,7 @@ def _time_first_layers(model: nn.Module) -> set[nn.Module]:
             for child in layer.children() if not getattr(child, "batch_first", getattr(layer, "batch_first", False))}
 
 
-def _is_beyond_its_rule(layer: nn.Module) -> bool:
+def _lacks_opacus_rule(layer: nn.Module) -> bool:
     return (getattr(layer, "padding_mode", "zeros") != "zeros" or isinstance(layer, nn.EmbeddingBag)
             or (isinstance(layer, nn.LayerNorm) and layer.bias is None))
 
@@ -124,7 +124,7 @@ class Clipping:
     def most_examples(self, like: Batch) -> int:
         """Returns how many examples of these shapes of_batch() should get."""
         if not self._probed_size:
-            return _PROBED
+            return _PROBE_EXAMPLES
         floats = self._probed_floats * max(1, _size_of_example(like) / self._probed_size)
         return max(1, min(_MOST_EXAMPLES, int(_MOST_FLOATS / floats)))
 
@@ -136,8 +136,8 @@ class Clipping:
 
     def of_batch(self, batch: Batch) -> Sums:
         if not self._probed_size:
-            if self._autocast in _HALVES or any(one.dtype in _HALVES for one in self._model.parameters()):
-                raise NoBatchesError(_ROUNDS)
+            if self._autocast in _HALF_TYPES or any(one.dtype in _HALF_TYPES for one in self._model.parameters()):
+                raise NoBatchesError(_ROUNDING_REASON)
             # Probes twice, since one odd example, or an axis as long as the batch, could hide a fault.
             self._probed_floats = max(self._probe(rows_of(batch, slice(1, None))), self._probe(batch))
             self._probed_size = _size_of_example(batch)
@@ -182,10 +182,10 @@ class Clipping:
             name = f"{type(layer).__name__} {self._layers[layer]}".strip()
             if type(layer) not in rules or len(inputs) != 1:
                 raise NoBatchesError(f"Opacus has no rule for {name}")
-            if _is_beyond_its_rule(layer):
+            if _lacks_opacus_rule(layer):
                 raise NoBatchesError(f"Opacus's rule does not cover {name} ({layer.extra_repr()})")
-            if output.dtype in _HALVES:  # autocast inside the model
-                raise NoBatchesError(_ROUNDS)
+            if output.dtype in _HALF_TYPES:  # autocast inside the model
+                raise NoBatchesError(_ROUNDING_REASON)
             if inputs[0].shape[layer in self._time_first:][:1] != (examples,):
                 raise NoBatchesError(f"the first axis at {name} is not that of the examples")
             if output.requires_grad:
@@ -245,7 +245,8 @@ class Clipping:
         found = gradients.sums(torch.ones_like(norms))
         if (norms[1:].any() or found.keys() != wanted.keys()
                 or not all(torch.dist(found[one], wanted[one]) <= _TOLERANCE * norms[0] for one in found)):
-            raise NoBatchesError(f"{_MIXES}, a weight is used outside its layer, or a rule of Opacus does not fit")
+            raise NoBatchesError(f"{_MIXING_REASON}, a weight is used outside its layer, or a rule of Opacus does "
+                                 "not fit")
         return (gradients.floats + sum(rows.numel() for rows in gradients.rows.values())) // len(norms)
 
     def _check_alone(self, batch: Batch, losses: Tensor) -> None:
@@ -264,7 +265,7 @@ class Clipping:
             except Exception as error:
                 raise UsageError(f"a lot may have one example, which fails, as after squeeze(): {error}") from error
             if not agrees(losses) and not agrees(self._losses_of(batch)):  # once more, without dropout
-                raise NoBatchesError(_MIXES)
+                raise NoBatchesError(_MIXING_REASON)
         finally:
             for layer, mode in modes.items():
                 layer.training = mode

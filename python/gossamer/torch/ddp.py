@@ -100,7 +100,7 @@ class DistributedDataParallel(torch.nn.Module):
         self._syncs_forward: bool | None = None  # the sync flag at the last forward pass, which decides, as in DDP
         self._is_closed = False
         self._progress = progress = Progress(self._after_step, next((one.device for one in module.parameters()), "cpu"))
-        for one in [*_listed(optimizers), *_listed(state)]:
+        for one in [*_as_list(optimizers), *_as_list(state)]:
             progress.add(one)
         progress.steps = int(steps)
         if checkpoint is not None:
@@ -296,5 +296,5 @@ def _shares_busy_cores(member: Any) -> bool:
             and member.world_size * torch.get_num_threads() >= (os.cpu_count() or 1))
 
 
-def _listed(objects: Any) -> list[Any]:
+def _as_list(objects: Any) -> list[Any]:
     return [objects] if hasattr(objects, "state_dict") else list(objects)

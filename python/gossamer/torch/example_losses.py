@@ -75,7 +75,7 @@ class ExampleLosses:
     def __call__(self, batch: Batch) -> Tensor:
         has_classes = TARGET in batch and batch[TARGET].dim() == 1 and not batch[TARGET].is_floating_point()
         if self._loss == "model" or (self._loss is None and not has_classes and self._takes_labels and 0 not in batch):
-            return self._own(batch)
+            return self._model_loss(batch)
         targets = batch[TARGET]
         has_tokens = targets.dim() > 1 and targets.dtype == torch.int64
         keeps_labels = self._decodes_labels and has_tokens and batch.keys().isdisjoint([0, "decoder_input_ids"])
@@ -93,7 +93,7 @@ class ExampleLosses:
     def _forward(self, inputs: Batch) -> Any:
         return self._model(*inputs.values()) if 0 in inputs else self._model(**inputs)
 
-    def _own(self, batch: Batch) -> Tensor:
+    def _model_loss(self, batch: Batch) -> Tensor:
         outputs = self._forward(batch)
         loss = outputs if isinstance(outputs, Tensor) and self._loss and outputs.dim() < 2 else _field(outputs, "loss")
         if not isinstance(loss, Tensor):

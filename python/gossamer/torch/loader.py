@@ -14,8 +14,8 @@ from .loaders import MAIN, Iteration
 from .position import Position
 
 _ORDERS = (data.SequentialSampler, data.RandomSampler, data.DistributedSampler)
-_KEPT = ("num_workers", "collate_fn", "pin_memory", "timeout", "worker_init_fn", "multiprocessing_context",
-         "generator", "prefetch_factor", "persistent_workers")
+_LOADER_ARGS = ("num_workers", "collate_fn", "pin_memory", "timeout", "worker_init_fn", "multiprocessing_context",
+                "generator", "prefetch_factor", "persistent_workers")
 
 
 class _Sampler:
@@ -83,7 +83,7 @@ class DistributedLoader:
         if not self._sampler.length:
             raise UsageError(f"{len(loader.dataset)} examples make no batch for each of {ddp.world_size} ranks")
         self._loader = data.DataLoader(loader.dataset, batch_sampler=self._sampler,
-                                       **{name: getattr(loader, name) for name in _KEPT})
+                                       **{name: getattr(loader, name) for name in _LOADER_ARGS})
         self._fixed_length = fixed_length
         self._loaders = self._progress.loaders
         self._epoch_of_loop = 0
@@ -102,7 +102,7 @@ class DistributedLoader:
         self._progress.asked.add("position")
         own = [one for one in self._loaders.live if one.loader is self and one.has_trained]
         own = own or [one for one in self._loaders.live if one.loader is self]
-        return self._ahead_of(own[-1] if own else self._begin()).taken
+        return self._next_position(own[-1] if own else self._begin()).taken
 
     def epochs(self, start: int, stop: int | None = None, /) -> Iterator[int]:
         """Yields the group's epochs, in place of `range(stop)` or `range(start, stop)`.
@@ -154,7 +154,7 @@ class DistributedLoader:
         return self._sampler.length
 
     def __getattr__(self, name: str) -> Any:
-        if name not in ("dataset", "sampler", "batch_sampler", "batch_size", "drop_last", *_KEPT):
+        if name not in ("dataset", "sampler", "batch_sampler", "batch_size", "drop_last", *_LOADER_ARGS):
             raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
         return getattr(self._given, name)
 
@@ -163,7 +163,7 @@ class DistributedLoader:
         self._progress.notice_skip()
         for one in [one for one in loaders.live if one.loader is self and one.name != MAIN]:
             self._leave(one)
-        start = self._ahead_of(iteration := self._begin())
+        start = self._next_position(iteration := self._begin())
         try:
             yield from self._batches(iteration)
         except BaseException:
@@ -185,13 +185,13 @@ class DistributedLoader:
 
     def _begin(self) -> Iteration:
         iteration = Iteration(self, self._loaders.name_for(self))
-        position = self._ahead_of(iteration)
+        position = self._next_position(iteration)
         iteration.rows = -min(position.ahead, max(0, position.taken))
         if iteration.name == MAIN:
             iteration.is_lost = self._progress.has_jumped and position.epoch != self._epoch_of_loop
         return iteration
 
-    def _ahead_of(self, iteration: Iteration) -> Position:
+    def _next_position(self, iteration: Iteration) -> Position:
         """Returns the position of the iteration's next batch."""
         position = self._loaders.position_of(iteration, is_copy=True)
         position.move(iteration.rows)
@@ -199,7 +199,7 @@ class DistributedLoader:
 
     def _batches(self, iteration: Iteration) -> Iterator[Any]:
         planned, plan = None, Position([]).plan(0, 0)
-        while (position := self._ahead_of(iteration)).has_row(position.rows, len(self)):
+        while (position := self._next_position(iteration)).has_row(position.rows, len(self)):
             if position.taken >= len(self):
                 self._progress.warn(f"an epoch outgrows len(loader) = {len(self)}, since a peer was missing; if the "
                                     "loop or a schedule counts on that length, pass fixed_length=True")

@@ -64,7 +64,7 @@ def _trained(model: nn.Module, stepped: set[Tensor]) -> dict[str, Tensor]:
     return trained
 
 
-def _name_unreached(work: Work, names: list[str]) -> None:
+def _warn_of_unreached(work: Work, names: list[str]) -> None:
     """Warns once of each parameter without a gradient. The names depend on the data, so they stay in this log."""
     known = _unreached.setdefault(work.layout, set())
     if names := [name for name in names if name not in known]:
@@ -213,7 +213,7 @@ def dp_sgd(work: Work, model: nn.Module, optimizer: torch.optim.Optimizer, data:
         finally:
             drop_gradients([*stepped, *model.parameters()])
     if sums.has_success and not work.called_off:
-        _name_unreached(work, [name for name, parameter in trained.items() if parameter not in sums.reached])
+        _warn_of_unreached(work, [name for name, parameter in trained.items() if parameter not in sums.reached])
     if sums.failures:
         log.logger.warning("%s: examples that have failed are left out (%d), such as example %d: %s", work,
                            len(sums.failures), *min(sums.failures.items()))

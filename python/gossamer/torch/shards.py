@@ -15,13 +15,13 @@ from . import states
 _MARK = "shard of a DTensor"
 
 
-def _is(value: Any, package: str, name: str) -> bool:
+def _is_instance(value: Any, package: str, name: str) -> bool:
     """Returns whether `value` is of a class of torch.distributed, without importing it: old versions lack it."""
     return isinstance(value, getattr(sys.modules.get(f"torch.distributed.{package}"), name, ()))
 
 
 def is_sharded(value: Any) -> bool:
-    return _is(value, "tensor", "DTensor") or _is(value, "_tensor", "DTensor")
+    return _is_instance(value, "tensor", "DTensor") or _is_instance(value, "_tensor", "DTensor")
 
 
 def local(tensor: Any) -> Any:
@@ -32,7 +32,7 @@ def local(tensor: Any) -> Any:
 def reshard(module: Any) -> None:
     """Frees the whole parameters that FSDP2 may keep after a forward pass, which hide the shards and go stale."""
     for part in module.modules():
-        if _is(part, "fsdp", "FSDPModule"):
+        if _is_instance(part, "fsdp", "FSDPModule"):
             part.reshard()
 
 
@@ -45,12 +45,12 @@ def inner_group(module: Any) -> Any:
     reshard(module)
     groups: dict[int, Any] = {}  # each parameter's group, by its id
     for part in module.modules():
-        if _is(part, "fsdp", "FullyShardedDataParallel"):
+        if _is_instance(part, "fsdp", "FullyShardedDataParallel"):
             raise UsageError("the module has a FullyShardedDataParallel; use fully_shard() in its place")
         if isinstance(part, torch.nn.parallel.DistributedDataParallel):
             groups |= {id(tensor): part.process_group for name, tensor in part.module.named_parameters()
                        if name not in part.parameters_to_ignore and not is_sharded(tensor)}
-        elif _is(part, "fsdp", "FSDPModule"):
+        elif _is_instance(part, "fsdp", "FSDPModule"):
             groups |= {id(tensor): tensor.device_mesh.get_group() for tensor in part.parameters()
                        if is_sharded(tensor) and tensor.device_mesh.ndim == 1}
     for name, tensor in [*module.named_parameters(), *module.named_buffers()]:

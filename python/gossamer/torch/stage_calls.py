@@ -43,7 +43,7 @@ class CStages(ctypes.Structure):
                 ("test_examples", c_int64), ("function", _Function), ("context", c_void_p)]
 
 
-def _at(address: int, examples: int, shape: Sequence[int], dtype: Any = torch.float32) -> Any:
+def _view(address: int, examples: int, shape: Sequence[int], dtype: Any = torch.float32) -> Any:
     """Returns a view of the library's memory, which is valid during the call."""
     size = examples * math.prod(shape) * (4 if dtype is torch.float32 else 8)
     return torch.frombuffer((ctypes.c_char * size).from_address(address), dtype=dtype).view(examples, *shape)
@@ -156,33 +156,33 @@ class StageCalls:
             self._warn_of_padding(call)
             call.loss = stage.loss(call.micro_batch, lambda output: self._mean_loss(output, call), call.share)
         elif call.task == BACKWARD:
-            of_output = _at(call.input, call.examples, outline.output) if call.input else None
+            of_output = _view(call.input, call.examples, outline.output) if call.input else None
             of_input = stage.backward(call.micro_batch, of_output)
             if call.output:
-                _at(call.output, call.examples, outline.input).copy_(of_input)
+                _view(call.output, call.examples, outline.input).copy_(of_input)
         else:
-            x = _at(call.input, call.examples, outline.input, self._input_type if call.stage == 0 else torch.float32)
+            x = _view(call.input, call.examples, outline.input, self._input_type if call.stage == 0 else torch.float32)
             torch.clear_autocast_cache()  # cached casts of the weights would outlive the library's steps
             y = stage.predict(x) if call.task == PREDICT else stage.forward(call.micro_batch, x, call.seed)
             if y.shape != (call.examples, *outline.output):
                 raise UsageError(f"stage {call.stage} has returned the shape {list(y.shape)}; expected "
                                  f"{[call.examples, *outline.output]}")
-            _at(call.output, call.examples, outline.output).copy_(y)
+            _view(call.output, call.examples, outline.output).copy_(y)
 
     def _gather(self, call: Any) -> None:
         data = self._test if call.pipeline < 0 else self._data[call.pipeline % len(self._data)]
         assert data is not None
         torch.default_generator.manual_seed(call.seed)  # for a Dataset's random transforms
-        batch = data.take(_at(call.indices, call.examples, (), torch.int64))
+        batch = data.take(_view(call.indices, call.examples, (), torch.int64))
         for address, dtype, part, first in zip((call.output, call.labels), (self._input_type, self._label_type), batch,
                                                self._example):
             if part.shape[1:] != first.shape or part.is_floating_point() != first.is_floating_point():
                 raise UsageError(f"an example has {part.dtype} {list(part.shape[1:])}; expected {first.dtype} "
                                  f"{list(first.shape)}, as the first one")
-            _at(address, call.examples, first.shape, dtype).copy_(part)
+            _view(address, call.examples, first.shape, dtype).copy_(part)
 
     def _targets(self, call: Any) -> Any:
-        labels = _at(call.labels, call.examples, self._example[1].shape, self._label_type)
+        labels = _view(call.labels, call.examples, self._example[1].shape, self._label_type)
         return labels.float() if labels.is_floating_point() else labels.clone()
 
     def _warn_of_padding(self, call: Any) -> None:
@@ -199,7 +199,7 @@ class StageCalls:
         return loss
 
     def _score(self, call: Any) -> None:
-        output, targets = _at(call.input, call.examples, self._outlines[-1].output).clone(), self._targets(call)
+        output, targets = _view(call.input, call.examples, self._outlines[-1].output).clone(), self._targets(call)
         with torch.no_grad():
             call.loss = float(self._mean_loss(output, call))
             axis = self._axis_of_classes(output, targets)

@@ -23,7 +23,7 @@ class Outline(NamedTuple):
     output: tuple[int, ...]
 
 
-def _made(maker: Maker, index: int) -> Any:
+def _module_of(maker: Maker, index: int) -> Any:
     module = maker if isinstance(maker, torch.nn.Module) or not callable(maker) else maker()
     if not isinstance(module, torch.nn.Module):
         raise UsageError(f"stage {index} is a {type(module).__name__}; expected a module, or a function that makes one")
@@ -73,10 +73,10 @@ def outlines_of(makers: Sequence[Maker], example: Any) -> list[Outline]:
         outline = None
         if not isinstance(maker, torch.nn.Module):
             with contextlib.suppress(Exception), torch.device("meta"):  # type: ignore[attr-defined, unused-ignore]
-                module = _made(maker, index)
+                module = _module_of(maker, index)
                 outline = _outline(module, index, example.to("meta"))
         if outline is None:
-            module = _made(maker, index)
+            module = _module_of(maker, index)
             outline = _outline(module, index, example)
         for spec, tensor in _values_of(module, index):
             earlier, name = seen.setdefault(id(tensor), (weakref.ref(tensor), spec.name))
@@ -105,7 +105,7 @@ class Stage:
 
     def __init__(self, maker: Maker, index: int, outline: Outline, seed: int, copies: bool) -> None:
         torch.default_generator.manual_seed(seed)
-        self._module = _made(maker, index)
+        self._module = _module_of(maker, index)
         if copies or self._module is maker:
             self._module = copied(self._module)
         self._index = index

@@ -15,7 +15,7 @@ from ..errors import RunError
 _CLASSES = {"OrderedDict": collections.OrderedDict, "Counter": collections.Counter}
 _PLAIN = (type(None), bool, int, float, str, bytes, list, tuple, dict, set, *_CLASSES.values())
 _TYPES = {str(value): value for value in vars(torch).values() if isinstance(value, torch.dtype)}
-_OWN = object()  # the placeholder of a value that cannot be sent, such as a function
+_NOT_SENT = object()  # the placeholder of a value that cannot be sent, such as a function
 _LENGTH = struct.Struct("<Q")  # the pickle's length; the tensors' bytes follow the pickle
 
 
@@ -61,7 +61,7 @@ class _Reader(pickle.Unpickler):
 
     def persistent_load(self, fields: Any) -> Any:
         if fields[0] != "tensor":
-            return fields[1] if fields[0] == "plain" else _OWN
+            return fields[1] if fields[0] == "plain" else _NOT_SENT
         _, name, shape, order, is_cpu = fields
         size = math.prod(map(int, shape)) * torch.empty(0, dtype=_TYPES[name], device="cpu").element_size()
         if not 0 <= size <= len(self._rest):
@@ -109,7 +109,7 @@ def completed(theirs: Any, own: Any, device: Any = "cpu") -> Any:
     if type(theirs) in (list, tuple):
         owns = own if isinstance(own, (list, tuple)) and len(own) == len(theirs) else [None] * len(theirs)
         return type(theirs)(completed(value, one, device) for value, one in zip(theirs, owns))
-    return own if theirs is _OWN else theirs
+    return own if theirs is _NOT_SENT else theirs
 
 
 def load(one: Any, state: Any) -> None:

@@ -10,7 +10,7 @@ from ..config import Config, settings_of
 from ..errors import RunError, UsageError
 from ..peer import keys_of_peer
 from .ddp import DistributedDataParallel
-from .loader import _KEPT, DistributedLoader
+from .loader import _LOADER_ARGS, DistributedLoader
 
 
 class _Modules(torch.nn.ModuleList):
@@ -85,7 +85,7 @@ class Batches:
         self.loader, self._peer = loader, peer
         self._plain = data.DataLoader(loader.dataset, loader.batch_sampler.batch_size, sampler=sampler,
                                       drop_last=loader.batch_sampler.drop_last,
-                                      **{name: getattr(loader, name) for name in _KEPT})
+                                      **{name: getattr(loader, name) for name in _LOADER_ARGS})
         self._divided: Any = None
         self._ddp: Any = None
 

@@ -65,7 +65,7 @@ class AnswerBook {
   std::map<ClientId, SumFolder> folders_;
   std::unique_ptr<std::mutex> mutex_ = std::make_unique<std::mutex>();  // guards updates_
   std::map<ClientId, UpdateEntry> updates_;
-  std::map<std::pair<ClientId, std::int64_t>, PhaseEntry> phases_;  // by client and task
+  std::map<std::pair<ClientId, std::int64_t>, PhaseEntry> phases_;  // cached answers, by client and task
 };
 
 }  // namespace gossamer

@@ -23,7 +23,7 @@ class MergedClasses {
 
  private:
   std::vector<std::string> names_;
-  std::map<std::string, std::int32_t> classes_;  // by label
+  std::map<std::string, std::int32_t> classes_;  // the merged class of each label
 };
 
 // Sets data.classes to the merged classes, if there are some. Throws ConfigError.

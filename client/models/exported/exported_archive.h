@@ -34,7 +34,7 @@ class Archive {
 
   std::string path_;
   std::istream& bytes_;
-  std::map<std::string, ZipMember> records_;  // by their names inside the archive's folder
+  std::map<std::string, ZipMember> records_;  // the members, by their names inside the archive's folder
   Program program_;
   std::optional<Program> evaluation_;
 };

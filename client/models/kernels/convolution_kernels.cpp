@@ -268,7 +268,8 @@ void filter_weight_gradient(const ConvolutionShape& shape, const float* x, const
   const std::size_t in_step = row_step(shape.in), out_step = row_step(shape.out);
   const std::size_t panel_size = kPlaces * (shape.out + 1) * width;
   const std::size_t most = tiles_at_once(shape, tiles);
-  // With few tiles a panel of sums stays in the cache; with more, a place's deltas do.
+  // Sizes the blocks so that a panel of sums stays in the cache with few tiles, and a place's deltas with
+  // more.
   const std::size_t columns = tiles <= kFewTiles ? width : shape.in;
   FloatBuffer transformed(kPlaces * most * in_step);
   FloatBuffer deltas(kPlaces * most * out_step);

@@ -56,7 +56,7 @@ void compute_layer(NarrowShape shape, const float* x, const float* weight, const
                                                                    bias + j, y + j);
 }
 
-// With AVX-512 OpenBLAS has kernels for small matrices, which copy nothing.
+// Returns true only for AVX2: with AVX-512 OpenBLAS has kernels for small matrices, which copy nothing.
 bool beats_blas() { return HWY_TARGET == HWY_AVX2; }
 
 }  // namespace

@@ -65,7 +65,7 @@ class NetworkModel final : public NativeModel {
   bool has_norms_ = false, has_draws_ = false;
   NamedTensors named_;
   NetworkHooks hooks_;
-  std::vector<std::vector<Step>> steps_;  // by block
+  std::vector<std::vector<Step>> steps_;  // the fused steps of each block
   std::int64_t examples_left_ = 0;        // examples still to come of the batch of begin_batch()
 };
 

@@ -327,7 +327,7 @@ class ScriptSource final : public BlockSource {
   std::optional<ScriptInputs> inputs_;
   std::string warning_;
   ModelOutline outline_;
-  std::vector<ScriptPart::EarlierDraws> earlier_;  // by block
+  std::vector<ScriptPart::EarlierDraws> earlier_;  // per block: the draws of earlier blocks
 };
 
 }  // namespace

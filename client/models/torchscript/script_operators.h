@@ -16,7 +16,7 @@ inline constexpr const char* kScriptLstm = "gossamer::lstm";
 // The linear and fused attention operators keep the memory layout of ATen's result.
 inline constexpr const char* kScriptLinear = "gossamer::linear";
 inline constexpr const char* kScriptFusedAttention = "gossamer::fused_attention";
-// Not faster layers, but ATen's operators with the random numbers of script_dropout.h.
+// ATen's dropout and attention operators with the random numbers of script_dropout.h; they are not faster.
 inline constexpr const char* kScriptDropout = "gossamer::dropout";
 inline constexpr const char* kScriptDropoutInPlace = "gossamer::dropout_";
 inline constexpr const char* kScriptFeatureDropout = "gossamer::feature_dropout";

@@ -21,7 +21,7 @@ class UsersModule : public Model {
   std::int64_t smallest_batch() override;
 
  protected:
-  static constexpr std::uint64_t kFixedSeed = 1;  // for evaluations and trials
+  static constexpr std::uint64_t kFixedSeed = 1;  // the seed of evaluations and trials
   static constexpr std::int64_t kTrialBatch = 3;
 
   // A scope in which the module runs on a copy of the model's values, with a fixed random seed.

@@ -28,7 +28,7 @@ def slots_for(layout: Layout, batch: int) -> int:
 
 
 class Origin(Protocol):
-    """Where requests come from, such as a Handle."""
+    """The source of a pool's requests and their models, such as a Handle."""
 
     @property
     def layout(self) -> Layout: ...
@@ -55,7 +55,7 @@ class Processes:
     def __init__(self, handle: Origin, launch: Launch, shipment: int, size: int, gpus: list[str]) -> None:
         self._handle, self._launch, self._shipment, self._size = handle, launch, shipment, size
         self._variables = [{"CUDA_VISIBLE_DEVICES": gpu} for gpu in gpus] or [{}]
-        self._workers: dict[int, Worker] = {}  # by the descriptor of their connection
+        self._workers: dict[int, Worker] = {}  # keyed by their connection's descriptor
         self._idle: list[Worker] = []
         self._call_s = _LIST_S  # seconds per call in the last list
         self._owner = os.getpid()

@@ -24,7 +24,7 @@ from .shipment import memory_file
 
 _IDLE_S = 600  # an idle run is released after this time, since a killed script releases nothing
 
-Models = dict[int, list[Array]]  # by checksum
+Models = dict[int, list[Array]]  # each model's arrays, by its checksum
 Answers = list[tuple[Outcome, list[Array]]]
 
 

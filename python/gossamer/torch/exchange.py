@@ -109,7 +109,7 @@ class Exchange:
             is_own_step = state["steps"] == progress.steps
             progress.has_jumped |= not is_own_step
             progress.load(state)
-            # With local steps each peer has optimizers of its own, which a checkpoint of this step has restored.
+            # Local steps keep this peer's own optimizers if a checkpoint of this step has restored them.
             if not (is_own_step and progress.is_resumed() and self.member.is_local):
                 progress.load_objects(state)
                 # A checkpoint of this step may have objects that the others have not shared yet.

@@ -209,7 +209,7 @@ class DealerWire final : public Wire {
 
   // Returns whether the server has keys; nothing if no server answers, or it was asked lately. A single
   // mismatch of mechanisms may be a flipped bit.
-  std::optional<bool> ask_about_keys(const ZmqEvent& event) {
+  std::optional<bool> probe_server_keys(const ZmqEvent& event) {
     constexpr std::chrono::seconds kPause{1};
     const auto now = Clock::now();
     if (!first_failure_) {
@@ -229,7 +229,7 @@ class DealerWire final : public Wire {
       throw ConfigError("refused by the server at " + endpoint_ + ": this process's public key, " +
                         curve_pair_of(settings_.keys->secret_key).public_key +
                         ", is not in its security.clients");
-    const std::optional<bool> has_keys = ask_about_keys(event);
+    const std::optional<bool> has_keys = probe_server_keys(event);
     if (!has_keys) return;
     if (*has_keys != settings_.keys.has_value())
       throw ConfigError("server.connect = " + endpoint_ + ": " +

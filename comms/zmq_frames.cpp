@@ -16,13 +16,15 @@ namespace {
 constexpr int kReceiveHighWater = 2;
 
 // The memory behind a message part that libzmq sends without copying it.
-struct Kept {
+struct SentPartOwner {
   HeaderBytes header;
   SharedBytes payload;
   std::shared_ptr<const Departure> departure;
 };
 
-void release_kept(void*, void* kept) { std::unique_ptr<Kept>(static_cast<Kept*>(kept)).reset(); }
+void release_kept(void*, void* kept) {
+  std::unique_ptr<SentPartOwner>(static_cast<SentPartOwner*>(kept)).reset();
+}
 
 // The parts of one received message. Parts beyond the second are counted and dropped.
 struct Parts {
@@ -72,8 +74,8 @@ Result<Frame> decode(Parts parts, std::uint64_t max_payload_bytes) {
 }  // namespace
 
 std::vector<zmq::message_t> parts_of(const Outgoing& outgoing) {
-  auto kept = std::make_unique<Kept>(
-      Kept{encode_header(outgoing.frame.header), outgoing.frame.payload, outgoing.departure});
+  auto kept = std::make_unique<SentPartOwner>(
+      SentPartOwner{encode_header(outgoing.frame.header), outgoing.frame.payload, outgoing.departure});
   std::span<const std::byte> last = kept->header;
   std::vector<zmq::message_t> parts;
   if (kept->payload.size() > 0) {

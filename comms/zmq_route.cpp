@@ -33,7 +33,7 @@ bool is_host_name(const std::string& host) {
          std::ranges::any_of(host, [](unsigned char c) { return std::isalpha(c) != 0; });
 }
 
-AddressList look_up(std::string host, const std::string& port, int flags) {
+AddressList resolve_host(std::string host, const std::string& port, int flags) {
   if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
   addrinfo hints{}, *first = nullptr;
   hints.ai_socktype = SOCK_STREAM;
@@ -69,7 +69,7 @@ std::string first_bytes_from(const Descriptor& socket) {
 std::deque<ZmqAddress> addresses_of(const std::string& name, const std::string& port) {
   if (name == "localhost")
     return {{"tcp://127.0.0.1:" + port, true, false}, {"tcp://[::1]:" + port, true, true}};
-  const AddressList found = look_up(name, "0", 0);
+  const AddressList found = resolve_host(name, "0", 0);
   std::deque<ZmqAddress> all;
   for (const addrinfo* one = found.get(); one != nullptr; one = one->ai_next) {
     std::array<char, NI_MAXHOST> host{};
@@ -85,7 +85,7 @@ ZmqAddress bindable(const ZmqAddress& address) {
   const std::string host = tcp_host_of(address.text);
   if (!is_host_name(host) || if_nametoindex(host.c_str()) != 0) return address;
   for (const ZmqAddress& one : addresses_of(host, tcp_port_of(address.text))) {
-    const AddressList own = look_up(tcp_host_of(one.text), "0", AI_NUMERICHOST);
+    const AddressList own = resolve_host(tcp_host_of(one.text), "0", AI_NUMERICHOST);
     if (!own) continue;
     const Descriptor socket(::socket(own->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
     if (socket.get() >= 0 && ::bind(socket.get(), own->ai_addr, own->ai_addrlen) == 0) return one;
@@ -94,7 +94,7 @@ ZmqAddress bindable(const ZmqAddress& address) {
 }
 
 std::optional<LinkFailure> find_obstacle(const ZmqAddress& address) {
-  const AddressList to = look_up(tcp_host_of(address.text), tcp_port_of(address.text), AI_NUMERICHOST);
+  const AddressList to = resolve_host(tcp_host_of(address.text), tcp_port_of(address.text), AI_NUMERICHOST);
   if (!to) return std::nullopt;
   const auto failure = [&](LinkStep step, const std::string& cause) {
     return LinkFailure{step, address.text.substr(6) + ": " + cause};

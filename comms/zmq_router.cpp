@@ -29,7 +29,7 @@ namespace {
 constexpr std::int64_t kSpareFiles = 32;
 constexpr std::size_t kMostRetired = 4096;
 
-std::int64_t most_files() {
+std::int64_t open_file_limit() {
   rlimit limit{};
   if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY)
     return std::numeric_limits<int>::max();
@@ -137,8 +137,8 @@ class RouterWire final : public Wire {
     watch_.heard(fd);
 
     auto known = ranks_.find(name);
-    mute_.erase(fd);
-    if (zap_ && frame && !may_say(frame.value().header, public_key, {name, from, fd})) {
+    ended_unread_.erase(fd);
+    if (zap_ && frame && !is_frame_permitted(frame.value().header, public_key, {name, from, fd})) {
       if (known != ranks_.end()) sink(Message{known->second, encode_session_word(SessionWord::skipped)});
       return true;
     }
@@ -173,7 +173,7 @@ class RouterWire final : public Wire {
     while (const auto event = monitor_.next()) {
       if (event->kind == ZMQ_EVENT_ACCEPTED) {
         watch_.add(event->fd);
-        if (event->fd >= most_files() - kSpareFiles) turn_away(event->fd);
+        if (event->fd >= open_file_limit() - kSpareFiles) refuse_connection(event->fd);
         continue;
       }
       if (event->kind != ZMQ_EVENT_DISCONNECTED) {
@@ -187,7 +187,7 @@ class RouterWire final : public Wire {
       } else if (refused_ > 0) {
         --refused_;  // zap_ has said why
       } else if (zap_) {
-        mute_.insert(event->fd);
+        ended_unread_.insert(event->fd);
       }
       watch_.remove(event->fd);
     }
@@ -199,7 +199,7 @@ class RouterWire final : public Wire {
 
   void report_losses(const Sink& sink) override {
     for (const Rank rank : std::exchange(lost_, {})) report_loss(rank, sink);
-    if (!std::exchange(mute_, {}).empty())
+    if (!std::exchange(ended_unread_, {}).empty())
       zap_->refusals().warn("a connection to " + endpoint_ +
                             " ended in its handshake: its link broke, or it lacks this server's key");
   }
@@ -228,7 +228,7 @@ class RouterWire final : public Wire {
     }
   }
 
-  bool may_say(FrameHeader& header, const std::string& key, const Peer& peer) {
+  bool is_frame_permitted(FrameHeader& header, const std::string& key, const Peer& peer) {
     if (!zap_->keys().has(key)) {
       watch_.end(peer.fd);
       return false;
@@ -252,11 +252,11 @@ class RouterWire final : public Wire {
 
   // Refuses a connection to keep the last descriptors free; the client will retry. Without a free descriptor,
   // libzmq's thread would spin on accepting and do nothing else.
-  void turn_away(int fd) {
+  void refuse_connection(int fd) {
     shutdown(fd, SHUT_RDWR);
-    if (!std::exchange(has_said_so_, true))
+    if (!std::exchange(has_logged_file_limit_, true))
       log_error("no further client can connect to " + endpoint_ +
-                " until one leaves: this process may open " + std::to_string(most_files()) +
+                " until one leaves: this process may open " + std::to_string(open_file_limit()) +
                 " files; raise its limit (ulimit -n)");
   }
 
@@ -300,11 +300,11 @@ class RouterWire final : public Wire {
   std::unordered_map<int, Rank> holders_;        // the peer on each descriptor
   std::set<Rank> lost_;                          // lost peers, whose last messages may be unread
   std::unordered_set<Rank> timed_out_;           // the lost peers that timed out
-  std::unordered_set<int> mute_;             // with keys: connections that ended before a message was read
+  std::unordered_set<int> ended_unread_;     // with keys: connections that ended before a message was read
   std::size_t refused_ = 0;                  // connections without an admitted key that have yet to end
   std::unordered_set<std::string> retired_;  // names of lost peers
   std::deque<std::string> retirement_order_;
-  bool has_said_so_ = false;
+  bool has_logged_file_limit_ = false;
 };
 
 }  // namespace

@@ -34,18 +34,18 @@ void Session::attach(Rank connection) {
 void Session::detach() {
   ++breaks_;
   connection_.reset();
-  has_said_open_ = is_open_ = may_send_ = has_stamped_ = seems_stuck_ = false;
+  has_sent_open_ = is_open_ = may_send_ = has_stamped_ = seems_stuck_ = false;
   stamp_.reset();
   position_ = 0;
 }
 
 bool Session::write(Wire& wire) {
   if (!connection_) return true;
-  if (!has_said_open_) {
+  if (!has_sent_open_) {
     Frame open = encode_session_word(SessionWord::open, id_);
     open.header.sequence = was_open_ ? 1 : 0;
-    has_said_open_ = say(wire, std::move(open));
-    if (!has_said_open_) return false;
+    has_sent_open_ = send_word(wire, std::move(open));
+    if (!has_sent_open_) return false;
   }
   if (!may_send_) return true;
   while (next_ < first_ + kept_.size()) {
@@ -55,7 +55,7 @@ bool Session::write(Wire& wire) {
       stamp.header.sequence = next_;
       stamp.header.client = static_cast<ClientId>(length_on_wire(message.frame));
       stamp.header.elements = checksum(message.frame);
-      has_stamped_ = say(wire, std::move(stamp));
+      has_stamped_ = send_word(wire, std::move(stamp));
     }
     if (!has_stamped_ || wire.write({*connection_, message.frame, message.departure}) != Sent::yes)
       return false;
@@ -63,27 +63,28 @@ bool Session::write(Wire& wire) {
     has_stamped_ = false;
     written_ = std::max(written_, ++next_);
   }
-  return told_ == received_ || say(wire, encode_session_word(SessionWord::receipt));
+  return acknowledged_ == received_ || send_word(wire, encode_session_word(SessionWord::receipt));
 }
 
 void Session::write_heartbeat(Wire& wire, const Frame& heartbeat) {
   if (!write(wire) || !connection_ || !may_send_) return;
   // The last receipt may have vanished: libzmq drops a part whose flags say that it is a command.
-  if (beaten_ != received_ && say(wire, encode_session_word(SessionWord::receipt))) beaten_ = received_;
+  if (heartbeat_ack_ != received_ && send_word(wire, encode_session_word(SessionWord::receipt)))
+    heartbeat_ack_ = received_;
   static_cast<void>(wire.write({*connection_, heartbeat, nullptr}));
 }
 
-bool Session::say(Wire& wire, Frame word) {
+bool Session::send_word(Wire& wire, Frame word) {
   word.header.round = static_cast<Round>(received_);
   if (!connection_ || wire.write({*connection_, std::move(word), nullptr}) != Sent::yes) return false;
-  told_ = received_;
+  acknowledged_ = received_;
   own_bytes_ += kFrameHeaderBytes;
   return true;
 }
 
 Result<bool> Session::hear(const Frame& frame) {
   seems_stuck_ = false;
-  if (stamp_) return hear_stamped(frame);
+  if (stamp_) return take_stamped(frame);
   position_ += length_on_wire(frame);
   const FrameHeader& header = frame.header;
   // A refusal has no number if it comes from the wire itself, or from a release without sessions.
@@ -91,7 +92,7 @@ Result<bool> Session::hear(const Frame& frame) {
   if (header.type != FrameType::heartbeat) return malformed("a message without its number");
   const SessionWord word = session_word(header);
   if (word != SessionWord::none) own_bytes_ += kFrameHeaderBytes;
-  if (word == SessionWord::open) return hear_open(header);
+  if (word == SessionWord::open) return take_open(header);
   if (!is_open_) return malformed("the session was not opened");
   if (word == SessionWord::none) {
     breaks_ = 0;  // a heartbeat follows all repeated messages
@@ -105,7 +106,7 @@ Result<bool> Session::hear(const Frame& frame) {
   return false;
 }
 
-Result<bool> Session::hear_open(const FrameHeader& open) {
+Result<bool> Session::take_open(const FrameHeader& open) {
   if (is_open_ || open.run_id != id_ || !confirm(open.round)) return malformed("another session was opened");
   if (!may_send_) next_ = first_;
   next_ = std::max(next_, first_);
@@ -113,7 +114,7 @@ Result<bool> Session::hear_open(const FrameHeader& open) {
   return false;
 }
 
-Result<bool> Session::hear_stamped(const Frame& frame) {
+Result<bool> Session::take_stamped(const Frame& frame) {
   const FrameHeader stamp = stamp_.value_or(FrameHeader{});
   const auto length = static_cast<std::uint64_t>(stamp.client);
   const bool is_skipped = session_word(frame.header) == SessionWord::skipped;

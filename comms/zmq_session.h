@@ -61,10 +61,10 @@ class Session {
  private:
   std::uint64_t length_on_wire(const Frame& frame) const noexcept;
   std::uint64_t checksum(const Frame& frame) const noexcept;
-  bool say(Wire& wire, Frame word);
+  bool send_word(Wire& wire, Frame word);
   bool confirm(Round received);
-  Result<bool> hear_open(const FrameHeader& open);
-  Result<bool> hear_stamped(const Frame& frame);
+  Result<bool> take_open(const FrameHeader& open);
+  Result<bool> take_stamped(const Frame& frame);
 
   std::uint64_t id_;
   bool has_keys_;
@@ -72,14 +72,14 @@ class Session {
   int breaks_ = 0;
   std::uint64_t own_bytes_ = 0;
 
-  // Unconfirmed messages, and counters. Out: first_ <= next_ <= written_. In: beaten_ and told_ <= received_.
+  // Unconfirmed messages. Out: first_ <= next_ <= written_. In: heartbeat_ack_, acknowledged_ <= received_.
   std::deque<Outgoing> kept_;
   std::uint64_t first_ = 0, next_ = 0, written_ = 0;
-  std::uint64_t received_ = 0, told_ = 0, beaten_ = 0;
+  std::uint64_t received_ = 0, acknowledged_ = 0, heartbeat_ack_ = 0;
 
   // The state of the current connection.
   std::optional<Rank> connection_;
-  bool has_said_open_ = false, is_open_ = false, may_send_ = false;
+  bool has_sent_open_ = false, is_open_ = false, may_send_ = false;
   bool has_stamped_ = false;          // the stamp of message next_ was sent
   std::optional<FrameHeader> stamp_;  // announces the next incoming message
   std::uint64_t position_ = 0;        // the bytes received on this connection

@@ -41,7 +41,7 @@ class SessionWire final : public Wire {
     try {
       for (auto& [rank, peer] : peers_) {
         peer.session.write(*wire_);
-        if (const auto connection = peer.session.connection()) say_close(*connection, peer.session.id());
+        if (const auto connection = peer.session.connection()) send_close(*connection, peer.session.id());
         if (!is_server_ && peer.session.is_open()) await_disconnection();
       }
     } catch (const zmq::error_t& error) {
@@ -63,7 +63,7 @@ class SessionWire final : public Wire {
   std::uint64_t take_own_bytes() noexcept override { return std::exchange(own_bytes_, 0); }
 
   Sent write(const Outgoing& outgoing) override {
-    if (const auto plain = plain_.find(outgoing.to); plain != plain_.end())
+    if (const auto plain = sessionless_.find(outgoing.to); plain != sessionless_.end())
       return wire_->write({plain->second, outgoing.frame, outgoing.departure});
     const auto found = peers_.find(outgoing.to);
     // A client gets a new session only once the loss of the last one is reported.
@@ -83,12 +83,13 @@ class SessionWire final : public Wire {
   }
 
   void end(Rank rank) override {
-    if (const auto plain = plain_.find(rank); plain != plain_.end()) return wire_->end(plain->second);
+    if (const auto plain = sessionless_.find(rank); plain != sessionless_.end())
+      return wire_->end(plain->second);
     if (peers_.contains(rank)) finish(rank);
   }
 
   bool read(const Sink& sink) override {
-    return wire_->read([&](Result<Message> item) { sort(std::move(item), sink); });
+    return wire_->read([&](Result<Message> item) { route_frame(std::move(item), sink); });
   }
 
   void note_events() override {
@@ -97,7 +98,7 @@ class SessionWire final : public Wire {
   }
 
   void report_losses(const Sink& sink) override {
-    wire_->report_losses([&](Result<Message> item) { sort(std::move(item), sink); });
+    wire_->report_losses([&](Result<Message> item) { route_frame(std::move(item), sink); });
     const Clock::time_point now = Clock::now();
     if (now >= next_check_) check_progress(now, sink);
     for (const auto& [rank, until] : std::map(broken_)) {
@@ -159,7 +160,7 @@ class SessionWire final : public Wire {
     wire_->end(connection);
   }
 
-  void say_close(Rank connection, std::uint64_t id) {
+  void send_close(Rank connection, std::uint64_t id) {
     static_cast<void>(wire_->write({connection, encode_session_word(SessionWord::close, id), nullptr}));
   }
 
@@ -189,15 +190,15 @@ class SessionWire final : public Wire {
     });
   }
 
-  void sort(Result<Message> item, const Sink& sink) {
+  void route_frame(Result<Message> item, const Sink& sink) {
     const Rank connection = item ? item.value().from : item.fault().peer;
     const auto known = connections_.find(connection);
     if (!item && item.fault().kind == FaultKind::disconnected) return lose(item.fault(), sink);
-    if (known == connections_.end()) return meet(std::move(item), sink);
+    if (known == connections_.end()) return accept_connection(std::move(item), sink);
     const Rank rank = known->second;
     if (rank == kAbandoned) return;
-    if (plain_.contains(rank)) return pass_plain(std::move(item), rank, sink);
-    if (!item) return repair(rank, item.fault().reason, sink);
+    if (sessionless_.contains(rank)) return forward_sessionless(std::move(item), rank, sink);
+    if (!item) return replace_connection(rank, item.fault().reason, sink);
     if (session_word(item.value().frame.header) == SessionWord::close) {
       finish(rank);
       if (is_server_) losses_.back().reason += ", since the client has closed it";
@@ -207,7 +208,7 @@ class SessionWire final : public Wire {
     hear(rank, std::move(item).value(), sink);
   }
 
-  static void pass_plain(Result<Message> item, Rank rank, const Sink& sink) {
+  static void forward_sessionless(Result<Message> item, Rank rank, const Sink& sink) {
     if (!item) return sink(Fault{item.fault().kind, item.fault().reason, rank});
     if (session_word(item.value().frame.header) != SessionWord::none) return;
     item.value().from = rank;
@@ -215,21 +216,21 @@ class SessionWire final : public Wire {
   }
 
   // Handles the first frame of a new connection to a server.
-  void meet(Result<Message> item, const Sink& sink) {
+  void accept_connection(Result<Message> item, const Sink& sink) {
     if (!item) return sink(Fault{item.fault().kind, item.fault().reason});
     const Rank connection = item.value().from;
     const FrameHeader& header = item.value().frame.header;
     const SessionWord word = session_word(header);
     if (word == SessionWord::none) {
       connections_[connection] = ++last_rank_;
-      plain_[last_rank_] = connection;
-      return pass_plain(std::move(item), last_rank_, sink);
+      sessionless_[last_rank_] = connection;
+      return forward_sessionless(std::move(item), last_rank_, sink);
     }
     if (word != SessionWord::open) return abandon(connection);
     auto session = ranks_.find(header.run_id);
     if (session == ranks_.end() && header.sequence != 0) {
       connections_[connection] = kAbandoned;  // the client will end the connection
-      return say_close(connection, header.run_id);
+      return send_close(connection, header.run_id);
     }
     if (session == ranks_.end()) {
       session = ranks_.emplace(header.run_id, ++last_rank_).first;
@@ -248,7 +249,7 @@ class SessionWire final : public Wire {
   void hear(Rank rank, Message message, const Sink& sink) {
     Peer& peer = peers_.at(rank);
     const Result<bool> is_for_caller = peer.session.hear(message.frame);
-    if (!is_for_caller) return repair(rank, is_for_caller.fault().reason, sink);
+    if (!is_for_caller) return replace_connection(rank, is_for_caller.fault().reason, sink);
     if (message.frame.header.type == FrameType::chunk || peer.session.expects_message()) {
       owed_receipts_.insert(rank);
       receipts_at_ = std::min(receipts_at_, Clock::now() + kReceiptDelay);
@@ -268,7 +269,7 @@ class SessionWire final : public Wire {
   }
 
   // Abandons a damaged connection: after a flipped bit, ZMTP's own framing cannot be trusted either.
-  void repair(Rank rank, const std::string& damage, const Sink& sink) {
+  void replace_connection(Rank rank, const std::string& damage, const Sink& sink) {
     Peer& peer = peers_.at(rank);
     peer.damage = damage;
     if (const auto connection = peer.session.connection()) abandon(*connection);
@@ -279,7 +280,7 @@ class SessionWire final : public Wire {
     const auto connection = connections_.extract(loss.peer);
     if (!connection || connection.mapped() == kAbandoned) return;
     const Rank rank = connection.mapped();
-    if (plain_.erase(rank) > 0) return sink(Fault{loss.kind, loss.reason, rank});
+    if (sessionless_.erase(rank) > 0) return sink(Fault{loss.kind, loss.reason, rank});
     peers_.at(rank).loss = loss.reason;
     if (wait_for_return(rank, sink) && wire_->has_timed_out(loss.peer)) finish(rank);
   }
@@ -317,7 +318,7 @@ class SessionWire final : public Wire {
           peer.session.is_stuck(wire_->bytes_read(*connection)))
         stuck.push_back(rank);
     }
-    for (const Rank rank : stuck) repair(rank, "a message is longer than it was announced", sink);
+    for (const Rank rank : stuck) replace_connection(rank, "a message is longer than it was announced", sink);
   }
 
   std::unique_ptr<Wire> wire_;
@@ -325,7 +326,7 @@ class SessionWire final : public Wire {
   bool has_keys_, is_server_;
   Rank last_rank_ = 0;
   std::unordered_map<Rank, Peer> peers_;
-  std::unordered_map<Rank, Rank> plain_;           // peers without a session, and their connections
+  std::unordered_map<Rank, Rank> sessionless_;     // peers without a session, and their connections
   std::unordered_map<Rank, Rank> connections_;     // the peer behind each of the wire's ranks
   std::unordered_map<std::uint64_t, Rank> ranks_;  // a server's sessions, by id
   std::map<Rank, Clock::time_point> broken_;       // each detached session's deadline to reconnect

@@ -21,15 +21,15 @@ EvaluatingCoordinator::EvaluatingCoordinator(const Options& options, std::unique
 Actions EvaluatingCoordinator::handle(Event event, Seconds now) {
   if (phase_.is_open()) {
     Actions again = phase_.ask_again(event, now);
-    if (!phase_.hear(event, now)) later_.push_back(std::move(event));
+    if (!phase_.hear(event, now)) deferred_events_.push_back(std::move(event));
     return phase_.is_over() ? end_evaluation() : again;
   }
   const auto* arrived = std::get_if<Arrived>(&event);
   if (arrived != nullptr && arrived->update.info.notes.get<AnswerNote>()) return {};  // a late answer
   const bool goes_on = std::holds_alternative<Committed>(event);
-  Actions actions = watch(trains_->handle(std::move(event), now), now);
+  Actions actions = hold_commit(trains_->handle(std::move(event), now), now);
   if (goes_on) {
-    for (Event& held : std::exchange(later_, {}))
+    for (Event& held : std::exchange(deferred_events_, {}))
       std::ranges::move(handle(std::move(held), now), std::back_inserter(actions));
   }
   return actions;
@@ -37,11 +37,11 @@ Actions EvaluatingCoordinator::handle(Event event, Seconds now) {
 
 std::vector<Event> EvaluatingCoordinator::roll_call() const {
   std::vector<Event> roll = trains_->roll_call();
-  std::ranges::copy(later_, std::back_inserter(roll));
+  std::ranges::copy(deferred_events_, std::back_inserter(roll));
   return roll;
 }
 
-Actions EvaluatingCoordinator::watch(Actions actions, Seconds now) {
+Actions EvaluatingCoordinator::hold_commit(Actions actions, Seconds now) {
   const auto found = std::ranges::find_if(
       actions, [](const Action& action) { return std::holds_alternative<Commit>(action); });
   if (found == actions.end()) return actions;

@@ -20,11 +20,11 @@ class EvaluatingCoordinator final : public WrappingCoordinator {
 
   Actions handle(Event event, Seconds now) override;
   std::vector<Event> roll_call() const override;
-  std::vector<Event> take_held_events() override { return std::exchange(later_, {}); }
+  std::vector<Event> take_held_events() override { return std::exchange(deferred_events_, {}); }
 
  private:
   // Holds back a commit whose model is to be evaluated.
-  Actions watch(Actions actions, Seconds now);
+  Actions hold_commit(Actions actions, Seconds now);
   Actions evaluate(Commit commit, Seconds now);
   Actions end_evaluation();
 
@@ -33,8 +33,8 @@ class EvaluatingCoordinator final : public WrappingCoordinator {
   const Round rounds_, every_;
   const Seconds deadline_s_;
   Phase phase_;
-  std::optional<Commit> held_;  // the commit that waits for the evaluation
-  std::vector<Event> later_;    // events held for the wrapped coordinator
+  std::optional<Commit> held_;          // the commit that waits for the evaluation
+  std::vector<Event> deferred_events_;  // events held for the wrapped coordinator
 };
 
 // Wraps `trains` in an EvaluatingCoordinator if server.evaluate = clients; otherwise returns it unchanged.

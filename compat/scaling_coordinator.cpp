@@ -13,12 +13,12 @@ ScalingCoordinator::ScalingCoordinator(std::size_t features, std::vector<float> 
 Actions ScalingCoordinator::handle(Event event, Seconds now) {
   if (phase_.is_open()) {
     Actions again = phase_.ask_again(event, now);
-    if (!phase_.hear(event, now)) later_.push_back(std::move(event));
+    if (!phase_.hear(event, now)) deferred_events_.push_back(std::move(event));
     return phase_.is_over() ? end_phase(now) : again;
   }
   if (const auto* joined = std::get_if<Joined>(&event)) {
-    informed_.erase(joined->client);
-    if (joined->has_scale) informed_.insert(joined->client);
+    clients_with_scale_.erase(joined->client);
+    if (joined->has_scale) clients_with_scale_.insert(joined->client);
   }
   if (const auto* arrived = std::get_if<Arrived>(&event)) {
     const auto answer = arrived->update.info.notes.get<AnswerNote>();
@@ -28,7 +28,7 @@ Actions ScalingCoordinator::handle(Event event, Seconds now) {
   // The wrapped coordinator's held events pass through handle() one by one, as they do in a roll call.
   std::vector<Event> held;
   if (std::holds_alternative<Committed>(event)) held = trains_->take_held_events();
-  Actions actions = watch(trains_->handle(std::move(event), now), now);
+  Actions actions = hold_unscaled_work(trains_->handle(std::move(event), now), now);
   for (Event& next : held) std::ranges::move(handle(std::move(next), now), std::back_inserter(actions));
   return actions;
 }
@@ -37,18 +37,20 @@ std::vector<Event> ScalingCoordinator::roll_call() const {
   std::vector<Event> roll = trains_->roll_call();
   for (Event& event : roll) {
     if (std::holds_alternative<Begin>(event)) break;  // held events follow
-    if (auto* joined = std::get_if<Joined>(&event)) joined->has_scale = informed_.contains(joined->client);
+    if (auto* joined = std::get_if<Joined>(&event))
+      joined->has_scale = clients_with_scale_.contains(joined->client);
   }
-  std::ranges::copy(later_, std::back_inserter(roll));
+  std::ranges::copy(deferred_events_, std::back_inserter(roll));
   return roll;
 }
 
-Actions ScalingCoordinator::watch(Actions actions, Seconds now) {
+Actions ScalingCoordinator::hold_unscaled_work(Actions actions, Seconds now) {
   if (!scale_.empty() && !std::exchange(announced_, true)) actions.insert(actions.begin(), Scaled{scale_});
   const bool all_know = std::ranges::all_of(actions, [&](const Action& action) {
     const auto* send = std::get_if<SendModel>(&action);
-    return send == nullptr ||
-           std::ranges::all_of(send->clients, [&](ClientId client) { return informed_.contains(client); });
+    return send == nullptr || std::ranges::all_of(send->clients, [&](ClientId client) {
+             return clients_with_scale_.contains(client);
+           });
   });
   if (all_know) return actions;
   held_ = std::move(actions);
@@ -62,7 +64,7 @@ Actions ScalingCoordinator::ask(std::int64_t task, Compressed content, Seconds n
   asked_.clear();
   const ClientId first = children().first;
   for (ClientId client = first; client < first + population(); ++client) {
-    if (is_present(client) && !informed_.contains(client)) asked_.insert(client);
+    if (is_present(client) && !clients_with_scale_.contains(client)) asked_.insert(client);
   }
   phase_.open(progress().round, task, asked_);
   if (asked_.empty()) return end_phase(now);
@@ -82,7 +84,7 @@ Actions ScalingCoordinator::end_phase(Seconds now) {
       return std::move(actions);
     }
   }
-  informed_.insert(asked_.begin(), asked_.end());
+  clients_with_scale_.insert(asked_.begin(), asked_.end());
   std::ranges::move(release(now), std::back_inserter(actions));
   return std::move(actions);
 }
@@ -91,7 +93,7 @@ Actions ScalingCoordinator::release(Seconds now) {
   Actions actions = std::exchange(held_, {});
   if (scale_.empty()) {
     actions.clear();
-    for (Event& held : std::exchange(later_, {}))
+    for (Event& held : std::exchange(deferred_events_, {}))
       std::ranges::move(trains_->handle(std::move(held), now), std::back_inserter(actions));
     actions.emplace_back(Finish{false, kNoFeatureSums});
     return actions;
@@ -103,7 +105,7 @@ Actions ScalingCoordinator::release(Seconds now) {
     send->since += now - since_;
     if (send->deadline) *send->deadline += now - since_;
   }
-  for (Event& held : std::exchange(later_, {}))
+  for (Event& held : std::exchange(deferred_events_, {}))
     std::ranges::move(handle(std::move(held), now), std::back_inserter(actions));
   return actions;
 }

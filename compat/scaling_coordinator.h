@@ -27,20 +27,20 @@ class ScalingCoordinator final : public WrappingCoordinator {
 
  private:
   // Holds back actions that send a model to a client that does not know the scale.
-  Actions watch(Actions actions, Seconds now);
+  Actions hold_unscaled_work(Actions actions, Seconds now);
   Actions ask(std::int64_t task, Compressed content, Seconds now);
   Actions end_phase(Seconds now);
   Actions release(Seconds now);
 
   const std::size_t features_;
-  std::vector<float> scale_;     // means and deviations; empty until they are known
-  bool announced_ = false;       // the driver has been told the scale
-  std::set<ClientId> informed_;  // clients that got the scale since they joined
+  std::vector<float> scale_;               // means and deviations; empty until they are known
+  bool announced_ = false;                 // the driver has been told the scale
+  std::set<ClientId> clients_with_scale_;  // clients that got the scale since they joined
   Phase phase_;
   std::set<ClientId> asked_;  // the clients asked in phase_
   Actions held_;
-  Seconds since_ = 0;         // when the actions in held_ were held back
-  std::vector<Event> later_;  // events held for the wrapped coordinator
+  Seconds since_ = 0;                   // when the actions in held_ were held back
+  std::vector<Event> deferred_events_;  // events held for the wrapped coordinator
 };
 
 // Wraps `trains` if data.standardize = shared; otherwise returns it. `scale` is data.shared_scale.

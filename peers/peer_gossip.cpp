@@ -7,7 +7,7 @@ namespace gossamer {
 
 // Initialises the neighbours' public copies. A new run has one model, which is every peer's copy. After a
 // checkpoint each peer knows only its own copy, and sends it to its neighbours.
-void PeerProtocol::hold_copies(ClientId client, Round round) {
+void PeerProtocol::init_public_copies(ClientId client, Round round) {
   const Compressed copy = copies_->whole(client);
   for (const MixingWeight& entry : plan_->row(static_cast<Rank>(client), std::max<Round>(round, 1))) {
     if (round == 0) {
@@ -58,7 +58,7 @@ void PeerProtocol::use_models(ClientId client) {
   peer.waits_for_models = false;
   for (const auto& [from, content] : arrived) peer.bytes.received += wire_bytes(content);
   const auto models = peer.arrived.extract(peer.completed + 1);
-  if (!learns_) return mix(client, models.mapped());
+  if (!is_codistillation_) return mix(client, models.mapped());
   peer.own = {};
   begin_training(client, models.mapped());
 }
@@ -134,12 +134,12 @@ void PeerProtocol::note_statistics(Peer& peer) const {
 }
 
 // Sends the model to one partner after a round of asynchronous gossip.
-void PeerProtocol::talk(ClientId client, bool line_is_free) {
+void PeerProtocol::gossip_with_partner(ClientId client, bool line_is_free) {
   Peer& peer = peers_.at(client);
   const Round round = peer.completed + 1;
   const GossipMethod method = plan_->settings().method;
   const bool asks = method == GossipMethod::pairwise;
-  if (learns_ && round + 1 < first_lesson_) return complete(client);
+  if (is_codistillation_ && round + 1 < first_distillation_round_) return complete(client);
   const auto other = plan_->partner(static_cast<Rank>(client), round,
                                     [this](Rank candidate) { return !lost_.contains(candidate); });
   // One-way messages need a free link: if training is faster than the link, models would pile up.
@@ -159,15 +159,15 @@ void PeerProtocol::take(FrameType type, PeerShare share) {
   const auto found = peers_.find(share.to);
   if (!plan_ || found == peers_.end()) return;
   Peer& peer = found->second;
-  if (!peer.is_here) {
+  if (!peer.has_model) {
     // Keep the message for later: neighbours' frames may arrive before the recorder's model.
     const Round ahead = std::max(kRoundsAhead, peer.centre ? peer.centre->max_lead() : 0);
-    if (std::ssize(early_) < (ahead + 1) * population_ * std::ssize(peers_))
-      early_.emplace_back(type, std::move(share));
+    if (std::ssize(early_messages_) < (ahead + 1) * population_ * std::ssize(peers_))
+      early_messages_.emplace_back(type, std::move(share));
   } else if (copies_ && type == FrameType::share) {
     take_copy(share);
   } else if (!lockstep_) {
-    take_at_once(type, share);
+    take_async_message(type, share);
   } else if (share.round > peer.completed && share.round <= peer.completed + kRoundsAhead) {
     peer.arrived[share.round].try_emplace(share.from, std::move(share.content));
     use_models(share.to);
@@ -184,16 +184,16 @@ void PeerProtocol::take_copy(const PeerShare& share) {
     drop(share, held.fault().reason);
 }
 
-void PeerProtocol::take_at_once(FrameType type, const PeerShare& share) {
+void PeerProtocol::take_async_message(FrameType type, const PeerShare& share) {
   Peer& peer = peers_.at(share.to);
   peer.bytes.received += wire_bytes(share.content);
-  if (!learns_) ++peer.mixes;
+  if (!is_codistillation_) ++peer.mixes;
   if (peer.centre) {
     if (const auto taken = peer.centre->take(share, peer.model); !taken) drop(share, taken.fault().reason);
-    return go_on(share.to);
+    return start_round_if_granted(share.to);
   }
   if (type == FrameType::difference) return take_answer(share);
-  if (learns_) {
+  if (is_codistillation_) {
     peer.teachers.insert_or_assign(share.from, share.content);
     return;
   }
@@ -202,7 +202,7 @@ void PeerProtocol::take_at_once(FrameType type, const PeerShare& share) {
     if (!absorbed) drop(share, absorbed.fault().reason);
     return;
   }
-  attempt(share.to, [&] { answer(share); });
+  run_or_remove(share.to, [&] { answer(share); });
 }
 
 void PeerProtocol::answer(const PeerShare& share) {

@@ -17,7 +17,7 @@ PeerModel::PeerModel(FloatBuffer values, double weight)
     : values_(std::make_shared<FloatBuffer>(std::move(values))), weight_(weight) {}
 
 void PeerModel::add(std::span<const float> update) {
-  const std::span<float> values = change();
+  const std::span<float> values = writable_values();
   for (std::size_t i = 0; i < values.size(); ++i) values[i] += update[i];
 }
 
@@ -26,7 +26,7 @@ void PeerModel::set_last(std::span<const float> last) {
 }
 
 void PeerModel::set(std::size_t offset, std::span<const float> part) {
-  if (!part.empty()) std::ranges::copy(part, std::span(change()).subspan(offset).begin());
+  if (!part.empty()) std::ranges::copy(part, std::span(writable_values()).subspan(offset).begin());
 }
 
 void PeerModel::fill(std::span<const float> update, double weight, std::span<float> vector) {
@@ -39,7 +39,7 @@ void PeerModel::fill(std::span<const float> update, double weight, std::span<flo
 void PeerModel::add_mean(std::span<const float> sums) {
   const float total = sums.back();
   if (total <= 0) return;
-  const std::span<float> values = change();
+  const std::span<float> values = writable_values();
   for (std::size_t i = 0; i < values.size(); ++i) values[i] += sums[i] / total;
 }
 
@@ -99,11 +99,11 @@ Result<SharedFloats> PeerModel::half_difference(const Compressed& theirs, const 
 }
 
 Result<std::monostate> PeerModel::take(const Compressed& difference, const Compressor& down) {
-  return down.decompress_add(difference, 1, change());
+  return down.decompress_add(difference, 1, writable_values());
 }
 
 Result<std::monostate> PeerModel::give(const Compressed& difference, const Compressor& down) {
-  return down.decompress_add(difference, -1, change());
+  return down.decompress_add(difference, -1, writable_values());
 }
 
 Result<std::monostate> PeerModel::absorb(const Compressed& theirs, double weight, const Compressor& down) {
@@ -113,13 +113,13 @@ Result<std::monostate> PeerModel::absorb(const Compressed& theirs, double weight
   const double total = weight_ + weight;
   if (weight <= 0) return std::monostate{};
   const auto share = static_cast<float>(weight / total);
-  const std::span<float> values = change();
+  const std::span<float> values = writable_values();
   for (std::size_t i = 0; i < values.size(); ++i) values[i] += share * (model[i] - values[i]);
   weight_ = std::min(total, 1.0);  // or a lying neighbour could get this peer refused by the others
   return std::monostate{};
 }
 
-FloatBuffer& PeerModel::change() {
+FloatBuffer& PeerModel::writable_values() {
   // Copying the pointer, unlike use_count() alone, synchronises with an earlier holder's reads on another
   // thread.
   const std::shared_ptr<FloatBuffer> ours = values_;

@@ -61,7 +61,7 @@ class PeerModel {
   Result<std::monostate> absorb(const Compressed& theirs, double weight, const Compressor& down);
 
  private:
-  FloatBuffer& change();  // returns the values for writing, copied first if they are shared
+  FloatBuffer& writable_values();  // returns the values for writing, copied first if they are shared
 
   std::shared_ptr<FloatBuffer> values_;
   double weight_;

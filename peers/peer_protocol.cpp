@@ -49,14 +49,15 @@ PeerProtocol::PeerProtocol(const Options& options, const ParameterLayout& layout
       exchanges_gradients_(exchanges_gradients),
       keeps_state_(optimizer_floats_ > 0 ||
                    (exchanges_gradients && has_update_compressor(options) && keeps_state(options))),
-      survives_(membership::min_peers(options) > 0),
+      is_elastic_(membership::min_peers(options) > 0),
       is_private_(is_private_run(options)),
       follows_recorder_(!pace_.has_common_rounds() && has_rate_schedule(options)),
       topology_(topologies().make(options)),
       plan_(topology_->gossip_plan(static_cast<int>(population_))),
       overlaps_(plan_ && lockstep_ && plan_->settings().overlap),
-      learns_(plan_ && plan_->settings().method == GossipMethod::codistillation),
-      first_lesson_(learns_ ? first_lesson(options) : std::numeric_limits<Round>::max()) {
+      is_codistillation_(plan_ && plan_->settings().method == GossipMethod::codistillation),
+      first_distillation_round_(is_codistillation_ ? first_lesson(options)
+                                                   : std::numeric_limits<Round>::max()) {
   for (const TensorSpec& tensor : layout.tensors()) {
     if ((!lockstep_ || pace_.lag() > 0) && tensor.role == TensorRole::buffer)
       statistics_ = std::max(statistics_, floats_ - tensor.offset);
@@ -75,7 +76,7 @@ PeerProtocol::PeerProtocol(const Options& options, const ParameterLayout& layout
     if (!compresses_sums) continue;
     const auto self = static_cast<Rank>(client);
     const auto all = static_cast<int>(population_);
-    if (survives_) {
+    if (is_elastic_) {
       peer.repeatable_mean = std::make_unique<RepeatableMean>(options, layout, *topology_, self, all);
     } else {
       peer.mean = make_compressed_mean(options, layout, *topology_, self, all);
@@ -91,7 +92,7 @@ PeerProtocol::Actions PeerProtocol::heard(const Frame& frame) {
   Peer& peer = found->second;
   switch (header.type) {
     case FrameType::model:
-      if (!peer.is_here || survives_) begin(header.client, frame);
+      if (!peer.has_model || is_elastic_) begin(header.client, frame);
       break;
     case FrameType::grant:
       peer.granted =
@@ -100,7 +101,7 @@ PeerProtocol::Actions PeerProtocol::heard(const Frame& frame) {
              pace_.grant_after(peer.recorded) < header.round)
         ++peer.recorded;
       if (header.sequence == 1) peer.shown.insert(header.round);
-      go_on(header.client);
+      start_round_if_granted(header.client);
       break;
     case FrameType::show:
       if (lockstep_ && peer.completed < header.round) {
@@ -134,7 +135,7 @@ PeerProtocol::Actions PeerProtocol::lost(ClientId client) {
     if (lockstep_) {
       use_models(id);
     } else if (peers_.at(id).centre) {
-      go_on(id);
+      start_round_if_granted(id);
     } else {
       complete(id);
     }
@@ -151,7 +152,7 @@ PeerProtocol::Actions PeerProtocol::trained(ClientId client, PrivateUpdate updat
   if (peer.stale) {
     peer.stale->end_round(update.info, std::move(update.values));
     peer.later_states.push_back(peer.later_states.back());
-    go_ahead(client);
+    advance_stale_rounds(client);
     return take_actions();
   }
   if (search_) {
@@ -167,8 +168,8 @@ PeerProtocol::Actions PeerProtocol::trained(ClientId client, PrivateUpdate updat
     // A peer that took no step would only shrink the mean. A private peer must not reveal that.
     if (!is_private_ && peer.info.samples == 0) peer.info.weight = 0;
   }
-  attempt(client, [&] {
-    if (exchanges_gradients_ || (learns_ && lockstep_)) {
+  run_or_remove(client, [&] {
+    if (exchanges_gradients_ || (is_codistillation_ && lockstep_)) {
       peer.model.add(update.values);
       complete(client, exchanged);
     } else if (!plan_) {
@@ -178,7 +179,7 @@ PeerProtocol::Actions PeerProtocol::trained(ClientId client, PrivateUpdate updat
     } else if (!lockstep_) {
       peer.model.set_last(peer.statistics);
       peer.model.add(update.values);
-      talk(client, line_is_free);
+      gossip_with_partner(client, line_is_free);
     } else {
       peer.waits_for_models = true;
       if (overlaps_) {
@@ -215,7 +216,7 @@ void PeerProtocol::sum_for_search(ClientId client, FloatBuffer term) {
   actions_.emplace_back(Sum{client, peer.sums, nullptr, 0, {peer.info.round, 0}});
 }
 
-void PeerProtocol::search_on(ClientId client, ExchangeBytes exchanged) {
+void PeerProtocol::continue_search(ClientId client, ExchangeBytes exchanged) {
   Peer& peer = peers_.at(client);
   peer.bytes += exchanged;
   search_->summed(client, peer.sums, peer.model.values());
@@ -249,7 +250,7 @@ void PeerProtocol::begin_sum(ClientId client, std::span<const float> update) {
 
 PeerProtocol::Actions PeerProtocol::summed(ClientId client, ExchangeBytes exchanged) {
   if (search_) {
-    if (gone_.empty()) attempt(client, [&] { search_on(client, exchanged); });
+    if (removed_peers_.empty()) run_or_remove(client, [&] { continue_search(client, exchanged); });
     return take_actions();
   }
   Peer& peer = peers_.at(client);
@@ -283,7 +284,7 @@ bool PeerProtocol::has_completed_run() const {
   return std::ranges::all_of(peers_, [&](const auto& entry) { return entry.second.completed >= rounds_; });
 }
 
-void PeerProtocol::attempt(ClientId client, const std::function<void()>& step) {
+void PeerProtocol::run_or_remove(ClientId client, const std::function<void()>& step) {
   try {
     step();
   } catch (const RunError& error) {
@@ -296,7 +297,7 @@ void PeerProtocol::leave(ClientId client, const std::string& reason) {
   if (found == peers_.end()) return;
   actions_.emplace_back(
       Leave{client, "round " + std::to_string(found->second.completed + 1) + ": " + reason});
-  gone_.push_back(peers_.extract(found));
+  removed_peers_.push_back(peers_.extract(found));
   ready_.erase(client);
   begin_rounds();  // other peers of this process may have waited for this one
 }
@@ -309,16 +310,16 @@ void PeerProtocol::begin(ClientId client, const Frame& model) {
   if (const auto restored = restore(client, model, values); !restored)
     return leave(client, restored.fault().reason);
   peer.model = PeerModel(std::move(values), 1.0 / static_cast<double>(population_));
-  peer.is_here = true;
+  peer.has_model = true;
   peer.is_at_work = false;
   peer.recorded = std::max(peer.recorded, std::min(model.header.round, rounds_));
   if (pace_.lag() > 0) {
     peer.stale.emplace(pace_.lag(), statistics_, peer.completed, peer.model.share());
     peer.later_states = {peer.state};
   }
-  if (copies_) hold_copies(client, peer.completed);
-  for (auto& [type, share] : std::exchange(early_, {})) take(type, std::move(share));
-  if (peers_.contains(client)) go_on(client);
+  if (copies_) init_public_copies(client, peer.completed);
+  for (auto& [type, share] : std::exchange(early_messages_, {})) take(type, std::move(share));
+  if (peers_.contains(client)) start_round_if_granted(client);
 }
 
 Result<std::monostate> PeerProtocol::restore(ClientId client, const Frame& model, FloatBuffer& values) {
@@ -355,7 +356,7 @@ Result<std::monostate> PeerProtocol::restore(ClientId client, const Frame& model
 }
 
 // Returns the state of a peer's exchange: its residual or its public copy.
-std::vector<std::span<const float>> PeerProtocol::kept_by(ClientId client) const {
+std::vector<std::span<const float>> PeerProtocol::exchange_state_of(ClientId client) const {
   const Peer& peer = peers_.at(client);
   if (peer.mean) return {peer.mean->left_out()};
   if (peer.repeatable_mean) return {peer.repeatable_mean->residual()};
@@ -369,7 +370,7 @@ void PeerProtocol::show(ClientId client) {
   const Peer& peer = peers_.at(client);
   SharedFloats shown = peer.model.share();
   const bool keeps_search = search_ && client == PeerSearch::keeper_among(population_);
-  if (const auto kept = kept_by(client); !kept.empty() || keeps_state_ || keeps_search) {
+  if (const auto kept = exchange_state_of(client); !kept.empty() || keeps_state_ || keeps_search) {
     FloatBuffer all(shown.values.begin(), shown.values.end());
     for (const auto part : kept) all.insert(all.end(), part.begin(), part.end());
     for (const FloatBuffer& part : peer.state) all.insert(all.end(), part.begin(), part.end());
@@ -380,10 +381,10 @@ void PeerProtocol::show(ClientId client) {
   actions_.emplace_back(Tell{encode_state(run_id_, client, peer.completed, shown)});
 }
 
-void PeerProtocol::go_on(ClientId client) {
+void PeerProtocol::start_round_if_granted(ClientId client) {
   const Peer& peer = peers_.at(client);
-  if (peer.stale) return go_ahead(client);
-  if (!peer.is_here || peer.is_at_work || is_done_ || peer.completed >= peer.granted || has_ended_search())
+  if (peer.stale) return advance_stale_rounds(client);
+  if (!peer.has_model || peer.is_at_work || is_done_ || peer.completed >= peer.granted || has_ended_search())
     return;
   if (peer.centre && !peer.centre->may_begin_round(lost_)) return;
   ready_.insert(client);
@@ -391,8 +392,8 @@ void PeerProtocol::go_on(ClientId client) {
 }
 
 // Starts the next all-reduce or round of a peer that trains ahead. One of each may run at once.
-void PeerProtocol::go_ahead(ClientId client) {
-  attempt(client, [&] {
+void PeerProtocol::advance_stale_rounds(ClientId client) {
+  run_or_remove(client, [&] {
     Peer& peer = peers_.at(client);
     StaleRounds& stale = *peer.stale;
     if (!peer.is_at_work && stale.trained() > peer.completed) {
@@ -412,12 +413,12 @@ void PeerProtocol::go_ahead(ClientId client) {
 void PeerProtocol::begin_rounds() {
   if (lockstep_ && ready_.size() < peers_.size()) return;
   for (const ClientId client : std::exchange(ready_, {})) {
-    attempt(client, [&] {
+    run_or_remove(client, [&] {
       Peer& peer = peers_.at(client);
       const Round round = peer.completed + 1;
       peer.is_at_work = true;
       if (plan_ && lockstep_) peer.row = plan_->row(static_cast<Rank>(client), round);
-      const bool learns = round >= first_lesson_;
+      const bool learns = round >= first_distillation_round_;
       if (overlaps_ || (learns && lockstep_)) share_model(client);
       if (learns && lockstep_) {
         peer.waits_for_models = true;
@@ -451,7 +452,7 @@ void PeerProtocol::complete(ClientId client, ExchangeBytes exchanged) {
   if (search_) report.search = search_->report();
   actions_.emplace_back(Tell{encode_report(run_id_, report)});
   if (peer.shown.erase(peer.completed) > 0) show(client);
-  go_on(client);
+  start_round_if_granted(client);
 }
 
 }  // namespace gossamer

@@ -124,9 +124,9 @@ class PeerProtocol {
     Round completed = 0;
     Round granted = 0;
     Round cancelled = 0;
-    Round recorded = 0;             // the recorder's version, as far as its grants tell
-    std::set<Round> shown;          // rounds after which the recorder wants the peer's state
-    bool is_here = false;           // the peer has received a model
+    Round recorded = 0;     // the recorder's version, as far as its grants tell
+    std::set<Round> shown;  // rounds after which the recorder wants the peer's state
+    bool has_model = false;
     bool is_at_work = false;        // in a round; if the peer trains ahead, in an all-reduce
     UpdateInfo info;                // describes the current round's update, once trained
     ExchangeBytes bytes;            // traffic of gossip or a line search since the last report
@@ -146,24 +146,24 @@ class PeerProtocol {
 
   Actions take_actions() { return std::exchange(actions_, {}); }
   // Runs `step`, and removes the peer if its values are not finite and so cannot be compressed.
-  void attempt(ClientId client, const std::function<void()>& step);
+  void run_or_remove(ClientId client, const std::function<void()>& step);
   void leave(ClientId client, const std::string& reason);
   void begin(ClientId client, const Frame& model);
   Result<std::monostate> restore(ClientId client, const Frame& model, FloatBuffer& values);
-  void go_on(ClientId client);
-  void go_ahead(ClientId client);
+  void start_round_if_granted(ClientId client);
+  void advance_stale_rounds(ClientId client);
   void begin_rounds();
   void begin_training(ClientId client, const std::map<ClientId, Compressed>& teachers = {});
   void begin_sum(ClientId client, std::span<const float> update);
   void sum_for_search(ClientId client, FloatBuffer term);
-  void search_on(ClientId client, ExchangeBytes exchanged);
+  void continue_search(ClientId client, ExchangeBytes exchanged);
   bool has_ended_search() const;
   void complete(ClientId client, ExchangeBytes exchanged = {});
-  std::vector<std::span<const float>> kept_by(ClientId client) const;
+  std::vector<std::span<const float>> exchange_state_of(ClientId client) const;
   void show(ClientId client);
 
   // Gossip, in peer_gossip.cpp.
-  void hold_copies(ClientId client, Round round);
+  void init_public_copies(ClientId client, Round round);
   void share_model(ClientId client);
   void publish(ClientId client, FloatBuffer update);
   void use_models(ClientId client);
@@ -174,10 +174,10 @@ class PeerProtocol {
   Result<std::monostate> exchange_differences(ClientId client, ClientId other, const Compressed& own,
                                               const Compressed& theirs);
   void note_statistics(Peer& peer) const;
-  void talk(ClientId client, bool line_is_free);
+  void gossip_with_partner(ClientId client, bool line_is_free);
   void take(FrameType type, PeerShare share);
   void take_copy(const PeerShare& share);
-  void take_at_once(FrameType type, const PeerShare& share);
+  void take_async_message(FrameType type, const PeerShare& share);
   void take_answer(const PeerShare& share);
   void answer(const PeerShare& share);
   Compressed encoded(SharedFloats values, ClientId from, ClientId to, Round round) const;
@@ -190,23 +190,23 @@ class PeerProtocol {
   const Round rounds_;
   const PeerPace pace_;
   const bool lockstep_;  // all peers take part in one exchange per round
-  const bool uniform_weights_, exchanges_gradients_, keeps_state_, survives_, is_private_;
+  const bool uniform_weights_, exchanges_gradients_, keeps_state_, is_elastic_, is_private_;
   const bool follows_recorder_;  // the learning rate schedule follows the recorder's round, not the peer's
   std::unique_ptr<Topology> topology_;
-  std::unique_ptr<GossipPlan> plan_;    // null if peers all-reduce
-  const bool overlaps_;                 // gossip overlaps with training
-  const bool learns_;                   // codistillation: models are not mixed
-  const Round first_lesson_;            // the first round of codistillation
+  std::unique_ptr<GossipPlan> plan_;  // null if peers all-reduce
+  const bool overlaps_;               // gossip overlaps with training
+  const bool is_codistillation_;      // models are then not mixed
+  const Round first_distillation_round_;
   std::size_t statistics_ = 0;          // batch-norm floats at the model's end; 0 if no update is stale
   std::unique_ptr<Compressor> down_;    // compresses gossip messages
   std::optional<PublicCopies> copies_;  // set if gossip sends differences in lockstep
   bool has_references_ = false;         // gossip sends differences asynchronously
   std::shared_ptr<PeerSearch> search_;  // the line search of lbfgs and conjugate_gradient
   std::map<ClientId, Peer> peers_;
-  std::vector<std::map<ClientId, Peer>::node_type> gone_;  // removed peers, whose vectors may be in use
-  std::set<ClientId> ready_;                               // peers that are ready to begin a round
+  std::vector<std::map<ClientId, Peer>::node_type> removed_peers_;  // their vectors may be in use
+  std::set<ClientId> ready_;                                        // peers that are ready to begin a round
   std::set<ClientId> lost_;
-  std::deque<std::pair<FrameType, PeerShare>> early_;  // messages for peers that have no model yet
+  std::deque<std::pair<FrameType, PeerShare>> early_messages_;  // for peers that have no model yet
   bool is_done_ = false;
   Actions actions_;
 };

@@ -111,7 +111,7 @@ double EnergyMeter::spent_j(ClientId client) const { return account_of(client).s
 bool EnergyMeter::is_empty(ClientId client) const { return is_empty(account_of(client)); }
 
 void EnergyMeter::retire(ClientId client, bool with_round) {
-  (with_round ? accounts_.at(client) : change(client)).retired = 1;
+  (with_round ? accounts_.at(client) : writable_account(client)).retired = 1;
 }
 
 void EnergyMeter::save(CheckpointWriter& writer) const {
@@ -139,7 +139,7 @@ EnergyMeter::Account EnergyMeter::account_of(ClientId client) const {
   return found == accounts_.end() ? Account{client} : found->second;
 }
 
-EnergyMeter::Account& EnergyMeter::change(ClientId client) {
+EnergyMeter::Account& EnergyMeter::writable_account(ClientId client) {
   Account& account = accounts_.try_emplace(client, Account{client}).first->second;
   at_round_end_.try_emplace(client, account);
   return account;
@@ -151,7 +151,7 @@ bool EnergyMeter::is_empty(const Account& account) const {
 }
 
 void EnergyMeter::charge(ClientId client, double Energy::*part, double joules) {
-  Account& account = change(client);
+  Account& account = writable_account(client);
   const bool was_empty = is_empty(account);
   account.spent_j += joules;
   round_.*part += joules;
@@ -163,7 +163,7 @@ void EnergyMeter::charge_transfer(ClientId client, Span span, bool up, Seconds e
   const Seconds seconds = span.before(end);
   if (seconds <= 0) return;
   const EnergyProfile& profile = devices_.energy(client);
-  Account& account = change(client);
+  Account& account = writable_account(client);
   const Seconds cut_off = std::clamp(account.radio_until - span.begin, 0.0, profile.tail_s);
   account.radio_until = std::max(account.radio_until, span.begin + seconds + profile.tail_s);
   charge(client, &Energy::radio_j,

@@ -73,7 +73,7 @@ class EnergyMeter {
   };
 
   Account account_of(ClientId client) const;
-  Account& change(ClientId client);
+  Account& writable_account(ClientId client);
   bool is_empty(const Account& account) const;
   void charge(ClientId client, double Energy::*part, double joules);
   void charge_transfer(ClientId client, Span span, bool up, Seconds end);

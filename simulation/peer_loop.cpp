@@ -37,7 +37,7 @@ std::string PeerLoop::run(PeerCoordinator& coordinator, RunKeeper& keeper,
   summing_ = ready_ = began_;
   round_.assign(began_.size(), coordinator.version() + 1);
   recorder_.emplace(
-      options_, coordinator, keeper, [this](ClientId, const Frame& frame) { hear(frame); },
+      options_, coordinator, keeper, [this](ClientId, const Frame& frame) { handle_frame(frame); },
       [this] { return now_; });
   for (const ClientId client : all_clients(options_)) recorder_->join(client);
   perform_all();
@@ -46,14 +46,14 @@ std::string PeerLoop::run(PeerCoordinator& coordinator, RunKeeper& keeper,
       stopped = true;
       recorder_->stop();
     }
-    lockstep_ ? go_on_together() : go_on_freely();
+    lockstep_ ? advance_lockstep() : advance_async();
     perform_all();
   }
   if (!recorder_->end()->success) throw RunError(recorder_->end()->reason);
   return recorder_->end()->reason;
 }
 
-void PeerLoop::hear(const Frame& frame) {
+void PeerLoop::handle_frame(const Frame& frame) {
   if (frame.header.type == FrameType::grant) granted_.try_emplace(frame.header.round, now_);
   take(protocol_.heard(frame));
 }
@@ -150,7 +150,7 @@ void PeerLoop::end_training(ClientId client) {
                          lockstep_ || wires_.is_free(client, now_)));
 }
 
-void PeerLoop::go_on_together() {
+void PeerLoop::advance_lockstep() {
   if (!sums_.empty()) {
     sum();
   } else if (!trainers_.empty()) {
@@ -241,7 +241,7 @@ void PeerLoop::time_steps(VirtualPeers::StepExchange floats) {
   }
 }
 
-void PeerLoop::go_on_freely() {
+void PeerLoop::advance_async() {
   if (events_.empty()) throw std::logic_error("simulation: nothing left to happen");
   auto next = events_.extract(events_.begin());
   now_ = std::max(now_, next.key().first);

@@ -32,7 +32,7 @@ class PeerLoop {
   const PeerModel& model_of(ClientId client) const { return protocol_.model_of(client); }
 
  private:
-  void hear(const Frame& frame);
+  void handle_frame(const Frame& frame);
   void take(PeerProtocol::Actions actions);
   void perform_all();
   void perform(const PeerProtocol::Train& work);
@@ -46,7 +46,7 @@ class PeerLoop {
   void begin_with_backups();
   void end_training(ClientId client);
   // Advances a lockstep run, in which all peers are in one phase: training, then messages or an all-reduce.
-  void go_on_together();
+  void advance_lockstep();
   void pass_time(const std::vector<Seconds>& clocks);
   Round common_round() const;
   void deliver();
@@ -54,7 +54,7 @@ class PeerLoop {
   std::vector<ExchangeBytes> exchange_messages(const std::vector<PeerProtocol::Sum>& sums);
   void time_steps(VirtualPeers::StepExchange floats);
   // Advances an asynchronous run, one event after the other.
-  void go_on_freely();
+  void advance_async();
 
   const Options& options_;
   VirtualPeers& peers_;

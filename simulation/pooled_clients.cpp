@@ -18,7 +18,7 @@ PooledClients::~PooledClients() {
   for (const auto& update : training_) {
     if (update.valid()) update.wait();
   }
-  for (const auto& end : going_on_) {
+  for (const auto& end : continued_training_) {
     if (end.valid()) end.wait();
   }
 }
@@ -26,7 +26,7 @@ PooledClients::~PooledClients() {
 void PooledClients::begin(Work work, const Parcel& model) {
   if (work >= training_.size()) {
     training_.resize(work + 1);
-    going_on_.resize(work + 1);
+    continued_training_.resize(work + 1);
   }
   std::optional<ClientState> copy;
   if (keeps_state_ && model.header().notes.get_or_default<WorkTerms>().task != WorkTerms::kSum)
@@ -56,17 +56,17 @@ void PooledClients::go_on(Work work, const FrameHeader& model) {
     state = &states().borrow(model.client);
     borrowed_.push_back({work, model.client});
   }
-  going_on_[work] = pool_.submit([model, state](Client& worker) { worker.go_on(model, state); });
+  continued_training_[work] = pool_.submit([model, state](Client& worker) { worker.go_on(model, state); });
 }
 
 void PooledClients::wait(Work work) {
   const auto borrowed = std::ranges::find(borrowed_, work, &Borrowed::work);
   if (borrowed != borrowed_.end()) give_back(*borrowed);
-  going_on_[work].get();
+  continued_training_[work].get();
 }
 
 void PooledClients::give_back(Borrowed borrowed) {
-  going_on_[borrowed.work].wait();
+  continued_training_[borrowed.work].wait();
   std::erase(borrowed_, borrowed);
   states().release(borrowed.client);
 }

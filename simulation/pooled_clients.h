@@ -51,7 +51,7 @@ class PooledClients final : public SimulatedClients {
   TrainerPool& pool_;
   const bool keeps_state_;
   std::vector<std::future<Trained>> training_;  // indexed by Work
-  std::vector<std::future<void>> going_on_;
+  std::vector<std::future<void>> continued_training_;
   std::deque<Borrowed> borrowed_;  // states of clients that train on after answering, oldest first
 };
 

@@ -22,17 +22,17 @@ MessagePass::MessagePass(const Routes& routes, MessageHandler& handler, Exchange
 }
 
 bool MessagePass::has_sent_stage() const noexcept {
-  return std::ranges::all_of(leaving_, &Leaving::has_left);
+  return std::ranges::all_of(outgoing_, &OutgoingMessage::is_sent);
 }
 
 void MessagePass::begin_stage() {
-  leaving_.clear();
+  outgoing_.clear();
   receive_ = 0;
   if (is_over()) return;
   const Stopwatch::During compressing(stopwatch_, &TimeSpent::compress_s);
   for (const Send& send : stage().sends) {
-    leaving_.push_back({send.to, handler_->outgoing(stage_, send),
-                        handler_->known_bytes(stage_, send.chunk) ? 0 : kMessagePrefixBytes});
+    outgoing_.push_back({send.to, handler_->outgoing(stage_, send),
+                         handler_->known_bytes(stage_, send.chunk) ? 0 : kMessagePrefixBytes});
   }
 }
 
@@ -48,8 +48,8 @@ bool MessagePass::send_some(Link& link) {
   const std::size_t most =
       std::min(link.settings().segment_bytes / sizeof(float), routes_->max_count) * sizeof(float);
   bool any = false;
-  for (Leaving& one : leaving_) {
-    if (one.has_left()) continue;
+  for (OutgoingMessage& one : outgoing_) {
+    if (one.is_sent()) continue;
     const std::span<const std::byte> segment = next_segment(one, most);
     if (!link.send(one.to, segment, false)) continue;
     one.sent += segment.size();
@@ -60,7 +60,7 @@ bool MessagePass::send_some(Link& link) {
   return any;
 }
 
-std::span<const std::byte> MessagePass::next_segment(const Leaving& one, std::size_t most) {
+std::span<const std::byte> MessagePass::next_segment(const OutgoingMessage& one, std::size_t most) {
   if (one.sent >= one.prefix) {
     const auto rest = one.message.bytes.subspan(one.sent - one.prefix);
     return rest.first(std::min(most, rest.size()));

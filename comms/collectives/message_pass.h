@@ -29,13 +29,13 @@ class MessagePass {
   }
 
  private:
-  struct Leaving {
+  struct OutgoingMessage {
     Rank to = 0;
     SharedBytes message;
     std::size_t prefix = 0;
     std::size_t sent = 0;  // bytes sent so far, including the prefix
 
-    bool has_left() const noexcept { return sent == prefix + message.size(); }
+    bool is_sent() const noexcept { return sent == prefix + message.size(); }
   };
 
   bool is_over() const noexcept { return stage_ == stages_; }
@@ -45,7 +45,7 @@ class MessagePass {
   bool has_received_stage() const noexcept { return receive_ == stage().receives.size(); }
   void begin_stage();
   void end_complete_stages();
-  std::span<const std::byte> next_segment(const Leaving& one, std::size_t most);
+  std::span<const std::byte> next_segment(const OutgoingMessage& one, std::size_t most);
   Result<std::monostate> append(std::span<const std::byte> segment);
 
   const Routes* routes_;
@@ -53,11 +53,11 @@ class MessagePass {
   ExchangeBytes* bytes_;
   Stopwatch* stopwatch_;
   std::size_t stages_, stage_ = 0;
-  std::vector<Leaving> leaving_;       // this stage's outgoing messages
-  ByteBuffer first_segment_;           // a prefix, and the beginning of its message
-  std::size_t receive_ = 0;            // the index of the awaited receive in this stage
-  std::optional<ByteBuffer> message_;  // the awaited message, once its length is known
-  std::size_t arrived_ = 0;            // bytes in message_
+  std::vector<OutgoingMessage> outgoing_;  // this stage's outgoing messages
+  ByteBuffer first_segment_;               // a prefix, and the beginning of its message
+  std::size_t receive_ = 0;                // the index of the awaited receive in this stage
+  std::optional<ByteBuffer> message_;      // the awaited message, once its length is known
+  std::size_t arrived_ = 0;                // bytes in message_
 };
 
 }  // namespace gossamer

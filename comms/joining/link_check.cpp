@@ -7,7 +7,7 @@
 namespace gossamer {
 namespace {
 
-constexpr std::chrono::seconds kPerLinkStep{10};
+constexpr std::chrono::seconds kLinkStepTimeout{10};
 
 std::optional<LinkFailure> try_keys(zmq::context_t& context, const ZmqAddress& address,
                                     const ZmqClientKeys& keys) {
@@ -17,11 +17,11 @@ std::optional<LinkFailure> try_keys(zmq::context_t& context, const ZmqAddress& a
       ZMQ_EVENT_HANDSHAKE_SUCCEEDED | ZMQ_EVENT_HANDSHAKE_FAILED_AUTH | ZMQ_EVENT_DISCONNECTED);
   socket.set(zmq::sockopt::linger, 0);
   socket.set(zmq::sockopt::ipv6, address.ipv6);
-  socket.set(zmq::sockopt::handshake_ivl, zmq_milliseconds(kPerLinkStep));
+  socket.set(zmq::sockopt::handshake_ivl, zmq_milliseconds(kLinkStepTimeout));
   use_keys(socket, keys);
   socket.connect(address.text);
   zmq::pollitem_t item{monitor.socket().handle(), 0, ZMQ_POLLIN, 0};
-  zmq_poll(&item, 1, zmq_milliseconds(2 * kPerLinkStep));
+  zmq_poll(&item, 1, zmq_milliseconds(2 * kLinkStepTimeout));
   const int outcome = monitor.next().value_or(ZmqEvent{}).kind;
   if (outcome == ZMQ_EVENT_HANDSHAKE_SUCCEEDED) return std::nullopt;
   if (outcome != ZMQ_EVENT_HANDSHAKE_FAILED_AUTH)
@@ -45,7 +45,7 @@ std::optional<LinkFailure> try_link(const ZmqClientSettings& settings) {
   std::optional<bool> has_keys;
   do {
     address = route.next();
-    if (address) has_keys = server_has_keys(context, *address, kPerLinkStep);
+    if (address) has_keys = server_has_keys(context, *address, kLinkStepTimeout);
   } while (!has_keys && route.has_untried());
   if (!address || !has_keys)
     return LinkFailure{LinkStep::server,

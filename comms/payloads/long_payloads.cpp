@@ -11,7 +11,7 @@ namespace {
 // The most bytes in flight from one peer: enough for a link of 1 Gbit/s over 130 ms.
 constexpr std::uint64_t kWindow = std::uint64_t{16} << 20U;
 
-bool is_same(const FrameHeader& one, const FrameHeader& other) {
+bool is_same_payload(const FrameHeader& one, const FrameHeader& other) {
   return one.type == other.type && one.run_id == other.run_id && one.client == other.client &&
          one.payload_bytes == other.payload_bytes && one.payload_checksum == other.payload_checksum;
 }
@@ -67,7 +67,7 @@ std::optional<Fault> IncomingPayloads::begin(Rank from, Frame beginning, Clock::
                        std::ranges::any_of(waiting_, [&](const auto& other) { return other.first == from; });
   if (is_busy) return Fault{FaultKind::malformed, "a payload before the end of the last", from};
   const auto kept = std::ranges::find_if(
-      kept_, [&](const Incoming& other) { return is_same(other.header, beginning.header); });
+      kept_, [&](const Incoming& other) { return is_same_payload(other.header, beginning.header); });
   if (kept != kept_.end()) {
     Incoming& incoming = started_[from] = std::move(*kept);
     kept_.erase(kept);

@@ -16,7 +16,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::chrono::seconds kBetweenLooks{1};
+constexpr std::chrono::seconds kScanInterval{1};
 constexpr ClientId kServer = -1;
 
 std::int64_t nanoseconds(const timespec& time) {
@@ -24,7 +24,7 @@ std::int64_t nanoseconds(const timespec& time) {
 }
 
 // Parses the client id in a file's name without its extension.
-std::optional<ClientId> number_in(const std::string& name) {
+std::optional<ClientId> client_id_in(const std::string& name) {
   const ClientId client = parse_number<ClientId>(name).value_or(-1);
   if (client < 0 || std::to_string(client) != name) return std::nullopt;  // 03 would be a second 3
   return client;
@@ -34,13 +34,13 @@ std::optional<ClientId> number_in(const std::string& name) {
 
 AdmittedKeys::AdmittedKeys(fs::path folder, std::string server_key, ClientId first_server)
     : folder_(std::move(folder)), server_key_(std::move(server_key)), first_server_(first_server) {
-  look(true);
+  rescan(true);
 }
 
 bool AdmittedKeys::refresh(Clock::time_point now) {
-  if (now < next_look_) return false;
-  const bool changed = look(false);
-  next_look_ = now + kBetweenLooks;
+  if (now < next_scan_) return false;
+  const bool changed = rescan(false);
+  next_scan_ = now + kScanInterval;
   return changed;
 }
 
@@ -49,7 +49,7 @@ bool AdmittedKeys::admits(const std::string& public_key) {
   struct stat status {};
   if (::stat(folder_.c_str(), &status) != 0 || nanoseconds(status.st_mtim) == folder_changed_ns_)
     return false;
-  look(false);
+  rescan(false);
   return has(public_key);
 }
 
@@ -76,7 +76,7 @@ std::optional<std::string> AdmittedKeys::objection(FrameHeader& header, const st
 }
 
 // Reads the folder's changed files, and returns whether any changed. Errors throw if `strict`, or else warn.
-bool AdmittedKeys::look(bool strict) {
+bool AdmittedKeys::rescan(bool strict) {
   const auto warn = [&](const std::string& what) {
     if (strict) throw ConfigError("security.clients: " + what);
     log_warning("security.clients: " + what);
@@ -103,9 +103,9 @@ bool AdmittedKeys::look(bool strict) {
   for (; entries != fs::directory_iterator(); entries.increment(error)) {
     const fs::path& path = entries->path();
     if (path.extension() != ".pub" || ::stat(path.c_str(), &status) != 0) continue;
-    const auto client = number_in(path.stem().string());
+    const auto client = client_id_in(path.stem().string());
     if (!client) {
-      if (strangers_.insert(path.string()).second)
+      if (warned_names_.insert(path.string()).second)
         warn(path.string() + " is not named after a client's number, like 3.pub");
       continue;
     }

@@ -47,7 +47,7 @@ class AdmittedKeys {
     bool operator==(const File&) const = default;
   };
 
-  bool look(bool strict);
+  bool rescan(bool strict);
   void assign(bool strict);
 
   std::filesystem::path folder_;
@@ -55,9 +55,9 @@ class AdmittedKeys {
   ClientId first_server_;
   std::map<ClientId, File> files_;
   std::unordered_map<std::string, ClientId> owners_;
-  std::unordered_set<std::string> strangers_;  // invalid file names that were already warned about
+  std::unordered_set<std::string> warned_names_;  // invalid file names that were already warned about
   std::int64_t folder_changed_ns_ = 0;
-  Clock::time_point next_look_{};
+  Clock::time_point next_scan_{};
   bool is_missing_ = false;
 };
 

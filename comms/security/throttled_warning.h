@@ -24,21 +24,21 @@ class ThrottledWarning {
     const Clock::time_point now = Clock::now();
     if (free_lines_ > 0) {
       --free_lines_;
-    } else if (now - last_ < kBetween) {
-      ++unsaid_;
+    } else if (now - last_ < kLogInterval) {
+      ++suppressed_;
       return;
     }
     last_ = now;
-    const std::uint64_t others = std::exchange(unsaid_, 0);
+    const std::uint64_t others = std::exchange(suppressed_, 0);
     log_warning(others == 0 ? line
                             : line + "; and " + std::to_string(others) + " more since the last such line");
   }
 
  private:
-  static constexpr std::chrono::seconds kBetween{5};
+  static constexpr std::chrono::seconds kLogInterval{5};
   std::uint64_t free_lines_;
   Clock::time_point last_{};
-  std::uint64_t unsaid_ = 0;
+  std::uint64_t suppressed_ = 0;
 };
 
 }  // namespace gossamer

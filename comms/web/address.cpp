@@ -63,7 +63,7 @@ bool is_in_network(const std::string& host, const std::string& network) {
   return true;
 }
 
-bool is_excepted(const WebAddress& server, std::string entry) {
+bool is_in_no_proxy(const WebAddress& server, std::string entry) {
   if (entry == "*" || entry == server.authority() || is_in_network(server.host, entry)) return true;
   if (entry.ends_with(':' + server.port)) entry.erase(entry.rfind(':'));
   entry.erase(0, entry.find_first_not_of("*."));
@@ -71,7 +71,7 @@ bool is_excepted(const WebAddress& server, std::string entry) {
   return !entry.empty() && ip_bytes(server.host).empty() && ('.' + server.name()).ends_with('.' + entry);
 }
 
-std::string_view variable(const char* lower, const char* upper) {
+std::string_view environment_variable(const char* lower, const char* upper) {
   for (const char* name : {lower, upper}) {
     if (const char* const value = std::getenv(name); value != nullptr && *value != '\0') return value;
   }
@@ -115,7 +115,7 @@ std::optional<Proxy> proxy_for(const WebAddress& server, std::string_view proxy,
                                std::string_view exceptions) {
   std::string list = "localhost,127.0.0.0/8,::1," + in_lower_case(exceptions);
   std::ranges::replace(list, ' ', ',');
-  const auto excepts = [&](const std::string& entry) { return is_excepted(server, entry); };
+  const auto excepts = [&](const std::string& entry) { return is_in_no_proxy(server, entry); };
   if (proxy.empty() || server.scheme == "tcp" || std::ranges::any_of(split(list), excepts))
     return std::nullopt;
 
@@ -128,12 +128,12 @@ std::optional<Proxy> proxy_for(const WebAddress& server, std::string_view proxy,
 }
 
 std::optional<Proxy> proxy_for(const WebAddress& server) {
-  std::string_view proxy = variable("https_proxy", "HTTPS_PROXY");
+  std::string_view proxy = environment_variable("https_proxy", "HTTPS_PROXY");
   // ALL_PROXY counts only if it is an HTTP proxy: it often names a SOCKS proxy for other programs.
-  const std::string_view general = variable("all_proxy", "ALL_PROXY");
+  const std::string_view general = environment_variable("all_proxy", "ALL_PROXY");
   if (proxy.empty() && (in_lower_case(general).starts_with("http://") || general.find("://") == general.npos))
     proxy = general;
-  return proxy_for(server, proxy, variable("no_proxy", "NO_PROXY"));
+  return proxy_for(server, proxy, environment_variable("no_proxy", "NO_PROXY"));
 }
 
 }  // namespace gossamer

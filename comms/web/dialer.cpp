@@ -15,7 +15,7 @@
 namespace gossamer {
 namespace {
 
-constexpr std::chrono::seconds kPerAddress{5}, kPerStep{20};
+constexpr std::chrono::seconds kAddressTimeout{5}, kStepTimeout{20};
 
 std::string in_base64(const std::string& text) {
   std::vector<unsigned char> letters(text.size() / 3 * 4 + 5);
@@ -56,7 +56,7 @@ class Dialer : public std::enable_shared_from_this<Dialer> {
 
   void connect(std::size_t untried) {
     const auto connected = [this, self = shared_from_this(), untried](NetError error) {
-      if (!error) return route_.proxy ? ask_proxy() : start_tls();
+      if (!error) return route_.proxy ? send_proxy_request() : start_tls();
       ++route_.first_address;
       if (untried > 1 && tunnel_->local().is_open()) return connect(untried - 1);
       const std::string cause =
@@ -69,19 +69,19 @@ class Dialer : public std::enable_shared_from_this<Dialer> {
     };
     NetError ignored;
     tunnel_->stream().socket().close(ignored);
-    tunnel_->close_after(kPerAddress);
+    tunnel_->close_after(kAddressTimeout);
     tunnel_->stream().socket().async_connect(addresses_[route_.first_address % addresses_.size()], connected);
   }
 
-  void ask_proxy() {
-    tunnel_->close_after(kPerStep);
+  void send_proxy_request() {
+    tunnel_->close_after(kStepTimeout);
     request_ = "CONNECT " + server_ + " HTTP/1.1\r\nHost: " + server_ + "\r\n";
     if (const std::string& credentials = route_.proxy->credentials; !credentials.empty())
       request_ += "Proxy-Authorization: Basic " + in_base64(credentials) + "\r\n";
     request_ += "\r\n";
     answer_.skip(true);
     const TlsStream::Done answered = [self = shared_from_this()](NetError error, std::size_t) {
-      self->hear_proxy(error);
+      self->read_proxy_answer(error);
     };
     asio::async_write(tunnel_->stream().socket(), asio::buffer(request_),
                       [this, answered](NetError, std::size_t) {
@@ -96,7 +96,7 @@ class Dialer : public std::enable_shared_from_this<Dialer> {
            });
   }
 
-  void hear_proxy(NetError error) {
+  void read_proxy_answer(NetError error) {
     const std::string proxy = "the proxy at " + first_.authority();
     if (error) return fail(LinkStep::proxy, proxy + " does not answer like an HTTP proxy; check HTTPS_PROXY");
     const unsigned status = answer_.get().result_int();
@@ -122,7 +122,7 @@ class Dialer : public std::enable_shared_from_this<Dialer> {
   }
 
   void start_tls() {
-    tunnel_->close_after(kPerStep);
+    tunnel_->close_after(kStepTimeout);
     if (route_.server.scheme == "tcp") return done_(std::nullopt);
     if (!route_.tls) return upgrade();
     tunnel_->stream().start_tls(route_.tls, route_.server.name(),

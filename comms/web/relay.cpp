@@ -19,11 +19,11 @@
 namespace gossamer {
 namespace {
 
-constexpr std::chrono::seconds kForRequest{10}, kForLastBytes{2};
+constexpr std::chrono::seconds kRequestTimeout{10}, kDrainTimeout{2};
 constexpr std::uint32_t kMostRequestBytes = 16 << 10;
 // A connection that was sent more bytes than this is an admitted peer's, since libzmq's handshake is shorter.
-constexpr std::uint64_t kBytesForStranger = 400;
-constexpr std::ptrdiff_t kMostStrangers = 512;
+constexpr std::uint64_t kMostHandshakeBytes = 400;
+constexpr std::ptrdiff_t kMostUnadmitted = 512;
 
 // Starts a thread with all signals blocked: they belong to the program's threads, and OpenSSL raises SIGPIPE.
 template <class Body>
@@ -98,7 +98,7 @@ class ListeningRelay final : public Relay {
         if (const auto tunnel = weak.lock(); tunnel && !tunnel->is_carrying()) tunnel->close();
       }
       io_.restart();
-      io_.run_for(kForLastBytes);
+      io_.run_for(kDrainTimeout);
     } catch (const std::exception& error) {
       log_error("the WebSocket relay at " + endpoint_ + " has failed: " + error.what());
     }
@@ -107,7 +107,7 @@ class ListeningRelay final : public Relay {
   void accept() {
     acceptor_.async_accept([this](NetError error, Tcp::socket socket) {
       if (!acceptor_.is_open()) return;
-      make_room(error ? 1 : kMostStrangers);
+      make_room(error ? 1 : kMostUnadmitted);
       if (!error) tunnels_.push_back(open_(std::move(socket), *this));
       // Pause after an error: without a free descriptor, the next attempt would fail at once.
       pause_.expires_after(std::chrono::milliseconds(error ? 100 : 0));
@@ -116,12 +116,12 @@ class ListeningRelay final : public Relay {
   }
 
   // Closes the oldest unadmitted connection if there are too many: a real site is admitted in a moment.
-  void make_room(std::ptrdiff_t most_strangers) {
+  void make_room(std::ptrdiff_t most_unadmitted) {
     std::erase_if(tunnels_, [](const auto& weak) {
       const auto tunnel = weak.lock();
-      return !tunnel || tunnel->bytes_sent() > kBytesForStranger;
+      return !tunnel || tunnel->bytes_sent() > kMostHandshakeBytes;
     });
-    if (std::ssize(tunnels_) < most_strangers) return;
+    if (std::ssize(tunnels_) < most_unadmitted) return;
     tunnels_.front().lock()->close();
     tunnels_.pop_front();
   }
@@ -139,8 +139,8 @@ class ListeningRelay final : public Relay {
 };
 
 // A server's side of the handshakes. Any failure drops the last reference to the tunnel.
-struct Acceptance : std::enable_shared_from_this<Acceptance> {
-  Acceptance(std::shared_ptr<Tunnel> accepted, std::uint16_t inner)
+struct ServerHandshake : std::enable_shared_from_this<ServerHandshake> {
+  ServerHandshake(std::shared_ptr<Tunnel> accepted, std::uint16_t inner)
       : tunnel(std::move(accepted)), port(inner) {
     request.header_limit(kMostRequestBytes);
   }
@@ -198,8 +198,8 @@ std::unique_ptr<Relay> make_server_relay(const WebAddress& listen, const TlsFile
     setsockopt(outer.native_handle(), IPPROTO_TCP, TCP_USER_TIMEOUT, &patience_ms, sizeof patience_ms);
     Tcp::socket local(outer.get_executor());
     auto tunnel = std::make_shared<Tunnel>(std::move(outer), std::move(local));
-    tunnel->close_after(kForRequest);
-    const auto acceptance = std::make_shared<Acceptance>(tunnel, port);
+    tunnel->close_after(kRequestTimeout);
+    const auto acceptance = std::make_shared<ServerHandshake>(tunnel, port);
     if (!certificate) {
       acceptance->read_request();
       return tunnel;

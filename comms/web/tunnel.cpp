@@ -8,7 +8,7 @@ namespace gossamer {
 namespace {
 
 // Shuts the socket down before closing it, since a fork of this process may have the descriptor too.
-void shut(Tcp::socket& socket) {
+void shut_down_socket(Tcp::socket& socket) {
   NetError ignored;
   socket.shutdown(Tcp::socket::shutdown_both, ignored);
   socket.close(ignored);
@@ -40,8 +40,8 @@ void Tunnel::carry() {
 }
 
 void Tunnel::close() {
-  shut(stream().socket());
-  shut(local_);
+  shut_down_socket(stream().socket());
+  shut_down_socket(local_);
 }
 
 void Tunnel::close_after(std::chrono::seconds time) {
@@ -49,8 +49,8 @@ void Tunnel::close_after(std::chrono::seconds time) {
   timer_.async_wait([weak = weak_from_this()](NetError) {
     const auto self = weak.lock();
     if (!self || self->timer_.expiry() > asio::steady_timer::clock_type::now()) return;
-    shut(self->stream().socket());
-    if (self->is_carrying()) shut(self->local_);
+    shut_down_socket(self->stream().socket());
+    if (self->is_carrying()) shut_down_socket(self->local_);
   });
 }
 

@@ -9,7 +9,7 @@
 namespace gossamer {
 namespace {
 
-double within_floats(double value) {
+double clamped_to_floats(double value) {
   constexpr auto kLargest = static_cast<double>(std::numeric_limits<float>::max());
   return std::clamp(value, -kLargest, kLargest);
 }
@@ -18,7 +18,7 @@ double within_floats(double value) {
 // but keeps them apart if probabilities round to 0 or 1, and is near 0, where floats are dense, if all are
 // alike.
 void score_row(std::span<const float> row, std::size_t top, std::span<double> scores) {
-  const auto logit = [&](std::size_t c) { return within_floats(static_cast<double>(row[c])); };
+  const auto logit = [&](std::size_t c) { return clamped_to_floats(static_cast<double>(row[c])); };
   if (row.size() == 2) {
     scores[1] = logit(1) - logit(0);
     return;
@@ -38,7 +38,7 @@ void score_row(std::span<const float> row, std::size_t top, std::span<double> sc
 }
 
 // Returns the index of the first largest logit, or an index beyond the row if the row has a NaN.
-std::size_t top_of(std::span<const float> row) {
+std::size_t index_of_largest(std::span<const float> row) {
   std::size_t top = 0;
   float largest = row[0];
   bool has_nan = false;
@@ -58,7 +58,7 @@ void tally_classes(std::span<const float> logits, std::span<const std::int64_t> 
   evaluation.classes.resize(static_cast<std::size_t>(classes));
   for (std::size_t i = 0; i < labels.size(); ++i) {
     const auto label = static_cast<std::size_t>(labels[i]);
-    const std::size_t top = top_of(logits.subspan(i * width, width));
+    const std::size_t top = index_of_largest(logits.subspan(i * width, width));
     ++evaluation.classes.at(label).examples;
     if (top < evaluation.classes.size()) ++evaluation.classes[top].predicted;
     evaluation.classes[label].correct += top == label ? 1 : 0;
@@ -78,13 +78,13 @@ Evaluation with_scores(Evaluation evaluation) {
   std::vector<double> scores(width);
   for (std::size_t i = 0; i < outputs.labels.size(); ++i) {
     const std::span<const float> row = std::span(outputs.logits).subspan(i * width, width);
-    const std::size_t top = top_of(row);
+    const std::size_t top = index_of_largest(row);
     if (top == width) continue;
     score_row(row, top, scores);
     for (std::size_t c = classes == 2 ? 1 : 0; c < classes; ++c) {
       ClassScores& of_class = evaluation.scores[c];
       (std::cmp_equal(c, outputs.labels[i]) ? of_class.positives : of_class.negatives)
-          .push_back({static_cast<float>(within_floats(scores[c])), 1});
+          .push_back({static_cast<float>(clamped_to_floats(scores[c])), 1});
     }
   }
   return evaluation;

@@ -12,10 +12,11 @@
 namespace gossamer {
 namespace {
 
-constexpr std::string_view kOfTraining = "train_", kOfTest = "test_";
+constexpr std::string_view kTrainingPrefix = "train_", kTestPrefix = "test_";
 // Words in a metric's name that tell its direction. The first list wins for a name such as dice_loss.
-constexpr std::string_view kWordsOfFalling = "loss error errors mse rmse mae mape nll perplexity ppl wer cer";
-constexpr std::string_view kWordsOfRising =
+constexpr std::string_view kLowerIsBetterWords =
+    "loss error errors mse rmse mae mape nll perplexity ppl wer cer";
+constexpr std::string_view kHigherIsBetterWords =
     "accuracy acc auc auroc auprc precision recall f1 dice iou miou jaccard map r2 bleu rouge psnr ssim "
     "reward";
 
@@ -47,7 +48,7 @@ void check_summed_metrics(const Options& options, bool is_of_loop) {
 }  // namespace
 
 const Metric* FollowedMetric::measure() const {
-  return is_of_training ? nullptr : find_metric(without_prefix(name, kOfTest));
+  return is_of_training ? nullptr : find_metric(without_prefix(name, kTestPrefix));
 }
 
 std::optional<double> FollowedMetric::value_in(const RoundMetrics& metrics) const {
@@ -57,7 +58,7 @@ std::optional<double> FollowedMetric::value_in(const RoundMetrics& metrics) cons
         known->value == &Measures::accuracy ? metrics.test_accuracy : measures_of(metrics).*known->value;
     if (value) return value;
   }
-  if (is_of_training && without_prefix(name, kOfTraining) == "loss" && !std::isnan(metrics.train_loss))
+  if (is_of_training && without_prefix(name, kTrainingPrefix) == "loss" && !std::isnan(metrics.train_loss))
     return metrics.train_loss;
   const auto* const named = named_in(metrics);
   return named != nullptr ? std::optional(named->second.mean()) : std::nullopt;
@@ -65,7 +66,8 @@ std::optional<double> FollowedMetric::value_in(const RoundMetrics& metrics) cons
 
 const NamedMetrics::value_type* FollowedMetric::named_in(const RoundMetrics& metrics) const {
   const NamedMetrics& named = is_of_training ? metrics.named : metrics.test_named;
-  for (const std::string& own : {name, without_prefix(name, is_of_training ? kOfTraining : kOfTest)}) {
+  for (const std::string& own :
+       {name, without_prefix(name, is_of_training ? kTrainingPrefix : kTestPrefix)}) {
     if (const auto found = named.find(own); found != named.end()) return &*found;
   }
   return nullptr;
@@ -74,14 +76,14 @@ const NamedMetrics::value_type* FollowedMetric::named_in(const RoundMetrics& met
 FollowedMetric followed_metric(const Options& options, bool is_of_loop) {
   if (options.schema().find("run.metric") == nullptr) return {};
   FollowedMetric metric{options.text("run.metric")};
-  const bool is_of_test = metric.name == "accuracy" || metric.name.starts_with(kOfTest);
+  const bool is_of_test = metric.name == "accuracy" || metric.name.starts_with(kTestPrefix);
   metric.is_of_training =
-      is_of_loop && (metric.name.starts_with(kOfTraining) || (!is_of_test && never_evaluates(options)));
+      is_of_loop && (metric.name.starts_with(kTrainingPrefix) || (!is_of_test && never_evaluates(options)));
   if (text_or(options, "run.metric_direction", "auto") == "auto") {
-    metric.lower_is_better = has_word_of(metric.name, kWordsOfFalling);
+    metric.lower_is_better = has_word_of(metric.name, kLowerIsBetterWords);
     // Negated names are ambiguous: a higher neg_log_loss is better, but a lower neg_log_likelihood.
     if (has_word_of(metric.name, "neg negative minus inverse") ||
-        (!metric.lower_is_better && !has_word_of(metric.name, kWordsOfRising)))
+        (!metric.lower_is_better && !has_word_of(metric.name, kHigherIsBetterWords)))
       refuse_setting(
           options, "run.metric",
           "the name does not tell which values are better; give run.metric_direction = max or min");

@@ -12,7 +12,7 @@ namespace gossamer {
 namespace {
 
 // Other frameworks' names for settings, each with its name here.
-constexpr std::array<std::pair<std::string_view, std::string_view>, 24> kOtherNames{{
+constexpr std::array<std::pair<std::string_view, std::string_view>, 24> kSettingAliases{{
     {"alpha", "data.alpha"},           {"batchsize", "client.batch_size"},
     {"bs", "client.batch_size"},       {"checkpoint", "server.checkpoint_every"},
     {"clients", "data.clients"},       {"clients_per_round", "cohort.size"},
@@ -28,7 +28,7 @@ constexpr std::array<std::pair<std::string_view, std::string_view>, 24> kOtherNa
 }};
 
 // Returns the edit distance: the number of letters that are missing, added, replaced or swapped.
-std::size_t edits(std::string_view word, std::string_view other) {
+std::size_t edit_distance(std::string_view word, std::string_view other) {
   std::vector<std::size_t> above(other.size() + 1), row = above, next = above;
   std::iota(row.begin(), row.end(), std::size_t{0});
   for (std::size_t i = 1; i <= word.size(); ++i) {
@@ -54,12 +54,12 @@ std::string_view last_part(std::string_view key) { return key.substr(key.rfind('
 
 // Returns the setting that another framework's name means, in the same section if that has it. Examples are
 // client.learning_rate, server.learning_rate and learning_rate.
-std::string by_other_name(std::string_view key, const std::vector<std::string>& known) {
+std::string setting_for_alias(std::string_view key, const std::vector<std::string>& known) {
   std::string last(last_part(key));
   std::ranges::replace(last, '-', '_');
   const auto found =
-      std::ranges::find(kOtherNames, last, &std::pair<std::string_view, std::string_view>::first);
-  if (found == kOtherNames.end()) return {};
+      std::ranges::find(kSettingAliases, last, &std::pair<std::string_view, std::string_view>::first);
+  if (found == kSettingAliases.end()) return {};
   const std::string there = std::string(section_of(key)) + '.' + std::string(last_part(found->second));
   for (const std::string& candidate : {there, std::string(found->second)}) {
     if (std::ranges::find(known, candidate) != known.end()) return candidate;
@@ -71,18 +71,18 @@ std::string by_other_name(std::string_view key, const std::vector<std::string>& 
 
 std::string nearest_word(std::string_view word, const std::vector<std::string>& known) {
   const auto closest =
-      std::ranges::min_element(known, {}, [&](const std::string& one) { return edits(word, one); });
+      std::ranges::min_element(known, {}, [&](const std::string& one) { return edit_distance(word, one); });
   return closest == known.end() ? std::string() : *closest;
 }
 
 std::string nearest_key(std::string_view given, const std::vector<std::string>& known) {
   const std::string key = in_lower_case(std::string(given));
-  if (std::string meant = by_other_name(key, known); !meant.empty()) return meant;
+  if (std::string meant = setting_for_alias(key, known); !meant.empty()) return meant;
   const auto distance = [&](const std::string& one) {
-    const std::size_t whole = edits(key, one);
+    const std::size_t whole = edit_distance(key, one);
     // Ties go to the client section: a bare `lr` more often means client.lr than server.lr.
     const bool of_clients = section_of(one) == "client";
-    return std::tuple(std::min(whole, edits(last_part(key), last_part(one))), whole, !of_clients);
+    return std::tuple(std::min(whole, edit_distance(last_part(key), last_part(one))), whole, !of_clients);
   };
   const auto closest = std::ranges::min_element(known, {}, distance);
   return closest == known.end() ? std::string() : *closest;

@@ -15,7 +15,7 @@ namespace gossamer {
 namespace {
 
 // Returns a control group's CPU quota divided by its period, from one file or two; infinite if unlimited.
-double quota_in(const std::filesystem::path& file, const std::filesystem::path& of_period = {}) {
+double read_cpu_quota(const std::filesystem::path& file, const std::filesystem::path& of_period = {}) {
   std::ifstream in(file);
   double quota = 0, period = 0;
   if (!(in >> quota) || quota <= 0) return INFINITY;  // "max" or -1: no limit
@@ -58,8 +58,9 @@ int usable_threads() {
 std::optional<int> processor_quota(const std::filesystem::path& groups, std::string_view membership) {
   double least = INFINITY;
   for (const auto& [folder, unified] : control_groups(groups, membership, "cpu")) {
-    least = std::min(least, unified ? quota_in(folder / "cpu.max")
-                                    : quota_in(folder / "cpu.cfs_quota_us", folder / "cpu.cfs_period_us"));
+    least =
+        std::min(least, unified ? read_cpu_quota(folder / "cpu.max")
+                                : read_cpu_quota(folder / "cpu.cfs_quota_us", folder / "cpu.cfs_period_us"));
   }
   if (!std::isfinite(least)) return std::nullopt;
   return static_cast<int>(std::ceil(std::clamp(least, 1.0, 1e6)));

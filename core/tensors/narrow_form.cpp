@@ -73,9 +73,8 @@ class NarrowForm::Rounded final : public ByteSource {
 NarrowForm::NarrowForm(std::span<const TensorSpec> tensors) {
   for (const TensorSpec& tensor : tensors) {
     const TensorType type = narrow_type(tensor);
-    if (stretches_.empty() || stretches_.back().type != type)
-      stretches_.push_back({type, floats_, 0, bytes_});
-    stretches_.back().size += tensor.size;
+    if (runs_.empty() || runs_.back().type != type) runs_.push_back({type, floats_, 0, bytes_});
+    runs_.back().size += tensor.size;
     floats_ += tensor.size;
     bytes_ += tensor.size * element_bytes(type);
   }
@@ -92,7 +91,7 @@ SharedBytes NarrowForm::of(SharedFloats model) const {
 
 // Writes the encoded bytes from `offset` on. The offset and the length are even, but may split a float32.
 void NarrowForm::write(std::span<const float> model, std::size_t offset, std::span<std::byte> into) const {
-  for (auto next = std::ranges::upper_bound(stretches_, offset, {}, &Stretch::offset) - 1; !into.empty();
+  for (auto next = std::ranges::upper_bound(runs_, offset, {}, &TypedRun::offset) - 1; !into.empty();
        ++next) {
     const auto values = model.subspan(next->begin, next->size);
     const std::size_t first = offset - next->offset;
@@ -113,7 +112,7 @@ void NarrowForm::for_each_part(const SharedBytes& payload, std::size_t begin, st
                                const Use& use) const {
   ByteBuffer room;
   for (const std::size_t end = begin + size; begin < end;) {
-    const Stretch& own = *(std::ranges::upper_bound(stretches_, begin, {}, &Stretch::begin) - 1);
+    const TypedRun& own = *(std::ranges::upper_bound(runs_, begin, {}, &TypedRun::begin) - 1);
     const std::size_t width = element_bytes(own.type), first = begin - own.begin;
     const std::size_t count = std::min({end - begin, own.size - first, kPieceBytes / sizeof(float)});
     use(own.type, view_bytes(payload, own.offset + first * width, count * width, room), begin, count);

@@ -36,7 +36,7 @@ class NarrowForm {
  private:
   class Rounded;
   // A run of consecutive elements of one type.
-  struct Stretch {
+  struct TypedRun {
     TensorType type;
     std::size_t begin, size;
     std::size_t offset;  // in bytes
@@ -46,7 +46,7 @@ class NarrowForm {
   bool is_within(const SharedBytes& payload, Magnitude bound) const;
   void write(std::span<const float> model, std::size_t offset, std::span<std::byte> into) const;
 
-  std::vector<Stretch> stretches_;
+  std::vector<TypedRun> runs_;
   std::size_t floats_ = 0, bytes_ = 0;
 };
 

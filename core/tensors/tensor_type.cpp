@@ -40,7 +40,8 @@ struct IntegerElements {
 };
 
 // Returns is_first ? first : second without a branch, so that loops over 16-bit floats are vectorised.
-[[gnu::always_inline]] inline std::int32_t either(bool is_first, std::int32_t first, std::int32_t second) {
+[[gnu::always_inline]] inline std::int32_t branchless_select(bool is_first, std::int32_t first,
+                                                             std::int32_t second) {
   return second ^ ((first ^ second) & -static_cast<std::int32_t>(is_first));
 }
 
@@ -67,8 +68,10 @@ struct F16Elements {
   [[gnu::always_inline]] static float value_of(Element element) {
     const std::int32_t bits = element & 0x7FFF;
     const auto subnormal = __builtin_bit_cast(std::int32_t, static_cast<float>(bits) * 0x1p-24F);
-    const std::int32_t normal = either(bits < 0x7C00, (bits << 13) + kRebias, (bits << 13) | kInfinityBits);
-    return __builtin_bit_cast(float, either(bits < 0x400, subnormal, normal) | ((element & 0x8000) << 16));
+    const std::int32_t normal =
+        branchless_select(bits < 0x7C00, (bits << 13) + kRebias, (bits << 13) | kInfinityBits);
+    return __builtin_bit_cast(
+        float, branchless_select(bits < 0x400, subnormal, normal) | ((element & 0x8000) << 16));
   }
   [[gnu::always_inline]] static Element nearest(float value) {
     constexpr std::int32_t kLargest = 0x477FE000, kLeastNormal = 0x38800000, kHalf = 0x3F000000;
@@ -77,8 +80,9 @@ struct F16Elements {
     const std::int32_t subnormal =
         __builtin_bit_cast(std::int32_t, __builtin_bit_cast(float, magnitude) + 0.5F) - kHalf;
     std::int32_t bits = (magnitude < kLargest ? magnitude : kLargest) - kRebias;
-    bits = either(magnitude < kLeastNormal, subnormal, (bits + 0xFFF + ((bits >> 13) & 1)) >> 13);
-    bits = either(magnitude < kInfinityBits, bits, either(magnitude == kInfinityBits, 0x7C00, 0x7E00));
+    bits = branchless_select(magnitude < kLeastNormal, subnormal, (bits + 0xFFF + ((bits >> 13) & 1)) >> 13);
+    bits = branchless_select(magnitude < kInfinityBits, bits,
+                             branchless_select(magnitude == kInfinityBits, 0x7C00, 0x7E00));
     return static_cast<Element>(bits | ((all >> 16) & 0x8000));
   }
 };

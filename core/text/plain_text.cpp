@@ -83,14 +83,14 @@ constexpr std::array kAccents{
 };
 
 // Returns the code point of the text's last character if it has one or two bytes; otherwise 0.
-std::uint32_t last_letter(std::string_view text) {
+std::uint32_t last_code_point(std::string_view text) {
   const auto byte = [&](std::size_t back) { return static_cast<unsigned char>(text[text.size() - back]); };
   if (!text.empty() && byte(1) < 0x80) return byte(1);
   const bool two = text.size() >= 2 && (byte(1) & 0xC0U) == 0x80 && (byte(2) & 0xE0U) == 0xC0;
   return two ? (byte(2) & 0x1FU) << 6U | (byte(1) & 0x3FU) : 0;
 }
 
-std::string_view with_whole_letters(std::string_view text, std::string& converted) {
+std::string_view with_composed_accents(std::string_view text, std::string& converted) {
   constexpr char kFirst = '\xCC';  // the first byte of the accents U+0300 to U+033F
   if (text.find(kFirst) == std::string_view::npos) return text;
   std::string whole;
@@ -98,7 +98,7 @@ std::string_view with_whole_letters(std::string_view text, std::string& converte
   for (std::size_t at = 0; at < text.size(); ++at) {
     const std::uint32_t second = at + 1 < text.size() ? static_cast<unsigned char>(text[at + 1]) : 0;
     const auto accent = std::ranges::find(kAccents, 0x300 + (second & 0x3FU), &Accent::mark);
-    const std::uint32_t letter = last_letter(whole);
+    const std::uint32_t letter = last_code_point(whole);
     std::size_t pair = std::u16string_view::npos;
     if (text[at] == kFirst && (second & 0xC0U) == 0x80 && accent != kAccents.end()) {
       for (std::size_t i = 0; i < accent->letters.size(); i += 2)
@@ -134,7 +134,7 @@ std::string_view with_plain_blanks(std::string_view text, std::string& converted
 
 // Converts the full-width letters and digits of Chinese, Japanese and Korean keyboards to ASCII. A full-width
 // comma stays, since it separates no fields.
-std::string_view with_narrow_letters(std::string_view text, std::string& converted) {
+std::string_view without_full_width_letters(std::string_view text, std::string& converted) {
   constexpr std::string_view kFirst = "\xEF\xBC", kSecond = "\xEF\xBD";
   if (text.find(kFirst) == std::string_view::npos && text.find(kSecond) == std::string_view::npos)
     return text;
@@ -160,7 +160,7 @@ std::string_view with_narrow_letters(std::string_view text, std::string& convert
 }
 
 // Removes byte order marks inside the text, as left by concatenating files.
-std::string_view without_inner_marks(std::string_view text, std::string& converted) {
+std::string_view without_inner_boms(std::string_view text, std::string& converted) {
   constexpr std::string_view kMark = "\xEF\xBB\xBF";
   if (text.find(kMark) == std::string_view::npos) return text;
   std::string plain;
@@ -209,13 +209,13 @@ bool is_utf8(std::string_view text) noexcept {
 
 std::string decoded_text(std::string_view bytes) {
   std::string converted;
-  return std::string(without_inner_marks(decoded_view(bytes, converted), converted));
+  return std::string(without_inner_boms(decoded_view(bytes, converted), converted));
 }
 
 std::string_view plain_view(std::string_view bytes, std::string& converted) {
   const std::string_view text =
-      with_whole_letters(without_inner_marks(decoded_view(bytes, converted), converted), converted);
-  return with_narrow_letters(with_plain_blanks(text, converted), converted);
+      with_composed_accents(without_inner_boms(decoded_view(bytes, converted), converted), converted);
+  return without_full_width_letters(with_plain_blanks(text, converted), converted);
 }
 
 std::string plain_text(std::string bytes) {

@@ -6,7 +6,7 @@ namespace gossamer {
 namespace {
 
 // Returns the length in bytes of the text's first UTF-8 character, or 0 if it is invalid.
-std::size_t first_letter_length(std::string_view text) {
+std::size_t first_character_length(std::string_view text) {
   constexpr std::size_t kLongestLetter = 4;
   for (std::size_t length = 1; length <= kLongestLetter && length <= text.size(); ++length) {
     if (is_utf8(text.substr(0, length))) return length;
@@ -14,7 +14,7 @@ std::size_t first_letter_length(std::string_view text) {
   return 0;
 }
 
-std::string visible_byte(unsigned char byte) {
+std::string escape_of_byte(unsigned char byte) {
   if (byte == '\n') return "\\n";
   if (byte == '\r') return "\\r";
   if (byte == '\t') return "\\t";
@@ -41,9 +41,9 @@ std::string printable(std::string_view text) {
   shown.reserve(text.size());
   while (!text.empty()) {
     // A control character's later bytes are invalid UTF-8 on their own, so they are escaped too.
-    const std::size_t length = control_length(text) > 0 ? 0 : first_letter_length(text);
+    const std::size_t length = control_length(text) > 0 ? 0 : first_character_length(text);
     if (length == 0) {
-      shown += visible_byte(static_cast<unsigned char>(text.front()));
+      shown += escape_of_byte(static_cast<unsigned char>(text.front()));
     } else {
       shown += text.substr(0, length);
     }

@@ -19,7 +19,7 @@ using FloatSeconds = std::chrono::duration<double>;
 constexpr FloatSeconds kSilentWait{10}, kSilentStep{30};
 
 // Returns "peer 1", or "peers 1, 2".
-std::string named(const std::set<ClientId>& peers) {
+std::string peer_list_text(const std::set<ClientId>& peers) {
   std::string text;
   for (const ClientId peer : peers) text += (text.empty() ? " " : ", ") + std::to_string(peer);
   return (peers.size() == 1 ? "peer" : "peers") + text;
@@ -84,7 +84,7 @@ void LoopMeeting::take(Result<Message> received, Clock::time_point now) {
                  },
              },
              connections_.take(std::move(received)));
-  if (!host_.has_leader()) begin_if_complete();
+  if (!host_.has_leader()) start_leader_if_ready();
   end_long_waits();
   find_stuck_peers();
 }
@@ -96,7 +96,7 @@ bool LoopMeeting::is_needed() const {
 void LoopMeeting::check(const membership::Answer& answer) {
   std::visit(Overloaded{
                  [&](const membership::Introduction& own) {
-                   if (!peers_.contains(own.from)) introduce(own);
+                   if (!peers_.contains(own.from)) take_introduction(own);
                  },
                  [&](const membership::Ready& ready) {
                    if (!peers_.contains(ready.from)) return;
@@ -107,7 +107,7 @@ void LoopMeeting::check(const membership::Answer& answer) {
                    if (peers_.contains(loop.from))
                      peers_.at(loop.from).waits_since = loop.waits ? std::optional(now_) : std::nullopt;
                  },
-                 [&](const membership::Vote& vote) { compare(vote); },
+                 [&](const membership::Vote& vote) { compare_terms(vote); },
                  [&](const membership::Copied& one) {
                    if (one.number != group_.number || copying_.erase(one.from) == 0 || !copying_.empty())
                      return;
@@ -117,23 +117,23 @@ void LoopMeeting::check(const membership::Answer& answer) {
              answer);
 }
 
-void LoopMeeting::introduce(const membership::Introduction& own) {
+void LoopMeeting::take_introduction(const membership::Introduction& own) {
   const ClientId client = own.from;
   // If terms differ, a peer that has trained wins over peers that merely connected first.
   while (!peers_.empty() && peers_.begin()->second.introduction.terms != own.terms) {
     const auto& [other, peer] = *peers_.begin();
     const std::string& theirs = peer.introduction.terms;
     if (is_needed() || !own.is_running)
-      return send_away(client, first_difference(own.terms, theirs, other), FrameType::refuse,
-                       FailureCode::differs);
-    send_away(other, first_difference(theirs, own.terms, client), FrameType::refuse, FailureCode::differs);
+      return dismiss_with(client, first_difference(own.terms, theirs, other), FrameType::refuse,
+                          FailureCode::differs);
+    dismiss_with(other, first_difference(theirs, own.terms, client), FrameType::refuse, FailureCode::differs);
   }
   peers_.emplace(client, Peer{own, now_});
   host_.add(client);
 }
 
 // Compares the votes' terms before the leader gets the last vote, so that a mismatched sum does not count.
-void LoopMeeting::compare(const membership::Vote& vote) {
+void LoopMeeting::compare_terms(const membership::Vote& vote) {
   if (!peers_.contains(vote.from) || vote.number != group_.number ||
       std::ranges::count(group_.members, vote.from) == 0)
     return;
@@ -148,12 +148,12 @@ void LoopMeeting::compare(const membership::Vote& vote) {
   });
   for (const auto& [client, one] : votes) {
     if (one.terms != right.terms)
-      send_away(client, first_difference(one.terms, right.terms, witness), FrameType::finish,
-                FailureCode::differs);
+      dismiss_with(client, first_difference(one.terms, right.terms, witness), FrameType::finish,
+                   FailureCode::differs);
   }
 }
 
-void LoopMeeting::send_away(ClientId client, const std::string& reason, FrameType as, FailureCode code) {
+void LoopMeeting::dismiss_with(ClientId client, const std::string& reason, FrameType as, FailureCode code) {
   connections_.send(client, encode_text(as, 0, client, reason, code));
   if (!peers_.contains(client)) log_warning("peer " + std::to_string(client) + " is refused: " + reason);
   host_.dismiss(client, reason);
@@ -169,7 +169,7 @@ void LoopMeeting::forget(ClientId client, const std::string& reason, bool is_los
 }
 
 // Starts the leader if enough peers are here. Restarted peers first wait for the members of a running group.
-void LoopMeeting::begin_if_complete() {
+void LoopMeeting::start_leader_if_ready() {
   if (peers_.empty()) return;
   const membership::Introduction& group = peers_.begin()->second.introduction;
   const bool may_start = group.start_clients > 0 && std::ssize(peers_) >= group.start_clients;
@@ -182,7 +182,7 @@ void LoopMeeting::begin_if_complete() {
                      group.needs_majority ? membership::Majority::always : membership::Majority::to_found);
 }
 
-std::string LoopMeeting::lack_of_peers(const std::string& after) const {
+std::string LoopMeeting::describe_missing_peers(const std::string& after) const {
   const membership::Introduction& group = peers_.begin()->second.introduction;
   const auto missing = host_.has_leader() ? host_.leader()->missing() : membership::Quorum::Ids{};
   if (missing.empty()) {
@@ -191,8 +191,8 @@ std::string LoopMeeting::lack_of_peers(const std::string& after) const {
                                : "data.clients = " + std::to_string(group.population)) +
            " peers are connected" + after;
   }
-  return "no majority of the group's last members is here" + after + "; start " + named(missing) + " again" +
-         (group_.members.empty() ? ", or all peers from a checkpoint" : "") +
+  return "no majority of the group's last members is here" + after + "; start " + peer_list_text(missing) +
+         " again" + (group_.members.empty() ? ", or all peers from a checkpoint" : "") +
          (group.needs_majority
               ? "; with topology.min_peers fewer may go on, unless the rendezvous is lost too"
               : "");
@@ -202,19 +202,20 @@ void LoopMeeting::end_long_waits() {
   auto& wait = host_.wait(now_);
   const auto silence = std::min(kSilentWait, patience_ / 2);
   if (wait && now_ - wait->since > silence && !std::exchange(wait->is_logged, true))
-    log_info("waiting for peers: " + lack_of_peers(""));
+    log_info("waiting for peers: " + describe_missing_peers(""));
   std::vector<ClientId> impatient;
   for (auto& [client, peer] : peers_) {
     auto since = peer.waits_since && !is_member(peer) ? *peer.waits_since : now_;
     if (wait) since = std::max(wait->since, peer.since);
     const bool is_long = now_ - since > silence;
-    if (!std::exchange(peer.knows_why, is_long) && is_long)
-      warn(client, wait ? "waiting for peers: " + lack_of_peers("")
+    if (!std::exchange(peer.was_told_why, is_long) && is_long)
+      warn(client, wait ? "waiting for peers: " + describe_missing_peers("")
                         : "waiting to join after the group's next all-reduce");
     if (wait && now_ - since > patience_) impatient.push_back(client);
   }
   if (impatient.empty()) return;
-  const std::string reason = lack_of_peers(" after client.server_timeout_s = " + shortest(patience_.count()));
+  const std::string reason =
+      describe_missing_peers(" after client.server_timeout_s = " + shortest(patience_.count()));
   for (const ClientId client : impatient) expel(client, reason);
 }
 
@@ -229,14 +230,14 @@ void LoopMeeting::find_stuck_peers() {
     const bool is_awaited = member_waits && !peer.waits_since && host_.leader()->needs(client);
     peer.slow_since = is_awaited ? std::optional(peer.slow_since.value_or(now_)) : std::nullopt;
     const FloatSeconds time = now_ - peer.slow_since.value_or(now_);
-    if (!std::exchange(peer.is_named, time > silence) && time > silence) slow.insert(client);
+    if (!std::exchange(peer.is_reported_slow, time > silence) && time > silence) slow.insert(client);
     if (limit.count() > 0 && time > limit) stuck.insert(client);
   }
   if (slow.empty() && stuck.empty()) return;
   const std::string setting = "topology.stuck_timeout_s = " + shortest(limit.count());
   if (!slow.empty()) {
     const std::string text = "the group has waited " + shortest(silence.count()) + " s for the loop of " +
-                             named(slow) +
+                             peer_list_text(slow) +
                              (limit.count() > 0 ? "; a stuck peer is expelled after " + setting : "");
     log_info(text);
     for (const auto& entry : peers_) warn(entry.first, text);

@@ -34,15 +34,15 @@ class LoopMeeting : private MembershipHost::Owner {
     Clock::time_point since;
     std::optional<Clock::time_point> waits_since{};  // set while the peer's loop is blocked
     std::optional<Clock::time_point> slow_since{};   // set while a member waits for this peer's loop
-    bool knows_why = false;                          // the peer was told why it waits
-    bool is_named = false;                           // the peer was reported as a straggler
+    bool was_told_why = false;                       // the peer was told why it waits
+    bool is_reported_slow = false;
   };
 
-  void introduce(const membership::Introduction& own);
-  void compare(const membership::Vote& vote);
-  void send_away(ClientId client, const std::string& reason, FrameType as, FailureCode code);
-  void begin_if_complete();
-  std::string lack_of_peers(const std::string& after) const;
+  void take_introduction(const membership::Introduction& own);
+  void compare_terms(const membership::Vote& vote);
+  void dismiss_with(ClientId client, const std::string& reason, FrameType as, FailureCode code);
+  void start_leader_if_ready();
+  std::string describe_missing_peers(const std::string& after) const;
   void end_long_waits();
   void find_stuck_peers();
   bool is_member(const Peer& peer) const;
@@ -50,7 +50,7 @@ class LoopMeeting : private MembershipHost::Owner {
   void tell(ClientId client, const Frame& frame) override { connections_.send(client, frame); }
   void check(const membership::Answer& answer) override;
   void expel(ClientId client, const std::string& reason) override {
-    send_away(client, reason, FrameType::finish, FailureCode::none);
+    dismiss_with(client, reason, FrameType::finish, FailureCode::none);
   }
   void forget(ClientId client, const std::string& reason, bool is_loss) override;
   void enter(const membership::Membership& formed) override;

@@ -14,8 +14,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr auto kBetweenTries = 100ms;  // between attempts to connect or to host
-constexpr auto kTurn = 2ms;
+constexpr auto kRetryInterval = 100ms;  // between attempts to connect or to host
+constexpr auto kLongestPoll = 2ms;
 
 std::unique_ptr<LinkSource> links_of_peer(const Options& options, const PeerSums::Settings& peer) {
   const ZmqLimits& limits = peer.meeting.server.limits;
@@ -50,7 +50,7 @@ PeerSums::PeerSums(const Options& options, const Layouts& layouts, Settings sett
                     options.real("topology.stuck_timeout_s")},
       transport_(make_zmq_client({.connect = options.text("server.connect"),
                                   .reconnect_min = 20ms,
-                                  .reconnect_max = kBetweenTries,
+                                  .reconnect_max = kRetryInterval,
                                   .keys = settings_.client_keys,
                                   .limits = settings_.meeting.server.limits})),
       handshake_({self_}, settings_.meeting.patience, Clock::now()),
@@ -71,11 +71,11 @@ PeerSums::PeerSums(const Options& options, const Layouts& layouts, Settings sett
                  [this] {
                    tell(membership::Copied{self_, sums_.group().number});
                  }}) {
-  sums_.hold(own_state(settings_.first_step));
+  sums_.hold(initial_state_id(settings_.first_step));
 }
 
 // Returns a unique id for this peer's initial state, so that all peers adopt the lowest peer's model.
-membership::StateId PeerSums::own_state(Round step) const noexcept {
+membership::StateId PeerSums::initial_state_id(Round step) const noexcept {
   return {step, handshake_.attempt() + static_cast<std::uint64_t>(self_) +
                     static_cast<std::uint64_t>(Clock::now().time_since_epoch().count())};
 }
@@ -90,8 +90,8 @@ std::vector<RepeatableMean*> PeerSums::make_means(const Layouts& layouts) {
 }
 
 ElasticAllReduce::Outcome PeerSums::advance() {
-  listen(Clock::now() + (sums_.waits_for_leader() ? kTurn : 0ms));
-  ElasticAllReduce::Outcome outcome = sums_.progress(Clock::now() + kTurn);
+  listen(Clock::now() + (sums_.waits_for_leader() ? kLongestPoll : 0ms));
+  ElasticAllReduce::Outcome outcome = sums_.progress(Clock::now() + kLongestPoll);
   if (std::holds_alternative<ElasticAllReduce::Counted>(outcome)) ++seniority_;
   if (sums_.is_at_rest()) introduction_.is_running = true;
   return outcome;
@@ -118,21 +118,21 @@ void PeerSums::report_waiting() {
 
 void PeerSums::leave(const std::string& reason) {
   const auto end = Clock::now() + settings_.meeting.server.limits.heartbeat_timeout;
-  while (others_copy_ && Clock::now() < end) listen(Clock::now() + kTurn);
+  while (others_copy_state_ && Clock::now() < end) listen(Clock::now() + kLongestPoll);
   if (!handshake_.is_welcome(self_)) return;
   static_cast<void>(transport_->send(0, encode_text(FrameType::leave, 0, self_, reason)));
   static_cast<void>(transport_->flush(Clock::now() + 1s));
 }
 
 void PeerSums::listen(Clock::time_point deadline) {
-  handshake_.is_welcome(self_) ? report_waiting() : greet();
+  handshake_.is_welcome(self_) ? report_waiting() : send_hellos();
   for (;; deadline = Clock::now()) {
     const Result<Message> received = transport_->receive(deadline);
     const Handshake::News news = handshake_.hear(received, Clock::now());
     if (news == Handshake::News::lost) {
       log_info("the rendezvous is lost: " + received.fault().reason);
       sums_.reconnected();
-      is_known_to_wait_ = others_copy_ = false;
+      is_known_to_wait_ = others_copy_state_ = false;
     }
     if (news == Handshake::News::welcome) tell(introduction_);
     if (received) hear(received.value().frame);
@@ -144,7 +144,7 @@ void PeerSums::listen(Clock::time_point deadline) {
     throw RunError(handshake_.silence("a rendezvous at " + options_.text("server.connect")));
 }
 
-void PeerSums::greet() {
+void PeerSums::send_hellos() {
   if (host_ && host_->has_failed()) host_.reset();
   if (!host_ && settings_.may_host && Clock::now() >= next_try_) try_to_host();
   for (const auto& due : handshake_.due(Clock::now()))
@@ -152,7 +152,7 @@ void PeerSums::greet() {
 }
 
 void PeerSums::try_to_host() {
-  next_try_ = Clock::now() + kBetweenTries;
+  next_try_ = Clock::now() + kRetryInterval;
   try {
     host_.emplace(settings_.meeting);
     log_info("peer " + std::to_string(self_) + " hosts the rendezvous at " + options_.text("server.connect"));
@@ -164,7 +164,7 @@ void PeerSums::try_to_host() {
 void PeerSums::hear(const Frame& frame) {
   const std::string name = "peer " + std::to_string(self_) + ": ";
   if (frame.header.type == FrameType::refuse || frame.header.type == FrameType::finish) {
-    others_copy_ = false;
+    others_copy_state_ = false;
     const std::string text = decode_text(frame).value_or("refused without a reason");
     Failure failure{code_in(frame)};
     if (failure.code == FailureCode::differs) failure.subject = text.substr(0, text.find(" = "));
@@ -177,11 +177,11 @@ void PeerSums::hear(const Frame& frame) {
   const membership::Order order = membership::decode_order(frame).value();
   if (const auto* warning = std::get_if<membership::Warning>(&order))
     return log_warning(name + printable(warning->text));
-  others_copy_ &= std::holds_alternative<membership::Shrunk>(order);  // other orders follow the transfer
+  others_copy_state_ &= std::holds_alternative<membership::Shrunk>(order);  // other orders end it
 }
 
 void PeerSums::tell(membership::Answer answer) {
-  others_copy_ |= std::holds_alternative<membership::Copied>(answer);
+  others_copy_state_ |= std::holds_alternative<membership::Copied>(answer);
   if (auto* vote = std::get_if<membership::Vote>(&answer)) {
     vote->seniority = seniority_;
     vote->terms = step_terms_;

@@ -49,7 +49,7 @@ class PeerSums {
   void add(Input input);
   void end_step(std::string terms);
   // Discards this peer's state and asks for the group's. Requires is_at_rest().
-  void drop_state() { sums_.drop_state(own_state(0)); }
+  void drop_state() { sums_.drop_state(initial_state_id(0)); }
   bool waits_for_input() const noexcept { return sums_.waits_for_input(); }
   bool is_at_rest() const noexcept { return sums_.is_at_rest(); }
   // Records whether the training loop is blocked on an outcome. Thread-safe.
@@ -61,10 +61,10 @@ class PeerSums {
 
  private:
   void listen(Clock::time_point deadline);
-  membership::StateId own_state(Round step) const noexcept;
+  membership::StateId initial_state_id(Round step) const noexcept;
   std::vector<RepeatableMean*> make_means(const Layouts& layouts);
   void report_waiting();
-  void greet();
+  void send_hellos();
   void try_to_host();
   void hear(const Frame& frame);
   void tell(membership::Answer answer);
@@ -85,7 +85,7 @@ class PeerSums {
   ElasticAllReduce sums_;
   std::string step_terms_;
   std::int64_t seniority_ = 0;
-  bool others_copy_ = false;  // other members are still copying the state that this peer has
+  bool others_copy_state_ = false;  // other members are still copying the state that this peer has
   std::atomic<Clock::time_point> waits_since_ = Clock::time_point::max();
   bool is_known_to_wait_ = false;  // whether the rendezvous was told, on this connection, that the loop waits
 };

@@ -7,7 +7,7 @@
 namespace gossamer {
 namespace {
 
-constexpr std::chrono::milliseconds kIdleLook{20};
+constexpr std::chrono::milliseconds kIdlePollInterval{20};
 
 }  // namespace
 
@@ -21,8 +21,8 @@ void PeerThread::change(Change make) {
 }
 
 PeerThread::PeerThread(const Options& options, const PeerSums::Layouts& layouts, PeerSums::Settings settings)
-    : sums_(options, layouts, std::move(settings), {[this] { return ask(); }, [this] { return goes_on(); }}) {
-}
+    : sums_(options, layouts, std::move(settings),
+            {[this] { return request_state(); }, [this] { return keeps_running(); }}) {}
 
 PeerThread::~PeerThread() {
   change([&] { leaves_ = closes_ = true; });
@@ -66,7 +66,7 @@ void PeerThread::run() noexcept {
   std::string reason = "its loop has ended";
   std::exception_ptr error;
   try {
-    take_part();
+    run_all_reduces();
   } catch (const Interrupted&) {
   } catch (const std::exception& thrown) {
     reason = thrown.what();
@@ -79,13 +79,13 @@ void PeerThread::run() noexcept {
   }
   std::unique_lock lock(mutex_);
   error_ = error;
-  while (!error && !closes_ && sums_.hosts_others()) changed_.wait_for(lock, kIdleLook);
+  while (!error && !closes_ && sums_.hosts_others()) changed_.wait_for(lock, kIdlePollInterval);
   if (!error) news_ = Left{};
   changed_.notify_all();
 }
 
-void PeerThread::take_part() {
-  for (bool is_awaited = true; goes_on();) {
+void PeerThread::run_all_reduces() {
+  for (bool is_awaited = true; keeps_running();) {
     is_awaited |= take_orders(!is_awaited || sums_.waits_for_input());
     if (!is_awaited) {
       sums_.listen();
@@ -105,7 +105,7 @@ void PeerThread::take_part() {
 bool PeerThread::take_orders(bool may_sleep) {
   std::unique_lock lock(mutex_);
   const auto has_orders = [&] { return !orders_.empty() && news_.index() == 0; };
-  if (may_sleep) changed_.wait_for(lock, kIdleLook, [&] { return has_orders() || leaves_; });
+  if (may_sleep) changed_.wait_for(lock, kIdlePollInterval, [&] { return has_orders() || leaves_; });
   if (!has_orders()) return false;
   Orders orders = std::exchange(orders_, {});
   if (orders.drops_state) sums_.drop_state();
@@ -114,7 +114,7 @@ bool PeerThread::take_orders(bool may_sleep) {
   return true;
 }
 
-FloatBuffer PeerThread::ask() {
+FloatBuffer PeerThread::request_state() {
   post(Asked{});
   std::unique_lock lock(mutex_);
   changed_.wait(lock, [&] { return state_ || leaves_; });
@@ -128,7 +128,7 @@ void PeerThread::post(News news) {
   });
 }
 
-bool PeerThread::goes_on() {
+bool PeerThread::keeps_running() {
   const std::lock_guard lock(mutex_);
   return !leaves_;
 }

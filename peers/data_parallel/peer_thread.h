@@ -39,11 +39,11 @@ class PeerThread {
   struct Interrupted {};
 
   void run() noexcept;
-  void take_part();
+  void run_all_reduces();
   bool take_orders(bool may_sleep);
-  FloatBuffer ask();
+  FloatBuffer request_state();
   void post(News news);
-  bool goes_on();
+  bool keeps_running();
   template <class Change>
   void change(Change make);
 

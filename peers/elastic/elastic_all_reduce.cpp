@@ -31,25 +31,27 @@ class BorrowedLink final : public Link {
   BorrowedLink(Link& link, const Clock::time_point& until, Rank first = 0)
       : link_(link), until_(until), first_(first), settled_before_(link.settled()) {}
 
-  Rank self() const noexcept override { return ours(link_.self()); }
+  Rank self() const noexcept override { return rotated_rank_of(link_.self()); }
   int world_size() const noexcept override { return link_.world_size(); }
   const LinkSettings& settings() const noexcept override { return link_.settings(); }
   bool send(Rank to, std::span<const std::byte> segment, bool stays) override {
-    return link_.send(theirs(to), segment, stays);
+    return link_.send(link_rank_of(to), segment, stays);
   }
-  std::span<const std::byte> front(Rank from) override { return link_.front(theirs(from)); }
-  void pop(Rank from) override { link_.pop(theirs(from)); }
+  std::span<const std::byte> front(Rank from) override { return link_.front(link_rank_of(from)); }
+  void pop(Rank from) override { link_.pop(link_rank_of(from)); }
   std::uint64_t settled() override { return link_.settled() - settled_before_; }
   bool owes() override { return link_.owes(); }
   Result<std::monostate> pause(Rank awaited, int idle_turns, Clock::time_point deadline) override {
-    const auto going = link_.pause(theirs(awaited), idle_turns, std::max(deadline, until_));
+    const auto going = link_.pause(link_rank_of(awaited), idle_turns, std::max(deadline, until_));
     if (going) return std::monostate{};
-    return Fault{going.fault().kind, going.fault().reason, ours(going.fault().peer)};
+    return Fault{going.fault().kind, going.fault().reason, rotated_rank_of(going.fault().peer)};
   }
 
  private:
-  Rank theirs(Rank rank) const noexcept { return rotated(rank, first_, world_size()); }
-  Rank ours(Rank rank) const noexcept { return rotated(rank, world_size() - first_, world_size()); }
+  Rank link_rank_of(Rank rank) const noexcept { return rotated(rank, first_, world_size()); }
+  Rank rotated_rank_of(Rank rank) const noexcept {
+    return rotated(rank, world_size() - first_, world_size());
+  }
 
   Link& link_;
   const Clock::time_point& until_;
@@ -134,16 +136,16 @@ void ElasticAllReduce::listen() {
 }
 
 void ElasticAllReduce::connect() {
-  ranked_ = in_order_of_ids(group());
+  group_by_rank_ = in_order_of_ids(group());
   first_rank_ = 0;
-  auto link = links_.connect(topology_, ranked_, rank_in(ranked_, callbacks_.self),
+  auto link = links_.connect(topology_, group_by_rank_, rank_in(group_by_rank_, callbacks_.self),
                              [&] { return callbacks_.keeps_waiting() && member_.duty() == Duty::connect; });
   if (member_.duty() != Duty::connect) return;
   if (!link) return broke(link.fault().peer);
   link_ = std::move(link).value();
   ++links_made_;
   member_.connected();
-  count_ranks_from(member_.duty() == Duty::copy ? rank_in(ranked_, group().members.front()) : 0);
+  count_ranks_from(member_.duty() == Duty::copy ? rank_in(group_by_rank_, group().members.front()) : 0);
   if (!callbacks_.means.empty()) messages_.emplace(std::make_unique<BorrowedLink>(*link_, until_));
 }
 
@@ -153,10 +155,10 @@ void ElasticAllReduce::count_ranks_from(Rank first) {
 }
 
 void ElasticAllReduce::broke(Rank rank) {
-  const auto size = static_cast<int>(ranked_.members.size());
+  const auto size = static_cast<int>(group_by_rank_.members.size());
   if (rank < 0 || rank >= size) return member_.broke(-1);
   member_.broke(
-      rank_in(group(), ranked_.members[static_cast<std::size_t>(rotated(rank, first_rank_, size))]));
+      rank_in(group(), group_by_rank_.members[static_cast<std::size_t>(rotated(rank, first_rank_, size))]));
 }
 
 // Broadcasts the first member's state by two gathers: first its length, then the state.

@@ -132,7 +132,7 @@ class ElasticAllReduce {
   Counted voted_for_;
   UnderWay under_way_ = UnderWay::nothing;
   std::uint64_t links_made_ = 0;
-  LinkGroup ranked_;                                                // the members in link rank order
+  LinkGroup group_by_rank_;                                         // the members in link rank order
   Rank first_rank_ = 0;                                             // the link rank of all_reduce_'s rank 0
   Link::Clock::time_point until_ = Link::Clock::time_point::min();  // the deadline of the last progress()
   // Buffers are declared before the link, which may read them until it is destroyed.

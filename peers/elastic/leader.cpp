@@ -11,21 +11,21 @@ Leader::Leader(std::size_t min_members, std::set<ClientId> awaited, Majority maj
       majority_(majority),
       awaited_(std::move(awaited)) {}
 
-Leader::Actions Leader::came(ClientId client) {
-  if (here_.insert(client).second) actions_.emplace_back(Send{client, Call{}});
+Leader::Actions Leader::add_peer(ClientId client) {
+  if (connected_.insert(client).second) actions_.emplace_back(Send{client, Call{}});
   return take_actions();
 }
 
 Leader::Actions Leader::lost(ClientId client) {
   forget(client);
-  form();
+  form_membership();
   return take_actions();
 }
 
 Leader::Actions Leader::left(ClientId client) {
   const Quorum before = quorum_;
   quorum_.remove(client);
-  for (const ClientId other : here_) {
+  for (const ClientId other : connected_) {
     if (other != client && quorum_ != before) actions_.emplace_back(Send{other, Shrunk{state_, quorum_}});
   }
   return lost(client);
@@ -34,7 +34,7 @@ Leader::Actions Leader::left(ClientId client) {
 Leader::Actions Leader::heard(const Answer& answer) {
   std::visit(
       [this](const auto& one) {
-        if (here_.contains(one.from)) take(one);
+        if (connected_.contains(one.from)) take(one);
       },
       answer);
   return take_actions();
@@ -42,7 +42,7 @@ Leader::Actions Leader::heard(const Answer& answer) {
 
 Leader::Actions Leader::allow(Round step) {
   allowed_ = step;
-  decide();
+  issue_verdict();
   return take_actions();
 }
 
@@ -52,26 +52,26 @@ void Leader::take(const Ready& ready) {
   awaited_.erase(ready.from);
   if (members_.contains(ready.from)) {
     blame(ready.from, ready.suspect);
-    dissolve();
+    end_membership();
   }
-  form();
+  form_membership();
 }
 
 void Leader::take(const Vote& vote) {
   if (!members_.contains(vote.from) || vote.number != number_ || vote.step != state_.step + 1) return;
   votes_[vote.from] = vote.checksum;
-  decide();
+  issue_verdict();
 }
 
 void Leader::forget(ClientId client) {
-  here_.erase(client);
+  connected_.erase(client);
   ready_.erase(client);
   const bool was_member = members_.erase(client) > 0;
   if (awaited_.erase(client) > 0 || was_member) {  // the loss explains the earlier failures
     failures_ = 0;
     blamed_.clear();
   }
-  if (was_member) dissolve();
+  if (was_member) end_membership();
 }
 
 // Blames both ends of a broken link, so that the peer common to all failures collects the most blame.
@@ -82,7 +82,7 @@ void Leader::blame(ClientId witness, std::optional<ClientId> suspect) {
   if (suspect && *suspect != witness && members_.contains(*suspect)) blamed_[*suspect] += kOfSuspect;
 }
 
-void Leader::dissolve() {
+void Leader::end_membership() {
   votes_.clear();
   for (const ClientId member : std::exchange(members_, {})) {
     if (ready_.contains(member)) continue;
@@ -91,7 +91,7 @@ void Leader::dissolve() {
   }
 }
 
-void Leader::decide() {
+void Leader::issue_verdict() {
   if (members_.empty() || votes_.size() < members_.size() || state_.step >= allowed_) return;
   std::map<std::uint64_t, std::size_t> holders;
   for (const auto& [member, checksum] : votes_) ++holders[checksum];
@@ -99,7 +99,7 @@ void Leader::decide() {
     const auto rarest =
         std::ranges::min_element(votes_, {}, [&](const auto& vote) { return holders.at(vote.second); });
     blame(rarest->first, std::nullopt);
-    return dissolve();
+    return end_membership();
   }
   state_ = state_.next(holders.begin()->first);
   failures_ = 0;
@@ -112,7 +112,7 @@ void Leader::decide() {
   if (is_last) awaited_ = std::exchange(members_, {});
 }
 
-void Leader::form() {
+void Leader::form_membership() {
   if (!members_.empty() || !awaited_.empty()) return;
   if (failures_ >= kAttempts) expel_worst();
   missing_.clear();
@@ -180,7 +180,7 @@ void Leader::expel_worst() {
   const ClientId worst = std::ranges::max_element(blamed_, {}, guilt)->first;
   failures_ = 0;
   blamed_.clear();
-  if (!here_.contains(worst)) return;
+  if (!connected_.contains(worst)) return;
   forget(worst);
   actions_.emplace_back(Expel{worst, "all-reduces with it failed " + std::to_string(kAttempts) +
                                          " times in a row; can the peers reach each other's client.listen?"});

@@ -46,7 +46,7 @@ class Leader {
   }
 
   // Registers a peer's new connection. Call lost() before the same peer connects again.
-  Actions came(ClientId client);
+  Actions add_peer(ClientId client);
   Actions lost(ClientId client);
   // Like lost(), for a peer that announced its departure: later majorities no longer count it.
   Actions left(ClientId client);
@@ -55,7 +55,7 @@ class Leader {
   Actions allow(Round step);
 
   // Returns the absent peers without which there is no majority.
-  Quorum::Ids missing() const { return ready_.size() == here_.size() ? missing_ : Quorum::Ids{}; }
+  Quorum::Ids missing() const { return ready_.size() == connected_.size() ? missing_ : Quorum::Ids{}; }
   // Returns whether the next verdict or membership depends on this connected peer.
   bool needs(ClientId client) const {
     return members_.empty() ? !ready_.contains(client) : members_.contains(client);
@@ -67,9 +67,9 @@ class Leader {
   void take(const auto& /*for_the_driver*/) {}
   void forget(ClientId client);
   void blame(ClientId witness, std::optional<ClientId> suspect);
-  void dissolve();
-  void decide();
-  void form();
+  void end_membership();
+  void issue_verdict();
+  void form_membership();
   void expel_stale();
   void expel_worst();
   bool has_majority(const Quorum& quorum);
@@ -81,7 +81,7 @@ class Leader {
   const Majority majority_;
   Quorum quorum_;
   Quorum::Ids missing_;
-  std::set<ClientId> here_;
+  std::set<ClientId> connected_;
   std::set<ClientId> awaited_;  // peers that the next membership waits for
   std::map<ClientId, Ready> ready_;
   std::set<ClientId> members_;  // empty between memberships

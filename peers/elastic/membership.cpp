@@ -12,7 +12,7 @@ namespace gossamer::membership {
 namespace {
 
 // Returns whether a received membership number and step leave room to count on without overflow.
-bool are_counts(std::uint64_t number, Round step) {
+bool are_valid_counters(std::uint64_t number, Round step) {
   constexpr std::uint64_t kLargestCount = std::uint64_t{1} << 62U;
   return number < kLargestCount && static_cast<std::uint64_t>(step) < kLargestCount;
 }
@@ -26,13 +26,13 @@ bool are_ids(const Quorum& quorum) {
 
 // `peer` is the sender or the receiver.
 bool is_valid(const Ready& ready, ClientId /*peer*/) {
-  return is_address(ready.address) && are_counts(ready.number, ready.state ? ready.state->step : 0) &&
+  return is_address(ready.address) && are_valid_counters(ready.number, ready.state ? ready.state->step : 0) &&
          is_id(ready.suspect.value_or(0)) && are_ids(ready.quorum) &&
          (!ready.in_doubt || (ready.state && ready.in_doubt->step == ready.state->step + 1));
 }
 
 bool is_valid(const Vote& vote, ClientId /*peer*/) {
-  return are_counts(vote.number, vote.step) && vote.seniority >= 0;
+  return are_valid_counters(vote.number, vote.step) && vote.seniority >= 0;
 }
 
 bool is_valid(const Introduction& own, ClientId peer) {
@@ -48,13 +48,13 @@ bool is_valid(const Call& /*call*/, ClientId /*peer*/) { return true; }
 bool is_valid(const Membership& formed, ClientId peer) {
   const LinkGroup& group = formed.group;
   const std::set<ClientId> ids(group.members.begin(), group.members.end());
-  return group.number > 0 && are_counts(group.number, formed.state.step) && ids.contains(peer) &&
+  return group.number > 0 && are_valid_counters(group.number, formed.state.step) && ids.contains(peer) &&
          ids.size() == group.members.size() && std::ranges::all_of(ids, is_id) && are_ids(formed.quorum) &&
          group.addresses.size() == ids.size() && std::ranges::all_of(group.addresses, is_address);
 }
 
 bool is_valid(const Verdict& verdict, ClientId /*peer*/) {
-  return are_counts(verdict.number, verdict.state.step);
+  return are_valid_counters(verdict.number, verdict.state.step);
 }
 
 bool is_valid(const Shrunk& shrunk, ClientId /*peer*/) { return are_ids(shrunk.quorum); }

@@ -17,7 +17,7 @@ bool MembershipHost::admit(const Connections::Applicant& applicant) {
 
 void MembershipHost::add(ClientId client) {
   peers_.try_emplace(client);
-  if (leader_) perform(leader_->came(client));
+  if (leader_) perform(leader_->add_peer(client));
 }
 
 void MembershipHost::dismiss(ClientId client, const std::string& reason, bool is_loss) {
@@ -50,7 +50,7 @@ void MembershipHost::start_leader(std::int64_t min_members, std::optional<member
   state_is_lost_ = false;
   leader_.emplace(static_cast<std::size_t>(min_members), here, majority);
   if (first) leader_->begin_with(*first);
-  for (const ClientId client : here) perform(leader_->came(client));
+  for (const ClientId client : here) perform(leader_->add_peer(client));
   for (const membership::Ready& ready : answers) {
     if (leader_) perform(leader_->heard(ready));
   }

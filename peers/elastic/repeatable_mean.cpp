@@ -10,14 +10,14 @@ RepeatableMean::RepeatableMean(const Options& options, const ParameterLayout& la
     : options_(options),
       layout_(layout),
       topology_(topology),
-      home_{form_of_compressed_mean(options, layout, topology, population), self, population} {}
+      full_place_{form_of_compressed_mean(options, layout, topology, population), self, population} {}
 
 CompressedMean& RepeatableMean::attempt(Rank self, int world_size) {
   const bool has_moved = self != place_.self || world_size != place_.world_size;
-  if (std::exchange(is_spent_, true) || has_moved) {
+  if (std::exchange(has_uncommitted_residual_, true) || has_moved) {
     place_ = {possible_form_of_compressed_mean(options_, layout_, topology_, world_size), self, world_size};
     mean_ = make_compressed_mean(options_, layout_, topology_, self, world_size, place_.form);
-    if (place_.has_residual_of(counted_at_) && !mean_->restore(residual_))
+    if (place_.has_residual_of(residual_place_) && !mean_->restore(residual_))
       throw std::logic_error("RepeatableMean: a residual of another length");
   }
   return *mean_;
@@ -25,22 +25,23 @@ CompressedMean& RepeatableMean::attempt(Rank self, int world_size) {
 
 void RepeatableMean::commit() {
   residual_.assign(mean_->left_out().begin(), mean_->left_out().end());
-  counted_at_ = place_;
-  is_spent_ = false;
+  residual_place_ = place_;
+  has_uncommitted_residual_ = false;
 }
 
 std::span<const float> RepeatableMean::residual() const noexcept {
-  return home_.has_residual_of(counted_at_) ? std::span(residual_) : std::span<const float>{};
+  return full_place_.has_residual_of(residual_place_) ? std::span(residual_) : std::span<const float>{};
 }
 
 Result<std::monostate> RepeatableMean::restore(std::span<const float> residual) {
   if (!residual.empty()) {
-    const auto at_home = make_compressed_mean(options_, layout_, topology_, home_.self, home_.world_size);
+    const auto at_home =
+        make_compressed_mean(options_, layout_, topology_, full_place_.self, full_place_.world_size);
     if (const auto fits = at_home->restore(residual); !fits) return fits;
   }
   residual_.assign(residual.begin(), residual.end());
-  counted_at_ = home_;
-  is_spent_ = true;
+  residual_place_ = full_place_;
+  has_uncommitted_residual_ = true;
   return std::monostate{};
 }
 

@@ -44,10 +44,10 @@ class RepeatableMean {
   const Options& options_;
   const ParameterLayout& layout_;
   const Topology& topology_;
-  const Place home_;
-  Place place_, counted_at_;  // the places that mean_ and residual_ belong to
+  const Place full_place_;
+  Place place_, residual_place_;  // the places that mean_ and residual_ belong to
   std::unique_ptr<CompressedMean> mean_;
-  bool is_spent_ = false;  // mean_'s residual differs from residual_
+  bool has_uncommitted_residual_ = false;  // mean_'s residual differs from residual_
   FloatBuffer residual_;
 };
 

@@ -27,8 +27,8 @@ bool passes_chunks(const Topology& topology, int world_size) {
   return world_size > 1 && topology.all_reduce_routes(0, world_size).back().chunks == world_size;
 }
 
-bool can_take(MeanForm form, const Options& options, const Topology& topology, const ParameterLayout& layout,
-              int world_size) {
+bool is_form_possible(MeanForm form, const Options& options, const Topology& topology,
+                      const ParameterLayout& layout, int world_size) {
   if (form == MeanForm::plain) return true;
   if (form == MeanForm::shared_factors) return can_share_factors(options);
   if (is_added(options, "topology.name") && !reduces_then_copies(topology, world_size))
@@ -65,8 +65,8 @@ bool error_grows_by_hop(const Options& options) {
   return is_coarse && is_private_run(options);
 }
 
-CompressedMeanCost cost_in(MeanForm form, const Options& options, const ParameterLayout& layout,
-                           const Topology& topology, int world_size) {
+CompressedMeanCost cost_of_form(MeanForm form, const Options& options, const ParameterLayout& layout,
+                                const Topology& topology, int world_size) {
   if (form == MeanForm::shared_scaler) return shared_scaler_cost(options, layout, topology, world_size);
   if (form == MeanForm::shared_factors || form == MeanForm::plain)
     return {form, summed_mean_bytes(options, layout, topology, world_size, form), true};
@@ -76,14 +76,16 @@ CompressedMeanCost cost_in(MeanForm form, const Options& options, const Paramete
 // Returns the form that compression.all_reduce = auto chooses.
 MeanForm form_by_bytes(const Options& options, const ParameterLayout& layout, const Topology& topology,
                        int world_size) {
-  if (!can_take(MeanForm::reduce_scatter, options, topology, layout, world_size)) return MeanForm::gather;
+  if (!is_form_possible(MeanForm::reduce_scatter, options, topology, layout, world_size))
+    return MeanForm::gather;
   const auto bytes = [&](MeanForm form) {
-    return cost_in(form, options, layout, topology, world_size).bytes;
+    return cost_of_form(form, options, layout, topology, world_size).bytes;
   };
   if (bytes(MeanForm::gather) <= bytes(MeanForm::reduce_scatter)) return MeanForm::gather;
   if (!error_grows_by_hop(options)) return MeanForm::reduce_scatter;
-  return can_take(MeanForm::shared_scaler, options, topology, layout, world_size) ? MeanForm::shared_scaler
-                                                                                  : MeanForm::gather;
+  return is_form_possible(MeanForm::shared_scaler, options, topology, layout, world_size)
+             ? MeanForm::shared_scaler
+             : MeanForm::gather;
 }
 
 // Returns the form for compression.all_reduce = fitted. Gathers sparse messages while that saves enough:
@@ -99,7 +101,7 @@ MeanForm fitted_form(const Options& options, const ParameterLayout& layout, cons
   MeanForm form = MeanForm::gather;
   if (can_share_factors(options) && (is_sync_sgd(options) || gathered > kMostShareBesideHops * plain)) {
     form = MeanForm::shared_factors;
-  } else if (can_take(MeanForm::stripes, options, topology, layout, world_size) &&
+  } else if (is_form_possible(MeanForm::stripes, options, topology, layout, world_size) &&
              !error_grows_by_hop(options)) {
     if (gathered > std::max(bytes(MeanForm::stripes), is_sparse ? kMostShareBesideStripes * plain : 0))
       form = MeanForm::stripes;
@@ -150,13 +152,13 @@ Result<std::monostate> CompressedMean::restore(std::span<const float> left_out) 
 CompressedMeanCost cost_of_compressed_mean(const Options& options, const ParameterLayout& layout,
                                            const Topology& topology, int world_size) {
   const MeanForm form = form_of_compressed_mean(options, layout, topology, world_size);
-  return cost_in(form, options, layout, topology, world_size);
+  return cost_of_form(form, options, layout, topology, world_size);
 }
 
 std::size_t expected_bytes_of_mean(const Options& options, const ParameterLayout& layout,
                                    const Topology& topology, int world_size, MeanForm form) {
   constexpr double kHeaderFloats = 4;  // a length, a count, and the one value that always travels
-  const CompressedMeanCost most = cost_in(form, options, layout, topology, world_size);
+  const CompressedMeanCost most = cost_of_form(form, options, layout, topology, world_size);
   if (most.known) return most.bytes;
   const double share = try_compressor(options, up_compressors(), kAfterWarmUp).bytes;
   const TensorWays ways(options);
@@ -185,7 +187,7 @@ MeanForm form_of_compressed_mean(const Options& options, const ParameterLayout& 
                                  const Topology& topology, int world_size) {
   const std::string& name = options.text("compression.all_reduce");
   if (const auto form = form_named(name)) {
-    if (!can_take(*form, options, topology, layout, world_size))
+    if (!is_form_possible(*form, options, topology, layout, world_size))
       throw ConfigError("compression.all_reduce = " + name + ": topology.name = " +
                         options.text("topology.name") + " with data.clients = " + std::to_string(world_size) +
                         ": sums of what compression.up = " + options.text("compression.up") +
@@ -198,7 +200,7 @@ MeanForm form_of_compressed_mean(const Options& options, const ParameterLayout& 
 MeanForm possible_form_of_compressed_mean(const Options& options, const ParameterLayout& layout,
                                           const Topology& topology, int world_size) {
   const auto form = form_named(options.text("compression.all_reduce"));
-  if (form && !can_take(*form, options, topology, layout, world_size)) return MeanForm::gather;
+  if (form && !is_form_possible(*form, options, topology, layout, world_size)) return MeanForm::gather;
   return form_of_compressed_mean(options, layout, topology, world_size);
 }
 

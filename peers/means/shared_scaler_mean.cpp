@@ -129,7 +129,7 @@ SharedBytes SharedScalerMean::outgoing(std::size_t stage, const Send& send) {
     const auto bytes = std::as_bytes(std::span(statistics_[number]));
     return SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end()));
   }
-  if (!has_drawn_) draw();
+  if (!has_drawn_) draw_numbers();
   if (summands_[number] < statistics_.size()) return encode(send.chunk);
   if (complete_[number].size() == 0) complete_[number] = encode(send.chunk);
   return complete_[number];
@@ -139,7 +139,7 @@ Result<std::monostate> SharedScalerMean::take(std::size_t stage, const Receive& 
                                               SharedBytes message) {
   const auto number = static_cast<std::size_t>(receive.chunk);
   if (is_about_scalers(stage)) return take_statistic(number, message);
-  if (!has_drawn_) draw();
+  if (!has_drawn_) draw_numbers();
   Summands arriving;
   if (message.size() < sizeof arriving) return malformed("a sum without the number of its summands");
   std::memcpy(&arriving, message.bytes.data(), sizeof arriving);
@@ -164,7 +164,7 @@ Result<std::monostate> SharedScalerMean::take(std::size_t stage, const Receive& 
 }
 
 Result<std::monostate> SharedScalerMean::finish() {
-  if (!has_drawn_) draw();  // a single rank has no messages
+  if (!has_drawn_) draw_numbers();  // a single rank has no messages
   const std::int16_t* number = numbers_.data();
   for (std::size_t t = 0; t < ternary_.size(); ++t) {
     for (float& x : vector_.subspan(ternary_[t].offset, ternary_[t].size))
@@ -187,7 +187,7 @@ SharedScalerMean::Chunk SharedScalerMean::chunk(int number) noexcept {
 }
 
 // All ranks come to the same units, since they add and compare in the order of the ranks.
-void SharedScalerMean::draw() {
+void SharedScalerMean::draw_numbers() {
   has_drawn_ = true;
   float total = 0;
   for (const auto& statistic : statistics_) total += statistic.front();

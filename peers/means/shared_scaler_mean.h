@@ -36,7 +36,7 @@ class SharedScalerMean final : public CompressedMean {
   bool is_about_scalers(std::size_t stage) const noexcept { return stage < gather_stages_; }
   Chunk chunk(int number) noexcept;
   // Computes each tensor's unit and draws its ternary numbers. Requires all ranks' weights and bounds.
-  void draw();
+  void draw_numbers();
   SharedBytes encode(int number);
   Result<std::monostate> take_statistic(std::size_t rank, const SharedBytes& message);
 

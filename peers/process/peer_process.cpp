@@ -18,11 +18,10 @@
 namespace gossamer {
 namespace {
 
-constexpr std::chrono::milliseconds kExchangeLook{
-    2};  // how often a trainer polls the network, since its neighbours may wait
-constexpr std::chrono::microseconds kIdleCollective{100};  // the pause between polls of an idle collective
-constexpr int kBusyTurns = 50;                             // polls before the pauses begin
-constexpr int kTurnsBetweenLooks = 16;  // polls of a step's collective per poll of the network
+constexpr std::chrono::milliseconds kTrainingPollInterval{2};  // short, since neighbours may wait
+constexpr std::chrono::microseconds kIdlePause{100};  // the pause between polls of an idle collective
+constexpr int kBusyTurns = 50;                        // polls before the pauses begin
+constexpr int kTurnsPerNetworkPoll = 16;              // polls of a step's collective per poll of the network
 constexpr int kBusyStepTurns = 1 << 14;
 
 }  // namespace
@@ -53,19 +52,19 @@ std::string PeerProcess::run(PeerPlace place) {
   last_heard_ = Clock::now();
   protocol_.emplace(options_, *client_.model().layout(), place_.clients, exchanges_gradients_);
   if (place_.links) {
-    begin_surviving();
+    start_elastic_sums();
   } else if (exchanges_gradients_) {
     begin_exchange(*place_.all_reduce);
   }
   while (!is_over()) {
-    pump_all();
+    receive_pending();
     if (is_over()) break;
-    if (sums_ && tend_sums()) continue;
+    if (sums_ && advance_elastic_sums()) continue;
     if (sum_ && advance_sum()) continue;
     const auto next = std::ranges::find_if(work_, [&](const auto& work) { return may_begin(work.round); });
     if (next == work_.end() || protocol_->is_done()) {
-      const auto between_turns = sum_turns_ < kBusyTurns ? std::chrono::microseconds{0} : kIdleCollective;
-      pump(Clock::now() + (sum_ ? between_turns : kExchangePoll));
+      const auto between_turns = sum_turns_ < kBusyTurns ? std::chrono::microseconds{0} : kIdlePause;
+      receive_one(Clock::now() + (sum_ ? between_turns : kExchangePoll));
     } else {
       // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): it outlives its place in the queue
       const PeerProtocol::Train work = *next;
@@ -134,12 +133,12 @@ void PeerProcess::begin_exchange(AllReduce& all_reduce) {
 }
 
 // Polls the collective and the network between training steps. Returns whether the work is cancelled.
-bool PeerProcess::look_up() {
+bool PeerProcess::poll_between_steps() {
   if (sum_) advance_sum();
-  if (Clock::now() - last_look_ < kExchangeLook) return false;
-  pump_all();
-  last_look_ = Clock::now();
-  return is_called_off() || protocol_->is_done() || is_trial_void();
+  if (Clock::now() - last_poll_ < kTrainingPollInterval) return false;
+  receive_pending();
+  last_poll_ = Clock::now();
+  return is_work_cancelled() || protocol_->is_done() || is_trial_void();
 }
 
 // Waits until `seconds` after `began`, to emulate a device. Returns whether the work is cancelled.
@@ -148,16 +147,16 @@ bool PeerProcess::wait_for_device(Clock::time_point began, Seconds seconds) {
   const auto left = [&]() -> Duration { return Duration(seconds) - (Clock::now() - began); };
   const Stopwatch::During waiting(&stopwatch_, &TimeSpent::exchange_s);
   while (left() > Duration::zero()) {
-    if (look_up()) return true;
-    const Duration pause = std::min<Duration>(left(), sum_ ? kIdleCollective : kExchangeLook);
-    pump(Clock::now() + std::chrono::ceil<Clock::duration>(pause));
+    if (poll_between_steps()) return true;
+    const Duration pause = std::min<Duration>(left(), sum_ ? kIdlePause : kTrainingPollInterval);
+    receive_one(Clock::now() + std::chrono::ceil<Clock::duration>(pause));
   }
   return false;
 }
 
 void PeerProcess::train(const PeerProtocol::Train& work) {
   TrainingState* const state = sums_ ? begin_trial(work) : work.state;
-  TrainTask task{work.client, work.round, {}, state, [this] { return look_up(); }};
+  TrainTask task{work.client, work.round, {}, state, [this] { return poll_between_steps(); }};
   task.exchange = exchange_ ? &*exchange_ : nullptr;
   task.teachers = work.teachers;
   task.model_round = work.model_round;
@@ -171,7 +170,7 @@ void PeerProcess::train(const PeerProtocol::Train& work) {
   if (exchanges_gradients_) task.is_late = keep_pace;
   if (pace_.backups() > 0) {
     task.is_late = [&](double done) {
-      return is_late = keep_pace(done) || look_up() || protocol_->is_late(work.client, work.round);
+      return is_late = keep_pace(done) || poll_between_steps() || protocol_->is_late(work.client, work.round);
     };
   }
   std::optional<Result<PrivateUpdate>> update;
@@ -185,7 +184,7 @@ void PeerProcess::train(const PeerProtocol::Train& work) {
     return;
   } catch (const ExchangeBroken& broken) {
     training_ = false;
-    return sums_ ? sums_->broke(broken.fault().peer) : give_up(broken.fault());
+    return sums_ ? sums_->broke(broken.fault().peer) : handle_broken_collective(broken.fault());
   }
   training_ = false;
   device_s_ += paced;
@@ -207,9 +206,9 @@ void PeerProcess::train(const PeerProtocol::Train& work) {
 
 // Polls the network now and then while a step waits for other peers. Throws if the work is cancelled.
 void PeerProcess::wait_for_step(int turns) {
-  if (turns % kTurnsBetweenLooks != kTurnsBetweenLooks - 1) return;
-  pump(Clock::now() + (turns < kBusyStepTurns ? std::chrono::microseconds{0} : kIdleCollective));
-  if (is_called_off() || is_trial_void()) throw WorkCalledOff();
+  if (turns % kTurnsPerNetworkPoll != kTurnsPerNetworkPoll - 1) return;
+  receive_one(Clock::now() + (turns < kBusyStepTurns ? std::chrono::microseconds{0} : kIdlePause));
+  if (is_work_cancelled() || is_trial_void()) throw WorkCalledOff();
 }
 
 void PeerProcess::perform(const PeerProtocol::Sum& sum) {
@@ -238,7 +237,7 @@ bool PeerProcess::advance_sum() {
   }
   sum_turns_ = std::min(sum_turns_ + 1, kBusyTurns);
   if (!complete) {
-    give_up(complete.fault());
+    handle_broken_collective(complete.fault());
   } else if (complete.value()) {
     const Stopwatch::During compressing(&stopwatch_, &TimeSpent::compress_s);
     perform(protocol_->summed(sum.client, end(sum)));
@@ -272,7 +271,7 @@ ExchangeBytes PeerProcess::end(const PeerProtocol::Sum& sum) {
                           sum.vector.size());
 }
 
-void PeerProcess::give_up(const Fault& fault) {
+void PeerProcess::handle_broken_collective(const Fault& fault) {
   if (fault.kind == FaultKind::malformed) {  // only this peer knows of the fault
     return perform(PeerProtocol::Leave{
         place_.clients.front(),
@@ -280,19 +279,19 @@ void PeerProcess::give_up(const Fault& fault) {
   }
   // Wait for the recorder's reason: other peers may have heard of the real loss first, and left.
   const auto end = Clock::now() + place_.word_of_a_loss;
-  while (!is_called_off() && Clock::now() < end) pump(Clock::now() + kExchangePoll);
-  if (is_called_off()) return;
+  while (!is_work_cancelled() && Clock::now() < end) receive_one(Clock::now() + kExchangePoll);
+  if (is_work_cancelled()) return;
   throw RunError("client " + std::to_string(fault.peer) + " is lost (" + fault.reason +
                  "); topology.name = " + options_.text("topology.name") + " cannot go on without it");
 }
 
-void PeerProcess::pump_all() {
-  while (!is_called_off() && pump(Clock::now())) {
+void PeerProcess::receive_pending() {
+  while (!is_work_cancelled() && receive_one(Clock::now())) {
   }
 }
 
 // Takes one frame, or waits for one; returns whether one came.
-bool PeerProcess::pump(Clock::time_point deadline) {
+bool PeerProcess::receive_one(Clock::time_point deadline) {
   const Stopwatch::During exchanging(&stopwatch_, &TimeSpent::exchange_s);
   if (place_.between_frames) place_.between_frames();
   if (place_.stop_requested && !end_ && place_.stop_requested()) {
@@ -302,9 +301,9 @@ bool PeerProcess::pump(Clock::time_point deadline) {
     stopped_ = true;
     return false;
   }
-  if (!training_ && !set_aside_.empty()) {
-    const Frame frame = std::move(set_aside_.front());
-    set_aside_.pop_front();
+  if (!training_ && !deferred_frames_.empty()) {
+    const Frame frame = std::move(deferred_frames_.front());
+    deferred_frames_.pop_front();
     place_.record(frame);
     return true;
   }
@@ -348,7 +347,7 @@ void PeerProcess::handle(const Frame& frame) {
       if (sums_ && frame.header.type == FrameType::report) owed_report_ = frame.header.round;
       if (!place_.record) return;
       if (training_) {
-        set_aside_.push_back(frame);  // the recorder may evaluate, which needs this process's replica
+        deferred_frames_.push_back(frame);  // the recorder may evaluate, which needs this process's replica
       } else {
         place_.record(frame);
       }

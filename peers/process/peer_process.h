@@ -67,9 +67,9 @@ class PeerProcess {
   using Clock = PeerNetwork::Clock;
 
   // Returns whether the run has ended and nobody waits for this process any more.
-  bool is_called_off() const { return end_.has_value() && (failed_ || stopped_ || !lockstep_ || sums_); }
+  bool is_work_cancelled() const { return end_.has_value() && (failed_ || stopped_ || !lockstep_ || sums_); }
   // Returns whether the process may exit. It first completes granted rounds, so no peer waits in vain.
-  bool is_over() const { return is_called_off() || (end_.has_value() && protocol_->is_idle()); }
+  bool is_over() const { return is_work_cancelled() || (end_.has_value() && protocol_->is_idle()); }
 
   void perform(PeerProtocol::Actions actions);
   void perform(PeerProtocol::Train& work) { work_.push_back(std::move(work)); }
@@ -82,7 +82,7 @@ class PeerProcess {
   void begin_exchange(AllReduce& all_reduce);
   bool may_begin(Round round) const;
   void train(const PeerProtocol::Train& work);
-  bool look_up();
+  bool poll_between_steps();
   void report_times(Notes& notes);
   bool wait_for_device(Clock::time_point began, Seconds seconds);
   bool advance_sum();
@@ -90,24 +90,24 @@ class PeerProcess {
   Result<bool> advance(const PeerProtocol::Sum& sum);
   ExchangeBytes end(const PeerProtocol::Sum& sum);
   // Handles a broken collective. Throws, unless the recorder says why the run is over.
-  void give_up(const Fault& fault);
+  void handle_broken_collective(const Fault& fault);
   void wait_for_step(int turns);
 
   // Elastic membership, in peer_process_members.cpp.
   ClientId self() const { return place_.clients.front(); }
-  void begin_surviving();
-  bool tend_sums();
+  void start_elastic_sums();
+  bool advance_elastic_sums();
   TrainingState* begin_trial(const PeerProtocol::Train& work);
   bool is_trial_void() const;
   void vote_for(PrivateUpdate update);
   void apply(const ElasticAllReduce::Counted& counted);
-  void begin_anew(const Frame& model);
+  void restart_from_model(const Frame& model);
   bool take_order(const Frame& frame);
   void repeat_report();
   void register_again(const Fault& loss);
 
-  bool pump(Clock::time_point deadline);
-  void pump_all();
+  bool receive_one(Clock::time_point deadline);
+  void receive_pending();
   void handle(const Frame& frame);
   void lose(const Fault& fault);
 
@@ -139,8 +139,8 @@ class PeerProcess {
   bool failed_ = false;
   bool stopped_ = false;
   bool training_ = false;
-  std::deque<Frame> set_aside_;  // frames for the recorder that arrived during training
-  Clock::time_point last_heard_, last_look_;
+  std::deque<Frame> deferred_frames_;  // frames for the recorder that arrived during training
+  Clock::time_point last_heard_, last_poll_;
   Clock::duration last_training_ = Clock::duration::max();
   Seconds device_s_ = 0;  // emulated training time since the last report
 };

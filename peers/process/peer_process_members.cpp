@@ -15,11 +15,11 @@ namespace gossamer {
 namespace {
 
 // The longest wait on the link or on the recorder's connection, while the other one may have data.
-constexpr std::chrono::milliseconds kTurnOfSums{5};
+constexpr std::chrono::milliseconds kLongestSumWait{5};
 
 }  // namespace
 
-void PeerProcess::begin_surviving() {
+void PeerProcess::start_elastic_sums() {
   const auto read_state = [this] {
     const auto model = protocol_->model_of(self()).values();
     FloatBuffer all(model.begin(), model.end());
@@ -31,8 +31,8 @@ void PeerProcess::begin_surviving() {
     place_.network->tell(membership::encode(run_id_, answer));
   };
   const auto keeps_waiting = [this] {
-    pump_all();
-    return !is_called_off();
+    receive_pending();
+    return !is_work_cancelled();
   };
   const std::size_t most_floats = most_peer_floats(options_, *client_.model().layout());
   ElasticAllReduce::Callbacks callbacks{self(), most_floats, read_state, tell, keeps_waiting};
@@ -42,12 +42,12 @@ void PeerProcess::begin_surviving() {
 
 // Advances the elastic all-reduce. Returns false if the peer is free to train. So a peer answers the leader's
 // Call between rounds, and nobody waits on a link for a peer that trains.
-bool PeerProcess::tend_sums() {
+bool PeerProcess::advance_elastic_sums() {
   repeat_report();
   if (sums_->is_at_rest()) return false;
   ElasticAllReduce::Outcome outcome;
   try {
-    outcome = sums_->progress(Clock::now() + kTurnOfSums);
+    outcome = sums_->progress(Clock::now() + kLongestSumWait);
   } catch (const RunError& error) {
     perform(protocol_->failed(self(), error.what()));
     throw;
@@ -56,9 +56,9 @@ bool PeerProcess::tend_sums() {
     apply(*counted);
   } else if (auto* adopted = std::get_if<ElasticAllReduce::Adopted>(&outcome)) {
     const Compressed state = as_they_are(SharedFloats::of(std::move(adopted->state)));
-    begin_anew(encode_model(run_id_, adopted->step, self(), kStateOfAnotherPeer, state));
+    restart_from_model(encode_model(run_id_, adopted->step, self(), kStateOfAnotherPeer, state));
   } else if (sums_->waits_for_leader()) {
-    pump(Clock::now() + kTurnOfSums);
+    receive_one(Clock::now() + kLongestSumWait);
   }
   return true;
 }
@@ -97,7 +97,7 @@ void PeerProcess::apply(const ElasticAllReduce::Counted& counted) {
 
 // Restarts from a received model. Adopts another peer's optimizer state, but not its residual, which would be
 // sent twice.
-void PeerProcess::begin_anew(const Frame& model) {
+void PeerProcess::restart_from_model(const Frame& model) {
   work_.clear();
   is_work_outdated_ = true;
   last_report_.reset();
@@ -117,7 +117,7 @@ void PeerProcess::begin_anew(const Frame& model) {
 bool PeerProcess::take_order(const Frame& frame) {
   if (frame.header.type == FrameType::model) {
     sums_->hold({frame.header.round, 0});
-    begin_anew(frame);
+    restart_from_model(frame);
     return true;
   }
   if (frame.header.type != FrameType::membership) return false;

@@ -130,8 +130,8 @@ AccountQuestion account_question(const AccountSettings& settings, const std::str
 }
 
 // Completes an answer whose numbers are set.
-AccountAnswer concluded(AccountAnswer answer, const AccountSettings& settings,
-                        const AccountQuestion& question, const std::string& method) {
+AccountAnswer completed_answer(AccountAnswer answer, const AccountSettings& settings,
+                               const AccountQuestion& question, const std::string& method) {
   if (answer.steps == 0)
     settings.refuse("target_epsilon",
                     "not even one step with this noise keeps to it; expected more, or more noise");
@@ -179,12 +179,12 @@ AccountAnswer account_central(const AccountSettings& settings, NoiseKind mechani
                         "each record takes part in a step with probability " +
                             nine_digits(event.sampling_rate) + ", independently (Poisson sampling)",
                         "neighbours differ by one record that is added or removed"};
-  return concluded(answer, settings, question, accountant->explain(question.delta));
+  return completed_answer(answer, settings, question, accountant->explain(question.delta));
 }
 
 // Bisects between a number that meets the target and one that does not, and returns the last that meets it.
 template <class Number, class Keeps>
-Number last_keeping(Number good, Number bad, const Keeps& keeps) {
+Number last_within_target(Number good, Number bad, const Keeps& keeps) {
   while (true) {
     const Number middle = std::midpoint(good, bad);
     if (middle == good || middle == bad) return good;
@@ -227,16 +227,17 @@ AccountAnswer account_distributed(const AccountSettings& settings) {
 
   AccountAnswer answer;
   constexpr std::uint64_t kTooManySteps = 1'000'000'001;  // steps_for() has the same limit
-  answer.steps = question.steps ? *question.steps
-                                : last_keeping<std::uint64_t>(0, kTooManySteps, [&](std::uint64_t steps) {
-                                    return keeps(release.sigma, steps);
-                                  });
+  answer.steps = question.steps
+                     ? *question.steps
+                     : last_within_target<std::uint64_t>(0, kTooManySteps, [&](std::uint64_t steps) {
+                         return keeps(release.sigma, steps);
+                       });
   if (!question.noise && !keeps(kLeastSigma, answer.steps)) {
     if (!keeps(kMostAccountedUnits, answer.steps))
       settings.refuse("target_epsilon",
                       "no sigma up to " + shortest(kMostAccountedUnits) + " is enough; expected more");
-    release.sigma = last_keeping(kMostAccountedUnits, kLeastSigma,
-                                 [&](double sigma) { return keeps(sigma, answer.steps); });
+    release.sigma = last_within_target(kMostAccountedUnits, kLeastSigma,
+                                       [&](double sigma) { return keeps(sigma, answer.steps); });
   }
   const EpsilonAtOrder best = spent(release.sigma, answer.steps, question.sampling_rate);
   answer.epsilon = best.epsilon;
@@ -257,8 +258,9 @@ AccountAnswer account_distributed(const AccountSettings& settings) {
                                  " counts only against outsiders, and only if the amount of noise does not "
                                  "depend on the cohort:");
   }
-  return concluded(answer, settings, question,
-                   "Renyi order " + std::to_string(best.order) + ", " + question.conversion + " conversion");
+  return completed_answer(
+      answer, settings, question,
+      "Renyi order " + std::to_string(best.order) + ", " + question.conversion + " conversion");
 }
 
 }  // namespace

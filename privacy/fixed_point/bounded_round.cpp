@@ -146,7 +146,7 @@ class BoundedRound final : public RoundEncoding {
         room.assign(rotated.begin(), rotated.end());
         own = room;
       }
-      scaled(part, sum).encode(own, weight, draws, update);
+      scaled_part_of(part, sum).encode(own, weight, draws, update);
     }
     return update;
   }
@@ -173,7 +173,7 @@ class BoundedRound final : public RoundEncoding {
     totals = totals.subspan(kOwnTotals);
     const double divisor = mean.mean_weight * denominator_.value_or(survivors) / survivors;
     for (std::size_t part = 0; part < parts_.size(); ++part) {
-      auto read = scaled(part, sum).take(values, totals);
+      auto read = scaled_part_of(part, sum).take(values, totals);
       if (!read) return malformed("a sum whose magnitudes are invalid");
       mean.next.push_back(next_bound(part, sum, *read));
       if (read->error > mean.worst.error) mean.worst = {read->error, parts_[part].name, read->values.empty()};
@@ -194,7 +194,7 @@ class BoundedRound final : public RoundEncoding {
   }
 
   // Returns a part's encoding. An unmeasured bound has room for 10^9 examples with updates of 100, in 2^-24.
-  ScaledPart scaled(std::size_t part, const SumRound& sum) const {
+  ScaledPart scaled_part_of(std::size_t part, const SumRound& sum) const {
     SumBound bound = bound_of(part, sum.bounds);
     if (bound.most == 0) bound.most = uniform_ ? 0x1p30 : 0x1p38;
     return {parts_[part].floats.size(), bound, bits_, sum.clients};

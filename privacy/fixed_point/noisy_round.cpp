@@ -25,7 +25,7 @@ constexpr double kRaiseMargin = 1e-6;
 // Returns an encoding whose noise makes up for rounding, which lengthens an update: its Renyi divergences are
 // at most a Gaussian's with the run's multiplier, so the ledgers need neither the bits nor the model's size.
 // Returns nothing if that takes too much noise.
-std::optional<NoisyEncoding> worth_its_multiplier(NoisySettings settings) {
+std::optional<NoisyEncoding> encoding_with_raised_noise(NoisySettings settings) {
   const double asked = settings.noise_multiplier;
   const double order = renyi_orders().front();  // a bound here holds for the higher orders too
   const double allowed = order / (2 * asked * asked) * (1 - kRaiseMargin);
@@ -53,9 +53,9 @@ NoisyEncoding run_encoding(const Options& options, const NoiseShares& shares, st
                          .clients = shares.most_clients,
                          .colluding = shares.least_survivors - shares.honest,
                          .lost = shares.most_clients - shares.least_survivors};
-  if (const auto encoding = worth_its_multiplier(settings)) return *encoding;
+  if (const auto encoding = encoding_with_raised_noise(settings)) return *encoding;
   while (++settings.bits <= 32) {
-    if (worth_its_multiplier(settings))
+    if (encoding_with_raised_noise(settings))
       throw ConfigError("privacy.sum_bits = " + options.raw("privacy.sum_bits") +
                         ": too coarse for the noise of " + std::to_string(settings.clients) + " clients on " +
                         std::to_string(values) + " values; expected at least " +
@@ -93,16 +93,18 @@ class NoisyRound final : public RoundEncoding {
   }
 
   std::uint32_t tolerated_losses(const SumRound& sum) const override {
-    return static_cast<std::uint32_t>(std::clamp<std::int64_t>(sum.clients - needed(sum), 0, sum.lost));
+    return static_cast<std::uint32_t>(
+        std::clamp<std::int64_t>(sum.clients - needed_survivors(sum), 0, sum.lost));
   }
 
   std::optional<Fault> refuse(const SumRound& sum) const override {
     if (sum.clients > shares_.most_clients)
       return malformed("a sum of " + std::to_string(sum.clients) +
                        " clients; the noise is made for at most " + std::to_string(shares_.most_clients));
-    if (const std::int64_t survivors = std::int64_t{sum.clients} - sum.lost; survivors < needed(sum))
+    if (const std::int64_t survivors = std::int64_t{sum.clients} - sum.lost;
+        survivors < needed_survivors(sum))
       return malformed("a sum that may have only " + std::to_string(survivors) +
-                       " clients; the noise needs at least " + std::to_string(needed(sum)));
+                       " clients; the noise needs at least " + std::to_string(needed_survivors(sum)));
     return std::nullopt;
   }
 
@@ -137,7 +139,7 @@ class NoisyRound final : public RoundEncoding {
 
  private:
   // Returns the fewest survivors that this sum needs.
-  std::int64_t needed(const SumRound& sum) const noexcept {
+  std::int64_t needed_survivors(const SumRound& sum) const noexcept {
     return std::max<std::int64_t>(shares_.least_survivors, std::int64_t{shares_.honest} + sum.colluding);
   }
 

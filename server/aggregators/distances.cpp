@@ -9,11 +9,11 @@
 namespace gossamer {
 namespace {
 
-constexpr std::size_t kPart = 2048;  // floats per part, so that 100 updates' parts fit the L2 cache
+constexpr std::size_t kPartFloats = 2048;  // floats per part, so that 100 updates' parts fit the L2 cache
 constexpr std::size_t kLanes = 32;
-static_assert(kRangeFloats % kPart == 0);
+static_assert(kRangeFloats % kPartFloats == 0);
 
-// Returns the squared distance of up to kPart floats. Fixed lanes give the same bits on all machines.
+// Returns the squared distance of up to kPartFloats floats. Fixed lanes give the same bits on all machines.
 GOSSAMER_MULTIVERSION
 double block_distance(const float* a, const float* b, std::size_t size) {
   std::array<float, kLanes> sums{};
@@ -36,16 +36,16 @@ double block_distance(const float* a, const float* b, std::size_t size) {
 }  // namespace
 
 double squared_distance(std::span<const float> a, std::span<const float> b, double sum) {
-  for (std::size_t begin = 0; begin < a.size(); begin += kPart)
-    sum += block_distance(&a[begin], &b[begin], std::min(kPart, a.size() - begin));
+  for (std::size_t begin = 0; begin < a.size(); begin += kPartFloats)
+    sum += block_distance(&a[begin], &b[begin], std::min(kPartFloats, a.size() - begin));
   return sum;
 }
 
 std::vector<double> squared_distances(RoundUpdates updates, std::vector<double> distances) {
   const std::size_t count = updates.size(), size = updates.front().size();
   distances.resize(count * count);
-  for (std::size_t begin = 0; begin < size; begin += kPart) {
-    const std::size_t width = std::min(kPart, size - begin);
+  for (std::size_t begin = 0; begin < size; begin += kPartFloats) {
+    const std::size_t width = std::min(kPartFloats, size - begin);
     for (std::size_t i = 0; i < count; ++i) {
       for (std::size_t j = 0; j < i; ++j)
         distances[i * count + j] += block_distance(&updates[i][begin], &updates[j][begin], width);

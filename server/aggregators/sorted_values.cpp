@@ -10,9 +10,9 @@
 namespace gossamer {
 namespace {
 
-constexpr std::size_t kBlock = 512;  // floats per row, so that 100 rows fit the L2 cache
+constexpr std::size_t kRowFloats = 512;  // floats per row, so that 100 rows fit the L2 cache
 
-// Sorts each column of `room`, a row-major matrix with `rows` rows of kBlock floats.
+// Sorts each column of `room`, a row-major matrix with `rows` rows of kRowFloats floats.
 GOSSAMER_MULTIVERSION
 void sort_rows(float* room, std::size_t rows) {
   if (rows < 2) return;
@@ -22,9 +22,9 @@ void sort_rows(float* room, std::size_t rows) {
     for (std::size_t q = top;; q /= 2) {
       for (std::size_t i = 0; i + distance < rows; ++i) {
         if ((i & p) != wanted) continue;
-        float* __restrict const low = room + i * kBlock;
-        float* __restrict const high = room + (i + distance) * kBlock;
-        for (std::size_t k = 0; k < kBlock; ++k) {
+        float* __restrict const low = room + i * kRowFloats;
+        float* __restrict const high = room + (i + distance) * kRowFloats;
+        for (std::size_t k = 0; k < kRowFloats; ++k) {
           const float a = low[k], b = high[k];
           low[k] = b < a ? b : a;
           high[k] = b < a ? a : b;
@@ -41,13 +41,13 @@ void sort_rows(float* room, std::size_t rows) {
 
 void for_sorted_values(RoundUpdates updates,
                        const std::function<void(std::size_t begin, SortedRows rows)>& use) {
-  FloatBuffer room(updates.size() * kBlock, 0.0F);
+  FloatBuffer room(updates.size() * kRowFloats, 0.0F);
   std::vector<std::span<const float>> rows(updates.size());
   const std::size_t size = updates.front().size();
-  for (std::size_t begin = 0; begin < size; begin += kBlock) {
-    const std::size_t width = std::min(kBlock, size - begin);
+  for (std::size_t begin = 0; begin < size; begin += kRowFloats) {
+    const std::size_t width = std::min(kRowFloats, size - begin);
     for (std::size_t k = 0; k < updates.size(); ++k) {
-      const std::span<float> row = std::span(room).subspan(k * kBlock, width);
+      const std::span<float> row = std::span(room).subspan(k * kRowFloats, width);
       std::ranges::copy(updates[k].subspan(begin, width), row.begin());
       rows[k] = row;
     }

@@ -2,12 +2,12 @@
 
 namespace gossamer {
 
-void CopyGate::follow(const ShardOrder& order, std::uint64_t number) {
+void CopyGate::track_order(const ShardOrder& order, std::uint64_t number) {
   switch (order.kind) {
     using Kind = ShardOrder::Kind;
     case Kind::begin:
       work_.clear();
-      return look_at_all();
+      return recheck_all();
     case Kind::serve:
     case Kind::serve_again:
     case Kind::serve_difference:
@@ -56,10 +56,10 @@ void CopyGate::forget_shard(std::size_t shard) {
   for (auto& entry : work_) {
     for (const std::size_t range : plan_.ranges_of(shard)) entry.second.notices.erase({range, shard});
   }
-  look_at_all();
+  recheck_all();
 }
 
-void CopyGate::look_at_all() {
+void CopyGate::recheck_all() {
   for (const auto& entry : held_) changed_.insert(entry.first);
 }
 

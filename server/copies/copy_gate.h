@@ -18,7 +18,7 @@ class CopyGate {
   explicit CopyGate(CopyPlan plan) : plan_(plan) {}
 
   // Tracks the clients' work. Must be given every order, with its number.
-  void follow(const ShardOrder& order, std::uint64_t number);
+  void track_order(const ShardOrder& order, std::uint64_t number);
   // Returns the number of the order that last served the client a model; 0 if its work is over.
   std::uint64_t serving_of(ClientId client) const;
 
@@ -47,7 +47,7 @@ class CopyGate {
   enum class Parts : std::uint8_t { missing, invalid, valid };
 
   Parts parts_of(const FrameHeader& update, ShardSet holders) const;
-  void look_at_all();
+  void recheck_all();
 
   CopyPlan plan_;
   std::map<ClientId, Work> work_;

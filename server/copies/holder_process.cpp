@@ -57,7 +57,7 @@ void HolderProcess::carry_out(const CopyCommand& command) {
   }
   if (position_ == 0 || position_ != command.position)
     throw RunError("shard 0 has gone on with orders that this shard has not had");
-  follow(command.holders);
+  set_holders(command.holders);
   if (command.kind == Kind::carry_out) {
     for (const ShardOrder& order : command.orders) {
       for (HeldRange& range : ranges_) range.carry_out(order, position_);
@@ -71,7 +71,7 @@ void HolderProcess::carry_out(const CopyCommand& command) {
 }
 
 // Takes the new holders. Resends the models of ranges that it takes over: the lost holder may not have.
-void HolderProcess::follow(ShardSet holders) {
+void HolderProcess::set_holders(ShardSet holders) {
   const ShardSet before = std::exchange(holders_, holders);
   for (HeldRange& range : ranges_) {
     if (serves(range.number()) && plan_.server_of(range.number(), before) != number_) range.serve_all_again();

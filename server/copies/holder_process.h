@@ -28,7 +28,7 @@ class HolderProcess final : public ShardRole {
   void take_part(const Frame& frame) override;
 
   void carry_out(const CopyCommand& command);
-  void follow(ShardSet holders);
+  void set_holders(ShardSet holders);
   void show(const std::vector<ShardOrder>& orders);
   void send_snapshot(HeldRange& range);
   void send_model(const Frame& model, bool is_repeated);

@@ -58,13 +58,13 @@ std::optional<OrderLog::Past> OrderLog::open(Journal& journal) {
   return past;
 }
 
-void OrderLog::go_on(const Past& past) {
+void OrderLog::continue_after(const Past& past) {
   first_ = past.end();
   unsent_.clear();
   for (const ShardOrder& order : past.orders) recorded_.insert(key_of(order));
 }
 
-std::uint64_t OrderLog::begin_anew() {
+std::uint64_t OrderLog::restart_at_checkpoint() {
   if (has_records_) {
     journal_->discard();
     events_ = covered_ = 0;

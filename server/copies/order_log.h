@@ -30,10 +30,10 @@ class OrderLog {
   // Reads the journal's records, if it has any. Call before the replay. Throws FileError if they are invalid.
   std::optional<Past> open(Journal& journal);
   // Continues with shards that have kept their ranges. Drops the orders that the replay repeats.
-  void go_on(const Past& past);
+  void continue_after(const Past& past);
   // Restarts the shards at the checkpoint, and discards the journal's events if they have records. Returns
   // the number of the first order, which is random so that no shard of another history matches it.
-  std::uint64_t begin_anew();
+  std::uint64_t restart_at_checkpoint();
 
   // Queues an order, and returns its number.
   std::uint64_t add(const ShardOrder& order);

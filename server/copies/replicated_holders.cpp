@@ -33,7 +33,7 @@ std::string ReplicatedShards::run(Journal& journal, RunKeeper& keeper,
                                   const std::function<std::string()>& drive) {
   keeper_ = &keeper;
   try {
-    std::string reason = gather(journal, stop_requested) ? drive() : "signal";
+    std::string reason = wait_for_shards(journal, stop_requested) ? drive() : "signal";
     registry_.ended(Finish{true, reason});
     if (reason == "signal" && !ends_at_signal_) registry_.ended(std::nullopt);
     return reason;
@@ -44,7 +44,7 @@ std::string ReplicatedShards::run(Journal& journal, RunKeeper& keeper,
 }
 
 // Waits for the shards and brings them up to date. Returns false if a stop is requested.
-bool ReplicatedShards::gather(Journal& journal, const std::function<bool()>& stop_requested) {
+bool ReplicatedShards::wait_for_shards(Journal& journal, const std::function<bool()>& stop_requested) {
   const std::optional<OrderLog::Past> past = log_.open(journal);
   const ShardSet wanted = past ? past->holders & plan_.all() : plan_.all();
   const auto usable = [&] { return past ? up_to_date(*past) : registry_.present(); };
@@ -60,18 +60,17 @@ bool ReplicatedShards::gather(Journal& journal, const std::function<bool()>& sto
       log_info("waiting for " + names_of_shards(plan_.all() & ~registry_.present()));
       remind_at = Clock::time_point::max();
     }
-    const std::size_t before = set_aside_.size();
+    const std::size_t before = deferred_.size();
     listen(now + kDriverPoll);
     // Refuse a misconfigured shard here: the driver would, but only starts once that shard has joined.
-    if (set_aside_.size() > before && set_aside_.back() &&
-        registry_.refuses_stranger(set_aside_.back().value()))
-      set_aside_.pop_back();
+    if (deferred_.size() > before && deferred_.back() && registry_.refuses_stranger(deferred_.back().value()))
+      deferred_.pop_back();
     // Nobody is admitted yet, and clients repeat their hellos.
     constexpr std::size_t kMostEarlyHellos = 4096;
-    if (set_aside_.size() > kMostEarlyHellos) set_aside_.clear();
+    if (deferred_.size() > kMostEarlyHellos) deferred_.clear();
   }
   if (past && !plan_.lost_range(usable())) {
-    go_on(*past);
+    continue_after(*past);
   } else {
     if (past) log_info("the shards have not kept their ranges; going back to the last checkpoint");
     begin_at_checkpoint();
@@ -92,9 +91,9 @@ ShardSet ReplicatedShards::up_to_date(const OrderLog::Past& past) const {
   return shards;
 }
 
-void ReplicatedShards::go_on(const OrderLog::Past& past) {
+void ReplicatedShards::continue_after(const OrderLog::Past& past) {
   holders_ = up_to_date(past);
-  log_.go_on(past);
+  log_.continue_after(past);
   position_ = past.end();
   for (const std::size_t shard : members_of(holders_)) {
     const std::uint64_t position = registry_.position_of(shard);
@@ -104,7 +103,7 @@ void ReplicatedShards::go_on(const OrderLog::Past& past) {
 
 void ReplicatedShards::begin_at_checkpoint() {
   holders_ = registry_.present();
-  position_ = log_.begin_anew();
+  position_ = log_.restart_at_checkpoint();
   send_to(holders_, {CopyCommand::Kind::reset});
   for (const std::size_t shard : members_of(holders_)) {
     for (const std::size_t range : plan_.ranges_of(shard)) {
@@ -135,7 +134,7 @@ void ReplicatedShards::lose(const ShardRegistry::Lost& lost) {
   announced_ = 0;  // announce even if the shard is back at once: its address may differ
 }
 
-void ReplicatedShards::take_in_newcomers() {
+void ReplicatedShards::admit_newcomers() {
   for (const std::size_t shard : members_of(newcomers())) {
     if ((newcomers() & only_shard(shard)) != 0) copy_to(shard);
   }

@@ -31,7 +31,7 @@ ReplicatedShards::ReplicatedShards(const Options& options, const ParameterLayout
 void ReplicatedShards::tell(const std::vector<ShardOrder>& orders) {
   using Kind = ShardOrder::Kind;
   for (const ShardOrder& order : orders) {
-    gate_.follow(order, log_.add(order));
+    gate_.track_order(order, log_.add(order));
     const bool adds = order.kind == Kind::add || order.kind == Kind::add_stale;
     const bool commits = order.kind == Kind::commit || order.kind == Kind::commit_over;
     is_urgent_ = is_urgent_ || !adds;
@@ -75,9 +75,9 @@ Result<Message> ReplicatedShards::receive(Clock::time_point deadline) {
       send_orders();
     } else if (auto message = is_broken() ? std::nullopt : gate_.next(holders_)) {
       return std::move(*message);
-    } else if (!set_aside_.empty()) {
-      Result<Message> first = std::move(set_aside_.front());
-      set_aside_.pop_front();
+    } else if (!deferred_.empty()) {
+      Result<Message> first = std::move(deferred_.front());
+      deferred_.pop_front();
       if (!is_held_back(first)) return first;
     } else if (!listen(deadline)) {
       return Fault{FaultKind::timeout, "nothing arrived"};
@@ -107,14 +107,14 @@ bool ReplicatedShards::listen(Clock::time_point deadline, const OnFrame& on_answ
   auto received = ForwardingTransport::receive(deadline);
   if (!received && received.fault().kind == FaultKind::timeout) return false;
   const ShardRegistry::News news = registry_.take(received);
-  if (std::holds_alternative<ShardRegistry::Other>(news)) set_aside_.push_back(std::move(received));
+  if (std::holds_alternative<ShardRegistry::Other>(news)) deferred_.push_back(std::move(received));
   if (const auto* const heard = std::get_if<ShardRegistry::Heard>(&news))
-    hear(heard->shard, heard->frame, on_answer);
+    handle_shard_frame(heard->shard, heard->frame, on_answer);
   if (const auto* const lost = std::get_if<ShardRegistry::Lost>(&news)) lose(*lost);
   return true;
 }
 
-void ReplicatedShards::hear(std::size_t shard, const Frame& frame, const OnFrame& on_answer) {
+void ReplicatedShards::handle_shard_frame(std::size_t shard, const Frame& frame, const OnFrame& on_answer) {
   keeper_->count_control(frame.wire_bytes());
   if (const auto notice = decode_copies_as<CopyNotice>(frame)) {
     const ShardTraffic& traffic = notice.value().traffic;
@@ -138,10 +138,10 @@ void ReplicatedShards::send_orders() {
   if (begin != rest.end() && newcomers() != 0) {
     position_ = send_from(holders_, position_, {rest.begin(), begin + 1});
     rest = {begin + 1, rest.end()};
-    take_in_newcomers();
+    admit_newcomers();
   }
   position_ = send_from(holders_, position_, rest);
-  if (can_copy_) take_in_newcomers();
+  if (can_copy_) admit_newcomers();
   if (std::exchange(announced_, holders_) == holders_) return;
   log_.write(holders_);  // before an update passes that a lost shard lacks
   send_to(holders_, {CopyCommand::Kind::carry_out, position_, holders_});

@@ -57,7 +57,7 @@ class ReplicatedShards final : public ShardPort, public ForwardingTransport {
 
   // Orders, updates and answers, in replicated_shards.cpp.
   bool listen(Clock::time_point deadline, const OnFrame& on_answer = {});
-  void hear(std::size_t shard, const Frame& frame, const OnFrame& on_answer);
+  void handle_shard_frame(std::size_t shard, const Frame& frame, const OnFrame& on_answer);
   bool is_held_back(const Result<Message>& received);
   void send_orders();
   std::uint64_t send_from(ShardSet shards, std::uint64_t position, std::span<const ShardOrder> orders);
@@ -66,12 +66,12 @@ class ReplicatedShards final : public ShardPort, public ForwardingTransport {
   void send_roster(ClientId client, Rank rank);
 
   // The start, and lost or returning shards, in replicated_holders.cpp.
-  bool gather(Journal& journal, const std::function<bool()>& stop_requested);
+  bool wait_for_shards(Journal& journal, const std::function<bool()>& stop_requested);
   ShardSet up_to_date(const OrderLog::Past& past) const;
-  void go_on(const OrderLog::Past& past);
+  void continue_after(const OrderLog::Past& past);
   void begin_at_checkpoint();
   void lose(const ShardRegistry::Lost& lost);
-  void take_in_newcomers();
+  void admit_newcomers();
   void copy_to(std::size_t shard);
   ShardSet newcomers() const noexcept { return is_broken() ? 0 : registry_.present() & ~holders_; }
 
@@ -92,9 +92,9 @@ class ReplicatedShards final : public ShardPort, public ForwardingTransport {
   bool can_copy_ = true;        // Shard::save() would capture a whole range after the last order
   bool is_broken_ = false;
   std::map<std::size_t, std::string> losses_;             // why each shard was last lost
-  std::map<std::size_t, std::vector<Frame>> checkpoint_;  // sections by range, until gather()
+  std::map<std::size_t, std::vector<Frame>> checkpoint_;  // sections by range, until wait_for_shards()
   std::map<ClientId, Rank> clients_;                      // the rank of each welcomed client
-  std::deque<Result<Message>> set_aside_;                 // messages that wait for the driver
+  std::deque<Result<Message>> deferred_;                  // messages that wait for the driver
 };
 
 }  // namespace gossamer

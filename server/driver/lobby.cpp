@@ -5,33 +5,34 @@
 namespace gossamer {
 namespace {
 
-constexpr std::chrono::seconds kBetween{5};
+constexpr std::chrono::seconds kReportInterval{5};
 constexpr std::chrono::seconds kReminder{60};
-constexpr std::size_t kNamed = 5;
+constexpr std::size_t kMostNamedClients = 5;
 
 }  // namespace
 
 std::optional<std::string> Lobby::news(const Children& children, std::int64_t population, std::int64_t needed,
                                        const IsHere& is_here, Clock::time_point now) {
   if (!last_) last_ = now;
-  const bool first = told_ == 0;
-  if (!first && now - *last_ < kBetween) return std::nullopt;
+  const bool first = reported_count_ == 0;
+  if (!first && now - *last_ < kReportInterval) return std::nullopt;
   std::vector<ClientId> missing;
   for (ClientId client = children.first; client < children.first + population; ++client) {
     if (!is_here(client)) missing.push_back(client);
   }
   const std::int64_t here = population - std::ssize(missing);
-  if (here == told_ && now - *last_ < kReminder) return std::nullopt;
-  told_ = here;
+  if (here == reported_count_ && now - *last_ < kReminder) return std::nullopt;
+  reported_count_ = here;
   last_ = now;
   if (here >= needed) return std::nullopt;
   std::string line = std::to_string(here) + " of " + std::to_string(population) +
                      (children.are_aggregators ? " aggregators" : " clients") +
                      " are connected; waiting for ";
   if (needed < population) return line + std::to_string(needed - here) + " more";
-  for (std::size_t i = 0; i < missing.size() && i < kNamed; ++i)
+  for (std::size_t i = 0; i < missing.size() && i < kMostNamedClients; ++i)
     line += (i > 0 ? ", " : "") + children.name_of(missing[i]);
-  if (missing.size() > kNamed) line += " and " + std::to_string(missing.size() - kNamed) + " more";
+  if (missing.size() > kMostNamedClients)
+    line += " and " + std::to_string(missing.size() - kMostNamedClients) + " more";
   return line;
 }
 

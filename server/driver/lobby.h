@@ -21,7 +21,7 @@ class Lobby {
                                   const IsHere& is_here, Clock::time_point now);
 
  private:
-  std::int64_t told_ = 0;  // the number of connected clients in the last report
+  std::int64_t reported_count_ = 0;  // the number of connected clients in the last report
   std::optional<Clock::time_point> last_;
 };
 

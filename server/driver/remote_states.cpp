@@ -51,7 +51,7 @@ bool RemoteStates::save(Round version, const Watch& gives_up) {
     if (!item) return excuse(item.fault().peer);
     if (item.value().frame.header.type == FrameType::leave) awaited.erase(item.value().frame.header.client);
   };
-  for (const Result<Message>& item : set_aside_) note_departure(item);
+  for (const Result<Message>& item : deferred_) note_departure(item);
   for (bool waits = true; waits && !awaited.empty();) {
     auto item = receive_new(Transport::Clock::now() + kDriverPoll);
     waits = !gives_up || !gives_up(item);
@@ -59,16 +59,16 @@ bool RemoteStates::save(Round version, const Watch& gives_up) {
       if (item.value().frame.header.round == version) excuse(item.value().from);
     } else if (item || item.fault().kind != FaultKind::timeout) {
       note_departure(item);
-      set_aside_.push_back(std::move(item));
+      deferred_.push_back(std::move(item));
     }
   }
   return awaited.empty();
 }
 
 Result<Message> RemoteStates::receive(Transport::Clock::time_point deadline) {
-  if (set_aside_.empty()) return receive_new(deadline);
-  Result<Message> first = std::move(set_aside_.front());
-  set_aside_.pop_front();
+  if (deferred_.empty()) return receive_new(deadline);
+  Result<Message> first = std::move(deferred_.front());
+  deferred_.pop_front();
   return first;
 }
 

@@ -52,7 +52,7 @@ class RemoteStates {
   Origin origin_;
   std::uint64_t run_id_;
   CheckpointSchedule schedule_;
-  std::deque<Result<Message>> set_aside_;
+  std::deque<Result<Message>> deferred_;
 };
 
 }  // namespace gossamer

@@ -25,7 +25,7 @@ std::vector<Event> SiteWait::hear(Event event, const Coordinator& coordinator, S
   const bool waits =
       patience_s_ > 0 && !coordinator.children().are_aggregators && (!is_final || wait_for_ == "needed");
   if (waits && left != nullptr && coordinator.is_present(left->client) &&
-      (is_on() || wait_for_ == "each" || here(coordinator) <= min_size_)) {
+      (is_on() || wait_for_ == "each" || connected_count(coordinator) <= min_size_)) {
     if (!is_on()) until_ = now + patience_s_;
     missing_.emplace(left->client, left->reason);
   } else if (!is_on()) {
@@ -36,7 +36,8 @@ std::vector<Event> SiteWait::hear(Event event, const Coordinator& coordinator, S
     // Drop the client's held events: it is asked again, and shards then drop its earlier answer's parts.
     std::erase_if(held_, [&](const Event& held) { return client_of(held) == client; });
     events.push_back(std::move(event));
-    const bool has_enough = here(coordinator) + (coordinator.is_present(client) ? 0 : 1) >= min_size_;
+    const bool has_enough =
+        connected_count(coordinator) + (coordinator.is_present(client) ? 0 : 1) >= min_size_;
     if (!is_on() || (has_enough && wait_for_ != "each")) return release(std::move(events), "");
   } else if (left != nullptr && missing_.contains(left->client)) {
     return give_up(left->client);
@@ -52,7 +53,7 @@ std::vector<Event> SiteWait::give_up(ClientId client) {
 }
 
 std::vector<Event> SiteWait::go_on(const Coordinator& coordinator) {
-  return is_on() && here(coordinator) >= min_size_ ? release({}, "") : std::vector<Event>();
+  return is_on() && connected_count(coordinator) >= min_size_ ? release({}, "") : std::vector<Event>();
 }
 
 std::vector<ClientId> SiteWait::missing() const {
@@ -62,7 +63,7 @@ std::vector<ClientId> SiteWait::missing() const {
   return clients;
 }
 
-std::int64_t SiteWait::here(const Coordinator& coordinator) const {
+std::int64_t SiteWait::connected_count(const Coordinator& coordinator) const {
   return std::ssize(coordinator.present()) - std::ssize(missing_);
 }
 

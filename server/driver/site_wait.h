@@ -38,7 +38,7 @@ class SiteWait {
   std::string describe(const Children& children) const;
 
  private:
-  std::int64_t here(const Coordinator& coordinator) const;
+  std::int64_t connected_count(const Coordinator& coordinator) const;
   std::vector<Event> release(std::vector<Event> events, const std::string& remark);
 
   bool only_for_links_;  // cohort.wait_s is set to 0, as stored configurations have it

@@ -133,18 +133,18 @@ void UpdateStore::shrink() {
 
 std::uint64_t UpdateStore::slot_bytes() const { return (settings_.max_payload_bytes / kChunk + 1) * kChunk; }
 
-bool UpdateStore::is_meant(const FrameHeader& header) const {
+bool UpdateStore::is_storable(const FrameHeader& header) const {
   return is_long_update(header) && header.payload_bytes <= settings_.max_payload_bytes;
 }
 
 std::unique_ptr<PayloadPlace> UpdateStore::place(const FrameHeader& header) {
-  if (!is_meant(header)) return nullptr;
+  if (!is_storable(header)) return nullptr;
   auto token = reserve_memory(header.payload_bytes);
   return token ? place_in_buffer(spare_, header.payload_bytes, std::move(token)) : place_in_file(header);
 }
 
 Frame UpdateStore::keep(Frame frame) {
-  if (!is_meant(frame.header)) return frame;
+  if (!is_storable(frame.header)) return frame;
   if (auto token = reserve_memory(frame.payload.size(), frame.payload.owner)) {
     frame.payload.owner = std::move(token);
   } else if (const auto slot = place_in_file(frame.header)) {
@@ -182,7 +182,7 @@ std::shared_ptr<const void> UpdateStore::reserve_memory(std::uint64_t bytes,
 std::unique_ptr<PayloadPlace> UpdateStore::place_in_file(const FrameHeader& header) {
   std::unique_lock lock(mutex_);
   try {
-    if (!std::exchange(has_tried_, true))
+    if (!std::exchange(has_tried_file_, true))
       file_.emplace(folder_ / ("waiting-updates-" + std::to_string(randombytes_random())));
   } catch (const RunError& error) {
     log_warning(std::string(error.what()) + "; updates wait in memory instead");

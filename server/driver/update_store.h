@@ -41,7 +41,7 @@ class UpdateStore : public std::enable_shared_from_this<UpdateStore> {
   class SlotPlace;
 
   std::uint64_t slot_bytes() const;
-  bool is_meant(const FrameHeader& header) const;
+  bool is_storable(const FrameHeader& header) const;
   std::shared_ptr<const void> reserve_memory(std::uint64_t bytes, std::shared_ptr<const void> owner = {});
   std::unique_ptr<PayloadPlace> place_in_file(const FrameHeader& header);
 
@@ -52,8 +52,8 @@ class UpdateStore : public std::enable_shared_from_this<UpdateStore> {
   std::filesystem::path folder_;
   std::uint64_t in_memory_ = 0;
   std::optional<ScratchFile> file_;
-  bool has_tried_ = false;      // whether creating the file was attempted
-  std::vector<bool> is_taken_;  // whether each slot of the file is in use
+  bool has_tried_file_ = false;  // whether creating the file was attempted
+  std::vector<bool> is_taken_;   // whether each slot of the file is in use
 };
 
 }  // namespace gossamer

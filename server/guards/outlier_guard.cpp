@@ -7,7 +7,7 @@
 namespace gossamer {
 namespace {
 
-double smallest(std::vector<double> values, std::size_t rank) {
+double nth_smallest(std::vector<double> values, std::size_t rank) {
   const auto at = values.begin() + static_cast<std::ptrdiff_t>(rank);
   std::nth_element(values.begin(), at, values.end());
   return *at;
@@ -20,8 +20,8 @@ void OutlierGuard::begin(std::size_t expected) {
   norms_.clear();
   steps_.clear();
   median_steps_.reset();
-  least_ = 0;
-  seen_ = 0;
+  median_floor_ = 0;
+  norms_at_floor_ = 0;
   median_.reset();
 }
 
@@ -33,31 +33,34 @@ void OutlierGuard::note(double norm, double steps) {
 }
 
 bool OutlierGuard::is_safe(double norm) {
-  if (expected_ < kFewest || norm <= factor_ * least_) return true;
+  if (expected_ < kFewest || norm <= factor_ * median_floor_) return true;
   // Assume that all missing updates have norm 0. In a large round, recompute only now and then.
   const std::size_t missing = expected_ - std::min(expected_, norms_.size());
   const std::size_t middle = (expected_ - 1) / 2;
   // Holding half of a large round takes too much memory. There the lower quartile of the norms so far stands
   // in for the median.
   const bool samples = expected_ >= kMany && norms_.size() >= kSample;
-  if ((middle < missing && !samples) || norms_.size() < seen_ + 1 + seen_ / 8) return false;
-  seen_ = norms_.size();
-  least_ = smallest(norms_, std::max(middle - std::min(middle, missing), samples ? seen_ / 4 : 0));
-  return norm <= factor_ * least_;
+  if ((middle < missing && !samples) || norms_.size() < norms_at_floor_ + 1 + norms_at_floor_ / 8)
+    return false;
+  norms_at_floor_ = norms_.size();
+  median_floor_ =
+      nth_smallest(norms_, std::max(middle - std::min(middle, missing), samples ? norms_at_floor_ / 4 : 0));
+  return norm <= factor_ * median_floor_;
 }
 
 bool OutlierGuard::is_outlier(double norm) const {
-  return norms_.size() >= kFewest && norm > factor_ * least_ && median() > 0 && norm > factor_ * median();
+  return norms_.size() >= kFewest && norm > factor_ * median_floor_ && median() > 0 &&
+         norm > factor_ * median();
 }
 
 double OutlierGuard::allowance(double steps) const {
   if (steps_.empty()) return 1;
-  if (!median_steps_) median_steps_ = smallest(steps_, (steps_.size() - 1) / 2);
+  if (!median_steps_) median_steps_ = nth_smallest(steps_, (steps_.size() - 1) / 2);
   return std::max(1.0, std::min(steps / std::max(1.0, *median_steps_), factor_));
 }
 
 double OutlierGuard::median() const {
-  if (!median_) median_ = smallest(norms_, (norms_.size() - 1) / 2);
+  if (!median_) median_ = nth_smallest(norms_, (norms_.size() - 1) / 2);
   return *median_;
 }
 

@@ -41,8 +41,8 @@ class OutlierGuard {
   std::vector<double> norms_;
   std::vector<double> steps_;
   mutable std::optional<double> median_steps_;
-  double least_ = 0;      // the lowest value that the median can still reach
-  std::size_t seen_ = 0;  // the number of norms when least_ was computed
+  double median_floor_ = 0;         // the lowest value that the median can still reach
+  std::size_t norms_at_floor_ = 0;  // the number of norms when median_floor_ was computed
   mutable std::optional<double> median_;
 };
 

@@ -238,9 +238,9 @@ Journal::Journal(std::filesystem::path path, std::uint64_t run, Round version,
                  std::optional<std::uint64_t> ledger_bytes, std::int64_t shards)
     : path_(std::move(path)), run_(run), shards_(shards), version_(version), ledger_origin_(ledger_bytes) {
   if (std::filesystem::exists(path_)) {
-    old_ = std::make_shared<const InputFile>(path_);
-    const auto checkpoint = checkpoint_of(*old_, file_head(run_, shards_));
-    const auto origin = ledger_origin_of(*old_);
+    earlier_file_ = std::make_shared<const InputFile>(path_);
+    const auto checkpoint = checkpoint_of(*earlier_file_, file_head(run_, shards_));
+    const auto origin = ledger_origin_of(*earlier_file_);
     // A journal of an older checkpoint is left by a process that died right after saving a new one.
     if (checkpoint && *checkpoint <= version && origin.has_value() == ledger_bytes.has_value()) {
       ledger_origin_ = origin;
@@ -248,10 +248,10 @@ Journal::Journal(std::filesystem::path path, std::uint64_t run, Round version,
       if (*checkpoint < version) carry_clients_over();
       return;
     }
-    if (!checkpoint && old_->size() > sizeof(FileHead))
+    if (!checkpoint && earlier_file_->size() > sizeof(FileHead))
       log_warning(path_.string() +
                   " is of another release or number of shards or sites; its rounds are repeated");
-    old_.reset();
+    earlier_file_.reset();
   }
   begin(version);
 }
@@ -262,7 +262,7 @@ std::uint64_t Journal::first_entry() const { return sizeof(FileHead) + (ledger_o
 void Journal::carry_clients_over() {
   std::set<ClientId> clients;
   Seconds now = 0;
-  while (const auto entry = read(old_, end_, true)) {
+  while (const auto entry = read(earlier_file_, end_, true)) {
     if (const auto* joined = std::get_if<Joined>(&entry->event)) clients.insert(joined->client);
     if (const auto* left = std::get_if<Left>(&entry->event)) clients.erase(left->client);
     now = entry->now;
@@ -274,16 +274,16 @@ void Journal::carry_clients_over() {
   if (ledger_origin_) key_ = Keyed{make_noise_key()};
   passed(version_, std::move(roll), now);
   begin(version_);
-  old_ = std::make_shared<const InputFile>(path_);
+  earlier_file_ = std::make_shared<const InputFile>(path_);
   end_ = first_entry();
 }
 
 Journal::Orders Journal::orders() const {
   Orders found;
   std::uint64_t offset = end_;
-  for (bool goes_on = old_ != nullptr; goes_on;) {
+  for (bool goes_on = earlier_file_ != nullptr; goes_on;) {
     const std::size_t known = found.records.size();
-    goes_on = read(old_, offset, true, &found.records).has_value();
+    goes_on = read(earlier_file_, offset, true, &found.records).has_value();
     if (found.records.size() > known) found.covered = found.events;
     if (goes_on) ++found.events;
   }
@@ -291,7 +291,7 @@ Journal::Orders Journal::orders() const {
 }
 
 void Journal::discard() {
-  old_.reset();
+  earlier_file_.reset();
   roll_.clear();
   begin(version_);
 }
@@ -301,18 +301,18 @@ void Journal::add_orders(std::string_view record) {
 }
 
 std::optional<Journal::Entry> Journal::next() {
-  if (!old_) return std::nullopt;
-  auto entry = read(old_, end_, leaves_updates_);
+  if (!earlier_file_) return std::nullopt;
+  auto entry = read(earlier_file_, end_, leaves_updates_);
   if (!entry) end_reading();
   if (entry && std::holds_alternative<Keyed>(entry->event)) key_ = std::get<Keyed>(entry->event);
   return entry;
 }
 
 void Journal::end_reading() {
-  if (const std::uint64_t rest = old_->size() - end_; rest > 0)
+  if (const std::uint64_t rest = earlier_file_->size() - end_; rest > 0)
     log_debug(path_.string() + ": left out the last " + std::to_string(rest) +
               " bytes, which are an incomplete entry");
-  old_.reset();
+  earlier_file_.reset();
   std::error_code error;
   std::filesystem::resize_file(path_, end_, error);
   if (error) throw RunError("cannot write " + path_.string() + ": " + error.message());

@@ -83,10 +83,10 @@ class Journal {
   std::int64_t shards_;
   Round version_;  // the checkpoint that the entries follow
   bool leaves_updates_ = false;
-  std::shared_ptr<const InputFile> old_;  // the earlier process's file, until it has been read
-  std::optional<AppendFile> file_;        // open once old_ has been read
-  std::uint64_t end_ = 0;                 // the offset after the last complete entry
-  Round committed_ = 0;                   // the last round passed to committed()
+  std::shared_ptr<const InputFile> earlier_file_;  // the earlier process's file, until it has been read
+  std::optional<AppendFile> file_;                 // open once earlier_file_ has been read
+  std::uint64_t end_ = 0;                          // the offset after the last complete entry
+  Round committed_ = 0;                            // the last round passed to committed()
   std::vector<Event> roll_;
   Seconds roll_time_ = 0;
   Round saved_ = 0;  // the last round passed to rest_on()

@@ -61,7 +61,7 @@ void LineSearch::begin(std::shared_ptr<const Parameters> model, PooledLoss origi
   origin_ = std::move(origin);
   clients_.assign(clients.begin(), clients.end());
   gradient_max_ = origin_.gradient_max();
-  if (gradient_max_ <= goal_.tolerance) return conclude(origin_);
+  if (gradient_max_ <= goal_.tolerance) return finish_round(origin_);
   line_ = directions_.line(origin_.gradient);
   steps_.emplace(origin_.loss, line_.slope, line_.first_step, line_.flatness);
   propose();
@@ -74,7 +74,7 @@ void LineSearch::hear(const PooledLoss& there) {
     case StepSearch::Outcome::accepted:
       return move_to(there);
     case StepSearch::Outcome::failed:
-      return stay();
+      return keep_model();
   }
 }
 
@@ -91,7 +91,7 @@ void LineSearch::propose() {
     }
     if (i == parameters_) return;
   } while (steps_->hear(PooledLoss::kBeyondFloats, 0) != StepSearch::Outcome::failed);
-  stay();
+  keep_model();
 }
 
 void LineSearch::move_to(const PooledLoss& there) {
@@ -102,19 +102,19 @@ void LineSearch::move_to(const PooledLoss& there) {
     change[i] = there.gradient[i] - origin_.gradient[i];
   }
   directions_.remember(std::move(step), std::move(change));
-  conclude(there);
+  finish_round(there);
 }
 
 // Keeps the model if no step is acceptable. The next round tries steepest descent, unless this one did.
-void LineSearch::stay() {
+void LineSearch::keep_model() {
   if (!directions_.remembers()) record_.end = SearchEnd::stalled;
   directions_.forget();
   point_ = model_;
-  conclude(origin_);
+  finish_round(origin_);
 }
 
 // Ends the round and checks for convergence. `result` is the pooled loss at the round's new model.
-void LineSearch::conclude(const PooledLoss& result) {
+void LineSearch::finish_round(const PooledLoss& result) {
   steps_.reset();
   model_ = nullptr;
   gradient_max_ = result.gradient_max();

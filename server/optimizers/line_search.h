@@ -82,8 +82,8 @@ class LineSearch {
 
   void propose();
   void move_to(const PooledLoss& there);
-  void stay();
-  void conclude(const PooledLoss& result);
+  void keep_model();
+  void finish_round(const PooledLoss& result);
 
   SearchGoal goal_;
   std::size_t parameters_;

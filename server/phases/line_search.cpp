@@ -86,14 +86,14 @@ class LineSearchPhase final : public RoundPhase {
         return interrupt(clients_[i], "gave an invalid answer", view);
       }
     }
-    return judge(std::move(there), is_finite, view);
+    return judge_trial(std::move(there), is_finite, view);
   }
 
   Verdict close_sum(const AnswerSum& sum, RoundView& view) override {
     LossSum there{0, std::vector<double>(parameters_)};
     const bool is_finite = sum.pooled.content.payload.size() > 0;
     if (is_finite) there.add(sum.pooled, 1);
-    return judge(std::move(there), is_finite, view);
+    return judge_trial(std::move(there), is_finite, view);
   }
   Verdict miss_sum(bool, RoundView& view) override { return interrupt(view); }
 
@@ -112,15 +112,15 @@ class LineSearchPhase final : public RoundPhase {
     view.metrics.exchanges = 1;
     if (clients_.empty()) return false;
     search_.begin(view.next_model, origin_.take_mean(), clients_);
-    return goes_on(view);
+    return has_next_trial(view);
   }
 
-  Verdict judge(LossSum there, bool is_finite, RoundView& view) {
+  Verdict judge_trial(LossSum there, bool is_finite, RoundView& view) {
     search_.hear(is_finite ? there.take_mean() : PooledLoss{PooledLoss::kBeyondFloats, {}});
-    return goes_on(view) ? Verdict::again : Verdict::next;
+    return has_next_trial(view) ? Verdict::again : Verdict::next;
   }
 
-  bool goes_on(RoundView& view) const {
+  bool has_next_trial(RoundView& view) const {
     view.metrics.gradient_max = search_.gradient_max();
     if (search_.is_open()) return true;
     view.next_model = search_.point();

@@ -12,7 +12,7 @@
 namespace gossamer {
 namespace {
 
-bool is_coming_or_going(const Event& event) {
+bool is_join_or_leave(const Event& event) {
   return std::holds_alternative<Joined>(event) || std::holds_alternative<Left>(event);
 }
 
@@ -39,9 +39,9 @@ std::optional<Actions> PhaseRunner::intercept(const Event& event, Seconds now) {
   if (is_answer(event)) return Actions{};  // a late answer
   // Between a Commit and its Committed, a client's Joined and Left events must stay in order.
   const auto is_earlier = [&](const Event& held) {
-    return is_coming_or_going(held) && client_of(held) == client_of(event);
+    return is_join_or_leave(held) && client_of(held) == client_of(event);
   };
-  if (is_coming_or_going(event) && std::ranges::any_of(held_, is_earlier)) {
+  if (is_join_or_leave(event) && std::ranges::any_of(held_, is_earlier)) {
     held_.push_back(event);
     return Actions{};
   }
@@ -94,7 +94,7 @@ std::optional<Verdict> PhaseRunner::advance(const Members& members, Seconds now,
 
 void PhaseRunner::open_poll(Poll poll, const Members& members, Seconds now, Actions& actions) {
   const std::vector<ClientId> here =
-      poll.task == WorkTerms::kUnmask ? std::vector{kSecondServer} : still_here(members);
+      poll.task == WorkTerms::kUnmask ? std::vector{kSecondServer} : connected_members(members);
   std::set<ClientId> asked;
   for (Question& question : poll.questions) {
     if (!question.clients) question.clients = here;
@@ -125,7 +125,7 @@ Verdict PhaseRunner::close_poll(const Children& children, Actions& actions) {
 }
 
 // Returns the members, less those that left during an earlier poll, unknown to the coordinator so far.
-std::vector<ClientId> PhaseRunner::still_here(const Members& members) const {
+std::vector<ClientId> PhaseRunner::connected_members(const Members& members) const {
   std::set<ClientId> gone;
   for (const Event& event : held_) {
     if (const auto* left = std::get_if<Left>(&event)) gone.insert(left->client);
@@ -154,8 +154,8 @@ void PhaseRunner::complete(std::vector<Event>& roll_call) const {
 std::vector<Event> PhaseRunner::take_comings_and_goings() {
   if (std::ranges::none_of(phases_, &RoundPhase::needs_current_members)) return {};
   std::vector<Event> taken;
-  std::ranges::copy_if(held_, std::back_inserter(taken), is_coming_or_going);
-  std::erase_if(held_, is_coming_or_going);
+  std::ranges::copy_if(held_, std::back_inserter(taken), is_join_or_leave);
+  std::erase_if(held_, is_join_or_leave);
   return taken;
 }
 

@@ -51,7 +51,7 @@ class PhaseRunner {
  private:
   void open_poll(Poll poll, const Members& members, Seconds now, Actions& actions);
   Verdict close_poll(const Children& children, Actions& actions);
-  std::vector<ClientId> still_here(const Members& members) const;
+  std::vector<ClientId> connected_members(const Members& members) const;
 
   const RoundPhases phases_;
   Briefing briefing_;

@@ -50,7 +50,7 @@ class Pruner final : public RoundTerms {
   }
 
   void revise_model(RoundMetrics& metrics) override {
-    told_.insert(answered_.begin(), answered_.end());
+    had_mask_.insert(answered_.begin(), answered_.end());
     answered_.clear();
     const double sparsity = plan_.sparsity_after(metrics.round);
     if (sparsity > plan_.sparsity_after(metrics.round - 1)) cut(sparsity);
@@ -62,7 +62,7 @@ class Pruner final : public RoundTerms {
   void save(CheckpointWriter& writer) const override {
     if (!server_.packing()) return;
     writer.add(kMaskSection, server_.packing()->bytes());
-    const std::vector<ClientId> told(told_.begin(), told_.end());
+    const std::vector<ClientId> told(had_mask_.begin(), had_mask_.end());
     writer.add_text(kToldSection,
                     std::string(reinterpret_cast<const char*>(told.data()), told.size() * sizeof(ClientId)));
   }
@@ -73,7 +73,7 @@ class Pruner final : public RoundTerms {
     if (!mask) throw FileError("checkpoint: " + mask.fault().reason);
     use(std::move(mask).value());
     const auto told = reader.array<ClientId>(kToldSection);
-    told_.insert(told.begin(), told.end());
+    had_mask_.insert(told.begin(), told.end());
   }
 
  private:
@@ -87,7 +87,7 @@ class Pruner final : public RoundTerms {
     // Keep the other clients' order, whichever has lost the mask: on a shared link it decides the times.
     std::vector<SendModel> others;
     for (const ClientId client : clients) {
-      if (!told_.contains(client)) {
+      if (!had_mask_.contains(client)) {
         first_time.clients.push_back(client);
         continue;
       }
@@ -114,7 +114,7 @@ class Pruner final : public RoundTerms {
     server_.prune(options_, std::make_shared<const Packing>(*server_.model()->layout,
                                                             std::make_shared<const Mask>(std::move(mask))));
     holders_.clear();
-    told_.clear();
+    had_mask_.clear();
   }
 
   const Options options_;
@@ -124,7 +124,7 @@ class Pruner final : public RoundTerms {
   std::set<ClientId> holders_;
   // The clients that had the mask in a closed round. Unlike holders_ this set survives a restart, so that the
   // run's bytes_down does not depend on restarts.
-  std::set<ClientId> told_;
+  std::set<ClientId> had_mask_;
   std::vector<ClientId> answered_;  // the clients that have answered in the open round
 };
 

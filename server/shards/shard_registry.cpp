@@ -27,7 +27,7 @@ ShardRegistry::ShardRegistry(const Options& options, const ParameterLayout& layo
 
 ShardRegistry::~ShardRegistry() {
   try {
-    if (end_) say_goodbye(*end_);
+    if (end_) send_finish(*end_);
   } catch (const std::exception& error) {
     log_warning(std::string("the shards may not know that the run is over: ") + error.what());
   }
@@ -49,9 +49,9 @@ ShardRegistry::News ShardRegistry::take(const Result<Message>& received) {
   const auto shard = shard_at(received.value().from);
   if (!shard) return Other{};
   if (type == FrameType::leave) return vacate(*shard, decode_text(frame).value_or("no reason given"));
-  if (type == FrameType::address) return enrol(*shard, {decode_text(frame).value_or("")}, false);
+  if (type == FrameType::address) return take_registration(*shard, {decode_text(frame).value_or("")}, false);
   if (const auto registration = decode_copies_as<CopyRegistration>(frame))
-    return enrol(*shard, registration.value(), true);
+    return take_registration(*shard, registration.value(), true);
   return Heard{*shard, frame};
 }
 
@@ -90,8 +90,8 @@ ShardRegistry::News ShardRegistry::admit(std::size_t shard, const Message& hello
   return news;
 }
 
-ShardRegistry::News ShardRegistry::enrol(std::size_t shard, const CopyRegistration& registration,
-                                         bool has_copies) {
+ShardRegistry::News ShardRegistry::take_registration(std::size_t shard, const CopyRegistration& registration,
+                                                     bool has_copies) {
   // A rank of mpirun has no address.
   const bool is_address = fits_roster(registration.address) && !(has_copies && registration.address.empty());
   if (is_address && has_copies == has_copies_) {
@@ -146,7 +146,7 @@ std::vector<std::string> ShardRegistry::addresses(ShardSet shards) const {
 }
 
 // Tells the shards the end, and reads on until they have gone, as send_off() does with the clients.
-void ShardRegistry::say_goodbye(const Finish& end) {
+void ShardRegistry::send_finish(const Finish& end) {
   using Clock = Transport::Clock;
   const Frame finish = encode_finish(run_id_, 0, end.reason, end.success);
   for (std::size_t shard = 1; shard < entries_.size(); ++shard) send(shard, finish);

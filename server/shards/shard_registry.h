@@ -73,9 +73,9 @@ class ShardRegistry {
 
   std::optional<std::string> objection_to(const Frame& hello) const;
   News admit(std::size_t shard, const Message& hello);
-  News enrol(std::size_t shard, const CopyRegistration& registration, bool has_copies);
+  News take_registration(std::size_t shard, const CopyRegistration& registration, bool has_copies);
   void refuse(const std::string& whom, Rank rank, const std::string& reason);
-  void say_goodbye(const Finish& end);
+  void send_finish(const Finish& end);
 
   const Options& options_;
   const ParameterLayout& layout_;

@@ -22,7 +22,7 @@ class PlainSum final : public RoundSum {
     view_ = &view;
     listener_ = &listener;
     held_.clear();
-    turn_ = 0;
+    next_in_cohort_ = 0;
     if (guard_) guard_->begin(view.cohort.size());
   }
 
@@ -55,15 +55,15 @@ class PlainSum final : public RoundSum {
   };
 
   bool is_first_due() {
-    if (held_.empty() || held_.begin()->first != view_->cohort[turn_]) return false;
+    if (held_.empty() || held_.begin()->first != view_->cohort[next_in_cohort_]) return false;
     // Whether the update is an outlier may be known only once all have arrived.
     return !guard_ || guard_->is_safe(held_.begin()->second.norm);
   }
 
   void add_first() {
     const Held held = std::move(held_.extract(held_.begin()).mapped());
-    ++turn_;
-    if (const auto reason = take_in(held)) {
+    ++next_in_cohort_;
+    if (const auto reason = add_to_server(held)) {
       listener_->note_refused(held.update.info, *reason);
     } else {
       listener_->note_added(held.update);
@@ -71,7 +71,7 @@ class PlainSum final : public RoundSum {
   }
 
   // Adds an update to the server, or returns why it does not count.
-  std::optional<std::string> take_in(const Held& held) {
+  std::optional<std::string> add_to_server(const Held& held) {
     if (auto reason = listener_->objection_to(held.update)) return reason;
     if (guard_ && guard_->is_outlier(held.norm) &&
         guard_->is_outlier(held.norm / guard_->allowance(steps_of(held.update.info))))
@@ -95,7 +95,7 @@ class PlainSum final : public RoundSum {
   Listener* listener_ = nullptr;
   bool has_equal_steps_ = true;
   std::map<ClientId, Held> held_;
-  std::size_t turn_ = 0;  // an index into the cohort; all earlier clients' updates have been added
+  std::size_t next_in_cohort_ = 0;  // an index into the cohort; all earlier clients' updates have been added
 };
 
 }  // namespace

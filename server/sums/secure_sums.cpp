@@ -93,7 +93,7 @@ void SecureSums::open(RoundView& view, std::int64_t fewest, Listener& listener) 
   listener_ = &listener;
   fewest_ = fewest;
   exchange_.reset();
-  unbegun_.reset();
+  early_verdict_.reset();
 }
 
 Poll SecureSums::ask(Moment moment, RoundView& view) {
@@ -105,7 +105,7 @@ Poll SecureSums::ask(Moment moment, RoundView& view) {
 }
 
 Verdict SecureSums::close_poll(const Answers& answers, RoundView& view) {
-  if (unbegun_) return *unbegun_;
+  if (early_verdict_) return *early_verdict_;
   if (exchange_->has_poll()) exchange_->close(answers, view.actions);
   view.cohort = exchange_->clients();
   if (exchange_->stage() < SumExchange::Stage::done) return Verdict::again;
@@ -131,10 +131,10 @@ void SecureSums::begin(RoundView& view) {
   if (const auto usual = terms_for(std::move(present), view.round); !usual) {
     view.note = "no secure aggregation is possible with the " + std::to_string(here) +
                 " connected clients: " + usual.fault().reason;
-    unbegun_ = Verdict::fail;
+    early_verdict_ = Verdict::fail;
     return;
   }
-  unbegun_ = give_up_updates(view, terms.fault().reason);
+  early_verdict_ = give_up_updates(view, terms.fault().reason);
 }
 
 Result<secure_sum::Context> SecureSums::terms_for(std::vector<ClientId> cohort, Round round) {

@@ -60,7 +60,7 @@ class SecureSums final : public RoundSum {
   std::int64_t fewest_ = 0;
   SumRound sum_;
   std::unique_ptr<SumExchange> exchange_;
-  std::optional<Verdict> unbegun_;  // the verdict if the exchange could not begin
+  std::optional<Verdict> early_verdict_;  // the verdict if the exchange could not begin
 };
 
 // Creates the run's secure sums; null without secure aggregation.

@@ -53,13 +53,13 @@ class SummedPhase final : public RoundPhase {
     if (!pooled) return give_up(pooled.fault().reason, view);
     if (summed.loses_names(ended->sum().totals)) view.add_note(kLostNamedMetrics);
     const Verdict verdict = phase_->close_sum({ended->clients(), std::move(pooled).value()}, view);
-    pass_on_brief();
+    forward_brief();
     return verdict;
   }
 
   void open_round() override {
     phase_->open_round();
-    pass_on_brief();
+    forward_brief();
   }
   void observe_sum(const AnswerSum& sum) override { phase_->observe_sum(sum); }
   std::optional<Brief> brief() const override { return phase_->brief(); }
@@ -95,7 +95,7 @@ class SummedPhase final : public RoundPhase {
     return true;
   }
 
-  void pass_on_brief() {
+  void forward_brief() {
     if (const auto brief = phase_->brief()) series_.use_scale(brief->content.payload);
   }
 

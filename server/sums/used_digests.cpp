@@ -11,7 +11,7 @@ constexpr const char* kDigestsSection = "sum digests";
 constexpr std::size_t kKeptDigests = 256;  // clients keep 64
 
 // Copies the model, and moves one sent parameter (chosen by `number`) towards zero by 1 to 256 `units` ulps.
-UsedDigests::Model nudged(const Parameters& model, std::uint64_t number, float units) {
+UsedDigests::Model perturbed_model(const Parameters& model, std::uint64_t number, float units) {
   std::vector<const TensorSpec*> tensors;
   for (const TensorSpec& tensor : model.layout->tensors()) {
     if (tensor.role == TensorRole::parameter && tensor.travels() && tensor.size > 0)
@@ -54,7 +54,7 @@ secure_sum::Digest UsedDigests::add_fresh(const Model& model, std::uint64_t salt
   secure_sum::Digest digest = first;
   float units = 1;
   for (std::uint64_t tries = 0; tries < kMostTries && has(digest); ++tries) {
-    digest = encode(nudged(*model, salt + tries, units));
+    digest = encode(perturbed_model(*model, salt + tries, units));
     if (digest == first || tries >= kFinestTries) units *= 4;  // compression.down rounds it away
   }
   add(digest);

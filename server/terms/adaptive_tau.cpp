@@ -9,9 +9,9 @@ namespace {
 // The loss that stands for a client's diverged training.
 constexpr double kDiverged = 1e300;
 // The largest factor by which tau may grow from one round to the next.
-constexpr std::int64_t kLeap = 10;
+constexpr std::int64_t kMostTauGrowth = 10;
 
-struct Saved {
+struct SavedTau {
   std::int64_t steps, rounds;
   double best_loss, step_sum, exchange_sum;
   std::int32_t plan, measured;
@@ -102,7 +102,7 @@ AdaptiveTau::Verdict AdaptiveTau::observe(const std::vector<Reported>& reports, 
 void AdaptiveTau::choose(const TauEstimates& estimates, Seconds now) {
   if (estimates.rho > 0 && estimates.beta > 0) {
     steps_ = best_tau(estimates, settings_.lr, settings_.phi, settings_.budget_s,
-                      std::min(kLeap * steps_, settings_.most));
+                      std::min(kMostTauGrowth * steps_, settings_.most));
   }
   const double c = step_sum_ / static_cast<double>(rounds_);
   const double b = exchange_sum_ / static_cast<double>(rounds_);
@@ -113,12 +113,12 @@ void AdaptiveTau::choose(const TauEstimates& estimates, Seconds now) {
 }
 
 void AdaptiveTau::save(CheckpointWriter& writer) const {
-  writer.add_pod("tau", Saved{steps_, rounds_, best_loss_, step_sum_, exchange_sum_,
-                              static_cast<std::int32_t>(plan_), measured_ ? 1 : 0});
+  writer.add_pod("tau", SavedTau{steps_, rounds_, best_loss_, step_sum_, exchange_sum_,
+                                 static_cast<std::int32_t>(plan_), measured_ ? 1 : 0});
 }
 
 void AdaptiveTau::restore(const CheckpointReader& reader) {
-  const auto saved = reader.pod<Saved>("tau");
+  const auto saved = reader.pod<SavedTau>("tau");
   steps_ = saved.steps;
   rounds_ = saved.rounds;
   best_loss_ = saved.best_loss;

@@ -11,14 +11,14 @@ namespace gossamer {
 namespace {
 
 // The floor on a method's delivered share, so that delivering nothing has a high but finite cost.
-constexpr double kLeast = 1e-6;
+constexpr double kLeastDelivered = 1e-6;
 
 // The most that a method may cost, relative to the best, to be tried again in the second and third lap.
-constexpr std::array kClose{1.3, 1.15};
-constexpr std::size_t kMostRounds = MethodChoice::kMost * (1 + kClose.size());  // timed rounds per method
+constexpr std::array kRetryCostRatios{1.3, 1.15};
+constexpr std::size_t kMostRounds = MethodChoice::kMost * (1 + kRetryCostRatios.size());  // per method
 
 // The factor by which a method must cost more to be dropped, or its slowdown must grow to stay watched.
-constexpr double kMore = 1.02;
+constexpr double kCostTolerance = 1.02;
 
 struct SavedChoice {
   std::array<MethodChoice::Estimate, MethodChoice::kMost> estimates;
@@ -35,7 +35,7 @@ Seconds median(std::vector<Seconds> rounds) {
   return *middle;
 }
 
-std::string figure(double value) {
+std::string three_digits(double value) {
   char text[32];
   std::snprintf(text, sizeof text, "%.3g", value);
   return text;
@@ -48,7 +48,7 @@ MethodChoice::MethodChoice(Settings settings)
       method_(settings.methods - 1),
       rounds_(settings.methods),
       estimates_(settings.methods),
-      runs_(settings.methods, true) {
+      is_in_lap_(settings.methods, true) {
   if (settings.methods < 1 || settings.methods > kMost || settings.rounds < 1 ||
       settings.rounds > static_cast<std::int64_t>(kMost))
     throw std::logic_error("method choice: too many methods or rounds");
@@ -61,11 +61,11 @@ void MethodChoice::observe(std::optional<double> delivered, Seconds duration) {
   rounds_[method_].push_back(duration);
   // The residual grows from round to round, so the last value is the most telling.
   if (delivered) delivered_ = delivered;
-  if (++done_ == settings_.rounds) end_trial();
+  if (++rounds_done_ == settings_.rounds) end_trial();
 }
 
 double MethodChoice::slowdown_at(double delivered) const noexcept {
-  return 1 + settings_.drag * (1 / std::max(delivered, kLeast) - 1);
+  return 1 + settings_.drag * (1 / std::max(delivered, kLeastDelivered) - 1);
 }
 
 std::size_t MethodChoice::best() const noexcept {
@@ -84,60 +84,61 @@ void MethodChoice::end_trial() {
     here.tried = true;
     here.slowdown = std::max(here.slowdown, slowdown_at(*delivered_));
   }
-  done_ = 0;
+  rounds_done_ = 0;
   delivered_.reset();
   const bool hopeless = lap_ == 0 && here.tried && here.seconds > estimates_[best()].cost();
   while (!hopeless && method_ > 0) {
-    if (runs_[--method_]) return;
+    if (is_in_lap_[--method_]) return;
   }
   end_lap();
 }
 
 void MethodChoice::end_lap() {
   method_ = best();
-  watched_ = lap_ == kClose.size();
+  watched_ = lap_ == kRetryCostRatios.size();
   if (watched_) return;
-  const double limit = kClose[lap_++] * estimates_[method_].cost();
+  const double limit = kRetryCostRatios[lap_++] * estimates_[method_].cost();
   for (std::size_t m = 0; m < estimates_.size(); ++m)
-    runs_[m] = estimates_[m].tried && estimates_[m].cost() <= limit &&
-               rounds_[m].size() + static_cast<std::size_t>(settings_.rounds) <= kMostRounds;
-  watched_ = std::ranges::count(runs_, true) < 2;
+    is_in_lap_[m] = estimates_[m].tried && estimates_[m].cost() <= limit &&
+                    rounds_[m].size() + static_cast<std::size_t>(settings_.rounds) <= kMostRounds;
+  watched_ = std::ranges::count(is_in_lap_, true) < 2;
   for (std::size_t m = 0; m < estimates_.size() && !watched_; ++m) {
-    if (runs_[m]) method_ = m;  // start with the method that sends least
+    if (is_in_lap_[m]) method_ = m;  // start with the method that sends least
   }
 }
 
 void MethodChoice::watch(std::optional<double> delivered) {
   Estimate& here = estimates_[method_];
   if (delivered) {
-    sum_ += slowdown_at(*delivered);
-    ++seen_;
+    slowdown_sum_ += slowdown_at(*delivered);
+    ++slowdown_count_;
   }
-  if (++done_ < settings_.rounds) return;
+  if (++rounds_done_ < settings_.rounds) return;
   // A method's first rounds leave a smaller residual than later ones, even if it was tried before: other
   // methods have since sent its old residual.
-  const double now = seen_ > 0 ? sum_ / static_cast<double>(seen_) : here.slowdown;
+  const double now =
+      slowdown_count_ > 0 ? slowdown_sum_ / static_cast<double>(slowdown_count_) : here.slowdown;
   here.slowdown = std::max(here.slowdown, now);
-  const bool grows = before_ == 0 || now > kMore * before_;
-  before_ = now;
-  sum_ = 0;
-  done_ = seen_ = 0;
-  if (go_on()) return;
-  if (here.cost() > kMore * estimates_[best()].cost()) {
+  const bool grows = previous_slowdown_ == 0 || now > kCostTolerance * previous_slowdown_;
+  previous_slowdown_ = now;
+  slowdown_sum_ = 0;
+  rounds_done_ = slowdown_count_ = 0;
+  if (resume_first_lap()) return;
+  if (here.cost() > kCostTolerance * estimates_[best()].cost()) {
     method_ = best();
-    before_ = 0;
+    previous_slowdown_ = 0;
   } else {
     settled_ = !grows;
   }
 }
 
-bool MethodChoice::go_on() noexcept {
+bool MethodChoice::resume_first_lap() noexcept {
   std::size_t last = 0;
   while (last < method_ && rounds_[last].empty()) ++last;
   if (last == 0 || estimates_[last].seconds > estimates_[best()].cost()) return false;
   method_ = last - 1;
-  std::fill_n(runs_.begin(), last, true);
-  before_ = 0;
+  std::fill_n(is_in_lap_.begin(), last, true);
+  previous_slowdown_ = 0;
   lap_ = 0;
   watched_ = false;
   return true;
@@ -147,8 +148,8 @@ std::string MethodChoice::describe(const std::vector<std::string>& names) const 
   std::string text = names.at(method_) + " (seconds a round, times rounds:";
   for (std::size_t m = estimates_.size(); m-- > 0;) {
     if (!estimates_[m].tried) continue;
-    text += (text.ends_with(':') ? " " : ", ") + names[m] + ' ' + figure(estimates_[m].seconds) + " x " +
-            figure(estimates_[m].slowdown);
+    text += (text.ends_with(':') ? " " : ", ") + names[m] + ' ' + three_digits(estimates_[m].seconds) +
+            " x " + three_digits(estimates_[m].slowdown);
   }
   return text + ')';
 }
@@ -159,16 +160,16 @@ void MethodChoice::save(CheckpointWriter& writer) const {
   for (std::size_t m = 0; m < rounds_.size(); ++m) {
     std::ranges::copy(rounds_[m], saved.rounds[m].begin());
     saved.lengths[m] = static_cast<std::uint8_t>(rounds_[m].size());
-    saved.runs[m] = runs_[m] ? 1 : 0;
+    saved.runs[m] = is_in_lap_[m] ? 1 : 0;
   }
   saved.delivered = delivered_.value_or(0);
   saved.has_delivered = delivered_ ? 1 : 0;
   saved.method = method_;
   saved.lap = lap_;
-  saved.done = static_cast<std::uint64_t>(done_);
-  saved.sum = sum_;
-  saved.before = before_;
-  saved.seen = static_cast<std::uint64_t>(seen_);
+  saved.done = static_cast<std::uint64_t>(rounds_done_);
+  saved.sum = slowdown_sum_;
+  saved.before = previous_slowdown_;
+  saved.seen = static_cast<std::uint64_t>(slowdown_count_);
   saved.watched = watched_ ? 1 : 0;
   saved.settled = settled_ ? 1 : 0;
   saved.first = first_ ? 1 : 0;
@@ -178,22 +179,22 @@ void MethodChoice::save(CheckpointWriter& writer) const {
 void MethodChoice::restore(const CheckpointReader& reader) {
   const auto saved = reader.pod<SavedChoice>("method choice");
   const bool long_rounds = std::ranges::any_of(saved.lengths, [](auto n) { return n > kMostRounds; });
-  if (saved.method >= settings_.methods || saved.lap > kClose.size() || long_rounds ||
+  if (saved.method >= settings_.methods || saved.lap > kRetryCostRatios.size() || long_rounds ||
       saved.done >= static_cast<std::uint64_t>(settings_.rounds) || saved.seen > saved.done)
     throw FileError("checkpoint: a choice of method in it does not fit the configuration");
   std::copy_n(saved.estimates.begin(), estimates_.size(), estimates_.begin());
   for (std::size_t m = 0; m < rounds_.size(); ++m) {
     rounds_[m].assign(saved.rounds[m].begin(), saved.rounds[m].begin() + saved.lengths[m]);
-    runs_[m] = saved.runs[m] != 0;
+    is_in_lap_[m] = saved.runs[m] != 0;
   }
   delivered_.reset();
   if (saved.has_delivered != 0) delivered_ = saved.delivered;
   method_ = saved.method;
   lap_ = saved.lap;
-  done_ = static_cast<std::int64_t>(saved.done);
-  sum_ = saved.sum;
-  before_ = saved.before;
-  seen_ = static_cast<std::int64_t>(saved.seen);
+  rounds_done_ = static_cast<std::int64_t>(saved.done);
+  slowdown_sum_ = saved.sum;
+  previous_slowdown_ = saved.before;
+  slowdown_count_ = static_cast<std::int64_t>(saved.seen);
   watched_ = saved.watched != 0;
   settled_ = saved.settled != 0;
   first_ = saved.first != 0;

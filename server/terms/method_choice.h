@@ -62,7 +62,7 @@ class MethodChoice {
   void end_lap();
   void watch(std::optional<double> delivered);
   // Resumes the first lap if the method that cut it short is no longer too slow. Returns whether it did.
-  bool go_on() noexcept;
+  bool resume_first_lap() noexcept;
   double slowdown_at(double delivered) const noexcept;
   // Returns the cheapest method tried; at equal cost, the one that compresses less.
   std::size_t best() const noexcept;
@@ -70,17 +70,17 @@ class MethodChoice {
   Settings settings_;
   std::size_t method_;
   std::size_t lap_ = 0;
-  std::int64_t done_ = 0;  // rounds done in this trial
-  bool watched_ = false;   // the laps are over, and method_ is being watched
+  std::int64_t rounds_done_ = 0;  // in this trial or window
+  bool watched_ = false;          // the laps are over, and method_ is being watched
   bool settled_ = false;
   bool first_ = true;                         // the run's first round, ignored for its one-time costs
   std::optional<double> delivered_;           // the latest value in this trial
-  double sum_ = 0;                            // the sum of slowdowns in this window of watching
-  std::int64_t seen_ = 0;                     // the number of slowdowns in sum_
-  double before_ = 0;                         // the previous window's mean slowdown; 0: none
+  double slowdown_sum_ = 0;                   // the sum of slowdowns in this window of watching
+  std::int64_t slowdown_count_ = 0;           // the number of slowdowns in slowdown_sum_
+  double previous_slowdown_ = 0;              // the previous window's mean slowdown; 0: none
   std::vector<std::vector<Seconds>> rounds_;  // the round times of each method
   std::vector<Estimate> estimates_;
-  std::vector<bool> runs_;  // whether each method takes part in this lap
+  std::vector<bool> is_in_lap_;  // whether each method takes part in this lap
 };
 
 }  // namespace gossamer

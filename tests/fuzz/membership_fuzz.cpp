@@ -78,7 +78,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     rest = rest.subspan(kItemBytes + payload.size());
     const ClientId client = item[1] % 4;
     if (const int kind = item[0] % 8; kind > 5) {
-      check(kind == 6       ? leader.came(client)
+      check(kind == 6       ? leader.add_peer(client)
             : item[2] < 128 ? leader.lost(client)
                             : leader.left(client),
             member);

@@ -56,7 +56,7 @@ class DamagedSums : public ::testing::Test {
 
   void run(FaultyLinks& first, const ZmqLinkSettings& of_second = {}) {
     FaultyLinks second({}, 0, of_second);
-    for (const ClientId id : {0, 1}) perform(leader_.came(id));
+    for (const ClientId id : {0, 1}) perform(leader_.add_peer(id));
     const std::jthread other([&] { ends_[1] = sum(1, second); });
     ends_[0] = sum(0, first);
   }

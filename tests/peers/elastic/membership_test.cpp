@@ -36,7 +36,7 @@ std::vector<Kind> orders_in(const Leader::Actions& actions) {
 Leader leader_of_three(std::size_t least = 2) {
   Leader leader(least, {0, 1, 2});
   for (const ClientId id : {0, 1, 2}) {
-    leader.came(id);
+    leader.add_peer(id);
     leader.heard(ready_of(id));
   }
   return leader;
@@ -101,7 +101,7 @@ TEST(Memberships, AVerdictWaitsUntilItIsAllowed) {
 
 TEST(Memberships, ANewcomerEntersAfterTheNextVerdictBehindAMemberWithTheState) {
   Leader leader = leader_of_three();
-  leader.came(3);
+  leader.add_peer(3);
   EXPECT_THAT(leader.heard(ready_of(3, std::nullopt)), IsEmpty());
   const Verdict verdict = orders_in<Verdict>(all_vote(leader)).at(0);
   EXPECT_TRUE(verdict.is_last);
@@ -116,7 +116,7 @@ TEST(Memberships, ANewcomerEntersAfterTheNextVerdictBehindAMemberWithTheState) {
 TEST(Memberships, AnOldStateNeverReplacesALostOne) {
   Leader leader = leader_of_three(1);
   all_vote(leader);
-  leader.came(3);
+  leader.add_peer(3);
   leader.heard(ready_of(3));
   leader.lost(0);
   leader.lost(1);
@@ -128,7 +128,7 @@ TEST(Memberships, AnOldStateNeverReplacesALostOne) {
 TEST(Memberships, ALatecomerCannotReplaceTheStateThatTheDriverHandsOut) {
   Leader leader(1, {0});
   leader.begin_with(kFirstState);
-  for (const ClientId id : {0, 1}) leader.came(id);
+  for (const ClientId id : {0, 1}) leader.add_peer(id);
   leader.heard(Ready{1, "late", StateId{9, 9}, 4});
   const Membership formed = orders_in<Membership>(leader.heard(ready_of(0))).at(0);
   EXPECT_EQ(formed.state, kFirstState);
@@ -153,7 +153,7 @@ TEST(Memberships, TheStateOutlivesAVerdictThatReachedNobody) {
   for (const ClientId id : {0, 1, 2}) leader.lost(id);
   Member member = member_that_has_voted(0);
   member.reconnected();
-  member.heard(orders_in<Call>(leader.came(0)).at(0));
+  member.heard(orders_in<Call>(leader.add_peer(0)).at(0));
   const Membership formed = orders_in<Membership>(leader.heard(member.listening("there"))).at(0);
   EXPECT_FALSE(formed.copies);
   member.heard(formed);
@@ -171,7 +171,7 @@ TEST(Memberships, ANewLeaderCountsASumUnlessItCannotHaveHadAVerdict) {
       Member member = member_that_has_voted(id);
       if (was_called && id == 1) member.heard(Call{});
       member.reconnected();
-      member.heard(orders_in<Call>(leader.came(id)).at(0));
+      member.heard(orders_in<Call>(leader.add_peer(id)).at(0));
       actions = leader.heard(decode_answer(encode(0, member.listening("there"))).value());
     }
     return orders_in<Membership>(actions).at(0).state;

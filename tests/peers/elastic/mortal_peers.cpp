@@ -179,7 +179,7 @@ class Story {
         at(id).is_cut_off = false;
         at(id).is_connected = true;
         at(id).sums->reconnected();
-        perform(leader_->came(id));
+        perform(leader_->add_peer(id));
       } else if (const int choice = draw(3); choice == 0) {
         work(id);
       } else {

@@ -59,7 +59,7 @@ class PeerProtocol {
     MessageContext context{};
   };
   struct Tell {
-    Frame frame;  // for the recorder
+    Frame frame;  // a frame to send to the recorder
   };
   // Reports that a peer cannot continue, and was removed from this object.
   struct Leave {

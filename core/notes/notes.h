@@ -22,7 +22,7 @@ enum class NoteKind : std::uint16_t {
   accuracy = 5,
   answer = 6,
   steps = 7,
-  named_metrics = 8,  // its length varies: core/metrics/named_metrics.h
+  named_metrics = 8,  // a note of variable length (core/metrics/named_metrics.h)
   partial = 9,
   time = 10,
   peer = 11,

@@ -39,7 +39,7 @@ class NarrowForm {
   struct TypedRun {
     TensorType type;
     std::size_t begin, size;
-    std::size_t offset;  // in bytes
+    std::size_t offset;  // the start in the payload, in bytes
   };
   template <class Use>
   void for_each_part(const SharedBytes& payload, std::size_t begin, std::size_t size, const Use& use) const;

@@ -25,7 +25,7 @@ class PeerSums {
 
   struct Settings {
     std::string terms;
-    MeetingThread::Settings meeting;  // its address, limits and patience hold for the peer too
+    MeetingThread::Settings meeting;  // this peer uses the same address, limits and patience
     bool may_host = true;
     std::optional<ZmqClientKeys> client_keys{};
     std::optional<ZmqServerKeys> link_keys{};

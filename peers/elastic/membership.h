@@ -40,7 +40,7 @@ struct StateId {
 struct Ready {
   ClientId from = 0;
   std::string address;
-  std::optional<StateId> state{};     // not set: a newcomer
+  std::optional<StateId> state{};     // the peer's state; not set for a newcomer
   std::uint64_t number = 0;           // the number of the last membership that had this state
   std::optional<ClientId> suspect{};  // the peer that it blames, if its link broke
   std::optional<StateId> in_doubt{};  // the next state, if its connection broke between vote and verdict

@@ -49,7 +49,7 @@ struct EncodedUpdate {
   std::vector<std::uint32_t> values;
   std::vector<std::uint64_t> totals;
   std::uint32_t bits = 32;
-  bool fresh_noise = false;  // for secure_sum::Contribution
+  bool fresh_noise = false;  // the values have new noise (secure_sum::Contribution)
 };
 
 struct MeanUpdate {

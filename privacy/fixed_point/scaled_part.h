@@ -32,7 +32,7 @@ class ScaledPart {
 
   struct Sum {
     double peaks = 0;              // the sum of the clients' largest weighted magnitudes, each blurred
-    std::vector<double> values{};  // empty if all are zero, or beyond the range
+    std::vector<double> values{};  // the summed values; empty if all zero, or out of range
     double error = 0;              // the error relative to the values' norm; at most 1
   };
   // Reads this tensor's sum off the front of both spans. Returns nothing if honest clients cannot give it.

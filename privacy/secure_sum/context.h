@@ -61,7 +61,7 @@ class Context {
   Terms terms_;
   Plan plan_;
   Digest digest_{};
-  std::vector<Position> ring_, place_in_ring_;  // empty in the full graph
+  std::vector<Position> ring_, place_in_ring_;  // the ring's order; empty in the full graph
 };
 
 // A site's own demands, which no server can lower.

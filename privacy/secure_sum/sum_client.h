@@ -50,7 +50,7 @@ class SumClient {
   };
   struct Answered {
     Digest question{};
-    Bytes answer{};  // for `mask` only its hash
+    Bytes answer{};  // the answer sent; for `mask` only its hash
   };
   struct OpenSum {
     Context context;

@@ -19,7 +19,7 @@ class RemoteStates {
  public:
   struct Origin {
     Round version = 0;     // the checkpoint that this process resumes from
-    std::string folder{};  // empty if none is shared
+    std::string folder{};  // the shared folder of clients' states; empty if none
     // True under mpirun, which starts all ranks together, even if one is first heard after the run began.
     bool started_together = false;
     const ParentLink* parent = nullptr;  // an aggregator's source of version and folder

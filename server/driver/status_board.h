@@ -39,7 +39,7 @@ class StatusBoard {
     std::string last_word;  // why the client left, or why an update was refused
     Capabilities capabilities;
     Seconds asked_at = 0;
-    double samples_per_s = 0;  // from the last model to its update, transfers included; 0: not known
+    double samples_per_s = 0;  // speed in the last round, with transfers; 0: not known
     State state = State::fine;
     std::int64_t dropouts = 0, late = 0;  // rounds that the client gave up; rounds that were cancelled
     Seconds last_work_s = 0;

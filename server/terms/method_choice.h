@@ -70,7 +70,7 @@ class MethodChoice {
   Settings settings_;
   std::size_t method_;
   std::size_t lap_ = 0;
-  std::int64_t rounds_done_ = 0;  // in this trial or window
+  std::int64_t rounds_done_ = 0;  // rounds so far in this trial or window
   bool watched_ = false;          // the laps are over, and method_ is being watched
   bool settled_ = false;
   bool first_ = true;                         // the run's first round, ignored for its one-time costs

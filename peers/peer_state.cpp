@@ -12,6 +12,7 @@
 #include "core/error.h"
 #include "core/settings/kept_momentum.h"
 #include "core/settings/line_search.h"
+#include "core/settings/sync_kind.h"
 #include "peers/gossip/gaia_centre.h"
 #include "peers/means/compressed_mean.h"
 #include "peers/peer_search.h"
@@ -79,6 +80,18 @@ std::size_t optimizer_floats(const Options& options, const ParameterLayout& layo
 
 std::size_t most_peer_floats(const Options& options, const ParameterLayout& layout) {
   return layout.size() + most_exchange_floats(options, layout) + optimizer_floats(options, layout);
+}
+
+bool peers_show_more(const Options& options) {
+  if (keeps_momentum(options) || has_line_search(options)) return true;
+  if (peers_are_centres(options)) return in_lockstep(options);
+  return topologies().make(options)->kind() == TopologyKind::gossip ? sends_differences(options)
+                                                                    : keeps_state(options);
+}
+
+std::size_t most_peer_floats(const Options& options, std::size_t floats) {
+  const TensorSpec all{"weight", {static_cast<std::int64_t>(floats)}, 0, floats, TensorRole::parameter};
+  return most_peer_floats(options, ParameterLayout({all}));
 }
 
 FloatBuffer regrouped_state(const Options& options, const ParameterLayout& layout,

@@ -16,6 +16,11 @@ namespace gossamer {
 std::size_t optimizer_floats(const Options& options, const ParameterLayout& layout);
 // The length of the longest valid state.
 std::size_t most_peer_floats(const Options& options, const ParameterLayout& layout);
+// Returns whether a peer's state has more than its model: momentum, residuals, or in gossip of differences
+// its neighbours' copy of its model.
+bool peers_show_more(const Options& options);
+// Returns the largest number of floats in the state of a peer whose model is one tensor of `floats`.
+std::size_t most_peer_floats(const Options& options, std::size_t floats);
 
 // The state of each of data.clients peers that continue an all-reduce of others with these `states`. Throws
 // FileError if they do not fit.

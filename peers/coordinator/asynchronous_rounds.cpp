@@ -1,0 +1,55 @@
+#include <algorithm>
+#include <utility>
+
+#include "peers/coordinator/peer_rounds.h"
+
+namespace gossamer {
+
+bool AsynchronousRounds::add_report(const PeerReport& report) {
+  reports_.push_back(report);
+  reached_[report.info.client] = report.info.round;
+  return true;
+}
+
+bool AsynchronousRounds::add_state(const FrameHeader& header, std::shared_ptr<FloatBuffer> state,
+                                   const PeerProgress&, PeerCheckpoints& checkpoints) {
+  if (!checkpoints.take_overdue(header.client) && closing_)
+    closing_->states[header.client] = std::move(state);
+  return true;
+}
+
+RoundStep AsynchronousRounds::advance(PeerProgress& progress, PeerCheckpoints& checkpoints, Seconds) {
+  const Round round = progress.next();
+  const std::int64_t present = progress.members.present();
+  if (!closing_) {
+    // After the loss of slow peers, the others may lack the grants for a whole round.
+    const bool all_wait = has_used_all_grants(progress);
+    if (std::ssize(reports_) < present && !all_wait) return {};
+    closing_.emplace();
+    for (ClientId place = 0; place < present && !reports_.empty(); ++place) {
+      closing_->reports.try_emplace(place, reports_.front());
+      reports_.pop_front();
+    }
+    if (all_wait && progress.granted == progress.last_grant && std::ssize(reports_) < present)
+      progress.unpaid = round + 1;
+    if (checkpoints.is_due(round, progress)) return {checkpoints.senders(round, progress)};
+    return {{}, std::exchange(closing_, std::nullopt)};
+  }
+  std::vector<ClientId> missing = checkpoints.senders(round, progress);
+  std::erase_if(missing, [&](ClientId client) { return closing_->states.contains(client); });
+  if (!missing.empty()) {
+    // An extra checkpoint does not hold up the round that follows.
+    if (checkpoints.is_required(round, progress) || std::ssize(reports_) < present) return {};
+    checkpoints.give_up_extra(missing);
+  }
+  return {{}, std::exchange(closing_, std::nullopt)};
+}
+
+bool AsynchronousRounds::has_used_all_grants(const PeerProgress& progress) const {
+  return obeys_grants_ && std::ranges::all_of(progress.members.here(), [&](ClientId client) {
+           const auto found = reached_.find(client);
+           return found != reached_.end() && found->second >= progress.granted;
+         });
+}
+
+}  // namespace gossamer

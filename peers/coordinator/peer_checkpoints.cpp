@@ -1,0 +1,144 @@
+#include "peers/coordinator/peer_checkpoints.h"
+
+#include <cmath>
+#include <utility>
+
+#include "comms/codec.h"
+#include "comms/topologies/topology.h"
+#include "core/error.h"
+#include "core/settings/line_search.h"
+#include "core/settings/run_kind.h"
+#include "peers/elastic/membership.h"
+#include "peers/peer_search.h"
+#include "peers/peer_state.h"
+
+namespace gossamer {
+namespace {
+
+std::string state_name(ClientId client) { return "peer " + std::to_string(client); }
+
+std::size_t count_savers(const Options& options) {
+  const std::int64_t peers = options.integer("data.clients");
+  return static_cast<std::size_t>(has_line_search(options) ? PeerSearch::keeper_among(peers) + 1 : peers);
+}
+
+}  // namespace
+
+PeerCheckpoints::PeerCheckpoints(const Options& options, std::shared_ptr<const Parameters> initial)
+    : share_model_(topologies().make(options)->kind() != TopologyKind::gossip),
+      has_own_state_(peers_show_more(options)),
+      codistils_(!share_model_ && options.text("topology.gossip.method") == "codistillation"),
+      has_search_(has_line_search(options)),
+      eval_every_(options.integer("run.eval_every")),
+      schedule_(options),
+      most_floats_(most_peer_floats(options, *initial->layout)),
+      savers_(count_savers(options)),
+      model_(std::move(initial)) {}
+
+void PeerCheckpoints::plan_extra(Round round, const PeerProgress& progress) {
+  extra_rounds_.erase(extra_rounds_.begin(), extra_rounds_.upper_bound(progress.version));
+  const bool is_wanted = extra_ == Extra::each_round || (extra_ == Extra::once && extra_rounds_.empty());
+  if (is_wanted && overdue_.empty()) extra_rounds_.insert(round);
+}
+
+void PeerCheckpoints::give_up_extra(const std::vector<ClientId>& overdue) {
+  extra_rounds_.clear();
+  overdue_.insert(overdue.begin(), overdue.end());
+}
+
+std::vector<ClientId> PeerCheckpoints::senders(Round round, const PeerProgress& progress) const {
+  const bool saves = must_save(round, progress) || extra_rounds_.contains(round);
+  std::vector<ClientId> peers = progress.participants(round);
+  peers.resize(std::min(peers.size(), share_model_ && !(has_own_state_ && saves) ? 1 : savers_));
+  return peers;
+}
+
+Result<std::shared_ptr<FloatBuffer>> PeerCheckpoints::decode(const Frame& state) const {
+  const std::size_t floats = model_->layout->size();
+  const std::size_t sent = state.payload.size() / sizeof(float);
+  auto values = std::make_shared<FloatBuffer>(sent > floats && sent <= most_floats_ ? sent : floats);
+  if (const auto read = read_floats(state, *values, has_search_ ? floats : sent); !read) return read.fault();
+  return values;
+}
+
+std::optional<double> PeerCheckpoints::keep(const PeerStates& states, const PeerProgress& progress) {
+  states_round_ = progress.version;
+  states_.clear();
+  for (const ClientId client : senders(states_round_, progress)) states_[client] = states.at(client);
+  has_all_states_ = states_.size() == std::min(progress.participants(states_round_).size(), savers_);
+  return derive_model();
+}
+
+// The model becomes the mean of the states, or the first peer's model.
+std::optional<double> PeerCheckpoints::derive_model() {
+  auto mean = std::make_shared<Parameters>();
+  mean->layout = model_->layout;
+  const auto take_first = [&] {
+    const FloatBuffer& first = *states_.begin()->second;
+    mean->values.assign(first.begin(), first.begin() + static_cast<std::ptrdiff_t>(model_->values.size()));
+  };
+  if (share_model_) {
+    take_first();
+    model_ = std::move(mean);
+    return std::nullopt;
+  }
+  std::vector<double> sums(model_->values.size(), 0.0);
+  for (const auto& [client, values] : states_) {
+    for (std::size_t i = 0; i < sums.size(); ++i) sums[i] += (*values)[i];
+  }
+  const auto peers = static_cast<double>(states_.size());
+  mean->values.resize(sums.size());
+  double squares = 0;
+  for (std::size_t i = 0; i < sums.size(); ++i) {
+    const double middle = sums[i] / peers;
+    mean->values[i] = static_cast<float>(middle);
+    for (const auto& [client, values] : states_) {
+      const double away = (*values)[i] - middle;
+      squares += away * away;
+    }
+  }
+  if (codistils_) take_first();
+  model_ = std::move(mean);
+  return std::sqrt(squares / peers);
+}
+
+void PeerCheckpoints::save(CheckpointWriter& writer) const {
+  writer.add_floats("model", model_->values);
+  if (share_model_ && !has_own_state_) return;
+  for (const auto& [client, values] : states_) writer.add_floats(state_name(client), *values);
+}
+
+void PeerCheckpoints::restore(const CheckpointReader& reader, const Options& options, Round version) {
+  const auto floats = [&](const std::string& name) {
+    const auto values = reader.floats(name);
+    const std::size_t most = name != "model" ? most_floats_ : model_->values.size();
+    if (values.size() < model_->values.size() || values.size() > most) {
+      throw FileError("checkpoint: " + name + " has " + std::to_string(values.size()) +
+                      " floats, this model has " + std::to_string(model_->values.size()));
+    }
+    return FloatBuffer(values.begin(), values.end());
+  };
+  states_round_ = version;
+  auto model = std::make_shared<Parameters>(*model_);
+  model->values = floats("model");
+  model_ = std::move(model);
+  states_.clear();
+  // The digest has let another number of peers pass only for an all-reduce, whose checkpoint has all states.
+  std::size_t stored = 0;
+  while (share_model_ && membership::min_peers(options) == 0 &&
+         reader.has(state_name(static_cast<ClientId>(stored))))
+    ++stored;
+  if (stored > 0 && stored != savers_) {
+    std::vector<std::span<const float>> earlier(stored);
+    for (std::size_t i = 0; i < stored; ++i) earlier[i] = reader.floats(state_name(static_cast<ClientId>(i)));
+    const auto common = std::make_shared<FloatBuffer>(regrouped_state(options, *model_->layout, earlier));
+    for (ClientId client = 0; std::cmp_less(client, savers_); ++client) states_[client] = common;
+  }
+  for (ClientId client = 0; client < options.integer("data.clients"); ++client) {
+    if (!states_.contains(client) && reader.has(state_name(client)))
+      states_[client] = std::make_shared<FloatBuffer>(floats(state_name(client)));
+  }
+  has_all_states_ = states_.size() == savers_;
+}
+
+}  // namespace gossamer

@@ -1,0 +1,81 @@
+#pragma once
+
+#include <set>
+
+#include "comms/peer_pace.h"
+#include "core/checkpoint_schedule.h"
+#include "core/versioned_model.h"
+#include "peers/coordinator/peer_progress.h"
+
+namespace gossamer {
+
+// The peers' states, for evaluations and checkpoints: decides which rounds need them and from whom, derives
+// the run's model from them, and saves and restores them.
+class PeerCheckpoints {
+ public:
+  // Which rounds end with all states, for a checkpoint beside the schedule. `once` plans no round while
+  // another such round is open.
+  enum class Extra { none, once, each_round };
+
+  PeerCheckpoints(const Options& options, std::shared_ptr<const Parameters> initial);
+
+  void set_extra(Extra extra) noexcept { extra_ = extra; }
+  // Makes `round` end with an extra checkpoint, if set_extra() asks for one.
+  void plan_extra(Round round, const PeerProgress& progress);
+  // Cancels the extra checkpoints, and plans none until these peers have sent their states.
+  void give_up_extra(const std::vector<ClientId>& overdue);
+  // Returns whether this peer's state was requested for a cancelled checkpoint.
+  bool take_overdue(ClientId client) { return overdue_.erase(client) > 0; }
+
+  // Returns whether the round needs states for an evaluation, a scheduled checkpoint or the run's end.
+  bool is_required(Round round, const PeerProgress& progress) const {
+    return round % eval_every_ == 0 || must_save(round, progress);
+  }
+  bool is_due(Round round, const PeerProgress& progress) const {
+    return is_required(round, progress) || extra_rounds_.contains(round);
+  }
+  // Returns the peers whose states are needed: all, or one if all have the same model and nothing else is
+  // saved.
+  std::vector<ClientId> senders(Round round, const PeerProgress& progress) const;
+  std::vector<ClientId> senders_if_due(Round round, const PeerProgress& progress) const {
+    return is_due(round, progress) ? senders(round, progress) : std::vector<ClientId>{};
+  }
+
+  Result<std::shared_ptr<FloatBuffer>> decode(const Frame& state) const;
+  // Keeps the states of the round that has just closed, and derives model(). Returns the peers' root mean
+  // square distance from their mean, unless they share one model.
+  std::optional<double> keep(const PeerStates& states, const PeerProgress& progress);
+
+  bool peers_share_model() const noexcept { return share_model_; }
+  const std::shared_ptr<const Parameters>& model() const noexcept { return model_; }
+  const PeerStates& states() const noexcept { return states_; }
+  bool can_save(Round version) const noexcept {
+    return states_round_ == version && (!has_own_state_ || !share_model_ || has_all_states_);
+  }
+  void save(CheckpointWriter& writer) const;
+  void restore(const CheckpointReader& reader, const Options& options, Round version);
+
+ private:
+  bool must_save(Round round, const PeerProgress& progress) const {
+    return progress.ends_with(round) || schedule_.due(round);
+  }
+  std::optional<double> derive_model();
+
+  const bool share_model_;    // an all-reduce leaves all peers with the same model
+  const bool has_own_state_;  // peers_show_more()
+  const bool codistils_;      // peers learn from each other's outputs, and never mix their models
+  const bool has_search_;
+  const Round eval_every_;
+  const CheckpointSchedule schedule_;
+  const std::size_t most_floats_;  // in one state
+  const std::size_t savers_;       // a checkpoint has the states of this many peers, from peer 0 on
+  std::shared_ptr<const Parameters> model_;
+  PeerStates states_;  // from the end of states_round_
+  Round states_round_ = 0;
+  bool has_all_states_ = false;
+  Extra extra_ = Extra::none;
+  std::set<Round> extra_rounds_;
+  std::set<ClientId> overdue_;
+};
+
+}  // namespace gossamer

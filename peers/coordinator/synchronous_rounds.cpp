@@ -1,0 +1,53 @@
+#include <algorithm>
+#include <utility>
+
+#include "peers/coordinator/peer_rounds.h"
+
+namespace gossamer {
+
+bool SynchronousRounds::add_state(const FrameHeader& header, std::shared_ptr<FloatBuffer> state,
+                                  const PeerProgress& progress, PeerCheckpoints&) {
+  // A peer that gossips at its own pace sends its current model, which may be of a later round.
+  if (!pace_.exchanges_together() && !asked_.contains(header.client)) return false;
+  const Round round = pace_.exchanges_together() ? header.round : progress.next();
+  if (!progress.is_open(round)) return false;
+  open_[round].states[header.client] = std::move(state);
+  return true;
+}
+
+RoundStep SynchronousRounds::advance(PeerProgress& progress, PeerCheckpoints& checkpoints, Seconds now) {
+  const Round round = progress.next();
+  const auto found = open_.find(round);
+  if (found == open_.end()) return {};
+  OpenRound& open = found->second;
+  const std::vector<ClientId> participants = progress.participants(round);
+  const auto has_reported = [&](ClientId client) { return open.reports.contains(client); };
+  if (participants.empty() || !std::ranges::all_of(participants, has_reported)) return {};
+  if (!open.reported_at) open.reported_at = now;
+  std::vector<ClientId> missing = checkpoints.senders_if_due(round, progress);
+  std::erase_if(missing, [&](ClientId client) { return open.states.contains(client); });
+  if (missing.empty()) {
+    asked_.clear();
+    return {{}, std::move(open_.extract(found).mapped())};
+  }
+  // With topology.min_peers any survivor can send the model, since the next all-reduce does not count before
+  // this round is closed.
+  RoundStep step;
+  for (const ClientId client : missing) {
+    if (asks_late_ && asked_.insert(client).second) step.to_ask.push_back(client);
+  }
+  return step;
+}
+
+std::vector<ClientId> SynchronousRounds::take_late(const PeerProgress& progress) {
+  const auto found = open_.find(progress.next());
+  if (found == open_.end()) return {};
+  OpenRound& open = found->second;
+  if (open.ready.empty() || open.has_cancelled_late) return {};
+  std::vector<ClientId> late = progress.members.here();
+  std::erase_if(late, [&](ClientId client) { return open.ready.contains(client); });
+  open.has_cancelled_late = std::ssize(late) <= pace_.backups();
+  return open.has_cancelled_late ? late : std::vector<ClientId>{};
+}
+
+}  // namespace gossamer

@@ -41,7 +41,7 @@ set(comms_packages PkgConfig::XXHASH cereal::cereal)
 if(GOSSAMER_HAVE_ZMQ)
   list(APPEND comms_sources security/admitted_keys.cpp security/curve_keys.cpp liveness/tcp_watch.cpp zmq_hub.cpp zmq_peers.cpp zmq_socket.cpp security/zap_handler.cpp zmq_transport.cpp zmq_dealer.cpp zmq_frames.cpp zmq_outbox.cpp zmq_router.cpp collectives/zmq_link.cpp
        zmq_session.cpp zmq_session_wire.cpp zmq_greeting.cpp zmq_route.cpp joining/link_check.cpp collectives/zmq_link_source.cpp
-       collectives/shared_lane.cpp)
+       collectives/shared_lane.cpp collectives/zmq_channels.cpp)
   list(APPEND comms_packages PkgConfig::LIBZMQ)
   add_subdirectory(web)
   set(comms_links gossamer_web)

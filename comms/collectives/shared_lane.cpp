@@ -15,7 +15,7 @@ namespace {
 // Memory that shrinks would end its other user with SIGBUS.
 constexpr int kLaneSeals = F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL;
 
-std::string lane_name(std::uint64_t key) { return "gossamer-" + std::to_string(key); }
+std::string lane_name(std::uint64_t nonce) { return "gossamer-" + std::to_string(nonce); }
 
 std::byte* map_lane(int fd, std::size_t bytes) {
   void* const memory = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
@@ -23,16 +23,16 @@ std::byte* map_lane(int fd, std::size_t bytes) {
 }
 
 // A peer names the descriptor, so the file is identified before it is opened. Returns -1 for any other.
-int open_offered(SharedLane::Offer offer, std::size_t bytes) {
+int open_offered(MemoryOffer offer, std::size_t bytes) {
   const std::string theirs =
-      "/proc/" + std::to_string(offer.place >> 32U) + "/fd/" + std::to_string(offer.place & UINT32_MAX);
+      "/proc/" + std::to_string(offer.process) + "/fd/" + std::to_string(offer.descriptor);
   const int found = ::open(theirs.c_str(), O_PATH | O_CLOEXEC);
   if (found < 0) return -1;
   const std::string own = "/proc/self/fd/" + std::to_string(found);
   std::error_code ignored;
   struct stat file {};
   const bool is_lane =
-      std::filesystem::read_symlink(own, ignored) == "/memfd:" + lane_name(offer.key) + " (deleted)" &&
+      std::filesystem::read_symlink(own, ignored) == "/memfd:" + lane_name(offer.nonce) + " (deleted)" &&
       fstat(found, &file) == 0 && file.st_uid == geteuid() && file.st_size == static_cast<off_t>(bytes);
   const int fd = is_lane ? ::open(own.c_str(), O_RDWR | O_CLOEXEC) : -1;
   ::close(found);
@@ -43,35 +43,35 @@ int open_offered(SharedLane::Offer offer, std::size_t bytes) {
 
 std::unique_ptr<SharedLane> SharedLane::create(const LinkSettings& settings) {
   std::random_device entropy;
-  const std::uint64_t key = std::uint64_t{entropy()} << 32U | entropy();
-  const int fd = memfd_create(lane_name(key).c_str(), MFD_CLOEXEC | MFD_ALLOW_SEALING);
+  const std::uint64_t nonce = std::uint64_t{entropy()} << 32U | entropy();
+  const int fd = memfd_create(lane_name(nonce).c_str(), MFD_CLOEXEC | MFD_ALLOW_SEALING);
   if (fd < 0) return nullptr;
   const std::size_t bytes = bytes_for(settings);
   const bool is_ready = fchmod(fd, 0600) == 0 && ftruncate(fd, static_cast<off_t>(bytes)) == 0 &&
                         fcntl(fd, F_ADD_SEALS, kLaneSeals) == 0;
   if (std::byte* const memory = is_ready ? map_lane(fd, bytes) : nullptr)
-    return std::unique_ptr<SharedLane>(new SharedLane(memory, settings, fd, key));
+    return std::unique_ptr<SharedLane>(new SharedLane(memory, settings, fd, nonce));
   ::close(fd);
   return nullptr;
 }
 
-std::unique_ptr<SharedLane> SharedLane::open(Offer offer, const LinkSettings& settings) {
+std::unique_ptr<SharedLane> SharedLane::open(MemoryOffer offer, const LinkSettings& settings) {
   const int fd = open_offered(offer, bytes_for(settings));
   if (fd < 0) return nullptr;
   std::byte* const memory = map_lane(fd, bytes_for(settings));
   ::close(fd);
   return std::unique_ptr<SharedLane>(memory == nullptr ? nullptr
-                                                       : new SharedLane(memory, settings, -1, offer.key));
+                                                       : new SharedLane(memory, settings, -1, offer.nonce));
 }
 
 std::size_t SharedLane::bytes_for(const LinkSettings& settings) noexcept {
   return 2 * sizeof(End) + SegmentQueue::memory_for(settings.segment_bytes, settings.segments);
 }
 
-SharedLane::SharedLane(std::byte* memory, const LinkSettings& settings, int fd, std::uint64_t key) noexcept
+SharedLane::SharedLane(std::byte* memory, const LinkSettings& settings, int fd, std::uint64_t nonce) noexcept
     : memory_(memory, bytes_for(settings)),
       fd_(fd),
-      key_(key),
+      nonce_(nonce),
       own_(reinterpret_cast<End*>(memory)[fd < 0 ? 1 : 0]),
       other_(reinterpret_cast<End*>(memory)[fd < 0 ? 0 : 1]),
       writer_(memory + 2 * sizeof(End), settings.segment_bytes, settings.segments),
@@ -82,8 +82,8 @@ SharedLane::~SharedLane() {
   if (fd_ >= 0) ::close(fd_);
 }
 
-SharedLane::Offer SharedLane::offer() const noexcept {
-  return {static_cast<std::uint64_t>(getpid()) << 32U | static_cast<std::uint32_t>(fd_), key_};
+MemoryOffer SharedLane::offer() const noexcept {
+  return {static_cast<std::uint32_t>(getpid()), static_cast<std::uint32_t>(fd_), nonce_};
 }
 
 bool SharedLane::count_move() noexcept {

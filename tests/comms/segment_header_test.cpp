@@ -46,6 +46,14 @@ TEST(SegmentHeader, LiesOnTheWireAsDocumented) {
   EXPECT_EQ(checksum, checksum_of(fields));
 }
 
+TEST(SegmentHeader, AHelloHasItsOfferWhereDocumented) {
+  const SegmentHeader hello = hello_with({.process = 3, .descriptor = 5, .nonce = 7});
+  EXPECT_EQ(hello.sequence, 0x300000005U);
+  EXPECT_EQ(hello.checksum, 7U);
+  const MemoryOffer offer = offer_in(hello);
+  EXPECT_EQ(std::tuple(offer.process, offer.descriptor, offer.nonce), std::tuple(3U, 5U, 7U));
+}
+
 TEST(SegmentHeader, EveryChangedBitIsNoticed) {
   for (std::size_t bit = 0; bit < 8 * kSegmentHeaderBytes; ++bit) {
     SegmentHeaderBytes bytes = encode_segment_header(kHeader);

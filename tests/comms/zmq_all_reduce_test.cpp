@@ -209,14 +209,14 @@ TEST(SharedLane, WakesASleeperOnce) {
 
 TEST(SharedLane, OpensOnlyTheOfferedMemoryWhileItsReaderLives) {
   auto reader = SharedLane::create({});
-  const SharedLane::Offer offer = reader->offer();
-  const std::string file = "/proc/self/fd/" + std::to_string(offer.place & UINT32_MAX);
+  const MemoryOffer offer = reader->offer();
+  const std::string file = "/proc/self/fd/" + std::to_string(offer.descriptor);
   EXPECT_EQ(std::filesystem::status(file).permissions(), std::filesystem::perms{0600});
   EXPECT_NE(truncate(file.c_str(), 0), 0);
   EXPECT_TRUE(SharedLane::open(offer, {}));
   EXPECT_FALSE(SharedLane::open(offer, {.segments = 9}));
-  EXPECT_FALSE(SharedLane::open({offer.place, offer.key + 1}, {}));
-  EXPECT_FALSE(SharedLane::open({offer.place >> 32U << 32U | STDOUT_FILENO, offer.key}, {}));
+  EXPECT_FALSE(SharedLane::open({offer.process, offer.descriptor, offer.nonce + 1}, {}));
+  EXPECT_FALSE(SharedLane::open({offer.process, STDOUT_FILENO, offer.nonce}, {}));
   EXPECT_FALSE(SharedLane::open({}, {}));
   reader.reset();
   EXPECT_FALSE(SharedLane::open(offer, {}));

@@ -1,13 +1,7 @@
 #pragma once
 
-#include <atomic>
-#include <deque>
-#include <optional>
-#include <utility>
 #include <zmq.hpp>
 
-#include "comms/bell.h"
-#include "comms/collectives/shared_lane.h"
 #include "comms/collectives/zmq_link.h"
 #include "comms/liveness/tcp_watch.h"
 #include "comms/security/zap_handler.h"
@@ -15,11 +9,11 @@
 #include "comms/zmq_socket.h"
 #include "core/error.h"
 
-// The two ends of zmq_link.cpp: the socket that all peers send to, and what it knows of each of them.
 namespace gossamer {
 
 inline bool is_tcp(const ZmqAddress& address) { return address.text.starts_with("tcp://"); }
 
+// The listening socket of a ZeroMQ link, to which all peers send.
 struct ZmqEndpoint::Socket {
   explicit Socket(const ZmqLinkSettings& given)
       : settings(given),
@@ -74,43 +68,6 @@ struct ZmqEndpoint::Socket {
   TcpWatch watch;
   bool counts_bytes = false;
   std::string address;
-};
-
-// How many segments libzmq's I/O thread has let go; it rings for a caller that waits for that.
-struct LetGo {
-  std::atomic<std::uint64_t> count{0};
-  std::atomic<bool>* awaited = nullptr;
-  Bell* bell = nullptr;
-
-  static void one(void*, void* self) {
-    auto* const let_go = static_cast<LetGo*>(self);
-    let_go->count.fetch_add(1);
-    if (let_go->awaited->exchange(false)) let_go->bell->ring();
-  }
-};
-
-struct ZmqLinkPeer {
-  explicit ZmqLinkPeer(zmq::context_t& context) : out(context, zmq::socket_type::push) {}
-
-  bool has_next() const noexcept { return !arrived.empty() && !arrived.front().empty(); }
-  bool writes_to_inbox() const noexcept { return inbox && inbox->moves_of_other() > 0; }
-
-  zmq::socket_t out;
-  std::unique_ptr<SharedLane> inbox, outbox;  // either may be null
-  std::deque<zmq::message_t> arrived;         // an empty one stands for a damaged one
-  std::deque<zmq::message_t> kept;            // with `resends`: those that it has not consumed
-  int damages = 0;                            // since all that arrived was last whole
-  std::uint64_t sent = 0;                     // segments, of which ...
-  std::uint64_t consumed = 0;                 // ... it says it is done with so many
-  std::uint64_t received = 0;                 // segments, of which ...
-  std::uint64_t read = 0;                     // ... we are done with so many, ...
-  std::uint64_t announced = 0;                // ... and have said of so many
-  std::uint64_t settled = 0;                  // the part of let_go that is counted
-  LetGo let_go;
-  // Since when an announced segment is awaited, and how many bytes its connection had brought by then.
-  std::optional<std::pair<Link::Clock::time_point, std::uint64_t>> expected;
-  bool is_over_tcp = false;
-  bool greeted = false, greets = false, left = false, lost = false;
 };
 
 }  // namespace gossamer

@@ -9,12 +9,13 @@
 namespace gossamer {
 
 // Names the ranks that hold up a job. A rank sends heartbeats while it sends or waits, so those that wait for
-// it are not blamed. Rank 0 watches all others, and rank 1 watches rank 0. All ranks make it together.
+// it are not blamed. Rank 0 watches all others, and rank 1 watches rank 0. Construction is collective.
 class MpiWatch {
  public:
   MpiWatch(Rank self, int world_size);
 
-  // Call it whenever this rank sends or waits.
+  // Sends a heartbeat and checks the watched ranks, once per second. Call it whenever this rank sends or
+  // waits.
   void beat();
   // Waits for all ranks, without spinning.
   void barrier();

@@ -27,7 +27,9 @@ void StallWatch::updated(ClientId client, Seconds now) {
 }
 
 bool StallWatch::heard(Rank rank, Seconds now) {
-  return std::exchange(ranks_[rank], Watched{now}).is_stalled;
+  heard_.hear(rank, now);
+  waited_.erase(rank);
+  return stalled_.erase(rank) > 0;
 }
 
 StallWatch::Findings StallWatch::look(Seconds now) {
@@ -36,23 +38,18 @@ StallWatch::Findings StallWatch::look(Seconds now) {
   Findings findings;
   if (!usual_s_) return findings;
   const Seconds patience = std::max(kLeastPatience, 3 * *usual_s_);
-  for (auto& [rank, watched] : ranks_) {
-    if (watched.is_stalled || now - watched.heard_at < kQuiet) continue;
-    if (!watched.waited) findings.to_probe.push_back(rank);
+  for (const auto& [rank, silence] : heard_.silent_for(kQuiet, now)) {
+    if (stalled_.contains(rank)) continue;
+    const auto [waited, is_new] = waited_.try_emplace(rank, 0);
     // This process receives nothing while it trains or evaluates, so one long pause proves nothing.
-    watched.waited = watched.waited ? *watched.waited + std::min(passed, patience / 4) : 0;
-    watched.is_stalled = *watched.waited > patience;
-    if (watched.is_stalled) findings.stalled.push_back(rank);
+    if (is_new) {
+      findings.to_probe.push_back(rank);
+    } else if ((waited->second += std::min(passed, patience / 4)) > patience) {
+      stalled_.insert(rank);
+      findings.stalled.push_back(rank);
+    }
   }
   return findings;
-}
-
-std::vector<Rank> StallWatch::stalled() const {
-  std::vector<Rank> all;
-  for (const auto& [rank, watched] : ranks_) {
-    if (watched.is_stalled) all.push_back(rank);
-  }
-  return all;
 }
 
 }  // namespace gossamer

@@ -2,45 +2,43 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "comms/frame.h"
+#include "comms/liveness/last_heard.h"
 #include "core/options.h"
 #include "core/types.h"
 
 namespace gossamer {
 
-// Returns whether a job's server draws its clients around stalled ranks.
+// Returns whether a job's server leaves the clients of stalled ranks out of its cohorts.
 bool avoids_stalled_ranks(const Options& options);
 
 // Tells stalled ranks from slow ones. A quiet rank gets a probe, which it answers between two steps. It is
-// stalled if that takes much longer than a usual update, and until its next frame. No I/O, no clock.
+// stalled if the answer takes much longer than a usual update, and until its next frame. No I/O, no clock.
 class StallWatch {
  public:
   struct Findings {
     std::vector<Rank> to_probe;
-    std::vector<Rank> stalled;  // newly
+    std::vector<Rank> stalled;  // the newly stalled ranks
   };
 
   void asked(ClientId client, Seconds now) { asked_at_[client] = now; }
-  // A client's update has come, from any rank.
+  // Notes that a client's update has arrived, from any rank.
   void updated(ClientId client, Seconds now);
-  // Returns whether the rank was stalled.
+  // Notes a frame from the rank, and returns whether the rank was stalled.
   bool heard(Rank rank, Seconds now);
-  // To be called when no frame is waiting.
+  // Returns the ranks to probe and to avoid. Call it only if no frame is waiting.
   Findings look(Seconds now);
-  std::vector<Rank> stalled() const;
+  std::vector<Rank> stalled() const { return {stalled_.begin(), stalled_.end()}; }
 
  private:
-  struct Watched {
-    Seconds heard_at = 0;
-    std::optional<Seconds> waited{};  // for the answer to a probe
-    bool is_stalled = false;
-  };
-
-  std::map<Rank, Watched> ranks_;
+  LastHeard heard_;
+  std::map<Rank, Seconds> waited_;  // how long each probe has been unanswered
+  std::set<Rank> stalled_;
   std::map<ClientId, Seconds> asked_at_;
-  std::optional<Seconds> usual_s_;  // from a model to its update
+  std::optional<Seconds> usual_s_;  // the mean time from a model to its update
   Seconds looked_at_ = 0;
 };
 

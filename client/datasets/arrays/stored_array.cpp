@@ -76,11 +76,8 @@ float StoredArray::largest(PassResults& passes, float ignored) const {
     }
     return std::vector{most};
   };
-  return passes
-      .get("largest of " + std::to_string(array_.shape[0]) + " but " + std::to_string(ignored) + " in " +
-               std::filesystem::path(name_).filename().string() + " at " + std::to_string(written_ns_),
-           measure)
-      .at(0);
+  const std::string file = std::filesystem::path(name_).filename().string();
+  return passes.get(pass_keys::largest(array_.shape[0], ignored, file, written_ns_), measure).at(0);
 }
 
 }  // namespace gossamer

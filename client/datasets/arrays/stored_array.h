@@ -16,24 +16,25 @@ namespace gossamer {
 // signal. Thread-safe. All members throw FileError.
 class StoredArray {
  public:
-  // A .npy file, or with a type one of bare values, which begin at `offset`. Requires so many bytes.
+  // Opens a .npy file or, given a type, a file of bare values that begin at `offset` and must all be there.
   explicit StoredArray(const std::filesystem::path& path, std::optional<NpyType> type = std::nullopt,
                        std::size_t offset = 0);
-  // Null unless it is an uncompressed .npy file in which each example lies in one piece.
+  // Returns null unless the path is an uncompressed .npy file in which each example lies in one piece.
   static std::shared_ptr<const StoredArray> open(const std::filesystem::path& path);
 
   const std::string& name() const { return name_; }
   const NpyArray& array() const { return array_; }
   std::uint64_t bytes() const { return file_.size(); }
 
-  // From value number `first` on. `pixels`: bytes are divided by 255. `gaps`: NaN is allowed.
+  // Reads values from index `first` on. `pixels` divides bytes by 255, and `gaps` allows NaN.
   struct Reading {
     bool pixels = false, gaps = false;
   };
   void read(std::int64_t first, std::span<float> values, Reading reading) const;
-  // Call it after reading.
+  // Throws if the file has changed since it was opened. Call it after reading.
   void check_unchanged() const;
-  // One pass over all values, unless it is known. -1 if none is larger.
+  // Returns the largest value other than `ignored`, at least -1. Reads all values unless `passes` has the
+  // result.
   float largest(PassResults& passes, float ignored = -1) const;
 
  private:

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "client/datasets/on_demand/pass_keys.h"
 #include "core/options.h"
 
 namespace gossamer {
@@ -17,10 +18,10 @@ namespace gossamer {
 class PassResults {
  public:
   PassResults() = default;
-  // With those of the run that is resumed. A private run reads and writes none.
+  // Reads the results of the run that is resumed. A private run reads and writes none.
   explicit PassResults(const Options& options);
 
-  // Calls `compute`, which returns a vector of numbers, unless the name has a result.
+  // Returns the result under this name of pass_keys.h, or else stores and returns the vector of compute().
   template <class Compute>
   auto get(const std::string& name, const Compute& compute) {
     decltype(compute()) values;
@@ -37,7 +38,7 @@ class PassResults {
   // Forgets the stored results if their run had other examples. Until this call, names must identify the
   // files.
   void check(std::uint64_t checksum);
-  // Into a run's folder. Throws RunError.
+  // Writes the results that this process has used into a run's folder. Throws RunError.
   void save(const std::filesystem::path& folder) const;
 
  private:

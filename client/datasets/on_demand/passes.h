@@ -53,7 +53,8 @@ std::string name_of_subset(const ExampleSet& examples);
 template <class Compute>
 auto remembered(const ExampleSet& examples, const std::string& name, const Compute& compute) {
   if (!examples.is_on_demand()) return compute();
-  return examples.origin(0).files->passes()->get(name + " of " + name_of_subset(examples), compute);
+  return examples.origin(0).files->passes()->get(pass_keys::of_subset(name, name_of_subset(examples)),
+                                                 compute);
 }
 
 }  // namespace gossamer

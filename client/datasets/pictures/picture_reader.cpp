@@ -14,7 +14,7 @@
 namespace gossamer {
 namespace {
 
-// Whether it has 16 bits, and uses less than an eighth of their range.
+// Returns whether the picture has 16 bits, and uses less than an eighth of their range.
 bool is_dark_scan(const Raster& raster) {
   for (std::size_t i = 0; raster.is_deep && i < raster.samples(); ++i) {
     if (raster.at(i) > raster.white() / 8) return false;
@@ -105,7 +105,7 @@ class PictureExamples final : public FileExamples {
       }
       return std::vector{1};
     };
-    return passes()->get("channels of " + std::to_string(names), search) == std::vector{3} ? 3 : 1;
+    return passes()->get(pass_keys::channels(names), search) == std::vector{3} ? 3 : 1;
   }
 
   std::shared_ptr<const Raster> picture(std::int64_t index) const {

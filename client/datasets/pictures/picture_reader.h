@@ -12,7 +12,7 @@
 namespace gossamer {
 
 struct PictureReading {
-  // 0: the pictures decide. The set has colour if any of them has, and the size of the first.
+  // An extent of 0 is taken from the pictures: colour if any has colour, and the size of the first.
   int channels = 0, height = 0, width = 0;
   bool scales = false;  // otherwise a picture of another size is refused
   Scaler scaler = usual_scaler();
@@ -25,8 +25,8 @@ struct LabelledFiles {
   std::vector<std::int32_t> labels;
 };
 
-// The files as examples, and `shape` with their extents. Pictures of 16 bits keep them. A small set is
-// decoded now, and a large one on demand. Requires at least one file. Throws FileError.
+// Returns the files as examples, and sets their extents in `shape`. 16-bit pictures keep their depth. A small
+// set is decoded now, and a large one on demand. Requires at least one file. Throws FileError.
 std::shared_ptr<const ExampleSet> read_picture_files(LabelledFiles listed, PictureReading reading,
                                                      ExampleShape shape);
 

@@ -47,7 +47,7 @@ FeatureSums sums_of_targets(const ExampleSet& examples) {
 
 FeatureScale remembered_scale(const ExampleSet& examples) {
   const std::uint64_t fill = checksum_of(std::as_bytes(std::span(examples.shape().fill)));
-  const auto both = remembered(examples, "scale " + std::to_string(fill), [&] {
+  const auto both = remembered(examples, pass_keys::scale(fill), [&] {
     auto [values, factors] = measure_scale(examples);
     values.insert(values.end(), factors.begin(), factors.end());
     return values;
@@ -125,7 +125,8 @@ Preparation measure_preparation(const Options& options, const std::string& datas
   Preparation steps;
   if (missing_rule(options) == MissingRule::mean && !fills_together(options)) {
     const auto measure = [&] { return fill_of(options, dataset, *training); };
-    steps.fill = options.text("data.fill").empty() ? remembered(*training, "fill", measure) : measure();
+    steps.fill =
+        options.text("data.fill").empty() ? remembered(*training, pass_keys::kFill, measure) : measure();
     training = filled(std::move(training), steps.fill);
   }
   if (options.flag("data.standardize")) {
@@ -134,7 +135,8 @@ Preparation measure_preparation(const Options& options, const std::string& datas
     steps.scales.push_back(remembered_scale(*training));
   }
   if (options.flag("data.standardize_target") && !scales_together(options)) {
-    const auto scale = remembered(*training, "target", [&] { return sums_of_targets(*training).scale(); });
+    const auto scale =
+        remembered(*training, pass_keys::kTargetScale, [&] { return sums_of_targets(*training).scale(); });
     steps.target = {scale[0], scale[1] > 0 ? scale[1] : 1.0F};
   }
   return steps;

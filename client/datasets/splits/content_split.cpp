@@ -48,7 +48,7 @@ std::vector<std::uint64_t> example_checksums(const ExampleSet& examples) {
 std::vector<std::uint64_t> stored_checksums(const ExampleSet& examples) {
   if (!examples.is_on_demand()) return example_checksums(examples);
   const FileExamples& files = *examples.origin(0).files;
-  const auto all = remembered(files, "checksums", [&] { return example_checksums(files); });
+  const auto all = remembered(files, pass_keys::kChecksums, [&] { return example_checksums(files); });
   std::vector<std::uint64_t> sums;
   sums.reserve(static_cast<std::size_t>(examples.size()));
   for (std::int64_t i = 0; i < examples.size(); ++i)
@@ -116,7 +116,8 @@ void number_owners_by_name(LabelledExamples& examples) {
 }
 
 std::uint64_t fingerprint_of(const ExampleSet& examples) {
-  const auto sums = remembered(examples, "prepared checksums", [&] { return example_checksums(examples); });
+  const auto sums =
+      remembered(examples, pass_keys::kPreparedChecksums, [&] { return example_checksums(examples); });
   return checksum_of(std::as_bytes(std::span(sums)));
 }
 

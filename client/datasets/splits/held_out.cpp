@@ -108,8 +108,8 @@ std::vector<std::uint32_t> all_indices(std::int64_t examples) {
 }
 
 void drop_incomplete(const std::string& dataset, const std::string& which, LabelledExamples& examples) {
-  const auto incomplete =
-      remembered(*examples.set, "incomplete", [&] { return count_missing(*examples.set).examples; });
+  const auto incomplete = remembered(*examples.set, pass_keys::kIncomplete,
+                                     [&] { return count_missing(*examples.set).examples; });
   if (incomplete.empty()) return;
   std::vector<std::uint32_t> rest;
   std::ranges::set_difference(all_indices(examples.set->size()), incomplete, std::back_inserter(rest));

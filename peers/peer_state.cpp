@@ -20,7 +20,8 @@
 namespace gossamer {
 namespace {
 
-// That of GradientCompression if no layer travels as factors, or that of GradientMeans.
+// Returns the most floats of residuals in GradientCompression (if no layer travels as factors) or
+// GradientMeans.
 std::size_t most_gradient_memory(const Options& options, const ParameterLayout& layout) {
   const auto bucket =
       static_cast<std::size_t>(options.integer("algorithm.sync_sgd.bucket_kb")) * 1024 / sizeof(float);
@@ -97,7 +98,8 @@ std::size_t most_peer_floats(const Options& options, std::size_t floats) {
 FloatBuffer regrouped_state(const Options& options, const ParameterLayout& layout,
                             const std::vector<std::span<const float>>& states) {
   FloatBuffer state(states.back().begin(), states.back().end());
-  if (has_line_search(options)) return state;  // the last one that was saved is its keeper's
+  if (has_line_search(options))
+    return state;  // the last saved state is that of the peer that keeps the search
   const std::size_t optimizer = optimizer_floats(options, layout);
   if (state.size() < layout.size() + optimizer ||
       std::ranges::any_of(states, [&](const auto& one) { return one.size() != state.size(); }))

@@ -8,13 +8,13 @@
 #include "core/layout.h"
 #include "core/options.h"
 
-// A peer's state, as it shows it and as checkpoints have it, is one vector: its model, what its exchange
-// keeps (a residual, a public copy or a line search), and last its optimizer's moments and number of steps.
+// A peer's state, on the wire and in checkpoints, is one vector: its model, its exchange's
+// state (a residual, a public copy or a line search), and last its optimizer's moments and number of steps.
 namespace gossamer {
 
-// The length of the last part; 0 if the optimizer is not kept.
+// Returns the number of the optimizer's floats; 0 if the optimizer is not kept.
 std::size_t optimizer_floats(const Options& options, const ParameterLayout& layout);
-// The length of the longest valid state.
+// Returns the length of the longest valid state.
 std::size_t most_peer_floats(const Options& options, const ParameterLayout& layout);
 // Returns whether a peer's state has more than its model: momentum, residuals, or in gossip of differences
 // its neighbours' copy of its model.
@@ -22,8 +22,8 @@ bool peers_show_more(const Options& options);
 // Returns the largest number of floats in the state of a peer whose model is one tensor of `floats`.
 std::size_t most_peer_floats(const Options& options, std::size_t floats);
 
-// The state of each of data.clients peers that continue an all-reduce of others with these `states`. Throws
-// FileError if they do not fit.
+// Returns the state with which each of data.clients peers resumes a run whose other number of peers had
+// `states`. Throws FileError if they do not fit.
 FloatBuffer regrouped_state(const Options& options, const ParameterLayout& layout,
                             const std::vector<std::span<const float>>& states);
 

@@ -21,7 +21,7 @@ inline bool in_lockstep(const Options& options) { return kind_of_sync(options) =
 inline bool has_unbounded_staleness(const Options& options) {
   return !in_lockstep(options) && kind_of_sync(options) != SyncKind::bounded;
 }
-// Whether a synchronous round may end, without a deadline, while some of its clients still work.
+// Returns whether a synchronous round may end, without a deadline, while some of its clients still work.
 bool ends_rounds_early(const Options& options);
 
 }  // namespace gossamer

@@ -15,7 +15,6 @@
 #include "core/settings/pruning_plan.h"
 #include "core/settings/run_kind.h"
 #include "server/keeper/changed_keys.h"
-#include "server/keeper/extra_checkpoints.h"
 #include "server/keeper/privacy_limits.h"
 #include "server/keeper/time_book.h"
 #include "server/strategy/strategy.h"
@@ -58,12 +57,8 @@ RunKeeper::RunKeeper(const Options& options, RunFolder folder, std::string clock
       folder_(std::move(folder)),
       clock_(std::move(clock)),
       progress_(progress),
-      schedule_(options),
-      start_(std::chrono::steady_clock::now()),
+      checkpoints_(options, folder_.checkpoint_dir()),
       rounds_(options.integer("run.rounds")),
-      eval_every_(options.integer("run.eval_every")),
-      patience_(options.integer("run.patience")),
-      evaluates_(evaluates_at_server(options)),
       best_round_(options),
       reductions_(options),
       times_(std::make_shared<TimeBook>()) {
@@ -76,8 +71,8 @@ void RunKeeper::set_services(RunServices services) {
 }
 
 void RunKeeper::work_begins() {
-  round_began_s_ = wall_s();
-  progress_.work_begins(round_began_s_);
+  wall_.round_began_s = wall_s();
+  progress_.work_begins(wall_.round_began_s);
 }
 
 void RunKeeper::evaluate_initial(const VersionedModel& subject) {
@@ -94,34 +89,20 @@ void RunKeeper::evaluate_initial(const VersionedModel& subject) {
   events_.add(metrics);
 }
 
-// Before the server's own evaluation. An epsilon is reduced by max unless run.reduce says otherwise.
-void RunKeeper::check_reductions(RoundMetrics& metrics) {
-  for (NamedMetrics* named : {&metrics.named, &metrics.test_named}) {
-    std::erase_if(*named, [&](const auto& metric) {
-      const std::string& name = metric.first;
-      if (reductions_.is_summable(name) || !has_secure_aggregation(options_)) return false;
-      if (!std::exchange(warned_of_extreme_, true))
-        log_warning("the metric " + name +
-                    " is not recorded, since secure aggregation hides the largest; run.reduce = " + name +
-                    ":mean records the mean");
-      return true;
-    });
-  }
-}
-
 std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& subject) {
   RoundMetrics metrics = commit.metrics;
   metrics.clock = clock_;
   // The commit has what others than the driver counted: peers, and aggregators of a tree.
-  metrics.bytes_up += std::exchange(bytes_up_, 0);
-  metrics.bytes_down += std::exchange(bytes_down_, 0);
+  metrics.bytes_up += std::exchange(bytes_.up, 0);
+  metrics.bytes_down += std::exchange(bytes_.down, 0);
   // Clients' reports come in frames of updates, which the driver has counted as such.
   metrics.bytes_up -= std::min(metrics.bytes_up, metrics.bytes_control);
-  metrics.bytes_control += std::exchange(bytes_control_, 0);
-  check_reductions(metrics);
+  metrics.bytes_control += std::exchange(bytes_.control, 0);
+  reductions_.drop_unsummable(metrics.named);
+  reductions_.drop_unsummable(metrics.test_named);
   const bool is_last = metrics.round == rounds_ || commit.last;
   double evaluating_s = 0;
-  if (evaluates_ && (metrics.round % eval_every_ == 0 || is_last)) {
+  if ((best_round_.is_evaluation_round(metrics.round) || is_last) && evaluates_at_server(options_)) {
     const double before = wall_s();
     evaluate(metrics, subject, is_last);
     evaluating_s = wall_s() - before;
@@ -136,12 +117,11 @@ std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& su
     if (goes_on && !open_round(metrics.round + 1)) end_ = kOutOfBudget;
   }
   metrics.wall_s = wall_s();
-  metrics.seconds = times_->close_round(metrics.wall_s - std::exchange(round_began_s_, metrics.wall_s), evaluating_s);
+  metrics.seconds = times_->close_round(metrics.wall_s - std::exchange(wall_.round_began_s, metrics.wall_s), evaluating_s);
   metrics.rss_mb = resident_mb();
   record(metrics, subject);
   if (has_copied_shards(options_)) save_best();
-  if (patience_ > 0 && goes_on && end_ == nullptr && best_round_.looks_at(metrics) &&
-      best_round_.rounds_without_gain(metrics.round) >= patience_)
+  if (goes_on && end_ == nullptr && best_round_.looks_at(metrics) && best_round_.is_out_of_patience(metrics.round))
     end_ = kOutOfPatience;
   if (end_ == nullptr && best_round_.reaches_target(metrics.round)) end_ = kAtTarget;
   progress_.round_done(metrics);
@@ -150,46 +130,21 @@ std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& su
   if (!commit.note.empty())
     (warns ? log_warning : log_info)("round " + std::to_string(metrics.round) + ": " + commit.note);
   if (!commit.warning.empty()) log_warning(commit.warning);
-  if (!times_->unemulated().empty() && emulates_devices(options_) && !std::exchange(warned_of_plain_client_, true))
-    log_warning("devices.emulated = true: " + times_->unemulated() +
+  if (const std::string name = times_->take_unemulated(); !name.empty() && emulates_devices(options_))
+    log_warning("devices.emulated = true: " + name +
                 " works at its own speed, since no client adopts this setting; give it to each");
-  save_if_due(metrics.round, subject);
-  if (stops_ && goes_on && end_ == nullptr) end_ = "signal";
-  return metrics.test_accuracy;
-}
-
-void RunKeeper::save_if_due(Round round, VersionedModel& subject) {
-  if (extra_) extra_->round_ended(wall_s());
-  if (round == skipped_) return;
-  // Once the last one is complete, its whole cost is known.
-  const bool is_extra = extra_ && extra_->is_due() && is_checkpoint_complete() && extra_->is_due();
-  if (!schedule_.due(round) && !((stops_ || is_extra) && subject.can_save())) return;
-  checkpoint(subject, services_.announce ? services_.announce(round) : 0);
-  if (extra_) extra_->saved(round, wall_s());
-}
-
-bool RunKeeper::is_checkpoint_complete() {
-  if (client_files_ == 0) return true;
-  const auto files = client_checkpoint_files(folder_.checkpoint_dir(), last_checkpoint_);
-  if (files.size() < client_files_) return false;
-  client_files_ = 0;
-  constexpr double kBytesPerSecond = 3e8;  // of a shared disk; nobody has timed the other ranks
-  for (const std::filesystem::path& file : files) {
-    std::error_code error;
-    const auto bytes = static_cast<double>(std::filesystem::file_size(file, error));
-    if (extra_ && !error) extra_->add_cost(last_checkpoint_, bytes / kBytesPerSecond);
+  if (checkpoints_.end_round(metrics.round, subject, wall_s())) {
+    checkpoint(subject, services_.announce ? services_.announce(metrics.round) : 0);
+    if (checkpoints_.extra() != nullptr) checkpoints_.extra()->saved(metrics.round, wall_s());
   }
-  return true;
-}
-
-void RunKeeper::add_extra_checkpoints() {
-  if (schedule_.enabled()) extra_ = std::make_shared<ExtraCheckpoints>(wall_s());
+  if (checkpoints_.is_stopping() && goes_on && end_ == nullptr) end_ = "signal";
+  return metrics.test_accuracy;
 }
 
 bool RunKeeper::try_to_stop(const VersionedModel& subject) {
   const bool is_saved_at_finish = !services_.save_clients && subject.can_save() && last_.round == subject.version();
-  stops_ = schedule_.enabled() && last_checkpoint_ < last_.round && !is_saved_at_finish;
-  return !stops_;
+  checkpoints_.set_stopping(checkpoints_.lacks(last_.round) && !is_saved_at_finish);
+  return !checkpoints_.is_stopping();
 }
 
 std::optional<double> RunKeeper::epsilon_outsiders() const {
@@ -231,10 +186,7 @@ void RunKeeper::record(const RoundMetrics& metrics, const VersionedModel& subjec
   else if (best_ && best_->values.size() > kMostKeptFloats)
     save_best();
   if (services_.remote_sha256) save_best();
-  for (const auto& given : reductions_.given()) {
-    if (metrics.named.contains(given.first) || metrics.test_named.contains(given.first))
-      seen_names_.insert(given.first);
-  }
+  reductions_.note_names(metrics);
   recorder_->add(metrics);
   events_.add(metrics);
   if (services_.recorded) services_.recorded(metrics);
@@ -242,13 +194,13 @@ void RunKeeper::record(const RoundMetrics& metrics, const VersionedModel& subjec
 }
 
 void RunKeeper::commit_again(const RoundMetrics& metrics, const VersionedModel& subject) {
-  bytes_up_ = bytes_down_ = bytes_control_ = 0;  // they are in the metrics
+  bytes_ = {};  // they are in the metrics
   end_ = nullptr;
   record(metrics, subject);
   if (best_round_.reaches_target(metrics.round)) end_ = kAtTarget;
   if (has_copied_shards(options_)) best_ = nullptr;
-  wall_offset_ += metrics.wall_s - wall_s();
-  round_began_s_ = metrics.wall_s;
+  wall_.offset_s += metrics.wall_s - wall_s();
+  wall_.round_began_s = metrics.wall_s;
   progress_.start_at(metrics.round, metrics.wall_s);
   progress_.add_bytes(metrics.bytes_up, metrics.bytes_down);
 }
@@ -269,15 +221,12 @@ void RunKeeper::note(ClientFault fault) { recorder_->note(std::move(fault)); }
 void RunKeeper::save_now(VersionedModel& subject) {
   // A version that its clients still evaluate is not recorded, and a resumed run would lack its metrics.
   const bool is_recorded = last_.round == subject.version();
-  if (schedule_.enabled() && is_recorded && last_checkpoint_ < subject.version()) checkpoint(subject);
+  if (is_recorded && checkpoints_.lacks(subject.version())) checkpoint(subject);
 }
 
 RunSummary RunKeeper::finish(VersionedModel& subject, const std::string& stopped_by) {
   progress_.finish();
-  for (const auto& given : reductions_.given()) {
-    if (last_.round > 0 && !seen_names_.contains(given.first))
-      log_warning("run.reduce: no round has a metric named " + given.first);
-  }
+  if (last_.round > 0) reductions_.warn_of_unseen_names();
   if (const std::string lag = times_->lag_of_emulation(); !lag.empty())
     log_warning("devices.emulated = true: " + lag);
   // Clients that keep a state may be in the middle of a round; what they had at the last commit is gone.
@@ -331,15 +280,15 @@ std::optional<CheckpointReader> RunKeeper::resume(VersionedModel& subject, bool 
   recorder_ = RunRecorder::resume(folder_.metrics(), target_of(options_), reader.text("history"));
   best_round_.restore(reader, *recorder_);
   // The checkpoint's round may have ended the run.
-  if (*round < rounds_ && *round % eval_every_ == 0) {
+  if (*round < rounds_ && best_round_.is_evaluation_round(*round)) {
     if (has_reached_target(options_, recorder_state_from_json(reader.text("history"))))
       end_ = "target_accuracy";
-    if (patience_ > 0 && best_round_.rounds_without_gain(*round) >= patience_) end_ = kOutOfPatience;
+    if (best_round_.is_out_of_patience(*round)) end_ = kOutOfPatience;
   }
   if (best_round_.reaches_target(*round)) end_ = kAtTarget;
-  round_began_s_ = wall_offset_ = recorder_->wall_s();
-  last_checkpoint_ = *round;
-  progress_.start_at(*round, wall_offset_);
+  wall_.round_began_s = wall_.offset_s = recorder_->wall_s();
+  checkpoints_.resume_at(*round);
+  progress_.start_at(*round, wall_.offset_s);
   const RunSummary totals = recorder_->summary("", "");
   progress_.add_bytes(totals.bytes_up, totals.bytes_down);
   take_over_folder(journaled);
@@ -416,7 +365,6 @@ void RunKeeper::save_best() {
 
 void RunKeeper::checkpoint(VersionedModel& subject, std::uint64_t client_files) {
   CheckpointWriter writer;
-  if (client_files > 0) writer.add_pod(kClientFilesSection, client_files);
   writer.add_pod("config", options_.digest());
   writer.add_text("history", recorder_->state());
   best_round_.save(writer);
@@ -427,17 +375,14 @@ void RunKeeper::checkpoint(VersionedModel& subject, std::uint64_t client_files) 
     privacy_->sync();
     writer.add_pod("ledger", privacy_->bytes());
   }
-  writer.commit(checkpoint_path(folder_.checkpoint_dir(), subject.version()));
-  if (client_files == 0 || is_checkpoint_complete()) prune_checkpoints(folder_.checkpoint_dir(), last_checkpoint_);
-  client_files_ = client_files;
-  last_checkpoint_ = subject.version();
+  checkpoints_.write(writer, subject.version(), client_files);
   save_best();
-  if (services_.saved) services_.saved(last_checkpoint_);
+  if (services_.saved) services_.saved(subject.version());
 }
 
 double RunKeeper::wall_s() const {
-  const std::chrono::duration<double> elapsed = std::chrono::steady_clock::now() - start_;
-  return wall_offset_ + elapsed.count();
+  const std::chrono::duration<double> elapsed = std::chrono::steady_clock::now() - wall_.start;
+  return wall_.offset_s + elapsed.count();
 }
 
 }  // namespace gossamer

@@ -5,26 +5,24 @@
 #include <functional>
 #include <memory>
 #include <optional>
-#include <set>
 #include <span>
 #include <string>
 #include <vector>
 
-#include "core/checkpoint_schedule.h"
 #include "core/evaluator.h"
 #include "core/metrics.h"
 #include "core/metrics/event_file.h"
-#include "core/metrics/metric_reductions.h"
 #include "core/progress.h"
 #include "core/run_folder.h"
 #include "core/versioned_model.h"
 #include "server/coordinator.h"
 #include "server/keeper/best_round.h"
+#include "server/keeper/reduction_checks.h"
+#include "server/keeper/run_checkpoints.h"
 #include "server/run_privacy.h"
 
 namespace gossamer {
 
-class ExtraCheckpoints;
 class Strategy;
 class TimeBook;
 
@@ -81,9 +79,9 @@ class RunKeeper {
   // After set_services(), before the first round: run.eval_initial.
   void evaluate_initial(const VersionedModel& subject);
 
-  void count_up(std::uint64_t bytes) noexcept { bytes_up_ += bytes; }
-  void count_down(std::uint64_t bytes) noexcept { bytes_down_ += bytes; }
-  void count_control(std::uint64_t bytes) noexcept { bytes_control_ += bytes; }
+  void count_up(std::uint64_t bytes) noexcept { bytes_.up += bytes; }
+  void count_down(std::uint64_t bytes) noexcept { bytes_.down += bytes; }
+  void count_control(std::uint64_t bytes) noexcept { bytes_.control += bytes; }
 
   // For a SendModel of WorkTerms::kUnmask. Waits, and throws as RunServices::second_server.
   Arrived ask_second_server(const SendModel& question);
@@ -123,11 +121,11 @@ class RunKeeper {
   // and clients' states as they were at the last commit.
   void save_now(VersionedModel& subject);
   // From now on, commits also save between the rounds of the schedule.
-  void add_extra_checkpoints();
+  void add_extra_checkpoints() { checkpoints_.add_extra(wall_s()); }
   // Null before that.
-  ExtraCheckpoints* extra_checkpoints() const noexcept { return extra_.get(); }
+  ExtraCheckpoints* extra_checkpoints() const noexcept { return checkpoints_.extra(); }
   // Before the commit of this round, if it cannot be saved.
-  void skip_checkpoint(Round round) noexcept { skipped_ = round; }
+  void skip_checkpoint(Round round) noexcept { checkpoints_.skip(round); }
   // After a signal: returns whether the last complete round is saved, or will be by finish(). Otherwise the
   // next commit saves its round, and ends the run.
   bool try_to_stop(const VersionedModel& subject);
@@ -147,11 +145,8 @@ class RunKeeper {
 
  private:
   void checkpoint(VersionedModel& subject, std::uint64_t client_files = 0);
-  void save_if_due(Round round, VersionedModel& subject);
-  bool is_checkpoint_complete();
   void record(const RoundMetrics& metrics, const VersionedModel& subject);
   void save_best();
-  void check_reductions(RoundMetrics& metrics);
   void evaluate(RoundMetrics& metrics, const VersionedModel& subject, bool is_last);
   bool tests_on_protected_rows() const;
   void take_over_folder(bool journaled);
@@ -165,31 +160,26 @@ class RunKeeper {
   RunServices services_;
   std::string clock_;
   ProgressPrinter& progress_;
-  CheckpointSchedule schedule_;
+  RunCheckpoints checkpoints_;
   std::optional<RunPrivacy> privacy_;
   bool gave_up_sum_ = false;  // in this process
   const char* end_ = nullptr;
   std::optional<RunRecorder> recorder_;  // from the constructor, or from resume()
-  std::chrono::steady_clock::time_point start_;
-  double wall_offset_ = 0;
-  Round rounds_, eval_every_, patience_;
+  struct {
+    std::chrono::steady_clock::time_point start = std::chrono::steady_clock::now();
+    double offset_s = 0, round_began_s = 0;
+  } wall_;
+  Round rounds_;
   std::shared_ptr<const Parameters> best_;  // the best model, until it is written
-  bool evaluates_;                          // and not the clients, or nobody
-  Round last_checkpoint_ = 0, skipped_ = 0;
-  std::uint64_t client_files_ = 0;  // that it needs, until they have been seen
-  std::shared_ptr<ExtraCheckpoints> extra_;
-  bool stops_ = false;  // with the next commit
   RoundMetrics last_;
-  std::uint64_t bytes_up_ = 0, bytes_down_ = 0, bytes_control_ = 0;
+  struct {
+    std::uint64_t up = 0, down = 0, control = 0;
+  } bytes_;  // since the last commit
   BestRound best_round_;
-  MetricReductions reductions_;
-  std::set<std::string> seen_names_;  // of run.reduce, in this process
-  bool warned_of_extreme_ = false;
-  bool warned_of_plain_client_ = false;
+  ReductionChecks reductions_;
   EventFile events_;
   std::optional<Evaluation> unscored_;  // the last evaluation, if its round was recorded without AUC
   std::shared_ptr<TimeBook> times_;
-  double round_began_s_ = 0;  // on wall_s()
 };
 
 }  // namespace gossamer

@@ -313,8 +313,8 @@ void TransportDriver::perform(Actions actions) {
         if (!report.note.empty())
           log_warning("round " + std::to_string(report.update.info.round) + ": " + report.note);
         CompressedUpdate update = report.update;
-        if (const auto note = run_->times().pass_on()) update.info.notes.set(*note);
-        if (const auto note = run_->times().pass_on_emulation()) update.info.notes.set(*note);
+        if (const auto note = run_->times().take_mean_work()) update.info.notes.set(*note);
+        if (const auto note = run_->times().take_emulation()) update.info.notes.set(*note);
         parent_->send(update);
       },
       [&](const Scaled& scaled) { run_->note(scaled); },

@@ -17,6 +17,7 @@ BestRound::BestRound(const Options& options)
     : metric_(followed_metric(options, has_own_loop(options))),
       eval_every_(options.integer("run.eval_every")),
       rounds_(options.integer("run.rounds")),
+      patience_(options.integer("run.patience")),
       first_result_(pruning_plan(options).end_round) {
   const auto need = [&](const std::string& key) {
     if (options.schema().find(key) != nullptr && options.changed(key))
@@ -32,7 +33,7 @@ BestRound::BestRound(const Options& options)
 // Peers have a common model only in the rounds of run.eval_every.
 bool BestRound::looks_at(const RoundMetrics& metrics) const noexcept {
   if (!metric_.is_of_training) return metrics.is_evaluated();
-  return metrics.round % eval_every_ == 0 || metrics.round == rounds_;
+  return is_evaluation_round(metrics.round);
 }
 
 std::string BestRound::why_missing(const RoundMetrics& metrics) const {
@@ -73,9 +74,9 @@ bool BestRound::add(const RoundMetrics& metrics) {
   return &record == &best();
 }
 
-Round BestRound::rounds_without_gain(Round round) const noexcept {
+bool BestRound::is_out_of_patience(Round round) const noexcept {
   const Round last = std::max(records_.by_all.round, records_.by_some.round);
-  return last > 0 ? round - last : 0;
+  return patience_ > 0 && last > 0 && round - last >= patience_;
 }
 
 bool BestRound::reaches_target(Round round) const noexcept {

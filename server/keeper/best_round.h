@@ -16,7 +16,7 @@ namespace gossamer {
 class BestRound {
  public:
   struct Record {
-    Round round = 0;  // 0: there is none yet
+    Round round = 0;  // 0 before the first value
     double value = 0;
   };
 
@@ -27,17 +27,21 @@ class BestRound {
   const Record& best() const noexcept {
     return records_.by_all.round > 0 ? records_.by_all : records_.by_some;
   }
-  // Rounds between the last improvement and this round; 0 before the first value.
-  Round rounds_without_gain(Round round) const noexcept;
-  // Returns whether run.metric is looked at in such a round.
+  // Returns whether run.patience rounds lie between the last improvement and this round.
+  bool is_out_of_patience(Round round) const noexcept;
+  // Returns whether run.eval_every includes this round, or it is the run's last.
+  bool is_evaluation_round(Round round) const noexcept {
+    return round % eval_every_ == 0 || round == rounds_;
+  }
+  // Returns whether run.metric should have a value in this round.
   bool looks_at(const RoundMetrics& metrics) const noexcept;
-  // Returns whether this round is the last with a value, and that has reached run.target_metric.
+  // Returns whether this round has the latest value, and the value has reached run.target_metric.
   bool reaches_target(Round round) const noexcept;
   const FollowedMetric& metric() const noexcept { return metric_; }
 
   void save(CheckpointWriter& writer) const;
-  // `history` serves for checkpoints of earlier releases. With another metric than before, the search begins
-  // anew, since the earlier models are gone.
+  // Restores the records, from `history` if an earlier release wrote the checkpoint. Another run.metric
+  // starts them anew, since the earlier models are gone.
   void restore(const CheckpointReader& reader, const RunRecorder& history);
 
  private:
@@ -47,11 +51,11 @@ class BestRound {
   std::string why_missing(const RoundMetrics& metrics) const;
 
   FollowedMetric metric_;
-  Round eval_every_, rounds_;
+  Round eval_every_, rounds_, patience_;
   Round first_result_ = 0;  // earlier models are not pruned in full, and do not compete
   Records records_;
   Record last_;
-  // A key that is given and needs the accuracy, which a foreign loop need not report; empty once warned of.
+  // A given setting that needs the accuracy, which a foreign loop may omit. Empty after its warning.
   std::string needs_accuracy_;
   bool warned_of_absence_ = false, warned_of_value_ = false;
 };

@@ -7,24 +7,24 @@
 
 namespace gossamer {
 
-// When a job that may be killed saves between the rounds of its schedule: at most once per second, and within
-// 5% of its time. No clock; not thread-safe.
+// Rate-limits the unscheduled checkpoints of a job that may be killed: at most one per second, and at most 5%
+// of its time. No clock; not thread-safe.
 class ExtraCheckpoints {
  public:
   explicit ExtraCheckpoints(Seconds now) : saved_at_(now), now_(now) {}
 
   void round_ended(Seconds now) { round_s_ = now - std::exchange(now_, now); }
-  // For every checkpoint, after its round_ended().
+  // Notes any checkpoint, scheduled or not. Call it after round_ended().
   void saved(Round round, Seconds now) {
     round_ = round;
     cost_s_ = now - now_;
     saved_at_ = now_ = now;
   }
-  // Time that was spent elsewhere. It counts if the last checkpoint is of that round.
+  // Adds other processes' time to the cost of the last checkpoint, if that is of `round`.
   void add_cost(Round round, Seconds cost) { cost_s_ += round == round_ ? cost : 0; }
 
   bool is_due() const { return now_ - saved_at_ >= pause(); }
-  // Returns whether one will be due after each round, if they last as long as the last one.
+  // Returns whether a checkpoint will be due after each round, if rounds keep their last length.
   bool are_rounds_long() const { return round_s_ >= pause(); }
 
  private:

@@ -7,21 +7,13 @@
 namespace gossamer {
 namespace {
 
-// A slow turn takes so much longer than the others' mean, which costs this share of the round.
-constexpr double kSlowFactor = 1.3, kNoticedShare = 0.1;
-constexpr double kSteadyShare = 0.75;
 constexpr double kNoticedLag = 0.05;
-constexpr std::int64_t kSteadyRounds = 4;
 
 TimeSpent with_waiting(TimeSpent work, double seconds, double evaluating) {
   const double rest = std::max(0.0, seconds - work.total());
   work.evaluate_s += std::min(rest, evaluating);
   work.exchange_s = std::max(0.0, rest - evaluating);
   return work;
-}
-
-double slow_share(std::int64_t slow_rounds, std::int64_t rounds) {
-  return static_cast<double>(slow_rounds) / static_cast<double>(std::max<std::int64_t>(rounds, 1));
 }
 
 }  // namespace
@@ -47,9 +39,7 @@ void TimeBook::add(ClientId client, const TimeNote& note, std::int64_t samples) 
   times.seconds.add(work);
   if (samples == 0) return;
   times.samples += std::min(samples, std::numeric_limits<std::int64_t>::max() - times.samples);
-  Turn& turn = turns_[home->second];
-  turn.seconds += note.train_s + note.compress_s;
-  ++turn.updates;
+  stragglers_.add_update(home->second, note.train_s + note.compress_s);
 }
 
 void TimeBook::take_notes(ClientId client, const Notes& notes, std::int64_t samples) {
@@ -63,19 +53,22 @@ void TimeBook::take_notes(ClientId client, const Notes& notes, std::int64_t samp
     const EmulationNote sum{before.device_s + note->device_s, before.late_s + note->late_s};
     if (sum.is_sane()) emulation_ = sum;
     process.plain_updates = 0;
-  } else if (samples > 0 && ++process.plain_updates > 1 && unemulated_.empty()) {
-    unemulated_ = process.times.name;  // a single one may have been repeated after a lost connection
+  } else if (samples > 0 && ++process.plain_updates > 1 && !unemulated_) {
+    unemulated_ = process.times.name;  // a single update may have been repeated after a lost connection
   }
 }
 
 void TimeBook::note_late(ClientId client) {
-  if (const auto home = homes_.find(client); home != homes_.end()) turns_[home->second].is_late = true;
+  if (const auto home = homes_.find(client); home != homes_.end()) stragglers_.note_late(home->second);
 }
 
 std::optional<TimeSpent> TimeBook::close_round(double seconds, double evaluating) {
   seconds_ += seconds;
   evaluating_ += evaluating;
-  judge_turns(seconds);
+  for (const auto& [process, is_slow] : stragglers_.close_round(seconds, pace_.lockstep)) {
+    ++processes_[process].times.rounds;
+    if (is_slow) ++processes_[process].times.slow_rounds;
+  }
   if (!unbooked_) return std::nullopt;
   // Rounds may overlap, so the work that does not fit into this one is left for the next.
   const TimeSpent all = *std::exchange(unbooked_, TimeSpent{});
@@ -86,26 +79,7 @@ std::optional<TimeSpent> TimeBook::close_round(double seconds, double evaluating
   return with_waiting(work, seconds, evaluating);
 }
 
-void TimeBook::judge_turns(double round_s) {
-  for (auto& [number, turn] : turns_) {
-    if (turn.seconds == 0) continue;
-    if (!pace_.lockstep) turn.seconds /= static_cast<double>(turn.updates);
-    const double before = std::exchange(processes_[number].last_turn_s, turn.seconds);
-    last_turns_s_ += turn.seconds - before;
-    if (before == 0) ++timed_;
-  }
-  for (const auto& [number, turn] : std::exchange(turns_, {})) {
-    const double others =
-        timed_ > 1 ? (last_turns_s_ - turn.seconds) / static_cast<double>(timed_ - 1) : turn.seconds;
-    const double cost_s = (turn.seconds - others) * static_cast<double>(pace_.lockstep ? 1 : turn.updates);
-    const bool is_slow = turn.seconds > kSlowFactor * others && cost_s > kNoticedShare * round_s;
-    ProcessTimes& times = processes_[number].times;
-    ++times.rounds;
-    if (is_slow || turn.is_late) ++times.slow_rounds;
-  }
-}
-
-std::optional<TimeNote> TimeBook::pass_on() {
+std::optional<TimeNote> TimeBook::take_mean_work() {
   const std::optional<TimeSpent> work = std::exchange(unbooked_, std::nullopt);
   if (!work) return std::nullopt;
   const TimeNote note{work->train_s, work->compress_s, work->evaluate_s};
@@ -135,30 +109,6 @@ std::string TimeBook::lag_of_emulation() const {
     return "evaluations, which take no virtual time, took " + percent(evaluating_, seconds_) +
            " of the run; raise run.eval_every";
   return {};
-}
-
-std::string TimeBook::straggler() const {
-  const std::vector<ProcessTimes> all = processes();
-  std::int64_t rounds = 0, slow_rounds = 0;
-  for (const ProcessTimes& one : all) {
-    rounds += one.rounds;
-    slow_rounds += one.slow_rounds;
-  }
-  // Work per round, or -1 unless it is steadily slow.
-  const auto slowness = [&](const ProcessTimes& one) {
-    const double least =
-        std::max(kSteadyShare, 2 * slow_share(slow_rounds - one.slow_rounds, rounds - one.rounds));
-    const double work = one.seconds.train_s + one.seconds.compress_s;
-    // Without lockstep, a very slow process has few rounds.
-    const bool is_long =
-        one.rounds >= kSteadyRounds ||
-        (work > seconds_ / 2 && rounds - one.rounds >= kSteadyRounds * (std::ssize(all) - 1));
-    return is_long && slow_share(one.slow_rounds, one.rounds) >= least
-               ? work / static_cast<double>(one.rounds)
-               : -1.0;
-  };
-  const auto slowest = std::ranges::max_element(all, {}, slowness);
-  return all.size() > 1 && slowness(*slowest) >= 0 ? slowest->name : "";
 }
 
 }  // namespace gossamer

@@ -11,10 +11,12 @@
 #include "core/metrics/emulation_note.h"
 #include "core/metrics/time_spent.h"
 #include "core/types.h"
+#include "server/keeper/straggler_watch.h"
 
 namespace gossamer {
 
-// Where a run's time goes, by the notes of the processes that train. No I/O, no clock. Not thread-safe.
+// Divides a run's time into training, compression, exchange and evaluation, from the processes' TimeNotes. No
+// I/O, no clock. Not thread-safe.
 class TimeBook {
  public:
   struct Pace {
@@ -23,58 +25,47 @@ class TimeBook {
   };
   void set_pace(Pace pace) noexcept { pace_ = pace; }
 
-  // The client lives in the process of this number and name. Other clients' events are ignored.
+  // Assigns the client to a process. Notes of unassigned clients are ignored.
   void join(ClientId client, std::int64_t process, std::string name);
   void leave(ClientId client);
-  // `samples`: 0 unless the note comes with an update.
+  // Adds a client's times. `samples` is 0 unless the note comes with an update.
   void add(ClientId client, const TimeNote& note, std::int64_t samples);
-  // Adds the TimeNote and the EmulationNote among them.
+  // Adds the TimeNote and the EmulationNote in `notes`, if there are any.
   void take_notes(ClientId client, const Notes& notes, std::int64_t samples);
-  // The round did not wait for this client's whole update.
+  // Notes that the round did not wait for this client's whole update.
   void note_late(ClientId client);
 
-  // Divides the round's `seconds`, as the mean over the processes at work. While the recorder is
-  // `evaluating`, their waiting counts as that. Not set before the first note.
+  // Divides the round's `seconds`, as the mean over the processes at work. Waiting during the
+  // `evaluating` seconds counts as evaluate_s. Returns nothing before the first note.
   std::optional<TimeSpent> close_round(double seconds, double evaluating);
-  // For an aggregator, instead: the mean work since the last call.
-  std::optional<TimeNote> pass_on();
-  std::optional<EmulationNote> pass_on_emulation() { return std::exchange(emulation_, std::nullopt); }
+  // Returns the processes' mean work since the last call. An aggregator calls it in place of close_round().
+  std::optional<TimeNote> take_mean_work();
+  std::optional<EmulationNote> take_emulation() { return std::exchange(emulation_, std::nullopt); }
 
-  // Of all closed rounds. A process that has sent no note has no seconds.
+  // Returns each process's times over all closed rounds. A process that has sent no note has no seconds.
   std::vector<ProcessTimes> processes() const;
-  // The name of a process that was slow in most of its rounds, unlike the others; otherwise empty.
-  std::string straggler() const;
-  // For a run with devices.emulated. The name of a process that trains at its own speed, or empty.
-  const std::string& unemulated() const noexcept { return unemulated_; }
-  // Why such a run has taken clearly longer than its simulation, or empty.
+  std::string straggler() const { return steady_straggler(processes(), seconds_); }
+  // Returns, once, the name of the first process that ignores devices.emulated; otherwise an empty string.
+  std::string take_unemulated() { return unemulated_ ? std::exchange(*unemulated_, {}) : ""; }
+  // Returns why a run of devices.emulated has taken clearly longer than its simulation, or an empty string.
   std::string lag_of_emulation() const;
 
  private:
   struct Process {
-    ProcessTimes times;  // without its waiting
+    ProcessTimes times;  // without the time that the process waited
     std::int64_t clients = 0;
-    double last_turn_s = 0;
-    std::int64_t plain_updates = 0;  // in a row, without an EmulationNote
+    std::int64_t plain_updates = 0;  // consecutive updates without an EmulationNote
   };
-  // A process's training in the open round.
-  struct Turn {
-    double seconds = 0;
-    std::int64_t updates = 0;
-    bool is_late = false;
-  };
-
-  void judge_turns(double round_s);
 
   Pace pace_;
   std::map<ClientId, std::int64_t> homes_;
   std::map<std::int64_t, Process> processes_;
-  std::map<std::int64_t, Turn> turns_;
-  std::int64_t present_ = 0, timed_ = 0;  // processes with a client, and with a last turn
-  double last_turns_s_ = 0;               // of all
+  StragglerWatch stragglers_;
+  std::int64_t present_ = 0;  // processes with at least one client
   std::optional<TimeSpent> unbooked_;
   double seconds_ = 0, evaluating_ = 0;
-  std::optional<EmulationNote> emulation_;  // their sum
-  std::string unemulated_;
+  std::optional<EmulationNote> emulation_;  // the sum of all EmulationNotes
+  std::optional<std::string> unemulated_;
 };
 
 }  // namespace gossamer

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "client/datasets/npy.h"
+#include "client/datasets/on_demand/pass_keys.h"
 #include "client/datasets/pictures/crops.h"
 #include "core/errors/data_error.h"
 #include "tests/client/datasets/support.h"
@@ -122,6 +123,15 @@ TEST(RandomCrops, AreDrawnAsInTorchvision) {
   EXPECT_NEAR(sum.top / kDraws, 52.3, 2);
   EXPECT_NEAR(sum.width / kDraws, 282.1, 2);
   EXPECT_NEAR(sum.height / kDraws, 270.4, 2);
+}
+
+TEST(PassKeys, StayAsRunFoldersHaveThem) {
+  using namespace pass_keys;
+  EXPECT_EQ(largest(7, -1, "y.npy", 99), "largest of 7 but -1.000000 in y.npy at 99");
+  EXPECT_EQ(of_subset(scale(5), "12"), "scale 5 of 12");
+  EXPECT_EQ(channels(3), "channels of 3");
+  EXPECT_EQ((std::vector<std::string>{kFill, kTargetScale, kChecksums, kPreparedChecksums, kIncomplete}),
+            (std::vector<std::string>{"fill", "target", "checksums", "prepared checksums", "incomplete"}));
 }
 
 }  // namespace

@@ -5,7 +5,7 @@
 
 #include "cli/federation.h"
 #include "core/settings/split_learning.h"
-#include "pipeline/split/lines.h"
+#include "pipeline/split/device_transport.h"
 
 // Split learning in the program's commands (docs/split_learning.md).
 namespace gossamer {

@@ -4,7 +4,7 @@
 #include "engine/fleet/security.h"
 #include "engine/settings/adoption.h"
 #include "engine/settings/limits.h"
-#include "engine/site/witness.h"
+#include "engine/site/notice_listener.h"
 #include "engine/stages/pipeline_run.h"
 #include "pipeline/zmq_stages.h"
 

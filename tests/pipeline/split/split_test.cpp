@@ -8,7 +8,7 @@
 #include "core/error.h"
 #include "core/settings/not_covered.h"
 #include "engine/site/site_privacy.h"
-#include "pipeline/split/lines.h"
+#include "pipeline/split/device_transport.h"
 #include "pipeline/split/prediction.h"
 #include "privacy/clip.h"
 #include "tests/comms/scripted_transport.h"

@@ -1,4 +1,4 @@
-#include "engine/site/witness.h"
+#include "engine/site/notice_listener.h"
 
 #include <sodium.h>
 

@@ -1,4 +1,4 @@
-#include "pipeline/split/lines.h"
+#include "pipeline/split/device_transport.h"
 
 #include <algorithm>
 #include <map>

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks README.md, CONTRIBUTING.md and the pages in docs/, and prints a line per finding: file:line: what.
+"""Checks the READMEs, CONTRIBUTING.md and the pages in docs/, and prints a line per finding: file:line: what.
 
     scripts/check_docs.py [--root DIR] [--words]
 
@@ -206,7 +206,8 @@ class Checker:
     def __init__(self, root: Path) -> None:
         self.root = root
         self.names = names_of(root)
-        wanted = ["README.md", "CONTRIBUTING.md", *sorted(str(p.relative_to(root)) for p in root.glob("docs/**/*.md"))]
+        found = {*root.glob("docs/**/*.md"), *root.glob("*/README.md")}
+        wanted = ["README.md", "CONTRIBUTING.md", *sorted(str(p.relative_to(root)) for p in found)]
         self.pages = {name: page_of(root, name) for name in wanted if (root / name).exists()}
 
     def findings(self) -> Iterator[Finding]:

@@ -50,7 +50,7 @@ std::size_t most_exchange_floats(const Options& options, const ParameterLayout& 
   return make_compressed_mean(options, layout, *topology, 0, peers)->left_out().size();
 }
 
-// The number of peers decides the form of a compressed mean, and its chunks.
+// Converts a residual to a new number of peers, which decides the compressed mean's form and chunks.
 FloatBuffer regrouped_residual(const Options& options, const ParameterLayout& layout,
                                std::span<const float> residual, int before, int now) {
   const auto topology = topologies().make(options);
@@ -107,8 +107,8 @@ FloatBuffer regrouped_state(const Options& options, const ParameterLayout& layou
   const std::size_t moments = state.size() - optimizer;
   const auto before = static_cast<int>(states.size()),
              now = static_cast<int>(options.integer("data.clients"));
-  // Peers that make their steps together add up shares of one gradient, and have one optimizer: each value of
-  // it is the same on all of them, or 0 on all but one, or under momentum correction an estimate of each.
+  // Peers with synchronous steps add up shares of one gradient, and have one optimizer. Each of its values is
+  // equal at all peers, or 0 at all but one, or under momentum correction each peer's estimate.
   const bool together = rules_of_algorithm(options).traits.exchanges_gradients;
   for (std::size_t i = layout.size(); i < state.size(); ++i) {
     if (state[i] == kMigratedMark) continue;

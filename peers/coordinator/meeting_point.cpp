@@ -65,7 +65,7 @@ std::string MeetingPoint::run(PeerCoordinator& coordinator, RunKeeper& keeper,
     }
     ping();
     if (!introduced_) {
-      keeper.work_begins();  // not before now
+      keeper.work_begins();  // the run's time excludes the wait for peers
       connections_->wait_in_lobby(0, [&](ClientId client) { return connections_->has(client); });
     }
   }
@@ -87,7 +87,7 @@ void MeetingPoint::take(Result<Message> received) {
                  [&](const Frame& frame) {
                    if (frame.header.type == FrameType::address) return note_address(frame);
                    if (memberships_) memberships_->hear(frame);
-                   recorder_->take(frame);  // which also counts its bytes
+                   recorder_->take(frame);  // the recorder also counts the frame's bytes
                  },
                  [&](const Connections::Lost& lost) { lose(lost); },
                  [](const Connections::Garbled&) {},
@@ -103,7 +103,7 @@ void MeetingPoint::admit(const Connections::Applicant& applicant) {
     return;
   }
   if (introduced_) {
-    if (connections_->rank_of(client) == rank && coordinator_->is_present(client)) return;  // asks again
+    if (connections_->rank_of(client) == rank && coordinator_->is_present(client)) return;  // a second hello
     return connections_->refuse(
         rank, "client.id = " + std::to_string(client) + ": the peers' run has begun; nobody can join it now");
   }
@@ -111,7 +111,7 @@ void MeetingPoint::admit(const Connections::Applicant& applicant) {
     connections_->send(client, encode_text(FrameType::welcome, run_id_, client, ""));
 }
 
-// The last one introduces all peers to one another.
+// Stores a peer's address. The last address to arrive introduces all peers to one another.
 void MeetingPoint::note_address(const Frame& frame) {
   run_keeper_->times()->join(frame.header.client, frame.header.client,
                              "client " + std::to_string(frame.header.client));
@@ -148,7 +148,7 @@ void MeetingPoint::lose(const Connections::Lost& lost) {
   }
 }
 
-// A ping to a peer that is gone comes back as a disconnection; to those who live it says that we do.
+// Sends heartbeats, which detect dead peers as disconnections, and tell live ones that the server is up.
 void MeetingPoint::ping() {
   if (Clock::now() - last_ping_ < kPingInterval) return;
   last_ping_ = Clock::now();
@@ -166,7 +166,7 @@ bool MeetingPoint::peers_can_go_on() const {
          });
 }
 
-// Peers that have outlived a server come back at once. Others have to be started.
+// Returns whether to resume without all peers. Survivors reconnect at once; others have to be started.
 bool MeetingPoint::may_resume_with_fewer() {
   if (min_peers_ == 0 || !options_.flag("run.resume")) return false;
   const bool has_enough = std::ssize(addresses_) >= min_peers_;
@@ -197,7 +197,7 @@ void MeetingPoint::begin_memberships() {
   memberships_->start_leader(min_peers_, membership::StateId{version, 0});
 }
 
-// An empty roster ends its registration. Addresses come with the membership.
+// Ends the peer's registration with an empty roster. Addresses come with the membership.
 void MeetingPoint::add_member(ClientId client) {
   const std::vector<std::string> nobody(static_cast<std::size_t>(coordinator_->population()));
   connections_->send(client, encode_roster(run_id_, client, nobody));
@@ -274,7 +274,7 @@ void MeetingPoint::tell(ClientId client, const Frame& frame) {
   connections_->send(client, frame);
 }
 
-// The recorder has told the members.
+// Tells the peers that are not members that the run is over. The recorder has told the members.
 void MeetingPoint::see_newcomers_off() {
   const Finish& end = *recorder_->end();
   for (const ClientId client : connections_->clients()) {

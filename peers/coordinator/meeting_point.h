@@ -15,18 +15,18 @@
 
 namespace gossamer {
 
-// The driver of `gossamer server` where peers train without one: it introduces them to one another, once all
-// data.clients have come and said where they listen, and then keeps the run. One thread.
+// The rendezvous of peer-to-peer training, run by `gossamer server`. It waits until all data.clients have
+// sent their addresses, introduces them to one another, and then records the run. One thread.
 class MeetingPoint : private MembershipHost::Owner {
  public:
-  // All references outlive it. A peer that is silent for `client_timeout` is lost (transport.h).
+  // All references must outlive this object. A peer silent for `client_timeout` is lost (transport.h).
   MeetingPoint(const Options& options, Transport& transport);
 
-  // With topology.min_peers, before the run's keeper resumes: lets peers go on that outlive this process, or
-  // have outlived an earlier one.
+  // Prepares the folder so that peers of topology.min_peers can continue after this process dies, or after an
+  // earlier one died. Call before the RunKeeper resumes.
   void look_into(const RunFolder& folder);
 
-  // Runs to the end and tells the peers; returns what ended the run. Throws RunError where it failed.
+  // Runs to the end and tells the peers. Returns why the run ended, or throws RunError if it failed.
   std::string run(PeerCoordinator& coordinator, RunKeeper& keeper,
                   const std::function<bool()>& stop_requested);
 
@@ -41,7 +41,7 @@ class MeetingPoint : private MembershipHost::Owner {
   void lose(const Connections::Lost& lost);
   void ping();
 
-  // With topology.min_peers.
+  // The functions below serve topology.min_peers.
   bool peers_can_go_on() const;
   bool may_resume_with_fewer();
   void begin_memberships();
@@ -60,7 +60,7 @@ class MeetingPoint : private MembershipHost::Owner {
   PeerCoordinator* coordinator_ = nullptr;
   std::optional<Connections> connections_;
   std::optional<PeerRecorder> recorder_;
-  std::map<ClientId, std::string> addresses_;  // present peers that have given theirs
+  std::map<ClientId, std::string> addresses_;  // of the connected peers that have sent an address
   bool introduced_ = false;
   Clock::time_point last_ping_{};
   RunKeeper* run_keeper_ = nullptr;
@@ -69,10 +69,10 @@ class MeetingPoint : private MembershipHost::Owner {
 
   const std::int64_t min_peers_;
   std::optional<EarlierRounds> earlier_;
-  std::map<ClientId, Round> completed_;        // the last rounds of peers that came with a model
-  std::optional<MembershipHost> memberships_;  // once the peers are introduced
-  std::set<ClientId> newcomers_;               // welcomed; their addresses are awaited
-  std::set<ClientId> entered_;                 // known to the coordinator
+  std::map<ClientId, Round> completed_;        // the last round of each peer that joined with a model
+  std::optional<MembershipHost> memberships_;  // set once the peers are introduced
+  std::set<ClientId> newcomers_;               // welcomed peers whose addresses are awaited
+  std::set<ClientId> entered_;                 // peers known to the coordinator
   std::string last_loss_ = "a peer is lost";
   std::optional<Clock::time_point> enough_since_;
 };

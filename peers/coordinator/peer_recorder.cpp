@@ -109,7 +109,7 @@ void PeerRecorder::perform(PeerActions actions) {
     for (const PeerAction& action : actions) {
       if (const auto* grant = std::get_if<Grant>(&action)) {
         if (keeper_.end() != nullptr)
-          return perform(coordinator_.end(keeper_.end()));  // before it was resumed
+          return perform(coordinator_.end(keeper_.end()));  // the run had ended before it was resumed
         if (!keeper_.spend_grant(grant->round)) throw std::logic_error("a grant beyond the privacy budget");
         perform(*grant);
       }

@@ -9,28 +9,28 @@
 
 namespace gossamer {
 
-// Keeps the run of peers: turns what the coordinator wants into frames for them and their frames into events
-// for it. The same in simulation, under MPI (on rank 0) and over ZeroMQ (in `gossamer server`). One thread.
+// Records a run of peers: turns the coordinator's actions into frames, and the peers' frames into its events.
+// The same in simulation, under MPI (on rank 0) and over ZeroMQ (in `gossamer server`). One thread.
 class PeerRecorder {
  public:
   using Send = std::function<void(ClientId, const Frame&)>;
-  // All references outlive it. `send` queues a frame for a peer; `now` is the driver's clock.
+  // All references must outlive this object. `send` queues a frame for a peer; `now` is the driver's clock.
   PeerRecorder(const Options& options, PeerCoordinator& coordinator, RunKeeper& keeper, Send send,
                std::function<Seconds()> now);
 
   void join(ClientId client);
   void leave(ClientId client, const std::string& reason);
-  // With topology.min_peers, instead of join(): these peers get the model of this version.
+  // Sends these peers the model of this version. Replaces join() with topology.min_peers.
   void begin(const std::vector<ClientId>& peers, Round version);
-  // Likewise: a peer takes part again from this round on; one is put out; the run fails.
+  // With topology.min_peers: readmit a peer from round `first` on, expel a peer, or fail the run.
   void rejoin(ClientId client, Round first) { perform(coordinator_.rejoined(client, first)); }
   void expel(ClientId client, const std::string& reason) { perform(Expel{client, reason}); }
   void fail(const std::string& reason) { perform(coordinator_.fail(reason)); }
-  // A ready, a report, a state or a leave. What it is not is dropped.
+  // Handles a peer's ready, report, state or leave frame, and drops any other.
   void take(const Frame& frame);
   void stop();
 
-  // Set once the run is over; the peers have been told.
+  // Returns the run's result once it is over and the peers have been told; until then nothing.
   const std::optional<Finish>& end() const noexcept { return end_; }
 
  private:

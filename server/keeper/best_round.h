@@ -11,8 +11,8 @@
 namespace gossamer {
 
 // Follows run.metric over the rounds, for the best model, run.patience and run.target_metric. A round that
-// lacks some clients' values has other test examples, so it competes only with such rounds, and is the
-// best only as long as no round was evaluated by all.
+// lacks some clients' values has other test examples, so it competes only with such rounds, and is the best
+// only as long as no round was evaluated by all.
 class BestRound {
  public:
   struct Record {
@@ -22,7 +22,7 @@ class BestRound {
 
   explicit BestRound(const Options& options);
 
-  // Returns whether this round is now the best. Warns once of absent clients, and of a missing measure.
+  // Returns whether this round is now the best. Warns once of absent clients, and of a missing metric.
   bool add(const RoundMetrics& metrics);
   const Record& best() const noexcept {
     return records_.by_all.round > 0 ? records_.by_all : records_.by_some;
@@ -52,7 +52,7 @@ class BestRound {
 
   FollowedMetric metric_;
   Round eval_every_, rounds_, patience_;
-  Round first_result_ = 0;  // earlier models are not pruned in full, and do not compete
+  Round first_result_ = 0;  // models before this round are not fully pruned, and do not compete
   Records records_;
   Record last_;
   // A given setting that needs the accuracy, which a foreign loop may omit. Empty after its warning.

@@ -10,7 +10,7 @@
 
 namespace gossamer {
 
-// Logs how far a long pass over the data has come, less and less often.
+// Logs the progress of a long pass over the data, at growing intervals.
 class PassProgress {
  public:
   explicit PassProgress(std::int64_t total) : total_(total) {}
@@ -46,7 +46,7 @@ void pass_over(const ExampleSet& examples, const See& see) {
 // Calls see() for each label in turn. Requires classes, or numbers that are not yet scaled; no tokens.
 void for_each_label(const ExampleSet& examples, const std::function<void(std::int64_t)>& see);
 
-// Tells the subsets of one set of files apart.
+// Returns a name that distinguishes these examples from other subsets of the same files.
 std::string name_of_subset(const ExampleSet& examples);
 
 // Returns compute(). For examples that are read on demand it is called once per name and run.

@@ -30,7 +30,7 @@ class PictureExamples final : public FileExamples {
         reading_(std::move(reading)),
         cache_(reading_.budget) {}
 
-  // Settles the shape, before the set is shared.
+  // Determines the shape. Call it before the set is shared between threads.
   void open() {
     if (reading_.height == 0) {
       const Raster first = read_picture(files_.front());
@@ -58,7 +58,7 @@ class PictureExamples final : public FileExamples {
 
   Origin origin(std::int64_t index) const override { return {is_whole_ ? nullptr : this, index}; }
 
-  // Shrinking a photo takes long. Stored runs used stb or no scaler, and keep their checksums.
+  // Samples few photos, as shrinking is slow; but all with stb or no scaler, to keep stored runs' checksums.
   std::int64_t most_sampled() const override {
     return shape_.crop > 0 || (reading_.scales && reading_.scaler == Scaler::fast) ? 100 : size();
   }

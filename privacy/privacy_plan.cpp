@@ -32,11 +32,11 @@ constexpr double kChosen = -1;  // of the noise multiplier: for the target
 Placement placement_of(const Options& options) {
   if (options.text("privacy.mechanism") == "none") return Placement::none;
   const std::string& name = options.text("privacy.placement");
-  return name == "example"       ? Placement::example
-         : name == "client"      ? Placement::client
-         : name == "central"     ? Placement::central
+  return name == "example"                ? Placement::example
+         : name == "client"               ? Placement::client
+         : name == "central"              ? Placement::central
          : has_distributed_noise(options) ? Placement::distributed
-                                 : Placement::none;
+                                          : Placement::none;
 }
 
 NoiseKind noise_of(const Options& options) {

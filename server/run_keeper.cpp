@@ -117,11 +117,13 @@ std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& su
     if (goes_on && !open_round(metrics.round + 1)) end_ = kOutOfBudget;
   }
   metrics.wall_s = wall_s();
-  metrics.seconds = times_->close_round(metrics.wall_s - std::exchange(wall_.round_began_s, metrics.wall_s), evaluating_s);
+  metrics.seconds =
+      times_->close_round(metrics.wall_s - std::exchange(wall_.round_began_s, metrics.wall_s), evaluating_s);
   metrics.rss_mb = resident_mb();
   record(metrics, subject);
   if (has_copied_shards(options_)) save_best();
-  if (goes_on && end_ == nullptr && best_round_.looks_at(metrics) && best_round_.is_out_of_patience(metrics.round))
+  if (goes_on && end_ == nullptr && best_round_.looks_at(metrics) &&
+      best_round_.is_out_of_patience(metrics.round))
     end_ = kOutOfPatience;
   if (end_ == nullptr && best_round_.reaches_target(metrics.round)) end_ = kAtTarget;
   progress_.round_done(metrics);

@@ -22,7 +22,7 @@ namespace {
 // poll() cannot wait for longer; it is called again.
 constexpr std::chrono::milliseconds kLongestPoll{1'000};
 // What a peer sent before its connection was lost may still be on its way through libzmq.
-constexpr std::chrono::milliseconds kDrainTime{200};
+constexpr std::chrono::milliseconds kLastWords{200};
 
 // The longest heartbeat of libzmq, encrypted.
 constexpr std::uint64_t kPingBytes = 48;
@@ -46,10 +46,13 @@ class ZmqLink final : public Link {
  public:
   ZmqLink(std::unique_ptr<Socket> socket, const Topology& topology, Rank self,
           std::span<const std::string> addresses)
-      : socket_(std::move(socket)), context_{socket_->settings, self, [this] { read(); }}, peers_(addresses.size()) {
+      : socket_(std::move(socket)),
+        context_{socket_->settings, self, [this] { read(); }},
+        peers_(addresses.size()) {
     const auto is_here = [](const std::string& address) { return parse_zmq_address("a rank", address).loopback; };
     // CURVE ends a connection that damages a message.
-    context_.is_intact = socket_->zap || (socket_->settings.trusts_loopback && std::ranges::all_of(addresses, is_here));
+    context_.is_intact =
+        socket_->zap || (socket_->settings.trusts_loopback && std::ranges::all_of(addresses, is_here));
     const int world_size = static_cast<int>(addresses.size());
     const auto out = largest_segments(topology, self, world_size, settings());
     for (Rank rank = 0; rank < world_size; ++rank) {
@@ -63,13 +66,15 @@ class ZmqLink final : public Link {
   ~ZmqLink() override {
     const std::optional<Fault>& fault = context_.fault;
     const auto lost = static_cast<std::uint64_t>(fault && fault->peer >= 0 ? fault->peer : self());
-    const SegmentHeader last = fault ? SegmentHeader{.kind = SegmentKind::failed, .sequence = lost} : SegmentHeader{SegmentKind::bye};
+    const SegmentHeader last = fault ? SegmentHeader{.kind = SegmentKind::failed, .sequence = lost}
+                                     : SegmentHeader{SegmentKind::bye};
     for (auto& entry : peers_) {
       if (!entry) continue;
       entry->socket.signal(last);
       entry->socket.close();
     }
-    // libzmq's context waits until the closed sockets have released their segments, so the channels outlive it.
+    // libzmq's context waits until the closed sockets have released their segments, so the channels outlive
+    // it.
     socket_.reset();
   }
 
@@ -77,7 +82,7 @@ class ZmqLink final : public Link {
   int world_size() const noexcept override { return static_cast<int>(peers_.size()); }
   const LinkSettings& settings() const noexcept override { return socket_->settings.link; }
 
-  // Waits until this rank has exchanged hellos with all its peers.
+  // Everybody has said hello to everybody.
   Result<std::monostate> meet(Clock::time_point deadline) {
     for (Rank rank = 0; rank < world_size(); ++rank) {
       while (peer(rank) && !send_hello(*peer(rank))) {
@@ -113,7 +118,8 @@ class ZmqLink final : public Link {
   void pop(Rank from) override { peer(from)->in->pop(); }
 
   std::uint64_t settled() override {
-    for (; !staying_.empty() && (staying_.front() == nullptr || staying_.front()->take_released()); ++settled_)
+    for (; !staying_.empty() && (staying_.front() == nullptr || staying_.front()->take_released());
+         ++settled_)
       staying_.pop_front();
     return settled_;
   }
@@ -123,7 +129,8 @@ class ZmqLink final : public Link {
     note_losses();
     check_progress();
     if (awaited >= 0 && !context_.fault && peer(awaited)->left && front(awaited).empty()) {
-      context_.fault = Fault{FaultKind::disconnected, "rank " + std::to_string(awaited) + " has left", awaited};
+      context_.fault =
+          Fault{FaultKind::disconnected, "rank " + std::to_string(awaited) + " has left", awaited};
     }
     if (context_.fault) return *context_.fault;
     const auto now = Clock::now();
@@ -131,7 +138,7 @@ class ZmqLink final : public Link {
     const std::uint64_t settled_before = settled_;
     context_.awaits_release = !staying_.empty();
     if (settled() > settled_before) return std::monostate{};
-    auto time = lost_at_ ? kDrainTime : kLongestPoll;
+    auto time = lost_at_ ? kLastWords : kLongestPoll;
     if (deadline < now + time) time = std::chrono::ceil<std::chrono::milliseconds>(deadline - now);
     if (!lanes_move_before(now + kLaneSpin)) {
       for (LaneChannel* lane : lanes_) lane->set_sleeping(true);
@@ -180,8 +187,8 @@ class ZmqLink final : public Link {
     zmq::socket_t out(socket_->context, zmq::socket_type::push);
     socket_->configure(out, parsed);
     if (const auto& keys = socket_->settings.keys)
-      use_keys(out, ZmqClientKeys{keys->secret_key, read_public_key(public_key_file(
-                                                               keys->clients, socket_->client_at(rank)))});
+      use_keys(out, ZmqClientKeys{keys->secret_key,
+                                  read_public_key(public_key_file(keys->clients, socket_->client_at(rank)))});
     out.set(zmq::sockopt::sndhwm, 0);
     out.set(zmq::sockopt::immediate, true);  // nothing waits for a connection, or outlives one
     out.set(zmq::sockopt::reconnect_ivl, 20);
@@ -189,13 +196,15 @@ class ZmqLink final : public Link {
     out.connect(parsed.text);
     Peer& entry = *(peer(rank) = std::make_unique<Peer>(context_, rank, std::move(out), is_tcp(parsed)));
     const bool has_our_address = socket_->address.starts_with(address.substr(0, address.rfind(':') + 1));
-    if (auto inbox = socket_->settings.shares_memory && has_our_address ? SharedLane::create(settings()) : nullptr)
+    if (auto inbox =
+            socket_->settings.shares_memory && has_our_address ? SharedLane::create(settings()) : nullptr)
       lanes_.push_back(&entry.lane.emplace(context_, rank, entry.socket, std::move(inbox)));
   }
 
   // Sends the hello once. Returns false while there is no connection.
   static bool send_hello(Peer& to) {
-    if (!to.sent_hello) to.sent_hello = to.socket.signal(hello_with(to.lane ? to.lane->offer() : MemoryOffer{}));
+    if (!to.sent_hello)
+      to.sent_hello = to.socket.signal(hello_with(to.lane ? to.lane->offer() : MemoryOffer{}));
     return to.sent_hello;
   }
 
@@ -204,13 +213,13 @@ class ZmqLink final : public Link {
     return *context_.fault;
   }
 
-  // Returns whether the key is this rank's. Without keys, any sender may claim any rank.
+  // Without keys everybody may speak for any rank.
   bool speaks_for(const char* key, Rank rank) const {
     return !socket_->zap ||
            (key != nullptr && socket_->zap->keys().client_of(key) == socket_->client_at(rank));
   }
 
-  // Takes all waiting messages, and drops those from outside the group.
+  // Takes in all that is here. Who is none of us is not heard.
   void read() {
     if (socket_->zap) socket_->zap->answer();
     zmq::message_t first;
@@ -241,12 +250,13 @@ class ZmqLink final : public Link {
   void take(const SegmentHeader& header, zmq::message_t payload, std::size_t parts, int fd) {
     const Rank rank = header.from;
     Peer& from = *peer(rank);
-    note_sender(fd, rank);
+    hear_over(fd, rank);
     any_arrived_ = true;
     if (!from.socket.take_credit(header)) return context_.refuse(rank, "has consumed what it was not sent");
     const bool has_payload = header.kind == SegmentKind::data || header.kind == SegmentKind::again;
     const std::size_t expected_parts = has_payload ? 2 : 1;
-    if (parts != expected_parts) return context_.refuse(rank, "message of " + std::to_string(parts) + " parts");
+    if (parts != expected_parts)
+      return context_.refuse(rank, "message of " + std::to_string(parts) + " parts");
     switch (header.kind) {
       case SegmentKind::hello:
         if (!std::exchange(from.got_hello, true) && from.lane && from.lane->accept(offer_in(header)))
@@ -256,9 +266,10 @@ class ZmqLink final : public Link {
         from.left = true;
         break;
       case SegmentKind::failed:
-        context_.fault = Fault{FaultKind::disconnected,
-                       "rank " + std::to_string(rank) + " has lost rank " + std::to_string(header.sequence),
-                       static_cast<Rank>(std::min<std::uint64_t>(header.sequence, peers_.size() - 1))};
+        context_.fault =
+            Fault{FaultKind::disconnected,
+                  "rank " + std::to_string(rank) + " has lost rank " + std::to_string(header.sequence),
+                  static_cast<Rank>(std::min<std::uint64_t>(header.sequence, peers_.size() - 1))};
         break;
       default:
         from.socket.take(header, std::move(payload));
@@ -280,12 +291,12 @@ class ZmqLink final : public Link {
 
   // A descriptor is used again as soon as it is free. libzmq tells of a connection's end before that, and so
   // before anybody else is heard over it.
-  void note_sender(int fd, Rank rank) {
+  void hear_over(int fd, Rank rank) {
     if (const auto known = ranks_.find(fd); known != ranks_.end() && known->second == rank) return;
     note_events();
-    if (ended_.contains(fd)) return lose(rank);  // a message that was sent before the connection ended
+    if (ended_.contains(fd)) return lose(rank);  // its last words
     if (peer(rank)->lost) return;
-    // The earlier rank's first message came after its connection had ended and the descriptor was reused.
+    // That rank was first heard when its connection had ended, and this one had the descriptor already.
     if (const auto earlier = ranks_.extract(fd)) lose(earlier.mapped());
     ranks_[fd] = rank;
   }
@@ -298,9 +309,9 @@ class ZmqLink final : public Link {
   // bytes than the segment has, and takes heartbeats for them.
   void check_progress() {
     const Clock::time_point now = Clock::now();
-    if (!socket_->counts_bytes || now < next_check_) return;
-    next_check_ = now + socket_->watch.interval();
-    // Some kernels do not count a socket's bytes.
+    if (!socket_->counts_bytes || now < next_look_) return;
+    next_look_ = now + socket_->watch.interval();
+    // Not every kernel counts.
     if (ranks_.empty() || socket_->watch.bytes_read(ranks_.begin()->first) == 0) return;
     socket_->watch.look(true);
     const ZmqLinkSettings& limits = socket_->settings;
@@ -319,10 +330,11 @@ class ZmqLink final : public Link {
     }
   }
 
-  // Fails the link if a connection has ended without a bye, once the peer's last messages have had time to arrive.
+  // A connection that ends before its peer has taken its leave is a peer lost. The next reads still get what
+  // it sent before.
   void note_losses() {
     note_events();
-    if (!lost_at_ || context_.fault || Clock::now() < *lost_at_ + kDrainTime) return;
+    if (!lost_at_ || context_.fault || Clock::now() < *lost_at_ + kLastWords) return;
     lost_at_.reset();
     for (Rank rank = 0; rank < world_size(); ++rank) {
       if (peer(rank) && peer(rank)->lost && !peer(rank)->left) {
@@ -334,15 +346,15 @@ class ZmqLink final : public Link {
 
   std::unique_ptr<Socket> socket_;
   ZmqChannelContext context_;
-  std::vector<std::unique_ptr<Peer>> peers_;  // null for ranks to which no route leads
-  std::deque<SocketChannel*> staying_;  // per unsettled segment, the channel that borrowed it, or null
+  std::vector<std::unique_ptr<Peer>> peers_;  // null: none of our routes leads there
+  std::deque<SocketChannel*> staying_;        // per unsettled segment, the channel that borrowed it, or null
   std::uint64_t settled_ = 0;
   std::vector<LaneChannel*> lanes_;
   std::uint64_t lane_moves_ = 0;
-  std::unordered_map<int, Rank> ranks_;  // the sender on each incoming connection, by descriptor
-  std::unordered_set<int> ended_;        // descriptors of incoming connections that have ended
+  std::unordered_map<int, Rank> ranks_;  // connection in -> who speaks over it
+  std::unordered_set<int> ended_;        // descriptors of connections in that are no more
   std::optional<Clock::time_point> lost_at_;
-  Clock::time_point next_check_{};
+  Clock::time_point next_look_{};
   bool any_arrived_ = false;
 };
 

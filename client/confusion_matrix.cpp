@@ -10,12 +10,12 @@
 namespace gossamer {
 namespace {
 
-std::optional<double> share(std::int64_t right, std::int64_t all) {
+std::optional<double> ratio_if_defined(std::int64_t right, std::int64_t all) {
   if (all == 0) return std::nullopt;
   return static_cast<double>(right) / static_cast<double>(all);
 }
 
-std::string four_digits(const std::optional<double>& value) {
+std::string format_ratio(const std::optional<double>& value) {
   if (!value) return "-";
   char text[32];
   std::snprintf(text, sizeof text, "%.4f", *value);
@@ -23,7 +23,7 @@ std::string four_digits(const std::optional<double>& value) {
 }
 
 // Formats rows as right-aligned columns, each as wide as its longest cell.
-std::string aligned(const std::vector<std::vector<std::string>>& rows) {
+std::string format_columns(const std::vector<std::vector<std::string>>& rows) {
   std::vector<std::size_t> widths;
   for (const auto& row : rows) {
     widths.resize(std::max(widths.size(), row.size()));
@@ -64,11 +64,11 @@ std::int64_t ConfusionMatrix::predictions(std::int64_t predicted) const {
 }
 
 std::optional<double> ConfusionMatrix::recall(std::int64_t label) const {
-  return share(count(label, label), examples(label));
+  return ratio_if_defined(count(label, label), examples(label));
 }
 
 std::optional<double> ConfusionMatrix::precision(std::int64_t label) const {
-  return share(count(label, label), predictions(label));
+  return ratio_if_defined(count(label, label), predictions(label));
 }
 
 std::string to_text(const ConfusionMatrix& matrix, const std::vector<std::string>& names) {
@@ -79,8 +79,8 @@ std::string to_text(const ConfusionMatrix& matrix, const std::vector<std::string
   for (std::int64_t label = 0; label < matrix.classes(); ++label) {
     const auto at = static_cast<std::size_t>(label);
     const std::string name = at < names.size() ? printable(names[at]) : std::to_string(label);
-    table.push_back({name, std::to_string(matrix.examples(label)), four_digits(matrix.recall(label)),
-                     four_digits(matrix.precision(label))});
+    table.push_back({name, std::to_string(matrix.examples(label)), format_ratio(matrix.recall(label)),
+                     format_ratio(matrix.precision(label))});
     counts[0].push_back(name);
     counts.push_back({name});
     for (std::int64_t predicted = 0; predicted < matrix.classes(); ++predicted)
@@ -91,10 +91,10 @@ std::string to_text(const ConfusionMatrix& matrix, const std::vector<std::string
     precision += matrix.precision(label).value_or(0);
   }
   if (with_examples > 0) {
-    table.push_back({"mean", "", four_digits(recall / static_cast<double>(with_examples)),
-                     four_digits(precision / static_cast<double>(with_examples))});
+    table.push_back({"mean", "", format_ratio(recall / static_cast<double>(with_examples)),
+                     format_ratio(precision / static_cast<double>(with_examples))});
   }
-  return aligned(table) + "\nrows: classes; columns: predicted classes\n" + aligned(counts);
+  return format_columns(table) + "\nrows: classes; columns: predicted classes\n" + format_columns(counts);
 }
 
 }  // namespace gossamer

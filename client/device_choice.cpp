@@ -9,7 +9,7 @@
 namespace gossamer {
 namespace {
 
-std::optional<std::int64_t> gpu_number_in(std::string_view text) {
+std::optional<std::int64_t> parse_gpu_number(std::string_view text) {
   const auto number = parse_number<std::int64_t>(text);
   return number >= 0 ? number : std::nullopt;
 }
@@ -18,7 +18,7 @@ std::optional<std::int64_t> gpu_number_in(std::string_view text) {
 std::int64_t number_on_this_host(const Options& options) {
   const auto variable = [](const char* name) {
     const char* const text = std::getenv(name);
-    return gpu_number_in(text == nullptr ? "" : text);
+    return parse_gpu_number(text == nullptr ? "" : text);
   };
   if (const auto rank = variable("OMPI_COMM_WORLD_LOCAL_RANK")) return *rank;
   if (const auto rank = variable("LOCAL_RANK")) return *rank;
@@ -36,7 +36,7 @@ std::optional<WantedGpu> wanted_gpu(const Options& options) {
   if (device == "cuda") return WantedGpu{.number = number_on_this_host(options)};
   constexpr std::string_view kPrefix = "cuda:";
   if (device.starts_with(kPrefix)) {
-    if (const auto number = gpu_number_in(std::string_view(device).substr(kPrefix.size())))
+    if (const auto number = parse_gpu_number(std::string_view(device).substr(kPrefix.size())))
       return WantedGpu{.number = *number, .is_named = true};
   }
   throw ConfigError("run.device = " + device + ": expected cpu, cuda, or cuda:N for the GPU number N from 0");

@@ -19,7 +19,7 @@ namespace gossamer {
 namespace {
 
 // The work that justifies another thread: clearly more than starting it takes.
-constexpr std::chrono::microseconds kWorthAThread(250);
+constexpr std::chrono::microseconds kMinThreadWork(250);
 // Memory per reader thread: its stack, its malloc arena and a large photo, and as much again for training.
 constexpr std::uint64_t kBytesPerReader = 500'000'000;
 
@@ -30,18 +30,18 @@ std::atomic<int>& running_readers() {
 }
 
 // Calls read(i) for each i below a count. Threads take indices in order, so all before a failed one are done.
-class SharedReading {
+class ParallelGather {
  public:
-  SharedReading(std::size_t count, std::function<void(std::size_t)> read)
+  ParallelGather(std::size_t count, std::function<void(std::size_t)> read)
       : count_(count), read_(std::move(read)), failed_(count) {}
 
   void run(int cores) {
     const auto begin = std::chrono::steady_clock::now();
     std::chrono::nanoseconds spent(0);
-    while (spent < kWorthAThread && read_next()) spent = std::chrono::steady_clock::now() - begin;
+    while (spent < kMinThreadWork && read_next()) spent = std::chrono::steady_clock::now() - begin;
     const auto done = static_cast<std::int64_t>(std::clamp<std::size_t>(next_, 1, count_));
     const std::int64_t left = static_cast<std::int64_t>(count_) - done;
-    read_rest(std::min(left, spent / done * left / kWorthAThread) - 1, cores);
+    read_rest(std::min(left, spent / done * left / kMinThreadWork) - 1, cores);
     if (error_) std::rethrow_exception(error_);
   }
 
@@ -119,7 +119,7 @@ void gather_on_cores(const ExampleSet& examples, std::span<const std::int64_t> i
   if (cores < 2 || indices.size() < 2 || !reads_files || has_repetitions(indices))
     return examples.gather(indices, features, labels);
   const auto length = static_cast<std::size_t>(shape.feature_count());
-  SharedReading(indices.size(), [&](std::size_t i) {
+  ParallelGather(indices.size(), [&](std::size_t i) {
     examples.gather(indices.subspan(i, 1), features + i * length,
                     labels + i * static_cast<std::size_t>(shape.labels));
   }).run(cores);

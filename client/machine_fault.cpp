@@ -19,7 +19,7 @@ std::string memory_limit_text() {
 }
 
 // Returns the text from `mark` to the end of its line, since a module's traceback may come before it.
-std::optional<std::string> line_from(std::string_view text, std::string_view mark) {
+std::optional<std::string> rest_of_line(std::string_view text, std::string_view mark) {
   const std::size_t begin = text.find(mark);
   if (begin == std::string_view::npos) return std::nullopt;
   return std::string(text.substr(begin, text.find('\n', begin) - begin));
@@ -33,7 +33,7 @@ std::optional<std::string> out_of_memory_line(const std::exception& error) {
   if (const auto* const system = dynamic_cast<const std::system_error*>(&error);
       system != nullptr && system->code() == std::errc::resource_unavailable_try_again)
     return "no further thread can be started (ulimit -u, or the memory); " + memory_limit_text();
-  if (auto line = line_from(text, "CUDA out of memory")) return line;
+  if (auto line = rest_of_line(text, "CUDA out of memory")) return line;
   if (dynamic_cast<const std::bad_alloc*>(&error) == nullptr &&
       text.find("DefaultCPUAllocator") == std::string_view::npos)
     return std::nullopt;
@@ -49,13 +49,13 @@ std::optional<std::string> out_of_memory_line(const std::exception& error) {
 std::optional<std::string> machine_fault_line(const std::exception& error) {
   if (auto line = out_of_memory_line(error)) return line;
   for (const char* const mark : {"CUDA error", "CUDA driver error", "cuDNN error"}) {
-    if (const auto line = line_from(error.what(), mark)) return "the GPU has failed: " + *line;
+    if (const auto line = rest_of_line(error.what(), mark)) return "the GPU has failed: " + *line;
   }
   return std::nullopt;
 }
 
 bool is_device_assert(const std::exception& error) {
-  return line_from(error.what(), "device-side assert triggered").has_value();
+  return rest_of_line(error.what(), "device-side assert triggered").has_value();
 }
 
 }  // namespace gossamer

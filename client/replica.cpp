@@ -14,7 +14,7 @@ namespace gossamer {
 namespace {
 
 // Converts an assignment into a TrainTask, still without examples.
-TrainTask task_of(const Assignment& work, std::function<bool()> called_off) {
+TrainTask to_train_task(const Assignment& work, std::function<bool()> called_off) {
   TrainTask task;
   task.client = work.client;
   task.round = work.round;
@@ -43,7 +43,7 @@ Replica::Replica(const Options& options, const FederatedData& data, std::unique_
 }
 
 Result<Update> Replica::train(const Assignment& work, std::function<bool()> called_off) {
-  return train(work.model.values, task_of(work, std::move(called_off)));
+  return train(work.model.values, to_train_task(work, std::move(called_off)));
 }
 
 Result<Update> Replica::train(std::span<const float> model, TrainTask task) {
@@ -52,7 +52,7 @@ Result<Update> Replica::train(std::span<const float> model, TrainTask task) {
 }
 
 void Replica::go_on(const Assignment& work, std::function<bool()> called_off) {
-  TrainTask task = task_of(work, std::move(called_off));
+  TrainTask task = to_train_task(work, std::move(called_off));
   load_examples(task);
   const auto failure = training_.go_on(task);
   if (failure && work.state != nullptr) work.state->failure = failure->reason;

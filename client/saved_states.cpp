@@ -20,7 +20,7 @@ std::filesystem::path rank_file(const std::filesystem::path& folder, Round round
   return client_checkpoint_path(folder, round, "of-" + std::to_string(first));
 }
 
-void take_states(const CheckpointReader& file, std::set<ClientId>& missing, ClientStates& states) {
+void restore_missing_states(const CheckpointReader& file, std::set<ClientId>& missing, ClientStates& states) {
   if (!file.has(kWorkedSection)) return;
   const auto covered = file.array<ClientId>(file.has(kResidentSection) ? kResidentSection : kWorkedSection);
   if (std::ranges::none_of(covered, [&](ClientId client) { return missing.contains(client); })) return;
@@ -55,7 +55,7 @@ std::vector<ClientId> restore_states(const std::filesystem::path& folder, Round 
   files.push_back(checkpoint_path(folder, round));
   std::set<ClientId> missing(clients.begin(), clients.end());
   for (const std::filesystem::path& file : files) {
-    if (!missing.empty()) take_states(CheckpointReader(file), missing, states);
+    if (!missing.empty()) restore_missing_states(CheckpointReader(file), missing, states);
   }
   return {missing.begin(), missing.end()};
 }

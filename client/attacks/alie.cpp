@@ -19,7 +19,7 @@ double normal_quantile(double below) {
   return low;
 }
 
-double largest_deviations(std::int64_t clients, std::int64_t bad) {
+double max_z_score(std::int64_t clients, std::int64_t bad) {
   const std::int64_t honest = clients - bad, needed = std::max<std::int64_t>(0, clients / 2 + 1 - bad);
   if (honest <= needed) return 0;
   return std::max(0.0, normal_quantile(static_cast<double>(honest - needed) / static_cast<double>(honest)));
@@ -43,8 +43,7 @@ class Alie final : public Attack {
 std::unique_ptr<Attack> make_alie(const Options& options) {
   const double given = options.real("attack.alie.deviations");
   return std::make_unique<Alie>(
-      given > 0 ? given
-                : largest_deviations(options.integer("data.clients"), options.integer("attack.clients")));
+      given > 0 ? given : max_z_score(options.integer("data.clients"), options.integer("attack.clients")));
 }
 
 }  // namespace gossamer

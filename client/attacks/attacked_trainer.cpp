@@ -18,7 +18,7 @@ class AttackedTrainer final : public LocalTrainer {
       update.info = infos_.at(task.client);
       update.values.resize(global.size());
     } else {
-      update = honest_->train(global, with_examples(task));
+      update = honest_->train(global, with_attack_data(task));
       update.bring_to_host();
     }
     attackers_.forge(update.values, task.client, task.round);
@@ -26,11 +26,11 @@ class AttackedTrainer final : public LocalTrainer {
   }
 
   void go_on(const TrainTask& task) override {
-    honest_->go_on(attackers_.clients().contains(task.client) ? with_examples(task) : task);
+    honest_->go_on(attackers_.clients().contains(task.client) ? with_attack_data(task) : task);
   }
 
  private:
-  TrainTask with_examples(TrainTask task) const {
+  TrainTask with_attack_data(TrainTask task) const {
     task.examples = attackers_.attack().examples(std::move(task.examples));
     return task;
   }

@@ -101,7 +101,7 @@ std::int64_t choose_owners(const Options& options, const std::string& dataset, L
 }
 
 // Returns the client of each test example, by its owner's name; empty if none belongs to a client.
-std::vector<std::int32_t> clients_of_tests(const LabelledExamples& train, const LabelledExamples& test) {
+std::vector<std::int32_t> test_example_clients(const LabelledExamples& train, const LabelledExamples& test) {
   std::map<std::string_view, std::int32_t> numbers;
   for (const std::string& name : train.owner_names)
     numbers.emplace(name, static_cast<std::int32_t>(numbers.size()));
@@ -138,8 +138,8 @@ bool computes_own_statistics(const Options& options) {
          (missing_rule(options) == MissingRule::mean && options.text("data.fill").empty());
 }
 
-std::vector<Preparation> measure_each(const Options& options, const LabelledExamples& train,
-                                      const Division& division, const Preparation& of_all) {
+std::vector<Preparation> measure_per_client(const Options& options, const LabelledExamples& train,
+                                            const Division& division, const Preparation& of_all) {
   std::vector<Preparation> own;
   for (ClientId client = 0; client < division.clients(); ++client) {
     const auto rows = division.of(client);
@@ -220,7 +220,7 @@ std::unique_ptr<FederatedData> divide_among_owners(const Options& options, const
 
   if (natural) {
     train.owner_names.resize(static_cast<std::size_t>(clients));
-    facts.test_clients = clients_of_tests(train, test);
+    facts.test_clients = test_example_clients(train, test);
     if (has_names) facts.names = train.owner_names;
     if (facts.test_clients.empty() && !facts.source.held_out)
       log_info("the test examples are not those of the clients; if clients evaluate, each takes a slice");
@@ -235,7 +235,7 @@ std::unique_ptr<FederatedData> divide_among_owners(const Options& options, const
   Division division = divide_training(options, dataset, *partition, train, clients);
   if (by_site && !is_private_run(options)) warn_of_empty_clients(division);
   if (by_site && natural && computes_own_statistics(options)) {
-    facts.own = measure_each(options, train, division, facts.preparation);
+    facts.own = measure_per_client(options, train, division, facts.preparation);
     facts.plain_test = test.set;
   } else {
     train.set = prepared(std::move(train.set), facts.preparation);

@@ -61,18 +61,18 @@ struct ChannelRuns {
   std::vector<float>& values;
   std::size_t axis, channels;
 
-  std::size_t length() const {
+  std::size_t run_length() const {
     return values.size() / channels / static_cast<std::size_t>(axis == 0 ? 1 : tensor.shape.front());
   }
   void mark_nonzero(std::vector<bool>& marks) const {
-    const std::size_t run = length();
+    const std::size_t run = run_length();
     for (std::size_t first = 0; first < values.size(); first += run) {
       if (std::ranges::any_of(std::span(values).subspan(first, run), [](float value) { return value != 0; }))
         marks[first / run % channels] = true;
     }
   }
-  void keep(const std::vector<bool>& kept) const {
-    const std::size_t run = length();
+  void keep_channels(const std::vector<bool>& kept) const {
+    const std::size_t run = run_length();
     std::vector<float> rest;
     for (std::size_t first = 0; first < values.size(); first += run) {
       if (kept[first / run % channels])
@@ -105,7 +105,7 @@ bool shrink_group(const ChannelGroup& group, TrainedNetwork& trained) {
   if (std::ranges::count(kept, true) == 0) kept.front() = true;
   const std::int64_t count = std::ranges::count(kept, true);
   if (count == std::ssize(kept)) return false;
-  for (const ChannelRuns& runs : tensors) runs.keep(kept);
+  for (const ChannelRuns& runs : tensors) runs.keep_channels(kept);
   for (Operation* value : group.values)
     value->shape.front() = value->shape.front() / std::ssize(kept) * count;
   return true;

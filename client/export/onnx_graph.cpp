@@ -14,17 +14,17 @@ std::string to_text(const OnnxPort& port) {
   return text + ']';
 }
 
-std::string OnnxGraph::unique(std::string name) {
+std::string OnnxGraph::unique_name(std::string name) {
   while (name.empty() || !names_.insert(name).second) name += '_';
   return name;
 }
 
-std::string OnnxGraph::numbered(const std::string& name) {
-  return unique(name + '_' + std::to_string(names_.size()));
+std::string OnnxGraph::numbered_name(const std::string& name) {
+  return unique_name(name + '_' + std::to_string(names_.size()));
 }
 
 std::string OnnxGraph::input(const std::string& name, OnnxType type, OnnxShape shape) {
-  inputs_.push_back({unique(in_utf8(name)), type, std::move(shape)});
+  inputs_.push_back({unique_name(to_valid_utf8(name)), type, std::move(shape)});
   return inputs_.back().name;
 }
 
@@ -35,13 +35,14 @@ void OnnxGraph::output(const std::string& value, OnnxPort port) {
 }
 
 std::string OnnxGraph::constant(const std::string& name, OnnxTensor tensor) {
-  return constants_.emplace_back(names_.contains(name) ? numbered(name) : unique(name), std::move(tensor))
+  return constants_
+      .emplace_back(names_.contains(name) ? numbered_name(name) : unique_name(name), std::move(tensor))
       .first;
 }
 
 std::string OnnxGraph::node(const std::string& operation, std::vector<std::string> inputs,
                             std::map<std::string, OnnxAttribute> attributes) {
-  nodes_.push_back({operation, std::move(inputs), numbered(operation), std::move(attributes)});
+  nodes_.push_back({operation, std::move(inputs), numbered_name(operation), std::move(attributes)});
   return nodes_.back().output;
 }
 
@@ -54,7 +55,7 @@ std::string OnnxGraph::batch_of(const std::string& value, OnnxShape shape) {
   return node("Reshape", {value, list("shape", shape)});
 }
 
-std::string in_utf8(const std::string& text) {
+std::string to_valid_utf8(const std::string& text) {
   if (is_utf8(text)) return text;
   std::string converted;
   for (const char letter : text) {

@@ -96,8 +96,8 @@ class OnnxGraph {
   const std::vector<OnnxNode>& nodes() const noexcept { return nodes_; }
 
  private:
-  std::string unique(std::string name);
-  std::string numbered(const std::string& name);
+  std::string unique_name(std::string name);
+  std::string numbered_name(const std::string& name);
 
   std::set<std::string> names_;
   std::vector<OnnxPort> inputs_, outputs_;
@@ -106,6 +106,6 @@ class OnnxGraph {
 };
 
 // Converts text to UTF-8, as ONNX's names need. Text that is not valid UTF-8 is read as Latin-1.
-std::string in_utf8(const std::string& text);
+std::string to_valid_utf8(const std::string& text);
 
 }  // namespace gossamer

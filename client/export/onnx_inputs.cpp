@@ -69,9 +69,9 @@ std::string category_numbers(OnnxGraph& graph, const std::string& texts, const F
   constexpr std::int64_t kMissing = -2;
   std::map<std::string, std::int64_t> numbers;
   for (std::size_t i = 0; i < column.categories.size(); ++i)
-    numbers.emplace(in_utf8(column.categories[i]), i);
+    numbers.emplace(to_valid_utf8(column.categories[i]), i);
   for (std::size_t i = 0; i < column.categories.size(); ++i) {
-    for (const std::string& spelling : usual_spellings(in_utf8(column.categories[i])))
+    for (const std::string& spelling : usual_spellings(to_valid_utf8(column.categories[i])))
       numbers.emplace(spelling, i);
   }
   for (const std::string_view word : missing_words()) {
@@ -79,8 +79,8 @@ std::string category_numbers(OnnxGraph& graph, const std::string& texts, const F
     numbers.emplace(' ' + std::string(word), kMissing);
   }
   for (const auto& [spelling, category] : seen) {
-    if (const auto found = numbers.find(in_utf8(category)); found != numbers.end())
-      numbers.emplace(in_utf8(spelling), found->second);
+    if (const auto found = numbers.find(to_valid_utf8(category)); found != numbers.end())
+      numbers.emplace(to_valid_utf8(spelling), found->second);
   }
   std::vector<std::string> keys;
   std::vector<std::int64_t> values;
@@ -149,7 +149,7 @@ std::vector<std::string> parts_of_arrays(OnnxGraph& graph, const std::vector<Inp
 }
 
 // Broadcasts values to the features' shape, from one for all, one per channel, or one per run of features.
-OnnxTensor over_features(const std::vector<float>& values, const OnnxShape& features) {
+OnnxTensor broadcast_to_features(const std::vector<float>& values, const OnnxShape& features) {
   if (values.size() == 1 || std::ssize(values) == features.front()) {
     OnnxShape shape(features.size(), 1);
     shape.front() = std::ssize(values);
@@ -178,7 +178,7 @@ std::string add_inputs(OnnxGraph& graph, const DataDescription& data, bool as_fl
 
 std::string add_preparation(OnnxGraph& graph, std::string features, const DataDescription& data) {
   const auto constant = [&](const char* name, const std::vector<float>& values) {
-    return graph.constant(name, over_features(values, data.shape.features));
+    return graph.constant(name, broadcast_to_features(values, data.shape.features));
   };
   if (!data.preparation.fill.empty())
     features = graph.node(

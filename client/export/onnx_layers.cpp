@@ -21,18 +21,18 @@ class LayerWriter {
       : graph_(graph), trained_(trained), integers_(integers), packs_zeros_(packs_zeros) {}
 
   std::string write(const std::string& input) {
-    std::string last = values_[kNetworkInput] = rounded(kNetworkInput, input);
+    std::string last = values_[kNetworkInput] = add_rounding(kNetworkInput, input);
     for (const Operation* operation : trained_.operations()) {
       const std::string& x = values_.at(operation->inputs.front());
       last = values_[operation->name] =
-          changes_nothing(*operation) ? x : rounded(operation->name, apply(*operation, x));
+          is_no_op(*operation) ? x : add_rounding(operation->name, add_operation(*operation, x));
     }
     return last;
   }
 
  private:
   // Returns whether the graph can omit the operation; quantizing to a grid from 0 already acts as a ReLU.
-  bool changes_nothing(const Operation& operation) const {
+  bool is_no_op(const Operation& operation) const {
     if (operation.kind == Operation::Kind::dropout && integers_.grids.empty()) return true;
     const auto in = integers_.grids.find(operation.inputs.front()),
                out = integers_.grids.find(operation.name);
@@ -43,7 +43,7 @@ class LayerWriter {
            (operation.kind == Operation::Kind::relu && in->second.zero_point == 0);
   }
 
-  std::string rounded(const std::string& name, const std::string& value) {
+  std::string add_rounding(const std::string& name, const std::string& value) {
     const auto grid = integers_.grids.find(name);
     if (grid == integers_.grids.end()) return value;
     const std::string scale = graph_.scalar(name + ".scale", grid->second.scale);
@@ -56,7 +56,7 @@ class LayerWriter {
   // Adds a constant, sparse if that is smaller. ONNX's sparse tensors spend 8 bytes per position; this stores
   // one-byte gaps (Han, Mao, Dally: "Deep compression", ICLR 2016), which a runtime expands once, on loading.
   template <class T>
-  std::string stored(const std::string& name, const std::vector<T>& values, const OnnxShape& shape) {
+  std::string add_constant(const std::string& name, const std::vector<T>& values, const OnnxShape& shape) {
     constexpr std::size_t kLongestGap = 255, kBytesOfOperators = 500;
     std::vector<std::uint8_t> gaps;
     std::vector<T> kept;
@@ -89,8 +89,9 @@ class LayerWriter {
           {graph_.list(name, bias->second.levels), graph_.list(name + ".scale", bias->second.scales)},
           by_row);
     const auto weight = integers_.weights.find(name);
-    if (weight == integers_.weights.end()) return stored(name, ordered(trained_.values.at(name)), shape);
-    const std::string levels = stored(name, ordered(weight->second.levels), shape);
+    if (weight == integers_.weights.end())
+      return add_constant(name, ordered(trained_.values.at(name)), shape);
+    const std::string levels = add_constant(name, ordered(weight->second.levels), shape);
     if (integers_.grids.empty()) {
       // Uses Cast and Mul: runtimes would repeat a DequantizeLinear before a float operator in each call.
       const OnnxTensor scales = onnx_tensor(ordered(weight->second.scales), {rows, 1});
@@ -104,20 +105,20 @@ class LayerWriter {
         by_row);
   }
 
-  std::vector<std::string> with_tensors(const std::string& x, const Operation& operation) {
+  std::vector<std::string> node_inputs(const std::string& x, const Operation& operation) {
     std::vector<std::string> inputs{x};
     for (const std::string& name : operation.tensors) inputs.push_back(tensor(name));
     return inputs;
   }
 
-  std::string dense(const Operation& operation, const std::string& x) {
+  std::string add_dense(const Operation& operation, const std::string& x) {
     const bool has_steps = operation.shape.size() > 1;
     const std::string rows = has_steps ? graph_.batch_of(x, {input_shape(operation).back()}) : x;
-    const std::string y = graph_.node("Gemm", with_tensors(rows, operation), {{"transB", std::int64_t{1}}});
+    const std::string y = graph_.node("Gemm", node_inputs(rows, operation), {{"transB", std::int64_t{1}}});
     return has_steps ? graph_.batch_of(y, operation.shape) : y;
   }
 
-  std::string crop(const Operation& operation, const std::string& x) {
+  std::string add_crop(const Operation& operation, const std::string& x) {
     const std::int64_t size = operation.kernel;
     const std::int64_t top = (input_shape(operation)[1] - size) / 2,
                        left = (input_shape(operation)[2] - size) / 2;
@@ -126,7 +127,7 @@ class LayerWriter {
                                  graph_.list("axes", OnnxShape{2, 3})});
   }
 
-  std::string lstm(const Operation& operation, const std::string& x) {
+  std::string add_lstm(const Operation& operation, const std::string& x) {
     const std::int64_t width = operation.shape.back();
     const std::map<std::string, OnnxAttribute> swapped{{"perm", OnnxShape{1, 0, 2}}};
     std::vector<float> biases = with_onnx_gates(trained_.values.at(operation.tensors[2]));
@@ -141,7 +142,7 @@ class LayerWriter {
                        swapped);
   }
 
-  std::string apply(const Operation& operation, const std::string& x) {
+  std::string add_operation(const Operation& operation, const std::string& x) {
     const std::map<std::string, OnnxAttribute> window{{"kernel_shape", OnnxShape(2, operation.kernel)},
                                                       {"strides", OnnxShape(2, operation.stride)},
                                                       {"pads", OnnxShape(4, operation.padding)}};
@@ -149,11 +150,11 @@ class LayerWriter {
       case Operation::Kind::reshape:
         return graph_.batch_of(x, operation.shape);
       case Operation::Kind::crop:
-        return crop(operation, x);
+        return add_crop(operation, x);
       case Operation::Kind::convolution:
-        return graph_.node("Conv", with_tensors(x, operation), window);
+        return graph_.node("Conv", node_inputs(x, operation), window);
       case Operation::Kind::dense:
-        return dense(operation, x);
+        return add_dense(operation, x);
       case Operation::Kind::relu:
         return graph_.node("Relu", {x});
       case Operation::Kind::tanh:
@@ -163,14 +164,14 @@ class LayerWriter {
       case Operation::Kind::add:
         return graph_.node("Add", {x, values_.at(operation.inputs.back())});
       case Operation::Kind::mean:
-        return graph_.batch_of(rounded(operation.name, graph_.node("GlobalAveragePool", {x})),
+        return graph_.batch_of(add_rounding(operation.name, graph_.node("GlobalAveragePool", {x})),
                                operation.shape);
       case Operation::Kind::dropout:
         return x;
       case Operation::Kind::embedding:
         return graph_.node("Gather", {tensor(operation.tensors.front()), x});
       case Operation::Kind::lstm:
-        return lstm(operation, x);
+        return add_lstm(operation, x);
       case Operation::Kind::batch_norm:
         break;
     }

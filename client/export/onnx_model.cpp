@@ -70,7 +70,7 @@ void names_to_utf8(nlohmann::json& names) {
   for (nlohmann::json& name : names) {
     if (!name.is_array()) continue;
     const auto bytes = name.get<std::vector<std::uint8_t>>();
-    name = in_utf8({bytes.begin(), bytes.end()});
+    name = to_valid_utf8({bytes.begin(), bytes.end()});
   }
 }
 

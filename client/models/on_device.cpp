@@ -132,7 +132,7 @@ class OnDevice::Turn {
   bool allowed_tf32_, was_strict_;
 };
 
-void train_strictly(bool is_strict) { shared_gpu().trains_strictly = is_strict; }
+void set_strict_determinism(bool is_strict) { shared_gpu().trains_strictly = is_strict; }
 
 OnDevice::OnDevice(Model& model, at::Device device, std::optional<Precision> training)
     : model_(model), turn_(device.is_cpu() ? nullptr : std::make_unique<Turn>(device, training)) {
@@ -199,7 +199,7 @@ void seed_gpu(at::Device device, std::uint64_t seed) {
   generator.set_current_seed(seed);
 }
 
-at::Tensor forward_on(at::Device device, Model& model, const at::Tensor& features) {
+at::Tensor forward_on_device(at::Device device, Model& model, const at::Tensor& features) {
   const at::NoGradGuard no_grad;
   if (device.is_cpu()) return model.forward(features);
   const OnDevice there(model, device);

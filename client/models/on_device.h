@@ -42,7 +42,7 @@ class OnDevice {
 
 // Switches libtorch's strict deterministic mode on or off for training on a GPU. Only that mode makes the
 // gradient of attention repeatable, but operators without a repeatable form then throw instead of warning.
-void train_strictly(bool is_strict);
+void set_strict_determinism(bool is_strict);
 
 // A scope in which this thread's forward passes on a GPU use bfloat16, if the precision asks for it.
 class Autocast {
@@ -63,6 +63,6 @@ at::Tensor loss_in(Precision precision, Model& model, const at::Tensor& features
 void seed_gpu(at::Device device, std::uint64_t seed);
 
 // Runs one forward pass without gradients. The result stays on the device.
-at::Tensor forward_on(at::Device device, Model& model, const at::Tensor& features);
+at::Tensor forward_on_device(at::Device device, Model& model, const at::Tensor& features);
 
 }  // namespace gossamer

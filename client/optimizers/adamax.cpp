@@ -25,7 +25,7 @@ class AdaMax final : public AdaptiveOptimizer {
 
   void step(std::span<float> w, std::span<const float> g, std::size_t offset) override {
     step_adamax(w.data(), g.data(), moment(0, offset), moment(1, offset), w.size(), rates_,
-                static_cast<float>(rate() / rates_.first.filled_after(steps())), weight_decay());
+                static_cast<float>(rate() / rates_.first.bias_correction(steps())), weight_decay());
   }
 
  private:

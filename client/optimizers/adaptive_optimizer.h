@@ -49,7 +49,7 @@ struct RunningMean {
 
   float operator()(float mean, float value) const noexcept { return keep * mean + gain * value; }
   // Returns the bias correction: the share of the mean that comes from values, not from the initial zero.
-  double filled_after(std::int64_t steps) const { return 1 - std::pow(exact, static_cast<double>(steps)); }
+  double bias_correction(std::int64_t steps) const { return 1 - std::pow(exact, static_cast<double>(steps)); }
 
   double exact;
   float keep, gain;

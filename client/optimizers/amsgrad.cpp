@@ -32,8 +32,8 @@ class AmsGrad final : public AdaptiveOptimizer {
   void step(std::span<float> w, std::span<const float> g, std::size_t offset) override {
     step_amsgrad(w.data(), g.data(), moment(0, offset), moment(1, offset), moment(2, offset), w.size(),
                  rates_,
-                 {.step = static_cast<float>(rate() / rates_.first.filled_after(steps())),
-                  .root_correction = static_cast<float>(std::sqrt(rates_.second.filled_after(steps()))),
+                 {.step = static_cast<float>(rate() / rates_.first.bias_correction(steps())),
+                  .root_correction = static_cast<float>(std::sqrt(rates_.second.bias_correction(steps()))),
                   .weight_decay = weight_decay()});
   }
 

@@ -44,7 +44,7 @@ class Nadam final : public AdaptiveOptimizer {
     step_nadam(w.data(), g.data(), moment(0, offset), moment(1, offset), w.size(), rates_,
                {.by_gradient = static_cast<float>(rate() * (1 - now) / (1 - product_)),
                 .by_mean = static_cast<float>(rate() * next / (1 - product_ * next)),
-                .correction = static_cast<float>(rates_.second.filled_after(steps())),
+                .correction = static_cast<float>(rates_.second.bias_correction(steps())),
                 .weight_decay = weight_decay()});
   }
 

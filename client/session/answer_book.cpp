@@ -9,7 +9,7 @@
 namespace gossamer {
 namespace {
 
-std::int64_t task_asked_by(const Parcel& request) {
+std::int64_t requested_task(const Parcel& request) {
   return request.header().notes.get_or_default<WorkTerms>().task;
 }
 
@@ -33,7 +33,7 @@ AnswerBook::AnswerBook(const Options& options) : lockstep_(in_lockstep(options))
 
 std::shared_ptr<const Parcel> AnswerBook::find(const Parcel& request) const {
   const FrameHeader& header = request.header();
-  const std::int64_t task = task_asked_by(request);
+  const std::int64_t task = requested_task(request);
   if (task == WorkTerms::kTrain) return update_of(header.client, header.round);
   const auto found = phases_.find({header.client, task});
   if (found == phases_.end()) return nullptr;
@@ -91,14 +91,14 @@ bool AnswerBook::begin_update(ClientId client, Round round) {
   const std::array asked{client};
   if (!ledger_->allows(asked)) return false;
   const std::string line = ledger_->spend(round, asked);
-  if (!state_dir_.empty()) folders_.at(client).note_release(line);
+  if (!state_dir_.empty()) folders_.at(client).record_release(line);
   return true;
 }
 
 void AnswerBook::begin_answer(const Parcel& question) {
   const FrameHeader& header = question.header();
-  phases_[{header.client, task_asked_by(question)}] = {header.round, header.notes,
-                                                       fingerprints_of_frames(question), nullptr};
+  phases_[{header.client, requested_task(question)}] = {header.round, header.notes,
+                                                        fingerprints_of_frames(question), nullptr};
 }
 
 void AnswerBook::record(const Parcel& answer) {

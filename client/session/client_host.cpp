@@ -88,7 +88,7 @@ void ClientHost::record(Parcel& answer) {
   const auto reason =
       journey_.sums() != nullptr ? reason_of_decline(answer.first.payload.bytes) : std::nullopt;
   if (turns_ && !reason && !answer.header().notes.get<AnswerNote>())
-    turns_->note_update(answer.header().client, answer.header().round);
+    turns_->mark_turn_used(answer.header().client, answer.header().round);
   if (!reason) return answers_.record(answer);
   log_warning("round " + std::to_string(answer.header().round) + ": client " +
               std::to_string(answer.header().client) + " stays out of a secure aggregation: " + *reason);

@@ -17,7 +17,7 @@
 namespace gossamer {
 namespace {
 
-FloatBuffer first_layers_in(const Frame& frame, const Journey& journey) {
+FloatBuffer read_first_layers(const Frame& frame, const Journey& journey) {
   // Secure aggregation does not cover these layers, so a lying server could give each client different ones.
   if (journey.sums() != nullptr && journey.sums()->has_roster())
     throw RunError("the server sends personal layers, which a site with security.roster does not take");
@@ -140,18 +140,18 @@ std::optional<Assignment> ClientSession::step(Clock::time_point deadline) {
   if (shard >= host_.journey().shards().shards()) return std::nullopt;  // the sender is not a shard
   const FrameHeader& header = message.frame.header;
   if (header.type == FrameType::welcome) {
-    take_welcome(message, news == Handshake::News::welcome);
+    handle_welcome(message, news == Handshake::News::welcome);
   } else if (header.type != FrameType::model) {
-    take_notice(message);
+    handle_notice(message);
   } else if (handshake_.is_welcome(header.client, message.from)) {
     const auto models =
         copies_ ? copies_->add(message.from, message.frame) : models_.add(shard, message.frame);
-    if (models) return take_model(*models, message.arrived);
+    if (models) return handle_model(*models, message.arrived);
   }
   return std::nullopt;
 }
 
-void ClientSession::take_welcome(const Message& message, bool is_first) {
+void ClientSession::handle_welcome(const Message& message, bool is_first) {
   const FrameHeader& header = message.frame.header;
   if (message.from == 0 && header.sequence != kPreliminaryWelcome && !std::exchange(has_resumed_, true))
     host_.states().resume(header.round, clients(),
@@ -161,7 +161,7 @@ void ClientSession::take_welcome(const Message& message, bool is_first) {
              "); waiting for its first model");
   if (!is_first) return;
   if (copies_ && message.from > 0) {
-    copies_->note_welcome(message.from);
+    copies_->reset_hellos(message.from);
     return send_parts(header.client, message.from);
   }
   served_.erase(header.client);
@@ -169,7 +169,7 @@ void ClientSession::take_welcome(const Message& message, bool is_first) {
   if (host_.on_request() && host_.journey().shards().shards() == 1) request_model(header.client);
 }
 
-void ClientSession::take_roster(const Frame& frame) {
+void ClientSession::handle_roster(const Frame& frame) {
   const std::size_t shards = host_.journey().shards().shards();
   if (handshake_.ranks() == shards && !copies_) return;
   const auto addresses = decode_shard_addresses(frame);
@@ -183,7 +183,7 @@ void ClientSession::take_roster(const Frame& frame) {
   for (const Rank shard : copies_->set_addresses(addresses.value())) handshake_.greet_again(shard);
 }
 
-std::optional<Assignment> ClientSession::take_model(const Parcel& models, Clock::time_point arrived) {
+std::optional<Assignment> ClientSession::handle_model(const Parcel& models, Clock::time_point arrived) {
   const ClientId client = models.header().client;
   if (waits_ && !waits_->begin(models, arrived)) return std::nullopt;
   auto opened = host_.open(models);
@@ -205,7 +205,7 @@ std::optional<Assignment> ClientSession::take_model(const Parcel& models, Clock:
   return std::nullopt;
 }
 
-void ClientSession::take_notice(const Message& message) {
+void ClientSession::handle_notice(const Message& message) {
   const Frame& frame = message.frame;
   const ClientId client = frame.header.client;
   const Round round = frame.header.round;
@@ -213,11 +213,11 @@ void ClientSession::take_notice(const Message& message) {
   switch (frame.header.type) {
     case FrameType::roster:
     case FrameType::copies:
-      if (message.from == 0) take_roster(frame);
+      if (message.from == 0) handle_roster(frame);
       return;
     case FrameType::state:
       if (message.from == 0 && is_first_layers(frame.header))
-        host_.states().set_initial_layers(first_layers_in(frame, host_.journey()));
+        host_.states().set_initial_layers(read_first_layers(frame, host_.journey()));
       return;
     case FrameType::repeat:
       if (!handshake_.is_welcome(client, message.from) || (waits_ && waits_->holds(client, round))) return;
@@ -293,7 +293,7 @@ void ClientSession::send_due() {
 void ClientSession::send_parts(ClientId client, Rank shard) {
   const auto answer = host_.answers().update_of(client, copies_->round_of(client));
   if (answer == nullptr || !handshake_.is_welcome(client, shard)) return;
-  for (const Frame& part : copies_->parts_for(shard, *answer)) send(part, shard);
+  for (const Frame& part : copies_->frames_for_shard(shard, *answer)) send(part, shard);
 }
 
 void ClientSession::leave_after_fault(ClientId client, const Fault& fault, bool comes_back) {

@@ -93,10 +93,10 @@ class ClientSession {
   enum class Work : std::uint8_t { none, open, closed, called_off };
 
   std::optional<Assignment> step(Clock::time_point deadline);
-  void take_welcome(const Message& message, bool is_first);
-  void take_roster(const Frame& frame);
-  std::optional<Assignment> take_model(const Parcel& models, Clock::time_point arrived);
-  void take_notice(const Message& message);
+  void handle_welcome(const Message& message, bool is_first);
+  void handle_roster(const Frame& frame);
+  std::optional<Assignment> handle_model(const Parcel& models, Clock::time_point arrived);
+  void handle_notice(const Message& message);
   bool deliver(ClientId client, const Result<Parcel>& answer);
   void skip(ClientId client, Round round);
   void send_answer(ClientId client, const Parcel& answer);

@@ -57,7 +57,7 @@ void CopyRoutes::drop(ClientId client, Round round) {
   std::erase_if(found->second.newest, [&](const auto& kept) { return kept.second.header.round == round; });
 }
 
-std::vector<Frame> CopyRoutes::parts_for(Rank shard, const Parcel& answer) {
+std::vector<Frame> CopyRoutes::frames_for_shard(Rank shard, const Parcel& answer) {
   const std::uint64_t serving = clients_[answer.header().client].serving;
   std::vector<Frame> parts;
   for (const std::size_t range : plan_.ranges_of(static_cast<std::size_t>(shard))) {

@@ -22,7 +22,7 @@ class CopyRoutes {
   std::vector<Rank> set_addresses(const std::vector<std::string>& addresses);
   // Counts a Hello sent to this shard. Returns how many earlier ones are unanswered; 0 for a lost shard.
   std::int64_t count_hello(Rank shard);
-  void note_welcome(Rank shard) { at(shard).hellos = 0; }
+  void reset_hellos(Rank shard) { at(shard).hellos = 0; }
   const std::string& address_of(Rank shard) { return at(shard).address; }
 
   // Adds a model frame. Returns the whole model once all ranges of one request have arrived, and only once.
@@ -32,7 +32,7 @@ class CopyRoutes {
   // Returns the round of the client's last complete model; 0 if it has had none.
   Round round_of(ClientId client) { return clients_[client].round; }
   // Returns the frames of `answer` to send to `shard` (not shard 0), tagged with the client's last request.
-  std::vector<Frame> parts_for(Rank shard, const Parcel& answer);
+  std::vector<Frame> frames_for_shard(Rank shard, const Parcel& answer);
 
  private:
   struct Address {

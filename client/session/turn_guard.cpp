@@ -34,11 +34,11 @@ std::optional<Fault> TurnGuard::turn_violation(ClientId client, Round round) {
   return skipped();
 }
 
-void TurnGuard::note_update(ClientId client, Round round) {
+void TurnGuard::mark_turn_used(ClientId client, Round round) {
   if (!is_private_) return;
   Record& record = record_of(client);
   record.last_turn = round;
-  if (record.folder) record.folder->note_turn(round);
+  if (record.folder) record.folder->record_turn(round);
 }
 
 TurnGuard::Record& TurnGuard::record_of(ClientId client) {

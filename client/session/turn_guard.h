@@ -25,7 +25,7 @@ class TurnGuard {
   // asks again after a crash.
   std::optional<Fault> turn_violation(ClientId client, Round round);
   // Marks the turn as used. Call it before the update is sent.
-  void note_update(ClientId client, Round round);
+  void mark_turn_used(ClientId client, Round round);
 
  private:
   struct Record {

@@ -94,7 +94,7 @@ Result<secure_sum::Bytes> SiteSums::mask(ClientId client, const secure_sum::Term
   if (!reply) return reply;
   if (ledger_ && vector.fresh_noise) {
     const std::string line = ledger_->spend(terms.id.round, std::array{client});
-    if (member.folder) member.folder->note_release(line);
+    if (member.folder) member.folder->record_release(line);
   }
   save(member);
   return reply;
@@ -117,7 +117,7 @@ SharedBytes SiteSums::scale() const {
   return scale_;
 }
 
-void SiteSums::note_scale(const SharedBytes& scale) {
+void SiteSums::accept_scale(const SharedBytes& scale) {
   const std::lock_guard held(mutex_);
   scale_ = SharedBytes::of(ByteBuffer(scale.bytes.begin(), scale.bytes.end()));
 }

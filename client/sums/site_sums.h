@@ -47,7 +47,7 @@ class SiteSums {
 
   // Returns the feature scale that this process has accepted (WorkTerms::kScale); empty before that.
   SharedBytes scale() const;
-  void note_scale(const SharedBytes& scale);
+  void accept_scale(const SharedBytes& scale);
 
  private:
   struct Member {

@@ -70,7 +70,7 @@ void SumFolder::save(const secure_sum::SumClient& client, secure_sum::ByteSpan m
   file.commit();
 }
 
-void SumFolder::note_release(std::string_view line) {
+void SumFolder::record_release(std::string_view line) {
   ledger_->append(line);
   ledger_->sync();
 }
@@ -85,6 +85,6 @@ Round SumFolder::last_turn() const {
   return round;
 }
 
-void SumFolder::note_turn(Round round) const { write_atomically(turn_, std::to_string(round) + '\n'); }
+void SumFolder::record_turn(Round round) const { write_atomically(turn_, std::to_string(round) + '\n'); }
 
 }  // namespace gossamer

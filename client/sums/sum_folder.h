@@ -28,11 +28,11 @@ class SumFolder {
 
   void save(const secure_sum::SumClient& client, secure_sum::ByteSpan mask_question) const;
   // Appends a line of PrivacyLedger::spend() to the record. Requires restore() of that ledger.
-  void note_release(std::string_view line);
+  void record_release(std::string_view line);
 
   // Returns the round of this run's last update; 0 if there is none. Throws FileError if the file is damaged.
   Round last_turn() const;
-  void note_turn(Round round) const;
+  void record_turn(Round round) const;
 
  private:
   std::filesystem::path folder_, state_, turn_;

@@ -24,7 +24,7 @@ struct Extents {
 
 // Shifts a plane by `down` and `right` pixels, and sets the uncovered pixels to `fill`.
 template <class T>
-void shift(std::span<T> plane, Extents extents, std::int64_t down, std::int64_t right, T fill) {
+void shift_plane(std::span<T> plane, Extents extents, std::int64_t down, std::int64_t right, T fill) {
   const std::vector<T> before(plane.begin(), plane.end());
   std::ranges::fill(plane, fill);
   const std::int64_t first = std::max<std::int64_t>(right, 0);
@@ -37,7 +37,7 @@ void shift(std::span<T> plane, Extents extents, std::int64_t down, std::int64_t 
 }
 
 template <class T>
-void mirror(std::span<T> plane, Extents extents) {
+void mirror_plane(std::span<T> plane, Extents extents) {
   for (std::int64_t row = 0; row < extents.height; ++row) {
     const auto begin = plane.begin() + row * extents.width;
     std::reverse(begin, begin + extents.width);
@@ -100,13 +100,14 @@ class AugmentedExamples final : public ExampleSet {
     const std::size_t plane = image.size() / settings_.fill.size();
     for (std::size_t channel = 0; channel < settings_.fill.size(); ++channel) {
       const std::span<float> values = image.subspan(channel * plane, plane);
-      if (down != 0 || right != 0) shift(values, extents, down, right, settings_.fill[channel]);
-      if (flipped) mirror(values, extents);
+      if (down != 0 || right != 0) shift_plane(values, extents, down, right, settings_.fill[channel]);
+      if (flipped) mirror_plane(values, extents);
     }
     if (!has_label_per_pixel(shape())) return;
     for (; !labels.empty(); labels = labels.subspan(plane)) {
-      if (down != 0 || right != 0) shift(labels.first(plane), extents, down, right, settings_.border_label);
-      if (flipped) mirror(labels.first(plane), extents);
+      if (down != 0 || right != 0)
+        shift_plane(labels.first(plane), extents, down, right, settings_.border_label);
+      if (flipped) mirror_plane(labels.first(plane), extents);
     }
   }
 

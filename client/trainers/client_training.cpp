@@ -15,7 +15,7 @@
 namespace gossamer {
 namespace {
 
-[[noreturn]] void diverged(const TrainTask& task, const std::string& what) {
+[[noreturn]] void throw_diverged(const TrainTask& task, const std::string& what) {
   const bool has_target = task.examples && task.examples->shape().has_numbers();
   throw Coded(
       TrainingError(task.client, task.round,
@@ -26,8 +26,8 @@ namespace {
 
 // Throws if the loss or the host's values are not finite. Values on another device are checked when read.
 void check_finite(const TrainTask& task, const Update& update) {
-  if (!std::isfinite(update.info.train_loss)) diverged(task, "the loss");
-  if (!all_finite(std::as_bytes(std::span(update.values)))) diverged(task, "the update");
+  if (!std::isfinite(update.info.train_loss)) throw_diverged(task, "the loss");
+  if (!all_finite(std::as_bytes(std::span(update.values)))) throw_diverged(task, "the update");
 }
 
 // Runs `trial`, but ignores device asserts: one example can cause them, so only the final exit code may tell.

@@ -25,7 +25,7 @@ class Teachers {
         down_(down_compressors().make(options, *model.layout())) {}
 
   // Decodes the task's teacher models. Returns whether there are any.
-  bool take(const TrainTask& task) {
+  bool decode_teachers(const TrainTask& task) {
     models_.clear();
     for (const Compressed& content : task.teachers) {
       FloatBuffer values(model_.layout()->size());
@@ -46,7 +46,7 @@ class Teachers {
     at::Tensor sum;
     for (FloatBuffer& values : models_) {
       model_.view_into(values);
-      const at::Tensor probabilities = forward_on(device_, model_, features).softmax(1);
+      const at::Tensor probabilities = forward_on_device(device_, model_, features).softmax(1);
       sum = sum.defined() ? sum.add_(probabilities) : probabilities;
     }
     return sum.div_(static_cast<double>(models_.size())).contiguous();
@@ -84,7 +84,7 @@ class CodistillationTrainer final : public LocalTrainer {
   Update train(std::span<const float> global, const TrainTask& task) override {
     work_.begin_at(global, task);
     work_.resume_optimizer();
-    if (weight_ > 0 && teachers_.take(task))
+    if (weight_ > 0 && teachers_.decode_teachers(task))
       work_.learn_from([this](const at::Tensor& features) { return teachers_.predict(features); }, weight_);
     for (std::int64_t done = 0; task.goes_on(done, work_.steps()); ++done) work_.step();
     work_.keep_optimizer();

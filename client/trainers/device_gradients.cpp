@@ -41,7 +41,7 @@ class DeviceGradients final : public Gradients {
     autograd_->learn_from(probabilities.defined() ? probabilities.to(device_) : probabilities, weight);
   }
 
-  std::span<float> of(std::size_t i) override { return floats_in(gradients_[i]); }
+  std::span<float> of(std::size_t i) override { return float_span(gradients_[i]); }
 
   // All peers send factors for the same layers, whatever their devices are.
   float compute_through(const at::Tensor& features, const at::Tensor& labels, float share,
@@ -52,13 +52,13 @@ class DeviceGradients final : public Gradients {
       give_whole(*this, model_, flow);
       return loss;
     }
-    const auto factors = factors_of(features, labels, share);
+    const auto factors = dense_factors(features, labels, share);
     for (std::size_t i = gradients_.size(); i-- > 0;) {
       const TensorSpec& spec = model_.layout()->tensors()[i];
       if (const std::span<float> room = flow.factors(spec); room.empty()) {
         flow.copy_in(spec, of(i));
       } else {
-        std::ranges::copy(floats_in(factors.at(model_.parameters()[i].unsafeGetTensorImpl())), room.begin());
+        std::ranges::copy(float_span(factors.at(model_.parameters()[i].unsafeGetTensorImpl())), room.begin());
         flow.leave();
       }
     }
@@ -66,14 +66,14 @@ class DeviceGradients final : public Gradients {
   }
 
  private:
-  static std::span<float> floats_in(const at::Tensor& tensor) {
+  static std::span<float> float_span(const at::Tensor& tensor) {
     if (!tensor.defined()) return {};
     return {tensor.data_ptr<float>(), static_cast<std::size_t>(tensor.numel())};
   }
 
   // Returns the gradient factors of each dense layer, by its weight, in the form of GradientFlow::factors().
-  std::map<const at::TensorImpl*, at::Tensor> factors_of(const at::Tensor& features, const at::Tensor& labels,
-                                                         float share) {
+  std::map<const at::TensorImpl*, at::Tensor> dense_factors(const at::Tensor& features,
+                                                            const at::Tensor& labels, float share) {
     const OnDevice there(model_, device_, precision_);
     std::vector<LayerTrace> layers;
     const at::Tensor logits = model_.forward_traced(features.to(device_), layers);

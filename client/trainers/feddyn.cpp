@@ -11,9 +11,9 @@
 namespace gossamer {
 namespace {
 
-class DynamicTrainer final : public LocalTrainer {
+class FedDynTrainer final : public LocalTrainer {
  public:
-  DynamicTrainer(const Options& options, std::unique_ptr<Model> model)
+  FedDynTrainer(const Options& options, std::unique_ptr<Model> model)
       : work_(options, std::move(model)),
         alpha_(static_cast<float>(options.real("algorithm.feddyn.alpha"))),
         share_(static_cast<float>(cohort_size(options)) /
@@ -52,6 +52,6 @@ class DynamicTrainer final : public LocalTrainer {
 
 }  // namespace
 
-std::unique_ptr<Algorithm> make_feddyn(const Options&) { return make_algorithm<DynamicTrainer>("feddyn"); }
+std::unique_ptr<Algorithm> make_feddyn(const Options&) { return make_algorithm<FedDynTrainer>("feddyn"); }
 
 }  // namespace gossamer

@@ -11,9 +11,9 @@
 namespace gossamer {
 namespace {
 
-class NormalisedTrainer final : public LocalTrainer {
+class FedNovaTrainer final : public LocalTrainer {
  public:
-  NormalisedTrainer(const Options& options, std::unique_ptr<Model> model)
+  FedNovaTrainer(const Options& options, std::unique_ptr<Model> model)
       : work_(options, std::move(model)),
         partial_(options),
         momentum_(options.real("client.momentum")),
@@ -25,7 +25,7 @@ class NormalisedTrainer final : public LocalTrainer {
     const std::int64_t steps = partial_.steps(work_, task);
     for (std::int64_t left = steps; left > 0; --left) work_.step();
     Update update = difference_update(work_, global);
-    const StepReport report{steps > 0 ? coefficients(steps) : 1};
+    const StepReport report{steps > 0 ? coefficient_sum(steps) : 1};
     update.info.weight /= report.steps;
     if (reports_steps_) update.info.notes.set(report);
     return update;
@@ -34,7 +34,7 @@ class NormalisedTrainer final : public LocalTrainer {
  private:
   // Returns the sum of the coefficients that a round's gradients have in the update, per unit of learning
   // rate: the distance that `steps` steps go if every gradient is 1.
-  double coefficients(std::int64_t steps) const {
+  double coefficient_sum(std::int64_t steps) const {
     double velocity = 0, sum = 0;
     for (; steps > 0; --steps) {
       velocity = momentum_ * velocity + 1;
@@ -52,8 +52,6 @@ class NormalisedTrainer final : public LocalTrainer {
 
 }  // namespace
 
-std::unique_ptr<Algorithm> make_fednova(const Options&) {
-  return make_algorithm<NormalisedTrainer>("fednova");
-}
+std::unique_ptr<Algorithm> make_fednova(const Options&) { return make_algorithm<FedNovaTrainer>("fednova"); }
 
 }  // namespace gossamer

@@ -15,7 +15,7 @@
 namespace gossamer {
 namespace {
 
-Result<Parcel> frames_of(const Assignment& work, Result<CompressedUpdate> answer) {
+Result<Parcel> encode_answer(const Assignment& work, Result<CompressedUpdate> answer) {
   if (!answer) return answer.fault();
   UpdateInfo& info = answer.value().info;
   info.client = work.client;
@@ -72,7 +72,8 @@ Result<Opened> Journey::open(const Parcel& models, ClientState* state) {
   const auto terms = terms_of(header, encoder_ ? encoder_->choices() : 0);
   if (!terms) return malformed("a model that asks for an update by an unknown method");
   Assignment work{header.client, header.round, *terms, {}, {}, header.notes, state, header.run_id};
-  if (auto step = encoder_->answer_step(work, models.first.payload)) return as_opened(frames_of(work, *step));
+  if (auto step = encoder_->answer_step(work, models.first.payload))
+    return as_opened(encode_answer(work, *step));
 
   const PhaseHandler* const phase = handler(terms->task);
   if (phase == nullptr && terms->task != WorkTerms::kTrain) return malformed("a request for an unknown task");
@@ -82,7 +83,7 @@ Result<Opened> Journey::open(const Parcel& models, ClientState* state) {
 
   const auto sum = decoder_->decode(models, phase, work);
   if (!sum) return sum.fault();
-  if (auto declined = encoder_->prepare(work, sum.value())) return as_opened(frames_of(work, *declined));
+  if (auto declined = encoder_->prepare(work, sum.value())) return as_opened(encode_answer(work, *declined));
 
   if (phase == nullptr && work.state != nullptr && !work.state->failure.empty())
     return Fault{FaultKind::failed, work.state->failure};
@@ -99,7 +100,7 @@ Result<Parcel> Journey::close(const Assignment& work, Result<Update> update) {
   }
   Result<PrivateUpdate> noised = privatize(work, std::move(update));
   Result<CompressedUpdate> encoded = encoder_->encode(work, std::move(noised));
-  return frames_of(work, std::move(encoded));
+  return encode_answer(work, std::move(encoded));
 }
 
 Result<PrivateUpdate> Journey::privatize(const Assignment& work, Result<Update> update) {
@@ -115,7 +116,7 @@ Result<PrivateUpdate> Journey::privatize(const Assignment& work, Result<Update> 
 
 Result<Parcel> Journey::reply(const Assignment& question, Result<CompressedUpdate> answer) {
   if (question.terms.task == WorkTerms::kTrain) throw std::logic_error("training is answered by close()");
-  return frames_of(question, encoder_->reply(question, std::move(answer)));
+  return encode_answer(question, encoder_->reply(question, std::move(answer)));
 }
 
 void Journey::rewind(ClientId client, Round round) {

@@ -74,7 +74,7 @@ Result<SumRequest> ModelDecoder::decode(Parcel request, const PhaseHandler* phas
     if (!settings) return settings.fault();
     work.settings = std::move(settings).value();
   }
-  auto mask = phase == nullptr ? take_mask(request.first) : ReceivedMasks::Entry();
+  auto mask = phase == nullptr ? receive_mask(request.first) : ReceivedMasks::Entry();
   if (!mask) return mask.fault();
 
   Result<SumRequest> sum = SumRequest{};
@@ -89,7 +89,7 @@ Result<SumRequest> ModelDecoder::decode(Parcel request, const PhaseHandler* phas
     work.content = payload;
     return sum;
   }
-  if (phase != nullptr) mask = take_mask(request.first);
+  if (phase != nullptr) mask = receive_mask(request.first);
   if (!mask) return mask.fault();
 
   if (request.frames() != plan_.shards()) return malformed("a model of too few or many ranges");
@@ -117,7 +117,7 @@ Result<SumRequest> ModelDecoder::decode(Parcel request, const PhaseHandler* phas
 }
 
 // Removes the mask from the payload and returns it; null for a dense model, which has all the floats.
-Result<ReceivedMasks::Entry> ModelDecoder::take_mask(Frame& request) const {
+Result<ReceivedMasks::Entry> ModelDecoder::receive_mask(Frame& request) const {
   if (!masks_ || request.header.elements >= plan_.floats()) return ReceivedMasks::Entry();
   const auto parts = MaskedModel::split(request.payload);
   if (!parts) return parts.fault();

@@ -54,7 +54,7 @@ class ModelDecoder {
   void share_masks(std::shared_ptr<ReceivedMasks> masks) noexcept { masks_ = std::move(masks); }
 
  private:
-  Result<ReceivedMasks::Entry> take_mask(Frame& request) const;
+  Result<ReceivedMasks::Entry> receive_mask(Frame& request) const;
   Result<SharedFloats> read_whole(const Parcel& models, const ReceivedMask* pruned,
                                   FloatBuffer& buffer) const;
   Result<SharedFloats> read_dense(const Parcel& models);

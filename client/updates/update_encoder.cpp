@@ -40,7 +40,7 @@ class CompressingEncoder final : public UpdateEncoder {
 
   std::optional<CompressedUpdate> prepare(Assignment& work, const SumRequest& /*request*/) override {
     if (random_masks_ && work.terms.task == WorkTerms::kTrain)
-      work.mask = std::make_shared<const Mask>(random_masks_->of(stream(work)));
+      work.mask = std::make_shared<const Mask>(random_masks_->of(compression_rng(work)));
     return std::nullopt;
   }
 
@@ -49,7 +49,7 @@ class CompressingEncoder final : public UpdateEncoder {
     use_packing(work.packing);
     if (migration_.is_needed() && work.state->compression.size() == migration_.old_floats())
       work.state->compression = migration_.convert(work.state->compression);
-    Rng rng = stream(work);
+    Rng rng = compression_rng(work);
     // A compressor's warm-up follows the model's round, which need not be the one that was asked for.
     update.value().info.round = work.round_of_schedules();
     return compress(up_, plan_, std::move(update).value(), residuals(work.state, state_floats()), rng,
@@ -76,7 +76,7 @@ class CompressingEncoder final : public UpdateEncoder {
     return floats;
   }
 
-  Rng stream(const Assignment& work) const {
+  Rng compression_rng(const Assignment& work) const {
     return {static_cast<std::uint64_t>(options_.integer("run.seed")), Purpose::compression,
             setup_.stream_of ? setup_.stream_of(work.client) : static_cast<std::uint64_t>(work.client),
             static_cast<std::uint64_t>(work.round)};
@@ -90,7 +90,7 @@ class CompressingEncoder final : public UpdateEncoder {
 };
 
 // Logs a failure's reason locally, since it may reveal data, and returns a generic fault for the server.
-Fault redacted(const Fault& failure, const Assignment& work) {
+Fault redact_fault(const Fault& failure, const Assignment& work) {
   log_warning(failure.reason);
   return {failure.kind, "client " + std::to_string(work.client) + ", round " + std::to_string(work.round) +
                             ": its work failed; with secure aggregation only its own log has the reason"};
@@ -143,7 +143,7 @@ class SecureSumEncoder final : public UpdateEncoder {
   }
 
   Result<CompressedUpdate> encode(const Assignment& work, Result<PrivateUpdate> released) override {
-    if (!released) return is_skip(released.fault()) ? released.fault() : redacted(released.fault(), work);
+    if (!released) return is_skip(released.fault()) ? released.fault() : redact_fault(released.fault(), work);
     if (!work.sum) throw std::logic_error("an update without a secure aggregation");
     use_packing(work.packing);
     const std::span<float> state = residuals(work.state, form_->state_floats());
@@ -161,9 +161,9 @@ class SecureSumEncoder final : public UpdateEncoder {
   Result<CompressedUpdate> reply(const Assignment& question, Result<CompressedUpdate> answer) override {
     if (!answer && is_skip(answer.fault()))
       return bare_answer(question, question.sum ? decline(skipped().reason) : SharedBytes());
-    if (!answer) return question.sum ? redacted(answer.fault(), question) : answer.fault();
+    if (!answer) return question.sum ? redact_fault(answer.fault(), question) : answer.fault();
     if (question.sum) return mask_totals(question, answer.value());
-    sums_->note_scale(question.content);  // the agreed scale: the only question without a sum
+    sums_->accept_scale(question.content);  // the agreed scale: the only question without a sum
     return bare_answer(question, {});
   }
 

@@ -19,8 +19,8 @@ namespace {
 
 // Returns values that are stored with these `strides` in row-major order.
 template <class T>
-std::vector<T> in_order(std::span<const T> values, const std::vector<std::int64_t>& shape,
-                        const std::vector<std::int64_t>& strides) {
+std::vector<T> to_row_major(std::span<const T> values, const std::vector<std::int64_t>& shape,
+                            const std::vector<std::int64_t>& strides) {
   std::vector<T> ordered;
   ordered.reserve(values.size());
   std::vector<std::int64_t> index(shape.size(), 0);
@@ -43,7 +43,7 @@ InputArray::Type type_of_values(NpyType type) {
 }
 
 // Describes an array as an input. Only one of several inputs may have a single value per example.
-InputArray input_array_of(const std::string& file, const NpyArray& x, const std::string& name,
+InputArray describe_input(const std::string& file, const NpyArray& x, const std::string& name,
                           bool is_alone) {
   if (x.shape.size() < 2 && is_alone)
     refuse_file(file, 0, "one dimension; expected examples x features, or examples x channels x ...");
@@ -66,7 +66,7 @@ ArrayFeatures read_input(ArrayFile file, const std::string& name, bool may_miss,
   ArrayFeatures features;
   std::vector<std::uint8_t>& x_bytes = file.bytes;
   NpyArray x = parse_npy(file.file, std::as_bytes(std::span(x_bytes)));
-  InputArray array = input_array_of(file.file, x, name, is_alone);
+  InputArray array = describe_input(file.file, x, name, is_alone);
   std::vector<std::int64_t> strides = npy_strides(x);
   if (has_channels_last(array)) {
     std::rotate(x.shape.begin() + 1, x.shape.end() - 1, x.shape.end());
@@ -75,11 +75,11 @@ ArrayFeatures read_input(ArrayFile file, const std::string& name, bool may_miss,
   const bool ordered = std::ranges::is_sorted(strides, std::greater{});
   if (x.type == NpyType::uint8) {
     features.pixels = {std::move(x_bytes), x.offset};
-    if (!ordered) features.pixels = {in_order(features.pixels.values(), x.shape, strides), 0};
+    if (!ordered) features.pixels = {to_row_major(features.pixels.values(), x.shape, strides), 0};
   } else {
     features.shape.kind = FeatureKind::reals;
     features.values = npy_floats(file.file, x, std::as_bytes(std::span(x_bytes)), may_miss);
-    if (!ordered) features.values = in_order(std::span<const float>(features.values), x.shape, strides);
+    if (!ordered) features.values = to_row_major(std::span<const float>(features.values), x.shape, strides);
   }
   set_arrays({std::move(array)}, features.shape);
   features.examples = x.shape[0];
@@ -153,7 +153,7 @@ std::optional<ArrayFeatures> open_inputs(const std::vector<std::filesystem::path
   for (const auto& stored : features.stored) {
     check_example_count(stored->name(), stored->array().shape[0], features.examples, names.front());
     arrays.push_back(
-        input_array_of(stored->name(), stored->array(), names[arrays.size()], names.size() == 1));
+        describe_input(stored->name(), stored->array(), names[arrays.size()], names.size() == 1));
   }
   if (arrays.size() > 1 || arrays[0].type != InputArray::Type::bytes)
     features.shape.kind = FeatureKind::reals;
@@ -195,7 +195,7 @@ std::vector<float> read_ordered(const ArrayFile& file, std::vector<std::int64_t>
   const NpyArray array = parse_npy(file.file, bytes);
   extents = array.shape;
   std::vector<float> values = npy_floats(file.file, array, bytes);
-  if (array.fortran_order) values = in_order(std::span<const float>(values), extents, npy_strides(array));
+  if (array.fortran_order) values = to_row_major(std::span<const float>(values), extents, npy_strides(array));
   return values;
 }
 

@@ -107,7 +107,7 @@ std::unique_ptr<FederatedData> divide_parts(const Options& options, const std::s
                          examples(std::move(parts.second)));
 }
 
-std::int32_t highest_of(const std::pair<IdxPart, IdxPart>& parts) {
+std::int32_t highest_idx_label(const std::pair<IdxPart, IdxPart>& parts) {
   return std::max(std::ranges::max(parts.first.labels), std::ranges::max(parts.second.labels));
 }
 
@@ -119,7 +119,7 @@ std::unique_ptr<FederatedData> make_like_mnist(const Options& options, const std
   names.folder = find_folder(names, {"", raw, "raw"});
   auto parts = load_parts(names);
   constexpr std::int32_t kIdxClasses = 10;
-  const std::int32_t highest = std::max(kIdxClasses - 1, highest_of(parts));
+  const std::int32_t highest = std::max(kIdxClasses - 1, highest_idx_label(parts));
   const std::int64_t classes = count_classes(options, names.folder.string(), highest);
   if (highest >= kIdxClasses)
     log_info(names.folder.string() + ": " + std::to_string(classes) +
@@ -128,7 +128,7 @@ std::unique_ptr<FederatedData> make_like_mnist(const Options& options, const std
 }
 
 // EMNIST stores images column by column.
-void transpose(IdxPart& part) {
+void transpose_images(IdxPart& part) {
   const auto height = static_cast<std::size_t>(part.shape.features[1]);
   const auto width = static_cast<std::size_t>(part.shape.features[2]);
   std::vector<std::uint8_t> image(height * width);
@@ -163,7 +163,7 @@ std::unique_ptr<FederatedData> make_emnist(const Options& options) {
   names.folder = find_folder(names, {"", "EMNIST/raw", "raw", "gzip"});
   auto parts = load_parts(names);
   for (IdxPart* const part : {&parts.first, &parts.second}) {
-    transpose(*part);
+    transpose_images(*part);
     for (std::int32_t& label : part->labels) {
       label -= split.first_label;
       if (label < 0 || label >= split.classes)

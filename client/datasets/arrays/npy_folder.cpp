@@ -38,8 +38,8 @@ struct Part {
   std::int32_t highest = 0;  // the largest label
 };
 
-std::vector<std::int32_t> labels_among(const Options& options, const std::string& file,
-                                       std::span<const float> values) {
+std::vector<std::int32_t> values_to_labels(const Options& options, const std::string& file,
+                                           std::span<const float> values) {
   if (has_numbers(options)) {
     std::vector<std::int32_t> bits(values.size());
     std::ranges::transform(values, bits.begin(),
@@ -80,7 +80,7 @@ std::vector<std::int32_t> read_targets(const Options& options, const ArrayFile& 
   std::vector<std::int64_t> extents;
   const std::vector<float> values = read_ordered(file, extents);
   set_target_extents(options, {extents.begin() + 1, extents.end()}, shape);
-  return labels_among(options, file.file, values);
+  return values_to_labels(options, file.file, values);
 }
 
 // Opens array-valued targets for reading on demand. Scans them only if the number of classes is unknown.
@@ -88,7 +88,7 @@ void open_targets(const Options& options, const std::shared_ptr<const StoredArra
                   Part& part) {
   const std::vector<std::int64_t>& extents = y->array().shape;
   set_target_extents(options, {extents.begin() + 1, extents.end()}, part.features.shape);
-  part.targets = {{}, y, std::bind_front(labels_among, options, y->name())};
+  part.targets = {{}, y, std::bind_front(values_to_labels, options, y->name())};
   if (options.text("data.target") != "classes" || chosen_classes(options).count > 0) return;
   const float largest = y->largest(passes, static_cast<float>(options.integer("data.ignore_index")));
   part.highest = largest < 0 ? kIgnoredLabel : part.targets.to_labels({&largest, 1}).front();
@@ -128,8 +128,8 @@ std::shared_ptr<const ExampleSet> examples_of_part(Part part, std::shared_ptr<Pa
   return make_stored_examples(std::move(part.features), std::move(part.targets), std::move(passes));
 }
 
-void check_alike(const std::filesystem::path& place, const std::string& suffix, const ExampleShape& train,
-                 const ExampleShape& test) {
+void check_parts_match(const std::filesystem::path& place, const std::string& suffix,
+                       const ExampleShape& train, const ExampleShape& test) {
   const std::string& name = train.arrays.front().name;
   if (!have_same_features(train, test) || train.kind != test.kind)
     refuse_file((place / (name + suffix + ".npy")).string(), 0,
@@ -164,7 +164,7 @@ void warn_of_unused_arrays(const Options& options, const ArrayFiles& arrays, con
                              (suffix.empty() ? "are held out from them" : "are in " + first + suffix));
 }
 
-std::vector<std::int32_t> owners_of(const ArrayFile& file, std::size_t examples) {
+std::vector<std::int32_t> read_owner_ids(const ArrayFile& file, std::size_t examples) {
   const auto bytes = std::as_bytes(std::span(file.bytes));
   auto owners = npy_owners(file.file, parse_npy(file.file, bytes), bytes);
   if (owners.size() != examples)
@@ -192,14 +192,14 @@ std::unique_ptr<FederatedData> make_npy(const Options& options) {
   ExampleShape& shape = train.features.shape;
   LabelledExamples examples;
   if (const auto file = arrays.find({std::string(kNpyOwners)}))
-    examples.owners = owners_of(*file, static_cast<std::size_t>(train.features.examples));
+    examples.owners = read_owner_ids(*file, static_cast<std::size_t>(train.features.examples));
   std::int32_t highest = train.highest;
   std::optional<Part> test;
   const std::string first = shape.arrays.front().name, suffix = suffix_of_tests(options, arrays, first);
   warn_of_unused_arrays(options, arrays, suffix);
   if (!suffix.empty()) {
     test = read_part(options, arrays, {suffix}, *passes);
-    check_alike(place, suffix, shape, test->features.shape);
+    check_parts_match(place, suffix, shape, test->features.shape);
     highest = std::max(highest, test->highest);
   } else {
     log_info("no " + first + "_test.npy: data.test_fraction = " + options.raw("data.test_fraction") +

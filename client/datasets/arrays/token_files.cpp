@@ -143,7 +143,7 @@ TokenRange all_windows(const Options& options, const std::vector<std::filesystem
   return range;
 }
 
-std::int64_t vocabulary_of(const TokenRange& range, PassResults& passes) {
+std::int64_t vocabulary_size(const TokenRange& range, PassResults& passes) {
   std::int64_t vocabulary = 2;
   for (const TokenShard& shard : range.shards) {
     const float largest = shard.file->largest(passes);
@@ -197,7 +197,7 @@ std::unique_ptr<FederatedData> make_tokens(const Options& options) {
   if (!files.test.empty()) test = all_windows(options, files.test, shape, 1, type);
   const auto passes = std::make_shared<PassResults>(options);
   if (shape.classes == 0)
-    shape.classes = std::max(vocabulary_of(train, *passes), vocabulary_of(test, *passes));
+    shape.classes = std::max(vocabulary_size(train, *passes), vocabulary_size(test, *passes));
 
   // The end of the file is held out, since neighbouring windows share their documents.
   DataSource source;

@@ -26,26 +26,26 @@ namespace {
 constexpr const char* kChecksumKey = "data.checksum";
 
 template <class T>
-void mix_in(std::uint64_t& sum, const std::vector<T>& values) {
+void mix_values(std::uint64_t& sum, const std::vector<T>& values) {
   const std::array<std::uint64_t, 2> both{sum, checksum_of(std::as_bytes(std::span(values)))};
   sum = checksum_of(std::as_bytes(std::span(both)));
 }
 
 template <class Feature>
-void mix_in_examples(std::uint64_t& sum, const ExampleSet& examples) {
+void mix_examples(std::uint64_t& sum, const ExampleSet& examples) {
   constexpr std::int64_t kMostValues = 1 << 24;  // hashing these takes some hundredths of a second
   const std::int64_t width = examples.shape().feature_count();
   std::vector<Feature> features(static_cast<std::size_t>(width));
   std::vector<std::int64_t> labels(static_cast<std::size_t>(examples.shape().labels));
-  mix_in(sum, std::vector<std::int64_t>{examples.size(), width});
+  mix_values(sum, std::vector<std::int64_t>{examples.size(), width});
   std::int64_t step = 1 + examples.size() * width / kMostValues;
   if (examples.is_on_demand())
     step = std::max(step, examples.size() / examples.origin(0).files->most_sampled());
   PassProgress progress(examples.size());
   for (std::int64_t i = 0; i < examples.size(); i += step) {
     examples.gather(std::span<const std::int64_t>(&i, 1), features.data(), labels.data());
-    mix_in(sum, features);
-    mix_in(sum, labels);
+    mix_values(sum, features);
+    mix_values(sum, labels);
     progress.reach(i + 1);
   }
 }
@@ -92,14 +92,14 @@ void report_changed_data(const Options& options, bool held_out, const std::strin
 
 std::uint64_t checksum_of_examples(const LabelledExamples& train, const ExampleSet* test) {
   std::uint64_t sum = 0;
-  mix_in(sum, train.labels);
-  mix_in(sum, train.owners);
+  mix_values(sum, train.labels);
+  mix_values(sum, train.owners);
   for (const ExampleSet* examples : {train.set.get(), test}) {
     if (examples == nullptr) continue;
     if (examples->shape().kind == FeatureKind::tokens) {
-      mix_in_examples<std::int64_t>(sum, *examples);
+      mix_examples<std::int64_t>(sum, *examples);
     } else {
-      mix_in_examples<float>(sum, *examples);
+      mix_examples<float>(sum, *examples);
     }
   }
   return sum;

@@ -25,7 +25,7 @@ void forget_earlier_limits(Options& options) {
   }
 }
 
-bool finds_categories(const Options& options, const ExampleShape& shape) {
+bool infers_categories(const Options& options, const ExampleShape& shape) {
   if (!have_categories(shape.names)) return false;
   const auto with_categories_in = [](const std::vector<std::string>& columns) {
     return std::ranges::count_if(
@@ -34,7 +34,7 @@ bool finds_categories(const Options& options, const ExampleShape& shape) {
   return with_categories_in(shape.names) > with_categories_in(split(options.text("data.columns")));
 }
 
-bool finds_classes(const Options& options, const ExampleShape& shape) {
+bool infers_classes(const Options& options, const ExampleShape& shape) {
   constexpr std::int64_t kClassesOfMnist = 10;
   const std::string& name = options.text("data.dataset");
   if (name == "tokens") return options.text("data.classes").empty();
@@ -63,8 +63,8 @@ void list_data_limits(Options& options, const ExampleShape& shape, bool held_out
   const auto list_if = [&](bool applies, const char* limit) {
     if (applies) set_not_covered(options, limit);
   };
-  list_if(finds_categories(options, shape), "categories");
-  list_if(finds_classes(options, shape), "classes");
+  list_if(infers_categories(options, shape), "categories");
+  list_if(infers_classes(options, shape), "classes");
   list_if(shape.kind == FeatureKind::tokens && name != "tokens", "vocabulary");
   list_if(name == "pictures" && options.text("data.pictures.channels") == "auto", "channels");
   const bool one_site =

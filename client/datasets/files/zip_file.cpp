@@ -19,7 +19,7 @@ namespace {
 constexpr std::uint64_t kMostDirectory = std::uint64_t{1} << 24U;
 constexpr std::uint64_t kIn64Bits = 0xFFFFFFFF;  // the true value is in a 64-bit record
 
-std::uint64_t number(std::string_view bytes, std::size_t at, std::size_t size) {
+std::uint64_t read_zip_integer(std::string_view bytes, std::size_t at, std::size_t size) {
   std::uint64_t value = 0;
   for (std::size_t i = 0; i < size; ++i)
     value |= std::uint64_t{static_cast<unsigned char>(bytes[at + i])} << (8 * i);
@@ -71,22 +71,22 @@ Directory find_directory(const Archive& archive) {
   const std::size_t at = tail.rfind(std::string_view("PK\5\6", 4));
   if (at == std::string::npos || tail.size() - at < kEnd)
     archive.refuse(archive.size(), "no directory at the end; expected a whole ZIP archive");
-  Directory directory{number(tail, at + 16, 4), number(tail, at + 12, 4)};
+  Directory directory{read_zip_integer(tail, at + 16, 4), read_zip_integer(tail, at + 12, 4)};
   if (directory.offset != kIn64Bits && directory.size != kIn64Bits) return directory;
   const std::uint64_t end = tail_offset + at;
   if (end < kLocator) archive.refuse(end, "no 64-bit directory");
   const std::string locator = archive.read(end - kLocator, kLocator);
   if (!locator.starts_with("PK\6\7")) archive.refuse(end - kLocator, "no 64-bit directory");
-  const std::string end64 = archive.read(number(locator, 8, 8), kEnd64);
-  if (!end64.starts_with("PK\6\6")) archive.refuse(number(locator, 8, 8), "no 64-bit directory");
-  return {number(end64, 48, 8), number(end64, 40, 8)};
+  const std::string end64 = archive.read(read_zip_integer(locator, 8, 8), kEnd64);
+  if (!end64.starts_with("PK\6\6")) archive.refuse(read_zip_integer(locator, 8, 8), "no 64-bit directory");
+  return {read_zip_integer(end64, 48, 8), read_zip_integer(end64, 40, 8)};
 }
 
 // Reads a member's ZIP64 record (id 1), which lists those of its sizes and offset that exceed 32 bits.
 void read_64_bits(const Archive& archive, std::string_view extra, ZipMember& member) {
   constexpr std::size_t kRecordHeader = 4;
   while (extra.size() >= kRecordHeader) {
-    const std::uint64_t id = number(extra, 0, 2), size = number(extra, 2, 2);
+    const std::uint64_t id = read_zip_integer(extra, 0, 2), size = read_zip_integer(extra, 2, 2);
     extra.remove_prefix(kRecordHeader);
     if (size > extra.size()) break;
     if (id == 1) {
@@ -94,7 +94,7 @@ void read_64_bits(const Archive& archive, std::string_view extra, ZipMember& mem
       for (std::uint64_t* const field : {&member.size, &member.packed, &member.offset}) {
         if (*field != kIn64Bits) continue;
         if (at + 8 > size) archive.refuse(member.offset, "a directory entry without its 64-bit sizes");
-        *field = number(extra, at, 8);
+        *field = read_zip_integer(extra, at, 8);
         at += 8;
       }
       return;
@@ -142,17 +142,15 @@ std::vector<ZipMember> list_zip(std::string_view file, std::istream& in) {
     const std::string_view entry = std::string_view(directory).substr(at);
     if (entry.size() < kEntry || !entry.starts_with("PK\1\2"))
       archive.refuse(place.offset + at, "a damaged directory");
-    const std::uint64_t name = number(entry, 28, 2), extra = number(entry, 30, 2),
-                        comment = number(entry, 32, 2);
+    const std::uint64_t name = read_zip_integer(entry, 28, 2), extra = read_zip_integer(entry, 30, 2),
+                        comment = read_zip_integer(entry, 32, 2);
     if (name + extra + comment > entry.size() - kEntry)
       archive.refuse(place.offset + at, "a damaged directory");
-    const std::uint64_t method = number(entry, 10, 2);
-    ZipMember member{std::string(entry.substr(kEntry, name)),
-                     method != 0,
-                     number(entry, 20, 4),
-                     number(entry, 24, 4),
-                     number(entry, 42, 4),
-                     static_cast<std::uint32_t>(number(entry, 16, 4))};
+    const std::uint64_t method = read_zip_integer(entry, 10, 2);
+    ZipMember member{
+        std::string(entry.substr(kEntry, name)), method != 0,
+        read_zip_integer(entry, 20, 4),          read_zip_integer(entry, 24, 4),
+        read_zip_integer(entry, 42, 4),          static_cast<std::uint32_t>(read_zip_integer(entry, 16, 4))};
     constexpr std::uint64_t kDeflate = 8;
     if (method != 0 && method != kDeflate)
       archive.refuse(place.offset + at, shown(member.name) + " is packed by method " +
@@ -172,7 +170,7 @@ std::uint64_t begin_of_member(const Archive& archive, const ZipMember& member) {
   const std::string header = archive.read(member.offset, kHeader);
   if (!header.starts_with("PK\3\4"))
     archive.refuse(member.offset, "a damaged header of " + shown(member.name));
-  return member.offset + kHeader + number(header, 26, 2) + number(header, 28, 2);
+  return member.offset + kHeader + read_zip_integer(header, 26, 2) + read_zip_integer(header, 28, 2);
 }
 
 void check_crc(const Archive& archive, const ZipMember& member, uLong crc) {

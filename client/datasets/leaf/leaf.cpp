@@ -16,7 +16,7 @@ using Json = nlohmann::json;
 constexpr std::int64_t kMostWidth = 1 << 24;
 
 // Stores the values as bytes if all are multiples of 1/255 in [0, 1]. Returns whether they are.
-bool to_pixels(const std::vector<float>& values, std::vector<std::uint8_t>& pixels) {
+bool store_as_pixels(const std::vector<float>& values, std::vector<std::uint8_t>& pixels) {
   const auto is_pixel = [](float value) {
     constexpr float kRounding = 1e-4F;
     const float scaled = value * 255;
@@ -39,12 +39,12 @@ class UserReader {
   const std::string& reason() const { return reason_; }
   bool found_users() const { return found_users_; }
 
-  bool null() { return other("null"); }
-  bool boolean(bool) { return other("true or false"); }
-  bool binary(const Json::binary_t&) { return other("bytes"); }
-  bool number_integer(std::int64_t value) { return number(static_cast<double>(value)); }
-  bool number_unsigned(std::uint64_t value) { return number(static_cast<double>(value)); }
-  bool number_float(double value, const std::string&) { return number(value); }
+  bool null() { return on_other_value("null"); }
+  bool boolean(bool) { return on_other_value("true or false"); }
+  bool binary(const Json::binary_t&) { return on_other_value("bytes"); }
+  bool number_integer(std::int64_t value) { return on_number(static_cast<double>(value)); }
+  bool number_unsigned(std::uint64_t value) { return on_number(static_cast<double>(value)); }
+  bool number_float(double value, const std::string&) { return on_number(value); }
 
   bool string(const std::string& text) {
     if (part_ == Part::none) return true;
@@ -60,7 +60,7 @@ class UserReader {
   }
 
   bool start_object(std::size_t) {
-    if (part_ != Part::none) return other("an object");
+    if (part_ != Part::none) return on_other_value("an object");
     ++depth_;
     if (depth_ == 3 && in_users_) begin_user();
     return true;
@@ -106,11 +106,11 @@ class UserReader {
     return false;
   }
 
-  bool other(const char* what) {
+  bool on_other_value(const char* what) {
     return part_ == Part::none || refuse(std::string(what) + " in x or y; expected numbers or strings");
   }
 
-  bool number(double value) {
+  bool on_number(double value) {
     if (part_ == Part::y) return add_label(value);
     if (part_ != Part::x) return true;
     if (depth_ < 5) return refuse("x has numbers; expected a list of numbers, or a text, for each example");
@@ -165,7 +165,7 @@ class UserReader {
         user_.text.append(texts_, i * width, width);
         user_.text.push_back(next_[i]);
       }
-    } else if (!to_pixels(values_, user_.pixels)) {
+    } else if (!store_as_pixels(values_, user_.pixels)) {
       user_.values.assign(values_.begin(), values_.end());
     }
     user_.labels.shrink_to_fit();

@@ -45,7 +45,7 @@ LeafUsers read_users(const std::filesystem::path& folder) {
 }
 
 // Returns each user's owner number; users of the same name share one.
-std::vector<std::int32_t> number_users(const LeafUsers& all) {
+std::vector<std::int32_t> number_leaf_owners(const LeafUsers& all) {
   std::map<std::string_view, std::int32_t> numbers;
   std::vector<std::int32_t> owners;
   owners.reserve(all.users.size());
@@ -74,8 +74,8 @@ bool are_pixels(const LeafUsers& all) {
   return std::ranges::all_of(all.users, [](const LeafUser& user) { return user.values.empty(); });
 }
 
-LabelledExamples numbers_of(LeafUsers all, const ExampleShape& shape) {
-  const std::vector<std::int32_t> owners = number_users(all);
+LabelledExamples numeric_examples(LeafUsers all, const ExampleShape& shape) {
+  const std::vector<std::int32_t> owners = number_leaf_owners(all);
   LabelledExamples examples = with_user_names(all, owners);
   std::vector<std::shared_ptr<const ExampleSet>> sets;
   for (std::size_t i = 0; i < owners.size(); ++i) {
@@ -102,13 +102,13 @@ void add_characters(const LeafUsers& all, Vocabulary& occurs) {
 }
 
 // Converts texts to tokens. An example is a text plus one character, so each character's label is the next.
-LabelledExamples texts_of(LeafUsers all, const ExampleShape& shape, const Vocabulary& occurs) {
+LabelledExamples text_examples(LeafUsers all, const ExampleShape& shape, const Vocabulary& occurs) {
   std::array<std::uint8_t, 256> token_of{};
   std::uint8_t known = 0;
   for (std::size_t byte = 0; byte < occurs.size(); ++byte) {
     if (occurs[byte]) token_of[byte] = known++;
   }
-  const std::vector<std::int32_t> owners = number_users(all);
+  const std::vector<std::int32_t> owners = number_leaf_owners(all);
   const auto step = static_cast<std::size_t>(all.width) + 1;
   std::size_t characters = 0;
   for (const LeafUser& user : all.users) characters += user.text.size();
@@ -132,7 +132,7 @@ LabelledExamples texts_of(LeafUsers all, const ExampleShape& shape, const Vocabu
 }
 
 // Returns the shape of `width` values; FEMNIST's lists of 784 are 28 x 28 images.
-std::vector<std::int64_t> extents_of(std::int64_t width) {
+std::vector<std::int64_t> shape_for_width(std::int64_t width) {
   constexpr std::int64_t kSide = 28;
   if (width == kSide * kSide) return {1, kSide, kSide};
   return {width};
@@ -163,18 +163,19 @@ std::unique_ptr<FederatedData> make_leaf(const Options& options) {
     shape.features = {train.width};
     shape.labels = train.width;
     shape.classes = std::ranges::count(occurs, true);
-    LabelledExamples tested = has_test ? texts_of(std::move(test), shape, occurs) : LabelledExamples{};
-    return divide_among_owners(options, "leaf", texts_of(std::move(train), shape, occurs), std::move(tested));
+    LabelledExamples tested = has_test ? text_examples(std::move(test), shape, occurs) : LabelledExamples{};
+    return divide_among_owners(options, "leaf", text_examples(std::move(train), shape, occurs),
+                               std::move(tested));
   }
   shape.kind = are_pixels(train) && are_pixels(test) ? FeatureKind::pixels : FeatureKind::reals;
-  shape.features = extents_of(train.width);
+  shape.features = shape_for_width(train.width);
   shape.classes =
       count_classes(options, folder.string(), std::max(highest_label(train), highest_label(test)));
   log_info(folder.string() + ": " + std::to_string(train.users.size()) + " users, " +
            std::to_string(shape.feature_count()) + " features, " + std::to_string(shape.classes) +
            " classes");
-  LabelledExamples tested = has_test ? numbers_of(std::move(test), shape) : LabelledExamples{};
-  return divide_among_owners(options, "leaf", numbers_of(std::move(train), shape), std::move(tested));
+  LabelledExamples tested = has_test ? numeric_examples(std::move(test), shape) : LabelledExamples{};
+  return divide_among_owners(options, "leaf", numeric_examples(std::move(train), shape), std::move(tested));
 }
 
 }  // namespace gossamer

@@ -22,7 +22,7 @@ struct LabelTable {
   bool is_of_folder = false;
 };
 
-std::vector<LabelTable> label_tables_of(const fs::path& folder) {
+std::vector<LabelTable> find_label_tables(const fs::path& folder) {
   const std::string part = in_lower_case(folder.filename().string());
   std::vector<LabelTable> tables;
   std::error_code ignored;
@@ -47,7 +47,7 @@ std::vector<LabelTable> label_tables_of(const fs::path& folder) {
 }
 
 // Strips leading zeros: a folder may be named 00016 while the table says 16.
-std::string without_zeros(std::string_view name) {
+std::string strip_leading_zeros(std::string_view name) {
   while (name.size() > 1 && name.front() == '0') name.remove_prefix(1);
   return plain_text(std::string(name));
 }
@@ -102,9 +102,9 @@ std::vector<std::size_t> classes_in_column(const PictureRows& table, std::size_t
   std::vector<std::size_t> found;
   for (const LabelRow& row : table.rows) {
     if (column >= row.size()) return {};
-    auto known = classes.find(without_zeros(row[column]));
+    auto known = classes.find(strip_leading_zeros(row[column]));
     if (known == classes.end())
-      known = classes.find(without_zeros(row[column].substr(0, row[column].find(' '))));
+      known = classes.find(strip_leading_zeros(row[column].substr(0, row[column].find(' '))));
     if (known == classes.end()) return {};
     found.push_back(known->second);
   }
@@ -115,7 +115,7 @@ std::vector<std::size_t> classes_in_table(const fs::path& file, const PictureRow
                                           const std::vector<ClassFolder>& train) {
   std::map<std::string, std::size_t> classes;
   for (std::size_t i = 0; i < train.size(); ++i)
-    classes[without_zeros(train[i].folder.filename().string())] = i;
+    classes[strip_leading_zeros(train[i].folder.filename().string())] = i;
   std::set<std::vector<std::size_t>> all, named;
   for (std::size_t column = 0; column < table.header.size(); ++column) {
     std::vector<std::size_t> found = classes_in_column(table, column, classes);
@@ -134,7 +134,7 @@ std::vector<std::size_t> classes_in_table(const fs::path& file, const PictureRow
 
 std::optional<TableLabels> labels_from_table(const fs::path& folder, const std::vector<std::string>& pictures,
                                              const std::vector<ClassFolder>& train) {
-  const std::vector<LabelTable> tables = label_tables_of(folder);
+  const std::vector<LabelTable> tables = find_label_tables(folder);
   if (pictures.empty() || tables.empty()) return std::nullopt;
   std::set<std::string> trained;
   for (const ClassFolder& one : train) {

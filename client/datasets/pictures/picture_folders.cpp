@@ -77,22 +77,23 @@ PictureList files_below(const std::filesystem::path& folder, std::vector<std::fi
 
 // Returns whether a folder is the split `name`, such as train. Under another spelling it may be a class, so
 // it must then hold folders.
-bool is_part(const std::filesystem::path& folder, std::string_view name) {
+bool is_part_folder(const std::filesystem::path& folder, std::string_view name) {
   const std::string own = folder.filename().string();
   if (in_lower_case(own) != name || !is_picture_folder(folder)) return false;
   return (own == name && name != "testing") || std::ranges::any_of(sorted_entries(folder), is_picture_folder);
 }
 
-std::filesystem::path first_part(const FolderEntries& entries, std::span<const std::string_view> names) {
+std::filesystem::path find_part_folder(const FolderEntries& entries,
+                                       std::span<const std::string_view> names) {
   for (const std::string_view name : names) {
     for (const std::filesystem::path& entry : entries) {
-      if (is_part(entry, name)) return entry;
+      if (is_part_folder(entry, name)) return entry;
     }
   }
   return {};
 }
 
-void note_left_out(const std::filesystem::path& entry, PictureFolders& all) {
+void record_ignored(const std::filesystem::path& entry, PictureFolders& all) {
   if (!is_hidden_non_picture(entry)) all.left_out.push_back(entry);
 }
 
@@ -101,7 +102,7 @@ std::vector<ClassFolder> class_folders(const FolderEntries& entries, const std::
   std::vector<ClassFolder> classes;
   for (const std::filesystem::path& entry : entries) {
     if (!is_picture_folder(entry)) {
-      note_left_out(entry, all);
+      record_ignored(entry, all);
       continue;
     }
     PictureList list = files_below(entry, {place, entry.parent_path()});
@@ -127,7 +128,7 @@ bool is_flat(const std::filesystem::path& part, const std::vector<ClassFolder>& 
 void find_test_part(const FolderEntries& entries, const std::filesystem::path& place, PictureFolders& all) {
   std::vector<std::filesystem::path> flat;
   for (const std::string_view name : kTestNames) {
-    const std::filesystem::path part = first_part(entries, {&name, 1});
+    const std::filesystem::path part = find_part_folder(entries, {&name, 1});
     if (part.empty()) continue;
     if (!is_flat(part, all.train)) {
       all.test_place = part;
@@ -154,19 +155,19 @@ PictureList list_pictures(const std::filesystem::path& folder) { return files_be
 
 PictureFolders find_picture_folders(const std::filesystem::path& place) {
   const FolderEntries entries = sorted_entries(place);
-  const std::filesystem::path train_part = first_part(entries, kTrainFolders);
+  const std::filesystem::path train_part = find_part_folder(entries, kTrainFolders);
   PictureFolders all;
   all.train_place = train_part.empty() ? place : train_part;
   FolderEntries train_entries, others;
   for (const auto& entry : entries) {
     if (entry.path() != train_part)
-      (train_part.empty() && first_part({entry}, kTestNames).empty() ? train_entries : others)
+      (train_part.empty() && find_part_folder({entry}, kTestNames).empty() ? train_entries : others)
           .push_back(entry);
   }
   all.train = class_folders(train_part.empty() ? train_entries : sorted_entries(train_part), place, all);
   find_test_part(others, place, all);
   for (const auto& entry : others) {
-    if (entry.path() != all.test_place) note_left_out(entry, all);
+    if (entry.path() != all.test_place) record_ignored(entry, all);
   }
   std::erase_if(all.left_out, [&](const auto& file) { return file.lexically_normal() == all.test_table; });
   return all;

@@ -43,7 +43,7 @@ class PictureExamples final : public FileExamples {
     bool is_dark = true;
     PassProgress progress(size());
     for (std::int64_t i = 0; i < size() && (is_whole_ || (is_dark && i < kEnoughScans)); ++i) {
-      const auto raster = picture(i);
+      const auto raster = cached_picture(i);
       is_dark = is_dark && is_dark_scan(*raster);
       progress.reach(i + 1);
     }
@@ -66,7 +66,7 @@ class PictureExamples final : public FileExamples {
   using ExampleSet::gather;
   void gather(std::span<const std::int64_t> indices, float* features, std::int64_t* classes) const override {
     for (const std::int64_t index : indices) {
-      write_planes(*picture(index), reading_.channels, features);
+      write_planes(*cached_picture(index), reading_.channels, features);
       features += shape_.feature_count();
       *classes++ = labels()[static_cast<std::size_t>(index)];
     }
@@ -75,8 +75,8 @@ class PictureExamples final : public FileExamples {
 
   void gather_crop(std::int64_t index, const RandomCrop& crop, float* features,
                    std::int64_t* classes) const override {
-    write_planes(cropped(index, random_part(reading_.width, crop), ScaleFilter::bilinear), reading_.channels,
-                 features);
+    write_planes(decode_cropped(index, random_part(reading_.width, crop), ScaleFilter::bilinear),
+                 reading_.channels, features);
     *classes = labels()[static_cast<std::size_t>(index)];
     remarks_.tell(reading_.channels);
   }
@@ -90,7 +90,7 @@ class PictureExamples final : public FileExamples {
     }
     auto part = std::make_shared<PictureExamples>(std::move(chosen), reading_, shape_);
     part->is_whole_ = true;
-    for (std::int64_t at = 0; const std::uint32_t i : indices) part->cache_.keep(at++, picture(i));
+    for (std::int64_t at = 0; const std::uint32_t i : indices) part->cache_.keep(at++, cached_picture(i));
     return part;
   }
 
@@ -101,41 +101,42 @@ class PictureExamples final : public FileExamples {
     const auto search = [&] {
       PassProgress progress(size());
       for (std::int64_t i = 0; i < size(); progress.reach(++i)) {
-        if (picture(i)->channels == 3) return std::vector{3};
+        if (cached_picture(i)->channels == 3) return std::vector{3};
       }
       return std::vector{1};
     };
     return passes()->get(pass_keys::channels(names), search) == std::vector{3} ? 3 : 1;
   }
 
-  std::shared_ptr<const Raster> picture(std::int64_t index) const {
+  std::shared_ptr<const Raster> cached_picture(std::int64_t index) const {
     if (auto known = cache_.find(index)) return known;
     auto raster = std::make_shared<const Raster>(
-        shape_.crop > 0 ? cropped(index, centre_part(reading_.width, shape_.crop), ScaleFilter::bicubic)
-                        : stretched(index));
+        shape_.crop > 0
+            ? decode_cropped(index, centre_part(reading_.width, shape_.crop), ScaleFilter::bicubic)
+            : decode_resized(index));
     is_whole_ ? cache_.keep(index, raster) : cache_.keep_if_room(index, raster);
     return raster;
   }
 
-  Raster decoded(std::int64_t index, const WantedPart* part) const {
+  Raster decode_file(std::int64_t index, const WantedPart* part) const {
     const std::string& file = files_[static_cast<std::size_t>(index)];
     Raster raster = with_data_errors([&] { return read_picture(file, part); });
     remarks_.note(raster, file);
-    if (reading_.channels == 1 && raster.channels == 3) return in_grey(raster);
+    if (reading_.channels == 1 && raster.channels == 3) return to_grey(raster);
     return raster;
   }
 
-  Raster cropped(std::int64_t index, const WantedPart& part, ScaleFilter filter) const {
-    const Raster raster = decoded(index, &part);
+  Raster decode_cropped(std::int64_t index, const WantedPart& part, ScaleFilter filter) const {
+    const Raster raster = decode_file(index, &part);
     Raster scaled = blank_raster(reading_.width, reading_.height, raster.channels, raster.is_deep);
     scale_fast(raster, scaled, filter);
     return scaled;
   }
 
-  Raster stretched(std::int64_t index) const {
-    Raster raster = decoded(index, nullptr);
+  Raster decode_resized(std::int64_t index) const {
+    Raster raster = decode_file(index, nullptr);
     if (raster.height == reading_.height && raster.width == reading_.width) return raster;
-    if (reading_.scales) return scaled_to(raster, reading_.width, reading_.height, reading_.scaler);
+    if (reading_.scales) return resize_raster(raster, reading_.width, reading_.height, reading_.scaler);
     const auto text = [](int width, int height) {
       return std::to_string(width) + " x " + std::to_string(height);
     };

@@ -24,7 +24,7 @@ namespace {
 
 constexpr std::int64_t kMostListedClasses = 50;
 
-PictureFolders folders_at(const std::filesystem::path& place, const std::string& key) {
+PictureFolders require_folders(const std::filesystem::path& place, const std::string& key) {
   if (std::error_code ignored; !std::filesystem::is_directory(place, ignored))
     throw FileError(place.string() + ": no such folder; " + key + " names one with a folder for each class");
   return find_picture_folders(place);
@@ -114,7 +114,7 @@ std::int64_t cache_bytes(const Options& options) {
   return static_cast<std::int64_t>(memory_room().free / 4) / copies_on_this_host();
 }
 
-PictureReading chosen_reading(const Options& options) {
+PictureReading reading_options(const Options& options) {
   const auto size = static_cast<int>(options.integer("data.pictures.size"));
   const std::string& channels = options.text("data.pictures.channels");
   return {channels == "auto" ? 0 : std::stoi(channels),
@@ -131,7 +131,7 @@ std::shared_ptr<const ExampleSet> test_pictures(const Options& options, PictureF
                                                 const ExampleShape& shape, const PictureReading& chosen) {
   const std::string& path = options.text("data.test_path");
   if (path.empty()) return folders.test_place.empty() ? nullptr : read_test_pictures(folders, shape, chosen);
-  PictureFolders others = folders_at(path, "data.test_path");
+  PictureFolders others = require_folders(path, "data.test_path");
   const std::filesystem::path& place = others.test_place.empty() ? others.train_place : others.test_place;
   const auto is_place = [&](const std::filesystem::path& folder) {
     std::error_code ignored;
@@ -148,7 +148,7 @@ std::shared_ptr<const ExampleSet> test_pictures(const Options& options, PictureF
 }  // namespace
 
 std::unique_ptr<FederatedData> make_pictures(const Options& options) {
-  PictureFolders folders = folders_at(data_path(options, "pictures"), "data.path = DIR");
+  PictureFolders folders = require_folders(data_path(options, "pictures"), "data.path = DIR");
   warn_of_left_out(folders.left_out);
   ExampleShape shape;
   shape.class_names = class_names(options, folders);
@@ -161,7 +161,7 @@ std::unique_ptr<FederatedData> make_pictures(const Options& options) {
                     "; expected a folder for each class, with its images");
   check_class_folders(folders);
   LabelledFiles train = labelled_files(folders.train, shape.class_names);
-  const PictureReading reading = chosen_reading(options);
+  const PictureReading reading = reading_options(options);
   auto examples = read_picture_files({std::move(train.files), train.labels}, reading, shape);
   shape = examples->shape();
   log_info(folders.train_place.string() + ": " + std::to_string(count) + " images of " +
@@ -195,7 +195,7 @@ std::shared_ptr<const ExampleSet> read_pictures(const ExampleShape& shape,
 
 std::shared_ptr<const ExampleSet> read_labelled_pictures(const ExampleShape& shape,
                                                          const std::filesystem::path& place) {
-  PictureFolders folders = folders_at(place, "--input");
+  PictureFolders folders = require_folders(place, "--input");
   warn_of_left_out(folders.left_out);
   ExampleShape named = shape;
   // A model that was trained on arrays has no class names, so its folders are named by number.

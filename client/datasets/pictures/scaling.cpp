@@ -14,11 +14,11 @@ constexpr const char* kScalerKey = "data.pictures.scaler";
 
 }  // namespace
 
-Scaler usual_scaler() { return has_stb() ? Scaler::stb : Scaler::fast; }
+Scaler default_scaler() { return has_stb() ? Scaler::stb : Scaler::fast; }
 
 Scaler chosen_scaler(const Options& options) {
   const std::string& name = options.text(kScalerKey);
-  if (name == "auto") return usual_scaler();
+  if (name == "auto") return default_scaler();
   return name == "stb" ? Scaler::stb : Scaler::fast;
 }
 
@@ -36,7 +36,7 @@ void settle_scaler(Options& options) {
   options.set(kScalerKey, name);
 }
 
-Raster scaled_to(const Raster& raster, int width, int height, Scaler scaler) {
+Raster resize_raster(const Raster& raster, int width, int height, Scaler scaler) {
   Raster scaled = blank_raster(width, height, raster.channels, raster.is_deep);
   scaler == Scaler::stb ? scale_with_stb(raster, scaled) : scale_fast(raster, scaled);
   return scaled;

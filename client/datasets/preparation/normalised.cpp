@@ -18,7 +18,7 @@ namespace {
 const char* const kMean = "data.mean";
 const char* const kDeviation = "data.deviation";
 
-std::vector<double> numbers(const Options& options, const char* key, double least) {
+std::vector<double> parse_number_list(const Options& options, const char* key, double least) {
   std::vector<double> all;
   for (const std::string& word : split(options.text(key))) {
     double value = 0;
@@ -32,7 +32,7 @@ std::vector<double> numbers(const Options& options, const char* key, double leas
   return all;
 }
 
-double of_channel(const std::vector<double>& values, std::size_t channel) {
+double channel_value(const std::vector<double>& values, std::size_t channel) {
   return values[values.size() == 1 ? 0 : channel];
 }
 
@@ -42,34 +42,34 @@ class NormalisedData final : public WrappedData {
       : WrappedData(std::move(data)), by_(std::make_shared<Normalisation>(std::move(by))) {}
 
   std::shared_ptr<const ExampleSet> client(ClientId client) const override {
-    return scaled(data_->client(client));
+    return apply_normalisation(data_->client(client));
   }
-  std::shared_ptr<const ExampleSet> test() const override { return scaled(data_->test()); }
+  std::shared_ptr<const ExampleSet> test() const override { return apply_normalisation(data_->test()); }
   std::shared_ptr<const ExampleSet> test_of(ClientId client) const override {
-    return scaled(data_->test_of(client));
+    return apply_normalisation(data_->test_of(client));
   }
   std::shared_ptr<const ExampleSet> scaled_alike(std::shared_ptr<const ExampleSet> others) const override {
-    return scaled(data_->scaled_alike(std::move(others)));
+    return apply_normalisation(data_->scaled_alike(std::move(others)));
   }
   Preparation preparation(std::optional<ClientId> client) const override {
     Preparation steps = data_->preparation(client);
     FeatureScale& scale = steps.scales.emplace_back();
     for (std::size_t channel = 0; channel < channels_of(shape()); ++channel) {
-      scale.mean.push_back(static_cast<float>(of_channel(by_->mean, channel)));
-      scale.inverse_deviation.push_back(static_cast<float>(1 / of_channel(by_->deviation, channel)));
+      scale.mean.push_back(static_cast<float>(channel_value(by_->mean, channel)));
+      scale.inverse_deviation.push_back(static_cast<float>(1 / channel_value(by_->deviation, channel)));
     }
     return steps;
   }
 
  private:
-  std::shared_ptr<const ExampleSet> scaled(std::shared_ptr<const ExampleSet> examples) const {
+  std::shared_ptr<const ExampleSet> apply_normalisation(std::shared_ptr<const ExampleSet> examples) const {
     const std::size_t channels = channels_of(examples->shape());
     const std::size_t plane = static_cast<std::size_t>(examples->shape().feature_count()) / channels;
     auto map = [by = by_, channels, plane](std::size_t count, float* features, std::int64_t*) {
       for (std::size_t example = 0; example < count; ++example) {
         for (std::size_t channel = 0; channel < channels; ++channel, features += plane) {
-          const auto mean = static_cast<float>(of_channel(by->mean, channel));
-          const auto factor = static_cast<float>(1 / of_channel(by->deviation, channel));
+          const auto mean = static_cast<float>(channel_value(by->mean, channel));
+          const auto factor = static_cast<float>(1 / channel_value(by->deviation, channel));
           for (std::size_t i = 0; i < plane; ++i) features[i] = (features[i] - mean) * factor;
         }
       }
@@ -83,8 +83,8 @@ class NormalisedData final : public WrappedData {
 }  // namespace
 
 Normalisation::Normalisation(const Options& options)
-    : mean(numbers(options, kMean, -std::numeric_limits<double>::infinity())),
-      deviation(numbers(options, kDeviation, std::numeric_limits<double>::min())) {}
+    : mean(parse_number_list(options, kMean, -std::numeric_limits<double>::infinity())),
+      deviation(parse_number_list(options, kDeviation, std::numeric_limits<double>::min())) {}
 
 bool Normalisation::is_identity() const noexcept {
   return std::ranges::all_of(mean, [](double x) { return x == 0; }) &&
@@ -92,7 +92,7 @@ bool Normalisation::is_identity() const noexcept {
 }
 
 float Normalisation::zero(std::size_t channel) const noexcept {
-  return static_cast<float>(-of_channel(mean, channel) / of_channel(deviation, channel));
+  return static_cast<float>(-channel_value(mean, channel) / channel_value(deviation, channel));
 }
 
 // {height, width} has one channel.

@@ -45,7 +45,7 @@ FeatureSums sums_of_targets(const ExampleSet& examples) {
   return sums;
 }
 
-FeatureScale remembered_scale(const ExampleSet& examples) {
+FeatureScale cached_scale(const ExampleSet& examples) {
   const std::uint64_t fill = checksum_of(std::as_bytes(std::span(examples.shape().fill)));
   const auto both = remembered(examples, pass_keys::scale(fill), [&] {
     auto [values, factors] = measure_scale(examples);
@@ -56,7 +56,7 @@ FeatureScale remembered_scale(const ExampleSet& examples) {
   return {{both.begin(), middle}, {middle, both.end()}};
 }
 
-std::shared_ptr<const ExampleSet> evenly_spaced(const std::shared_ptr<const ExampleSet>& examples) {
+std::shared_ptr<const ExampleSet> spaced_sample(const std::shared_ptr<const ExampleSet>& examples) {
   constexpr std::int64_t kMostValues = 1 << 24;
   const std::int64_t enough =
       std::clamp<std::int64_t>(kMostValues / examples->shape().feature_count(), 1, 1000);
@@ -67,11 +67,11 @@ std::shared_ptr<const ExampleSet> evenly_spaced(const std::shared_ptr<const Exam
 }
 
 // Returns the feature's root mean square.
-double typical_size(const FeatureSums& sums, std::size_t feature) {
+double feature_rms(const FeatureSums& sums, std::size_t feature) {
   return std::hypot(sums.mean(feature), sums.deviation(feature));
 }
 
-std::string in_two_digits(double value) {
+std::string format_two_digits(double value) {
   if (!(value > 0)) return "0";
   const double digits = 1 - std::floor(std::log10(value));
   const double unit = std::pow(10.0, std::abs(digits));
@@ -132,7 +132,7 @@ Preparation measure_preparation(const Options& options, const std::string& datas
   if (options.flag("data.standardize")) {
     if (training->shape().kind == FeatureKind::tokens)
       throw ConfigError("data.standardize = true: " + dataset + " has text, not numbers; leave it out");
-    steps.scales.push_back(remembered_scale(*training));
+    steps.scales.push_back(cached_scale(*training));
   }
   if (options.flag("data.standardize_target") && !scales_together(options)) {
     const auto scale =
@@ -146,7 +146,7 @@ void warn_of_scale(const Options& options, const std::shared_ptr<const ExampleSe
   const ExampleShape& shape = training->shape();
   // A private run must not log statistics of its examples.
   if (shape.kind != FeatureKind::reals || is_private_run(options)) return;
-  const auto sample = evenly_spaced(training);
+  const auto sample = spaced_sample(training);
   // A module may take integers for tokens, which have no scale.
   const bool may_be_tokens = std::ranges::any_of(shape.arrays, [&](const InputArray& array) {
     return array.type == InputArray::Type::integers && has_users_module(options);
@@ -157,21 +157,21 @@ void warn_of_scale(const Options& options, const std::shared_ptr<const ExampleSe
     for_each_example(*sample, [&](std::span<const float> features) { sums.add(features); });
     std::size_t largest = 0;
     for (std::size_t f = 1; f < width; ++f) {
-      if (typical_size(sums, f) > typical_size(sums, largest)) largest = f;
+      if (feature_rms(sums, f) > feature_rms(sums, largest)) largest = f;
     }
-    if (const double size = typical_size(sums, largest); is_far_from_one(size)) {
+    if (const double size = feature_rms(sums, largest); is_far_from_one(size)) {
       const std::vector<std::string> names = feature_names(shape.names);
       log_warning("data.standardize = false: the largest feature, " +
                   (largest < names.size() ? names[largest] : "number " + std::to_string(largest + 1)) +
-                  ", has values around " + in_two_digits(size) +
+                  ", has values around " + format_two_digits(size) +
                   ", and training works best near 1; data.standardize = " +
                   (options.flag("data.own") ? "shared" : "true") + " scales all features");
     }
   }
   if (!shape.has_numbers() || options.flag("data.standardize_target")) return;
-  if (const double size = typical_size(sums_of_targets(*sample), 0); is_far_from_one(size))
+  if (const double size = feature_rms(sums_of_targets(*sample), 0); is_far_from_one(size))
     log_warning("data.standardize_target = false: the number to learn has values around " +
-                in_two_digits(size) +
+                format_two_digits(size) +
                 ", and training works best near 1; data.standardize_target = true scales it for training");
 }
 

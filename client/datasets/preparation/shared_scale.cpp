@@ -45,9 +45,9 @@ class ScaleHolder {
   std::shared_ptr<const AgreedScale> scale_;
 };
 
-class SharedlyScaledData final : public WrappedData, public SharedScale {
+class SharedScaleData final : public WrappedData, public SharedScale {
  public:
-  SharedlyScaledData(std::unique_ptr<FederatedData> data, const Options& options)
+  SharedScaleData(std::unique_ptr<FederatedData> data, const Options& options)
       : WrappedData(std::move(data)),
         shape_(data_->shape()),
         features_(static_cast<std::size_t>(shape_.feature_count())),
@@ -59,14 +59,14 @@ class SharedlyScaledData final : public WrappedData, public SharedScale {
 
   const ExampleShape& shape() const override { return shape_; }
   std::shared_ptr<const ExampleSet> client(ClientId client) const override {
-    return scaled(data_->client(client));
+    return apply_scale(data_->client(client));
   }
-  std::shared_ptr<const ExampleSet> test() const override { return scaled(data_->test()); }
+  std::shared_ptr<const ExampleSet> test() const override { return apply_scale(data_->test()); }
   std::shared_ptr<const ExampleSet> test_of(ClientId client) const override {
-    return scaled(data_->test_of(client));
+    return apply_scale(data_->test_of(client));
   }
   std::shared_ptr<const ExampleSet> scaled_alike(std::shared_ptr<const ExampleSet> others) const override {
-    return scaled(data_->scaled_alike(std::move(others)));
+    return apply_scale(data_->scaled_alike(std::move(others)));
   }
   const SharedScale* shared_scale() const override { return this; }
 
@@ -119,7 +119,7 @@ class SharedlyScaledData final : public WrappedData, public SharedScale {
   }
 
  private:
-  std::shared_ptr<const ExampleSet> scaled(std::shared_ptr<const ExampleSet> examples) const {
+  std::shared_ptr<const ExampleSet> apply_scale(std::shared_ptr<const ExampleSet> examples) const {
     ExampleShape shape = examples->shape();
     shape.kind = FeatureKind::reals;
     const auto width = static_cast<std::size_t>(shape.feature_count());
@@ -172,7 +172,7 @@ std::unique_ptr<FederatedData> with_shared_scale(const Options& options,
   if (data->shape().kind == FeatureKind::tokens)
     throw ConfigError("data.standardize = shared: data.dataset = " + options.text("data.dataset") +
                       " has text, not numbers; leave it out");
-  auto together = std::make_unique<SharedlyScaledData>(std::move(data), options);
+  auto together = std::make_unique<SharedScaleData>(std::move(data), options);
   if (!scale.empty() && !together->settle(scale))
     throw ConfigError(std::string(kScale) + " = " + options.text(kScale) +
                       ": expected one MEAN/DEVIATION for each of " +

@@ -29,7 +29,7 @@ std::uint64_t checksum_of_pair(std::uint64_t first, std::uint64_t second) {
 }
 
 template <class Feature>
-std::vector<std::uint64_t> checksums_as(const ExampleSet& examples) {
+std::vector<std::uint64_t> typed_checksums(const ExampleSet& examples) {
   std::vector<std::uint64_t> sums;
   sums.reserve(static_cast<std::size_t>(examples.size()));
   pass_over<Feature>(examples, [&](auto features, auto labels) {
@@ -40,8 +40,8 @@ std::vector<std::uint64_t> checksums_as(const ExampleSet& examples) {
 }
 
 std::vector<std::uint64_t> example_checksums(const ExampleSet& examples) {
-  return examples.shape().kind == FeatureKind::tokens ? checksums_as<std::int64_t>(examples)
-                                                      : checksums_as<float>(examples);
+  return examples.shape().kind == FeatureKind::tokens ? typed_checksums<std::int64_t>(examples)
+                                                      : typed_checksums<float>(examples);
 }
 
 // Returns a checksum per example, which must be unprepared. One pass over the files serves all subsets.

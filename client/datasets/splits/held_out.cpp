@@ -26,16 +26,16 @@ struct HeldOutSplit {
   std::vector<std::uint32_t> held, train;
 };
 
-std::int64_t share_of(std::int64_t examples, double fraction) {
+std::int64_t rounded_share(std::int64_t examples, double fraction) {
   return std::llround(fraction * static_cast<double>(examples));
 }
 
 // Returns how many examples of each owner are held out; each keeps at least one to train on.
-std::vector<std::int64_t> held_out_of(const std::vector<std::int64_t>& counts, double fraction) {
+std::vector<std::int64_t> held_out_counts(const std::vector<std::int64_t>& counts, double fraction) {
   std::vector<std::int64_t> held_out;
   held_out.reserve(counts.size());
   for (const std::int64_t count : counts)
-    held_out.push_back(count == 0 ? 0 : std::min(share_of(count, fraction), count - 1));
+    held_out.push_back(count == 0 ? 0 : std::min(rounded_share(count, fraction), count - 1));
   if (std::ranges::all_of(held_out, [](std::int64_t count) { return count == 0; })) {
     const auto most = std::ranges::max_element(counts);
     held_out[static_cast<std::size_t>(most - counts.begin())] = std::min<std::int64_t>(1, *most - 1);
@@ -49,7 +49,7 @@ HeldOutSplit split_by_position(const std::string& dataset, const LabelledExample
   all.examples = examples.set->size();
   const auto counts =
       examples.owners.empty() ? std::vector<std::int64_t>{all.examples} : count_owners(examples.owners);
-  std::vector<std::int64_t> wanted = held_out_of(counts, fraction);
+  std::vector<std::int64_t> wanted = held_out_counts(counts, fraction);
   if (std::ranges::all_of(wanted, [](std::int64_t count) { return count == 0; }))
     throw FileError(dataset + ": one example" + (counts.size() > 1 ? " of each client" : "") +
                     "; expected at least one to train and one to test on");

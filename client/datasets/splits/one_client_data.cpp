@@ -30,7 +30,7 @@ class OneClientData final : public FederatedData {
   std::shared_ptr<const ExampleSet> client(ClientId client) const override {
     const std::lock_guard lock(mutex_);
     if (own_ && client == id_) return own_;
-    auto examples = all().client(client);
+    auto examples = loaded_data().client(client);
     std::vector<std::uint32_t> indices(static_cast<std::size_t>(examples->size()));
     std::iota(indices.begin(), indices.end(), 0U);
     auto copy = examples->copy(indices);
@@ -47,29 +47,29 @@ class OneClientData final : public FederatedData {
 
   std::shared_ptr<const ExampleSet> test() const override {
     const std::lock_guard lock(mutex_);
-    return all().test();
+    return loaded_data().test();
   }
   std::shared_ptr<const ExampleSet> scaled_alike(std::shared_ptr<const ExampleSet> others) const override {
     const std::lock_guard lock(mutex_);
-    return all().scaled_alike(std::move(others));
+    return loaded_data().scaled_alike(std::move(others));
   }
   std::shared_ptr<const ExampleSet> test_of(ClientId client) const override {
     const std::lock_guard lock(mutex_);
-    return all().test_of(client);
+    return loaded_data().test_of(client);
   }
   Preparation preparation(std::optional<ClientId> client) const override {
     if (!client) return preparation_;
     const std::lock_guard lock(mutex_);
-    return own_ && *client == id_ ? own_preparation_ : all().preparation(client);
+    return own_ && *client == id_ ? own_preparation_ : loaded_data().preparation(client);
   }
   std::string name_of(ClientId client) const override {
     const std::lock_guard lock(mutex_);
-    return own_ && client == id_ ? own_name_ : all().name_of(client);
+    return own_ && client == id_ ? own_name_ : loaded_data().name_of(client);
   }
   DataSource source() const override { return source_; }
 
  private:
-  FederatedData& all() const {
+  FederatedData& loaded_data() const {
     if (!all_) all_ = load_();
     return *all_;
   }

@@ -26,7 +26,7 @@ class SharedData final : public WrappedData {
     for (ClientId client = 0; client < data_->clients(); ++client) {
       const std::int64_t size = data_->examples(client);
       const std::int64_t shared = std::llround(fraction * static_cast<double>(size));
-      if (shared > 0) parts.push_back(pick(data_->client(client), draw(seed, client, size, shared)));
+      if (shared > 0) parts.push_back(pick(data_->client(client), draw_indices(seed, client, size, shared)));
       ends_.push_back((ends_.empty() ? 0 : ends_.back()) + shared);
     }
     if (!parts.empty()) shared_ = std::make_shared<JoinedExamples>(data_->shape(), std::move(parts));
@@ -50,8 +50,8 @@ class SharedData final : public WrappedData {
   }
 
  private:
-  static std::vector<std::uint32_t> draw(std::uint64_t seed, ClientId client, std::int64_t size,
-                                         std::int64_t count) {
+  static std::vector<std::uint32_t> draw_indices(std::uint64_t seed, ClientId client, std::int64_t size,
+                                                 std::int64_t count) {
     Rng rng(seed, Purpose::partition, static_cast<std::uint64_t>(client), 1);  // partitions use round 0
     std::vector<std::uint32_t> indices(static_cast<std::size_t>(size));
     std::iota(indices.begin(), indices.end(), 0U);

@@ -13,7 +13,7 @@ namespace {
 
 constexpr const char* kKey = "data.client_test";
 
-std::vector<std::int64_t> labels_of(const ExampleSet& examples) {
+std::vector<std::int64_t> collect_labels(const ExampleSet& examples) {
   std::vector<std::int64_t> labels;
   for_each_label(examples, [&](std::int64_t label) { labels.push_back(label); });
   return labels;
@@ -25,10 +25,10 @@ class TestedClasses final : public WrappedData {
 
   std::shared_ptr<const ExampleSet> test_of(ClientId client) const override {
     std::vector<bool> trains(static_cast<std::size_t>(shape().classes), false);
-    for (const std::int64_t label : labels_of(*data_->client(client)))
+    for (const std::int64_t label : collect_labels(*data_->client(client)))
       trains[static_cast<std::size_t>(label)] = true;
     auto part = data_->test_of(client);
-    const std::vector<std::int64_t> labels = labels_of(*part);
+    const std::vector<std::int64_t> labels = collect_labels(*part);
     std::vector<std::uint32_t> kept;
     for (std::size_t i = 0; i < labels.size(); ++i) {
       if (trains[static_cast<std::size_t>(labels[i])]) kept.push_back(static_cast<std::uint32_t>(i));

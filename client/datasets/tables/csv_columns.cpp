@@ -17,7 +17,7 @@ namespace {
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
 // Compares names in natural order: pixel2 comes before pixel10.
-bool comes_before(std::string_view a, std::string_view b) {
+bool natural_less(std::string_view a, std::string_view b) {
   while (!a.empty() && !b.empty()) {
     if (is_digit(a[0]) && is_digit(b[0])) {
       const auto take_number = [](std::string_view& text) {
@@ -51,14 +51,14 @@ class ColumnPlanner {
   }
 
   CsvPlan plan() {
-    if (wanted_.form.fields > 0 && !goes_by_names()) return plan_by_form();
+    if (wanted_.form.fields > 0 && !matches_by_name()) return plan_by_form();
     for (const std::string& column : wanted_.drop) {
       // A site may lack a column that data.drop would remove anyway.
       if (!find(column) && named_ && wanted_.may_lack_features && !wanted_.features.empty()) continue;
-      free_[position(column, "data.drop")] = false;
+      free_[require_column(column, "data.drop")] = false;
     }
     if (has_client()) {
-      plan_.client = position(wanted_.client, "data.client_column");
+      plan_.client = require_column(wanted_.client, "data.client_column");
       free_[*plan_.client] = false;
     }
     if (has_row_numbers()) free_[0] = false;
@@ -68,7 +68,7 @@ class ColumnPlanner {
     }
     choose_features();
     if (named_ && !wanted_.features.empty()) plan_.spare = std::ranges::count(free_, true);
-    note_categorical();
+    mark_categorical();
     if (std::ranges::all_of(plan_.features, [](std::size_t i) { return i == kAbsentColumn; }))
       refuse_file(file_, 0,
                   plan_.features.empty() ? "no column is left for features"
@@ -104,7 +104,7 @@ class ColumnPlanner {
            (std::ssize(first_) >= wanted_.form.fields || !std::ranges::all_of(wanted_.client, is_digit));
   }
 
-  bool goes_by_names() const {
+  bool matches_by_name() const {
     if (!named_ || wanted_.features.empty()) return false;
     return wanted_.form.has_header || std::ranges::any_of(wanted_.features, [](const std::string& feature) {
              return !std::ranges::all_of(parse_column(feature).name, is_digit);
@@ -162,7 +162,7 @@ class ColumnPlanner {
       refuse_file(file_, 0,
                   "the first column has no name, as row numbers have; expected the columns of the training "
                   "data (in pandas, write with index=False)");
-    note_categorical();
+    mark_categorical();
     return std::move(plan_);
   }
 
@@ -178,7 +178,7 @@ class ColumnPlanner {
     return std::nullopt;
   }
 
-  std::size_t position(const std::string& wanted, const char* key, const std::string& hint = {}) const {
+  std::size_t require_column(const std::string& wanted, const char* key, const std::string& hint = {}) const {
     if (const auto found = find(wanted)) return *found;
     throw ConfigError(std::string(key) + " = " + wanted + ": " + std::string(file_) +
                       " has no such column; expected " +
@@ -196,7 +196,7 @@ class ColumnPlanner {
     if (!wanted_.label.empty()) {
       if (!wanted_.label_hint.empty() && !find(wanted_.label))
         refuse_file(file_, 0, "no column " + wanted_.label + wanted_.label_hint);
-      plan_.label = position(wanted_.label, "data.label");
+      plan_.label = require_column(wanted_.label, "data.label");
       return;
     }
     std::size_t label = last_;
@@ -224,14 +224,14 @@ class ColumnPlanner {
 
   void choose_features() {
     if (!wanted_.features.empty() && named_) {
-      for (const std::string& feature : wanted_.features) take_feature(feature);
+      for (const std::string& feature : wanted_.features) add_planned_feature(feature);
       return;
     }
     for (std::size_t i = 0; i < free_.size(); ++i) {
       if (free_[i]) plan_.features.push_back(i);
     }
     if (named_ && wanted_.by_name)
-      std::ranges::stable_sort(plan_.features, comes_before, [&](std::size_t i) { return names_[i]; });
+      std::ranges::stable_sort(plan_.features, natural_less, [&](std::size_t i) { return names_[i]; });
     if (!wanted_.features.empty() && wanted_.features.size() != plan_.features.size())
       throw ConfigError("data.columns = " + joined(wanted_.features, ",") + ": " + std::string(file_) +
                         " has no names of columns, and " + std::to_string(plan_.features.size()) +
@@ -241,13 +241,13 @@ class ColumnPlanner {
     plan_.categories.resize(plan_.features.size());
   }
 
-  bool may_lack(std::size_t feature) const {
+  bool is_optional(std::size_t feature) const {
     const std::vector<std::int64_t>& earlier = wanted_.form.features;
     return wanted_.may_lack_features || (feature < earlier.size() && earlier[feature] < 0);
   }
 
   // Adds the column of one entry of data.columns to the plan. Columns of the same name keep their order.
-  void take_feature(const std::string& text) {
+  void add_planned_feature(const std::string& text) {
     const FeatureColumn feature = parse_column(text);
     const auto take = [&](std::size_t at) {
       free_[at] = false;
@@ -257,23 +257,23 @@ class ColumnPlanner {
     for (std::size_t i = 0; i < names_.size(); ++i) {
       if (free_[i] && names_[i] == feature.name) return take(i);
     }
-    if (!find(feature.name) && may_lack(plan_.features.size())) {
+    if (!find(feature.name) && is_optional(plan_.features.size())) {
       plan_.features.push_back(kAbsentColumn);
       plan_.categories.push_back(feature.categories);
       absent_.push_back(feature.name);
       return;
     }
-    const std::size_t at = position(feature.name, "data.columns",
-                                    "; with data.missing = mean an empty column of that name will do");
+    const std::size_t at = require_column(feature.name, "data.columns",
+                                          "; with data.missing = mean an empty column of that name will do");
     if (free_[at]) take(at);
   }
 
-  void note_categorical() {
+  void mark_categorical() {
     std::vector<bool> categorical(first_.size());
     for (const std::string& column : wanted_.categorical) {
       const bool is_absent = std::ranges::find(absent_, plain_column_name(column)) != absent_.end();
       if (!is_absent && (!wanted_.kinds_known || find(column)))
-        categorical[position(column, "data.categorical")] = true;
+        categorical[require_column(column, "data.categorical")] = true;
     }
     for (std::size_t i = 0; i < plan_.features.size(); ++i) {
       const std::size_t at = plan_.features[i];

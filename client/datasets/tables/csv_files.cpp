@@ -34,22 +34,22 @@ namespace gossamer {
 namespace {
 
 // Splits a comma-separated list; empty for an empty text.
-std::vector<std::string> names_in(const std::string& text) {
+std::vector<std::string> split_name_list(const std::string& text) {
   return text.empty() ? std::vector<std::string>{} : split(text);
 }
 
-CsvColumns columns_of(const Options& options) {
+CsvColumns column_settings(const Options& options) {
   CsvColumns columns;
   columns.label = options.text("data.label");
-  columns.drop = names_in(options.text("data.drop"));
-  columns.classes = names_in(options.text("data.classes"));
+  columns.drop = split_name_list(options.text("data.drop"));
+  columns.classes = split_name_list(options.text("data.classes"));
   columns.numbers = has_numbers(options);
   columns.client = options.text("data.client_column");
-  columns.features = names_in(options.text("data.columns"));
+  columns.features = split_name_list(options.text("data.columns"));
   // Sorting by name gives sites the same features even if their files order the columns differently.
   columns.by_name = options.flag("data.own");
   columns.may_miss = missing_rule(options) != MissingRule::refuse;
-  columns.categorical = names_in(options.text("data.categorical"));
+  columns.categorical = split_name_list(options.text("data.categorical"));
   if (const std::string& count = options.text("data.features"); count.find(',') == std::string::npos)
     std::from_chars(count.data(), count.data() + count.size(), columns.known_features);
   columns.merges = options.text("data.merge_classes");
@@ -145,7 +145,7 @@ void log_table_summary(const std::string& file, const CsvTable& table, const Csv
     warn_of_first_class(file, table);
 }
 
-DataSource::Misfits misfits_of(const CsvTable& table) {
+DataSource::Misfits table_misfits(const CsvTable& table) {
   DataSource::Misfits misfits{{}, {}, table.spare, !table.doubtful_number.empty()};
   const auto width = static_cast<std::size_t>(table.columns);
   for (std::size_t f = 0; f < width; ++f) {
@@ -191,7 +191,7 @@ std::vector<std::filesystem::path> test_files(const Options& options, const CsvF
 
 CsvTable read_test_tables(const Options& options, const std::vector<std::filesystem::path>& files,
                           const CsvTable& train, const CsvColumns& columns) {
-  CsvColumns in_test = columns_as_in(train, columns);
+  CsvColumns in_test = matching_columns(train, columns);
   in_test.is_test = true;
   in_test.categorical.clear();
   in_test.drop.clear();  // the features are known, by their names or positions
@@ -260,7 +260,7 @@ std::unique_ptr<FederatedData> make_csv(const Options& options) {
     throw FileError((place / "data.csv").string() +
                     ": no such file (nor with .gz), and no other table beside it; data.path = FILE names "
                     "another file, data.path = DIR a folder with one for each client");
-  CsvColumns columns = columns_of(options);
+  CsvColumns columns = column_settings(options);
   columns.may_lack_features = missing_rule(options) == MissingRule::mean && (own || files.train.size() > 1);
   const std::string what = (files.train.size() > 1 ? place : files.train.front()).string();
   if (options.text("data.partition") == "natural" && columns.client.empty() && files.train.size() == 1)
@@ -275,7 +275,7 @@ std::unique_ptr<FederatedData> make_csv(const Options& options) {
     refuse_file(what, 0, "one row; expected at least one to train and one to test on");
   DataSource source;
   source.form = table.form;
-  if (own) source.misfits = misfits_of(table);
+  if (own) source.misfits = table_misfits(table);
   if (table.form.has_header) source.label = table.label_column;
   std::int64_t classes = table.classes;
   LabelledExamples test;

@@ -17,7 +17,7 @@ namespace gossamer {
 namespace {
 
 // Returns the complete lines among a file's first bytes, unpacked; empty if it cannot be read.
-std::string first_lines_of(const std::filesystem::path& file) {
+std::string read_first_lines(const std::filesystem::path& file) {
   constexpr unsigned kBytes = 1U << 18U;
   const std::unique_ptr<gzFile_s, int (*)(gzFile)> in(gzopen(file.c_str(), "rb"), gzclose);
   if (!in) return {};
@@ -88,7 +88,7 @@ CsvFiles find_in_folder(const std::filesystem::path& place, bool all_endings) {
 bool looks_like_table(const std::filesystem::path& file) {
   constexpr int kJudged = 20;
   if (std::error_code ignored; !std::filesystem::is_regular_file(file, ignored)) return false;
-  const std::string text = first_lines_of(file);
+  const std::string text = read_first_lines(file);
   if (text.find('\0') != std::string::npos) return false;
   TableText rows(text);
   rows.skip_title();

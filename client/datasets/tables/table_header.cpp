@@ -25,7 +25,7 @@ bool counts_from_zero(const Fields& fields) {
 }
 
 // Returns the finite numbers among the fields, in ascending order.
-std::vector<double> numbers_in(const TableText& text, const Fields& fields) {
+std::vector<double> sorted_numbers(const TableText& text, const Fields& fields) {
   std::vector<double> numbers;
   for (const std::string_view field : fields) {
     if (const auto number = text.number(field); number && std::isfinite(*number)) numbers.push_back(*number);
@@ -44,7 +44,7 @@ bool is_header(const TableText& text, const Fields& first, const Fields& second)
     return !is_example(text, first);
   if (counts_from_zero(first)) return true;
   // Numbers may be column names too, if they are distinct and not negative.
-  const std::vector<double> numbers = numbers_in(text, first);
+  const std::vector<double> numbers = sorted_numbers(text, first);
   const bool may_be_names =
       numbers.empty() || (numbers.front() >= 0 && std::ranges::adjacent_find(numbers) == numbers.end());
   for (std::size_t i = 0; i < std::min(first.size(), second.size()); ++i) {
@@ -65,7 +65,7 @@ bool begins_with_names(const TableText& rows) {
 }
 
 bool has_odd_numbers(const TableText& text, const std::vector<std::string_view>& names) {
-  const std::vector<double> numbers = numbers_in(text, names);
+  const std::vector<double> numbers = sorted_numbers(text, names);
   for (std::size_t i = 1; i < numbers.size(); ++i) {
     if (numbers[i] != numbers[i - 1] + 1) return true;
   }
@@ -74,7 +74,7 @@ bool has_odd_numbers(const TableText& text, const std::vector<std::string_view>&
 
 bool repeats_header(const TableText& text, const std::vector<std::string>& header,
                     const std::vector<std::string_view>& row) {
-  return std::ranges::equal(header, row) && numbers_in(text, row).size() < row.size();
+  return std::ranges::equal(header, row) && sorted_numbers(text, row).size() < row.size();
 }
 
 std::vector<bool> blank_columns(TableText rows) {

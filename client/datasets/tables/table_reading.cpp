@@ -48,7 +48,7 @@ std::string category_of_spelling(const TableText& text, const std::string& spell
 
 // Fills table.form.spellings. `typed`: the text from which the table was parsed, before its letters and
 // blanks were made plain.
-void note_spellings(std::string_view typed, CsvTable& table) {
+void record_spellings(std::string_view typed, CsvTable& table) {
   constexpr std::size_t kMostSpellings = 100'000;
   std::vector<std::size_t> places;
   std::set<std::string> categories;
@@ -85,7 +85,7 @@ CsvTable parse_table_file(const std::filesystem::path& file, const CsvColumns& c
   if (for_training && have_categories(table.names)) {
     const bool is_converted = text.data() == converted.data();
     if (is_converted) converted = decoded_text(typed);
-    note_spellings(is_converted ? converted : text, table);
+    record_spellings(is_converted ? converted : text, table);
   }
   if (!table.doubtful_number.empty())
     log_warning(file.string() + ": the comma in numbers like " + shown(table.doubtful_number) +
@@ -179,7 +179,7 @@ std::string site_name(const std::filesystem::path& place) {
   return (is_numbered ? file.filename() : file.stem()).string();
 }
 
-CsvColumns columns_as_in(const CsvTable& first, CsvColumns columns) {
+CsvColumns matching_columns(const CsvTable& first, CsvColumns columns) {
   if (!first.names.empty()) columns.features = first.names;
   if (columns.label.empty() && first.form.has_header) columns.label = first.label_column;
   columns.known_features = static_cast<std::size_t>(first.columns);
@@ -195,7 +195,7 @@ CsvTable read_tables(const std::vector<std::filesystem::path>& files, const CsvC
   for (const std::filesystem::path& file : files) ++files_per_name[site_name(file)];
   for (const std::filesystem::path& file : files) {
     const bool is_first = all.labels.empty();
-    CsvColumns here = is_first || columns.kinds_known ? columns : columns_as_in(all, columns);
+    CsvColumns here = is_first || columns.kinds_known ? columns : matching_columns(all, columns);
     here.is_part = files.size() > 1;
     if (!columns.kinds_known) {
       here.more_categories = !have_categories(columns.features);

@@ -22,14 +22,14 @@ bool has_unquoted(std::string_view line, char wanted) {
 }
 
 // Returns the separator that a spreadsheet's line "sep=;" declares; '\0' for any other line.
-char noted_separator(std::string_view line) {
+char declared_separator(std::string_view line) {
   constexpr std::string_view kNote = "sep=";
   const bool is_note =
       line.size() == kNote.size() + 1 && (line.starts_with(kNote) || line.starts_with("SEP="));
   return is_note ? line.back() : '\0';
 }
 
-std::size_t words_in(std::string_view line) {
+std::size_t count_words(std::string_view line) {
   std::size_t words = 0;
   for (bool inside = false; const char c : line) {
     words += !is_blank(c) && !inside ? 1 : 0;
@@ -40,18 +40,18 @@ std::size_t words_in(std::string_view line) {
 
 // Infers the separator; the first line may be a title without one. Commas in numbers are decimal marks if the
 // line above has as many words, or one less, as R writes headers.
-char separator_of(std::string_view text) {
+char infer_separator(std::string_view text) {
   constexpr int kLines = 10;
   std::size_t words = 0;  // words in the first line
   for (int lines = 0; !text.empty() && lines < kLines;) {
     const std::size_t end = std::min(text.find('\n'), text.size());
     const std::string_view line = trimmed(text.substr(0, end));
     if (!line.empty() && line.front() != '#') {
-      if (const char noted = noted_separator(line); noted != '\0') return noted;
+      if (const char noted = declared_separator(line); noted != '\0') return noted;
       for (const char separator : {';', '\t'}) {
         if (has_unquoted(line, separator)) return separator;
       }
-      const std::size_t here = words_in(line);
+      const std::size_t here = count_words(line);
       const bool has_digit = line.find_first_of("0123456789") != std::string_view::npos;
       if (lines == 1 && words > 1 && has_digit && (here == words || here == words + 1)) return ' ';
       if (has_unquoted(line, ',')) return ',';
@@ -71,7 +71,7 @@ bool may_be_thousands(std::string_view number, std::size_t mark) {
 
 }  // namespace
 
-TableText::TableText(std::string_view text) : text_(text), separator_(separator_of(text)) {}
+TableText::TableText(std::string_view text) : text_(text), separator_(infer_separator(text)) {}
 
 bool TableText::next(Row& row) {
   while (at_ < text_.size()) {

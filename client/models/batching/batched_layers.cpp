@@ -93,7 +93,7 @@ struct ExpandedConvolution : torch::autograd::Function<ExpandedConvolution> {
 
 // Reshapes a tensor with one value per channel, or one for all, to broadcast along the channels of the
 // batched `x`: the second axis that the module sees.
-at::Tensor along_channels(const BatchedCall& call, const at::Tensor& per_channel, const at::Tensor& x) {
+at::Tensor channel_view(const BatchedCall& call, const at::Tensor& per_channel, const at::Tensor& x) {
   call.require(x.dim() >= 3 && call.values.rank_of(per_channel) <= 1);
   Extents sizes(static_cast<std::size_t>(x.dim()), 1);
   sizes[0] = call.values.examples();
@@ -104,7 +104,7 @@ at::Tensor along_channels(const BatchedCall& call, const at::Tensor& per_channel
 // Adds trace.bias to y, [rows of all examples, channels, ...], which may change. If the weight is trained,
 // the addend becomes trace.output: it has the gradient of y, whatever the module does to y later. The trace
 // keeps only a trained bias.
-at::Tensor with_bias(const BatchedCall& call, LayerTrace& trace, const at::Tensor& y) {
+at::Tensor add_traced_bias(const BatchedCall& call, LayerTrace& trace, const at::Tensor& y) {
   at::Tensor bias = std::exchange(trace.bias, {});
   call.require(!bias.defined() || call.values.shape_of(bias) == y.sizes().slice(1, 1));
   if (call.values.is_parameter(trace.weight)) {
@@ -117,7 +117,7 @@ at::Tensor with_bias(const BatchedCall& call, LayerTrace& trace, const at::Tenso
   }
   if (!bias.defined()) return y;
   const at::Tensor apart = y.unflatten(0, {call.values.examples(), -1});
-  return (apart + along_channels(call, bias, apart)).flatten(0, 1);
+  return (apart + channel_view(call, bias, apart)).flatten(0, 1);
 }
 
 bool is_shared_weight(const BatchedCall& call, const at::Tensor& weight) {
@@ -203,14 +203,14 @@ void set_affine_result(const BatchedCall& call, const at::Tensor& scale, const a
 }
 
 // Runs and traces one LSTM direction as two dense layers: on x, and on the hidden states before each step.
-LstmStates traced_direction(const BatchedCall& call, const at::Tensor& x, const LstmWeights& weights,
-                            const LstmStates& start) {
+LstmStates trace_lstm_direction(const BatchedCall& call, const at::Tensor& x, const LstmWeights& weights,
+                                const LstmStates& start) {
   call.require(is_shared_weight(call, weights.of_hidden));
   const std::int64_t steps = x.size(0), n = x.size(1);
   LayerTrace trace{.kind = LayerTrace::Kind::dense, .weight = weights.of_hidden, .bias = weights.hidden_bias};
   const at::Tensor rows = x.transpose(0, 1).reshape({call.values.examples(), -1, x.size(2)});
   const at::Tensor of_input = traced_linear(call, rows, weights.of_input, weights.input_bias);
-  const at::Tensor sums = with_bias(call, trace, at::_unsafe_view(of_input, {n * steps, -1}));
+  const at::Tensor sums = add_traced_bias(call, trace, at::_unsafe_view(of_input, {n * steps, -1}));
   LstmStates states =
       lstm_steps(sums.view({n, steps, -1}).transpose(0, 1).contiguous(), weights.of_hidden.detach(), start);
   const at::Tensor earlier = states.hidden.detach().narrow(0, 0, steps - 1).transpose(0, 1);
@@ -250,9 +250,9 @@ void convolution_rule(const BatchedCall& call) {
                    .stride = geometry.stride[0],
                    .input = x};
   const at::Tensor y =
-      with_bias(call, trace,
-                expands ? ExpandedConvolution::apply(x, call.values.batched(weight), geometry)
-                        : geometry.convolve(x, weight.detach()));
+      add_traced_bias(call, trace,
+                      expands ? ExpandedConvolution::apply(x, call.values.batched(weight), geometry)
+                              : geometry.convolve(x, weight.detach()));
   call.values.add_layer(std::move(trace));
   Extents sizes = y.sizes().vec();
   sizes[0] = apart.size(1);
@@ -295,7 +295,7 @@ void lstm_rule(const BatchedCall& call) {
   call.require(stack.fits());
   const auto [output, hidden, cell] =
       stack.run([&](const at::Tensor& x, const LstmWeights& weights, const LstmStates& start) {
-        return traced_direction(call, x, weights, start);
+        return trace_lstm_direction(call, x, weights, start);
       });
   call.stack = {apart(output, batch_first), apart(hidden, false), apart(cell, false)};
 }
@@ -318,14 +318,14 @@ void channel_norm_rule(const BatchedCall& call) {
   at::Tensor scale = take_affine(call, "weight"), shift = take_affine(call, "bias");
   call.run_merged();
   for (at::Tensor* affine : {&scale, &shift}) {
-    if (affine->defined()) *affine = along_channels(call, *affine, call.stack[0].toTensor());
+    if (affine->defined()) *affine = channel_view(call, *affine, call.stack[0].toTensor());
   }
   set_affine_result(call, scale, shift);
 }
 
 void prelu_rule(const BatchedCall& call) {
   const at::Tensor x = call.values.batched(call.stack[0].toTensor());
-  call.set_result(at::where(x > 0, x, x * along_channels(call, call.tensor("weight"), x)));
+  call.set_result(at::where(x > 0, x, x * channel_view(call, call.tensor("weight"), x)));
 }
 
 }  // namespace gossamer

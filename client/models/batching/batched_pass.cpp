@@ -13,22 +13,22 @@ namespace gossamer {
 namespace {
 
 // Returns the value with `change` applied to each of its tensors.
-c10::IValue with_tensors(const c10::IValue& value,
-                         const std::function<at::Tensor(const at::Tensor&)>& change) {
+c10::IValue map_tensors(const c10::IValue& value,
+                        const std::function<at::Tensor(const at::Tensor&)>& change) {
   if (value.isTensor()) return change(value.toTensor());
   if (value.isTuple()) {
     std::vector<c10::IValue> elements = value.toTupleRef().elements().vec();
-    for (c10::IValue& element : elements) element = with_tensors(element, change);
+    for (c10::IValue& element : elements) element = map_tensors(element, change);
     return c10::ivalue::Tuple::createNamed(std::move(elements), value.toTupleRef().type());
   }
   if (value.isList()) {
     const c10::impl::GenericList list = value.toList().copy();
-    for (std::size_t i = 0; i < list.size(); ++i) list.set(i, with_tensors(list.get(i), change));
+    for (std::size_t i = 0; i < list.size(); ++i) list.set(i, map_tensors(list.get(i), change));
     return list;
   }
   if (!value.isGenericDict()) return value;
   const c10::impl::GenericDict dictionary = value.toGenericDict().copy();
-  for (const auto& entry : dictionary) entry.setValue(with_tensors(entry.value(), change));
+  for (const auto& entry : dictionary) entry.setValue(map_tensors(entry.value(), change));
   return dictionary;
 }
 
@@ -131,9 +131,9 @@ std::unique_ptr<torch::jit::Function> BatchedPass::tracing(std::int64_t examples
 
 void BatchedPass::run(torch::jit::Stack& stack, BatchedValues& values) {
   for (c10::IValue& argument : stack)
-    argument = with_tensors(argument, [&](const at::Tensor& x) { return values.mark(x.unsqueeze(1)); });
+    argument = map_tensors(argument, [&](const at::Tensor& x) { return values.mark(x.unsqueeze(1)); });
   run_block(graph_->block(), stack, values);
-  stack.at(0) = with_tensors(stack[0], [&](const at::Tensor& y) {
+  stack.at(0) = map_tensors(stack[0], [&](const at::Tensor& y) {
     const at::Tensor all = values.batched(y);
     return all.dim() > 1 ? all.flatten(0, 1) : all;
   });

@@ -7,7 +7,7 @@
 namespace gossamer {
 namespace {
 
-std::vector<c10::IValue> elements_of(const c10::IValue& value) {
+std::vector<c10::IValue> container_elements(const c10::IValue& value) {
   if (value.isList()) return value.toListRef().vec();
   if (value.isTuple()) return value.toTupleRef().elements().vec();
   std::vector<c10::IValue> elements;
@@ -20,7 +20,7 @@ std::vector<c10::IValue> elements_of(const c10::IValue& value) {
 }
 
 // Returns the address of a value's mutable memory; null if it cannot be changed in place.
-const void* memory_of(const c10::IValue& value) {
+const void* mutable_address(const c10::IValue& value) {
   if (value.isTensor() && value.toTensor().has_storage())
     return value.toTensor().storage().unsafeGetStorageImpl();
   return value.isTensor() || value.isList() || value.isGenericDict() ? value.internalToPointer() : nullptr;
@@ -49,7 +49,8 @@ bool BatchedValues::is_parameter(const at::Tensor& tensor) const {
 
 bool BatchedValues::varies(const c10::IValue& value) const {
   if (value.isTensor()) return is_batched(value.toTensor()) || value.toTensor().requires_grad();
-  return std::ranges::any_of(elements_of(value), [&](const c10::IValue& element) { return varies(element); });
+  return std::ranges::any_of(container_elements(value),
+                             [&](const c10::IValue& element) { return varies(element); });
 }
 
 at::IntArrayRef BatchedValues::shape_of(const at::Tensor& tensor) const {
@@ -112,12 +113,12 @@ void BatchedValues::finish() {
 }
 
 void BatchedValues::protect(const c10::IValue& value) {
-  if (const void* const memory = memory_of(value)) protected_.emplace(memory, value);
-  for (const c10::IValue& element : elements_of(value)) protect(element);
+  if (const void* const memory = mutable_address(value)) protected_.emplace(memory, value);
+  for (const c10::IValue& element : container_elements(value)) protect(element);
 }
 
 void BatchedValues::check_writable(const c10::IValue& value) const {
-  if (protected_.contains(memory_of(value)))
+  if (protected_.contains(mutable_address(value)))
     throw NotBatchable("it writes to a value that the examples share");
 }
 

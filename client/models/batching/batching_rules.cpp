@@ -136,14 +136,14 @@ void gather_rule(const BatchedCall& call) {
   call.run();
 }
 
-std::vector<std::int64_t> preceded_by(std::int64_t first, std::vector<std::int64_t> others) {
+std::vector<std::int64_t> prepend_extent(std::int64_t first, std::vector<std::int64_t> others) {
   others.insert(others.begin(), first);
   return others;
 }
 
 void permute_rule(const BatchedCall& call) {
   shift_axes(call, 0);
-  call.argument("dims") = preceded_by(0, call.argument("dims").toIntVector());
+  call.argument("dims") = prepend_extent(0, call.argument("dims").toIntVector());
   call.run();
 }
 
@@ -160,8 +160,8 @@ void new_shape_rule(const BatchedCall& call) {
   if (!call.values.varies(call.stack[0])) return call.operation(call.stack);
   call.require(call.stack[1].isTensor() || call.stack[1].isIntList());
   const std::vector<std::int64_t> sizes =
-      preceded_by(call.values.examples(), call.stack[1].isTensor() ? call.stack[1].toTensor().sizes().vec()
-                                                                   : call.stack[1].toIntVector());
+      prepend_extent(call.values.examples(), call.stack[1].isTensor() ? call.stack[1].toTensor().sizes().vec()
+                                                                      : call.stack[1].toIntVector());
   const at::Tensor x = call.stack[0].toTensor();
   call.set_result(kExpands ? call.values.aligned(x, std::ssize(sizes) - 1).expand(sizes)
                            : call.values.batched(x).reshape(sizes));
@@ -170,7 +170,7 @@ void new_shape_rule(const BatchedCall& call) {
 void repeat_rule(const BatchedCall& call) {
   const std::vector<std::int64_t> times = call.stack[1].toIntVector();
   call.set_result(
-      call.values.aligned(call.stack[0].toTensor(), std::ssize(times)).repeat(preceded_by(1, times)));
+      call.values.aligned(call.stack[0].toTensor(), std::ssize(times)).repeat(prepend_extent(1, times)));
 }
 
 // The rule of operators that, given at least kRank axes, treat each index of the first one independently.

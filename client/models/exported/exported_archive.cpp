@@ -15,7 +15,7 @@ namespace {
 
 constexpr std::string_view kFormatRecord = "archive_format";
 
-bool names_format(const ZipMember& record) {
+bool is_format_record(const ZipMember& record) {
   return std::string_view(record.name).substr(record.name.rfind('/') + 1) == kFormatRecord;
 }
 
@@ -29,7 +29,7 @@ bool is_exported_file(const std::string& path) {
   std::ifstream bytes(path, std::ios::binary);
   try {
     const std::vector<ZipMember> records = list_zip(path, bytes);
-    return std::ranges::any_of(records, names_format) || std::ranges::any_of(records, is_old_graph);
+    return std::ranges::any_of(records, is_format_record) || std::ranges::any_of(records, is_old_graph);
   } catch (const FileError&) {
     return bytes.is_open() && path.ends_with(".pt2");
   }
@@ -48,7 +48,7 @@ Archive::Archive(std::string path, std::istream& bytes) : path_(std::move(path))
 
 void Archive::list_records() {
   const std::vector<ZipMember> records = list_zip(path_, bytes_);
-  const auto format = std::ranges::find_if(records, names_format);
+  const auto format = std::ranges::find_if(records, is_format_record);
   if (format == records.end()) throw Refusal(kPickledWeights);
   const std::string folder = format->name.substr(0, format->name.size() - kFormatRecord.size());
   for (const ZipMember& record : records) {

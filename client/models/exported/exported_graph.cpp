@@ -80,11 +80,11 @@ class Emitter {
       add_call(call);
     }
     switch_gradients(true);
-    graph_.registerOutput(value_of(program.prediction));
+    graph_.registerOutput(emit_value(program.prediction));
   }
 
  private:
-  void require(jit::Value* condition, const std::string& message) {
+  void emit_check(jit::Value* condition, const std::string& message) {
     jit::Node* const branch = graph_.insertNode(graph_.create(c10::prim::If, {condition}, 0));
     branch->addBlock();
     const jit::WithInsertPoint otherwise(branch->addBlock());
@@ -103,7 +103,7 @@ class Emitter {
                                 (has_floats ? "] floats" : "] integers") +
                                 "; export it with an example like that batch";
     const auto require_equal = [&](jit::Value* found, const c10::IValue& wanted) {
-      require(graph_.insert(c10::aten::eq, {found, wanted}), message);
+      emit_check(graph_.insert(c10::aten::eq, {found, wanted}), message);
     };
     require_equal(graph_.insert(c10::aten::is_floating_point, {x}), has_floats);
     require_equal(graph_.insert(c10::aten::dim, {x}), std::ssize(input.sizes));
@@ -122,30 +122,30 @@ class Emitter {
     graph_.insertNode(graph_.create(c10::Symbol::aten("set_grad_enabled"), {mode}, 0));
   }
 
-  jit::Value* value_of(Variable variable) const {
+  jit::Value* emit_value(Variable variable) const {
     TORCH_CHECK(variables_.at(variable.index) != nullptr, "an operator without a result is used");
     return variables_[variable.index];
   }
-  jit::Value* value_of(std::monostate) const { return graph_.insertConstant(c10::IValue()); }
-  jit::Value* value_of(AnyDevice) const { return graph_.insertConstant(at::Device(at::kCPU)); }
-  jit::Value* value_of(std::complex<double> z) const {
+  jit::Value* emit_value(std::monostate) const { return graph_.insertConstant(c10::IValue()); }
+  jit::Value* emit_value(AnyDevice) const { return graph_.insertConstant(at::Device(at::kCPU)); }
+  jit::Value* emit_value(std::complex<double> z) const {
     return graph_.insertConstant(c10::complex<double>(z));
   }
   template <class Constant>
-  jit::Value* value_of(const Constant& constant) const {
+  jit::Value* emit_value(const Constant& constant) const {
     return graph_.insertConstant(constant);
   }
 
-  jit::Value* value_of(const Argument& argument) const {
+  jit::Value* emit_value(const Argument& argument) const {
     std::vector<jit::Value*> values;
     values.reserve(argument.operands.size());
     for (const Operand& operand : argument.operands)
-      values.push_back(std::visit([&](const auto& content) { return this->value_of(content); }, operand));
+      values.push_back(std::visit([&](const auto& content) { return this->emit_value(content); }, operand));
     if (!argument.is_list) return values.at(0);
     return graph_.insertNode(graph_.createList(script_type(argument.type), values))->output();
   }
 
-  void bind(const Argument& result, jit::Value* value) {
+  void bind_result(const Argument& result, jit::Value* value) {
     // Casts to the declared type: item() gives any number, and a power of integers a float.
     if (!result.is_list && *value->type() != *script_type(result.type)) {
       if (result.type == Argument::Type::integer) value = graph_.insert(c10::aten::Int, {value});
@@ -166,9 +166,9 @@ class Emitter {
     std::vector<jit::NamedValue> positional, keywords;
     for (const Argument& argument : call.arguments) {
       if (argument.keyword.empty()) {
-        positional.emplace_back(value_of(argument));
+        positional.emplace_back(emit_value(argument));
       } else {
-        keywords.emplace_back(argument.keyword, value_of(argument));
+        keywords.emplace_back(argument.keyword, emit_value(argument));
       }
     }
     const c10::Symbol symbol = c10::Symbol::fromQualString(name);
@@ -185,18 +185,18 @@ class Emitter {
     const std::string name = operator_name(call.target);
     if (name.empty()) return;
     if (name == "aten::_assert_scalar")
-      return require(value_of(call.arguments.at(0)),
-                     std::get<std::string>(call.arguments.at(1).operands.at(0)));
+      return emit_check(emit_value(call.arguments.at(0)),
+                        std::get<std::string>(call.arguments.at(1).operands.at(0)));
     jit::Node* const node = insert_operator(name, call);
-    if (input_named(node, {"filename"}))
+    if (find_input_index(node, {"filename"}))
       throw Refusal("opens a file with " + name + "; export a module that only computes");
-    if (call.is_assignment) assign(node);
+    if (call.is_assignment) assign_buffer(node);
     for (std::size_t i = 0; i < std::min(call.results.size(), node->outputs().size()); ++i)
-      bind(call.results[i], node->output(i));
+      bind_result(call.results[i], node->output(i));
   }
 
   // Turns a copy_() into a buffer into an assignment, or it would overwrite a value that backward needs.
-  void assign(jit::Node* copy) {
+  void assign_buffer(jit::Node* copy) {
     jit::Node* const buffer = copy->input(0)->node();
     if (buffer->kind() != c10::prim::GetAttr) return;
     graph_.insertNode(graph_.createSetAttr(buffer->input(), buffer->s(c10::attr::name), copy->output()));

@@ -13,7 +13,7 @@ namespace {
 using Operation = double (*)(double, double);
 
 template <class Functor>
-double applied(double a, double b) {
+double apply_functor(double a, double b) {
   return static_cast<double>(Functor()(a, b));
 }
 
@@ -25,20 +25,20 @@ struct Infix {
 
 constexpr int kComparison = 3, kPower = 6;
 // Python's infix operators. Each comes before those that are its prefixes, so "<=" before "<".
-constexpr Infix kInfixes[] = {{"or", 1, applied<std::logical_or<>>},
-                              {"and", 2, applied<std::logical_and<>>},
-                              {"==", kComparison, applied<std::equal_to<>>},
-                              {"!=", kComparison, applied<std::not_equal_to<>>},
-                              {"<=", kComparison, applied<std::less_equal<>>},
-                              {">=", kComparison, applied<std::greater_equal<>>},
-                              {"<", kComparison, applied<std::less<>>},
-                              {">", kComparison, applied<std::greater<>>},
-                              {"+", 4, applied<std::plus<>>},
-                              {"-", 4, applied<std::minus<>>},
+constexpr Infix kInfixes[] = {{"or", 1, apply_functor<std::logical_or<>>},
+                              {"and", 2, apply_functor<std::logical_and<>>},
+                              {"==", kComparison, apply_functor<std::equal_to<>>},
+                              {"!=", kComparison, apply_functor<std::not_equal_to<>>},
+                              {"<=", kComparison, apply_functor<std::less_equal<>>},
+                              {">=", kComparison, apply_functor<std::greater_equal<>>},
+                              {"<", kComparison, apply_functor<std::less<>>},
+                              {">", kComparison, apply_functor<std::greater<>>},
+                              {"+", 4, apply_functor<std::plus<>>},
+                              {"-", 4, apply_functor<std::minus<>>},
                               {"**", kPower, [](double a, double b) { return std::pow(a, b); }},
-                              {"*", 5, applied<std::multiplies<>>},
+                              {"*", 5, apply_functor<std::multiplies<>>},
                               {"//", 5, [](double a, double b) { return std::floor(a / b); }},
-                              {"/", 5, applied<std::divides<>>},
+                              {"/", 5, apply_functor<std::divides<>>},
                               {"%", 5, [](double a, double b) { return a - b * std::floor(a / b); }}};
 
 // The functions in guards. Each is folded over its arguments, beginning with the first one twice.
@@ -57,16 +57,17 @@ class GuardReader {
   GuardReader(std::string_view guard, const InputSizes& sizes) : rest_(guard), sizes_(sizes) {}
 
   std::optional<bool> holds() {
-    const double value = expression(0, 0);
-    return is_read() ? std::optional(value != 0) : std::nullopt;
+    const double value = read_expression(0, 0);
+    return is_fully_read() ? std::optional(value != 0) : std::nullopt;
   }
 
   bool equates_batch_sizes() {
-    return take("L") && size() > 0 && take("==") && take("L") && size() > 0 && is_read();
+    return consume("L") && read_input_size() > 0 && consume("==") && consume("L") && read_input_size() > 0 &&
+           is_fully_read();
   }
 
  private:
-  bool is_read() const { return !has_failed_ && rest_.empty(); }
+  bool is_fully_read() const { return !has_failed_ && rest_.empty(); }
 
   double fail() {
     has_failed_ = true;
@@ -79,13 +80,13 @@ class GuardReader {
     return rest_.starts_with(text);
   }
 
-  bool take(std::string_view text) {
+  bool consume(std::string_view text) {
     if (!is_next(text)) return false;
     rest_.remove_prefix(text.size());
     return true;
   }
 
-  double number() {
+  double read_literal() {
     double value = 0;
     const auto [end, error] = std::from_chars(rest_.data(), rest_.data() + rest_.size(), value);
     if (error != std::errc()) return fail();
@@ -94,15 +95,15 @@ class GuardReader {
   }
 
   // Parses a reference to an input's size. The graph's name of L['args'][0] is args_0.
-  double size() {
+  double read_input_size() {
     std::vector<std::string> keys;
-    while (take("[")) {
+    while (consume("[")) {
       std::string& key = keys.emplace_back(rest_.substr(0, rest_.find(']')));
       rest_.remove_prefix(std::min(key.size() + 1, rest_.size()));
       std::erase(key, '\'');
     }
-    const double axis = take(".size()[") ? number() : fail();
-    if (!take("]")) return fail();
+    const double axis = consume(".size()[") ? read_literal() : fail();
+    if (!consume("]")) return fail();
     if (axis == 0) return static_cast<double>(sizes_.batch);
     const auto input = sizes_.by_name.find(in_lower_case(joined(keys, "_")));
     const bool is_known =
@@ -110,30 +111,30 @@ class GuardReader {
     return is_known ? static_cast<double>(input->second[static_cast<std::size_t>(axis)]) : fail();
   }
 
-  double operand(int depth) {
-    if (take("L")) return size();
-    if (take("-")) return -expression(kPower, depth);
-    if (take("not")) return expression(kComparison, depth) == 0 ? 1 : 0;
-    if (!take("math.")) take("torch.sym_");
+  double read_operand(int depth) {
+    if (consume("L")) return read_input_size();
+    if (consume("-")) return -read_expression(kPower, depth);
+    if (consume("not")) return read_expression(kComparison, depth) == 0 ? 1 : 0;
+    if (!consume("math.")) consume("torch.sym_");
     for (const auto& [opening, operation] : kGuardFunctions) {
-      if (!take(opening)) continue;
-      double value = expression(0, depth);
+      if (!consume(opening)) continue;
+      double value = read_expression(0, depth);
       value = operation(value, value);
-      while (take(",")) value = operation(value, expression(0, depth));
-      return take(")") ? value : fail();
+      while (consume(",")) value = operation(value, read_expression(0, depth));
+      return consume(")") ? value : fail();
     }
-    return number();
+    return read_literal();
   }
 
-  double expression(int least_precedence, int depth) {
+  double read_expression(int least_precedence, int depth) {
     constexpr int kDeepest = 100;
-    double value = ++depth > kDeepest ? fail() : operand(depth);
+    double value = ++depth > kDeepest ? fail() : read_operand(depth);
     while (true) {
       const auto* const infix =
           std::ranges::find_if(kInfixes, [&](const Infix& one) { return is_next(one.sign); });
       if (infix == std::end(kInfixes) || infix->precedence < least_precedence) return value;
-      take(infix->sign);
-      value = infix->operation(value, expression(std::min(infix->precedence + 1, kPower), depth));
+      consume(infix->sign);
+      value = infix->operation(value, read_expression(std::min(infix->precedence + 1, kPower), depth));
     }
   }
 

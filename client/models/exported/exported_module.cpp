@@ -35,7 +35,7 @@ bool fits_into_code(const std::string& name) {
 }
 
 // Splits a tensor's name into the submodules that lead to it, and its own name.
-std::vector<std::string> path_of(const Tensor& tensor) {
+std::vector<std::string> split_tensor_name(const Tensor& tensor) {
   constexpr std::size_t kLongest = 1000, kDeepest = 32;
   std::vector<std::string> names(1);
   for (const char c : tensor.name.substr(0, kLongest)) {
@@ -53,7 +53,7 @@ std::vector<std::string> path_of(const Tensor& tensor) {
 }
 
 // Refuses long chains of single-use results, along which libtorch's interpreter would overflow the stack.
-void limit_chains(jit::Graph& graph) {
+void refuse_long_chains(jit::Graph& graph) {
   constexpr std::size_t kLongest = 3000;
   std::map<const jit::Node*, std::size_t> lengths;
   for (const jit::Node* node : graph.nodes()) {
@@ -61,11 +61,11 @@ void limit_chains(jit::Graph& graph) {
     for (const jit::Value* input : node->inputs()) {
       if (input->uses().size() == 1) length = std::max(length, lengths[input->node()] + 1);
     }
-    limit(length, kLongest, "calls in one chain");
+    check_limit(length, kLongest, "calls in one chain");
   }
 }
 
-std::shared_ptr<jit::Graph> chosen_by_mode(jit::Graph& training, jit::Graph& evaluation) {
+std::shared_ptr<jit::Graph> merge_mode_graphs(jit::Graph& training, jit::Graph& evaluation) {
   TORCH_CHECK(training.inputs().size() == evaluation.inputs().size(), "its two modes have different inputs");
   auto graph = std::make_shared<jit::Graph>();
   for (jit::Value* input : training.inputs()) graph->addInput()->copyMetadata(input);
@@ -93,7 +93,7 @@ class ModuleBuilder {
     jit::Module module = jit::load(bytes);
     for (const Tensor& tensor : archive_.program().tensors) {
       if (tensor.role == Tensor::Role::constant) continue;
-      const std::vector<std::string> names = path_of(tensor);
+      const std::vector<std::string> names = split_tensor_name(tensor);
       jit::Module owner = module;
       for (std::size_t i = 0; i + 1 < names.size(); ++i) owner = owner.attr(names[i]).toModule();
       owner.setattr(names.back(), read(tensor));
@@ -104,7 +104,7 @@ class ModuleBuilder {
  private:
   jit::Module new_module(const std::string& class_name) {
     constexpr std::size_t kMostModules = 4000;
-    limit(++modules_, kMostModules, "submodules");
+    check_limit(++modules_, kMostModules, "submodules");
     jit::Module module(c10::QualifiedName(class_name), unit_);
     module.register_attribute("training", c10::BoolType::get(), true);
     return module;
@@ -122,8 +122,8 @@ class ModuleBuilder {
         .requires_grad_(tensor.role == Tensor::Role::trained);
   }
 
-  void declare(const Tensor& tensor) {
-    const std::vector<std::string> names = path_of(tensor);
+  void declare_tensor(const Tensor& tensor) {
+    const std::vector<std::string> names = split_tensor_name(tensor);
     jit::Module owner = root_;
     for (std::size_t i = 0; i + 1 < names.size(); ++i) {
       if (!owner.hasattr(names[i]))
@@ -135,14 +135,14 @@ class ModuleBuilder {
     owner.register_attribute(names.back(), c10::TensorType::get(), placeholder_, !is_buffer, is_buffer);
   }
 
-  std::shared_ptr<jit::Graph> graph_of(const Program& program, StoredValues& stored) {
+  std::shared_ptr<jit::Graph> build_graph(const Program& program, StoredValues& stored) {
     auto graph = std::make_shared<jit::Graph>();
     jit::Value* const self = graph->addInput("self")->setType(root_.type());
     std::map<std::pair<jit::Value*, std::string>, jit::Value*> attributes;
     const auto value_of = [&](const Tensor& tensor) {
       if (tensor.role == Tensor::Role::constant) return graph->insertConstant(read(tensor).clone());
       jit::Value* value = self;
-      for (const std::string& name : path_of(tensor)) {
+      for (const std::string& name : split_tensor_name(tensor)) {
         jit::Value*& known = attributes[{value, name}];
         value = known = known != nullptr ? known : graph->insertGetAttr(value, name);
       }
@@ -155,7 +155,7 @@ class ModuleBuilder {
     }
     emit_program(program, std::move(variables), *graph);
     adapt_exported_graph(*graph, stored);
-    limit_chains(*graph);
+    refuse_long_chains(*graph);
     return graph;
   }
 
@@ -163,11 +163,11 @@ class ModuleBuilder {
     const Program& program = archive_.program();
     const std::optional<Program>& second = archive_.evaluation();
     for (const Tensor& tensor : program.tensors) {
-      if (tensor.role != Tensor::Role::constant) declare(tensor);
+      if (tensor.role != Tensor::Role::constant) declare_tensor(tensor);
     }
     StoredValues stored;
-    const auto training = graph_of(program, stored),
-               evaluation = second ? graph_of(*second, stored) : training;
+    const auto training = build_graph(program, stored),
+               evaluation = second ? build_graph(*second, stored) : training;
     root_.register_attribute(kExportWarning, c10::StringType::get(),
                              joined(differences_from_pytorch(*training, *evaluation, stored), "; "));
     if (!program.guards.empty())
@@ -175,7 +175,7 @@ class ModuleBuilder {
     if (second) root_.register_attribute(kEvaluationGuards, c10::ListType::ofStrings(), second->guards);
     root_.type()->addMethod(
         unit_->create_function(c10::QualifiedName(kExportedClass, "forward"),
-                               second ? chosen_by_mode(*training, *evaluation) : training));
+                               second ? merge_mode_graphs(*training, *evaluation) : training));
   }
 
   const Archive& archive_;

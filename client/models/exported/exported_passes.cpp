@@ -39,9 +39,9 @@ Values written_values(jit::Graph& graph) {
 }
 
 bool is_updated_statistic(const jit::Use& use) {
-  const auto mode = input_named(use.user, {"training", "use_input_stats"});
+  const auto mode = find_input_index(use.user, {"training", "use_input_stats"});
   return mode && jit::constant_as<bool>(use.user->input(*mode)).value_or(true) &&
-         input_named(use.user, {"running_mean"}) == use.offset;
+         find_input_index(use.user, {"running_mean"}) == use.offset;
 }
 
 // Keeps evaluation from changing a stored tensor. ScriptState copies each buffer that forward() assigns.
@@ -80,14 +80,14 @@ bool is_sole_use(const jit::Value* value, std::initializer_list<c10::Symbol> sou
 }
 
 // Returns a node's input as a number; NaN unless it is a constant.
-double number_at(const jit::Node* node, std::size_t input) {
+double constant_input(const jit::Node* node, std::size_t input) {
   if (input >= node->inputs().size()) return std::nan("");
   const auto value = jit::toIValue(node->input(input));
   return value && (value->isDouble() || value->isInt()) ? value->toScalar().toDouble() : std::nan("");
 }
 
 // Returns the division node in mask / p, x / p * mask or x * mask / p; null if there is none.
-jit::Node* division_beside(const jit::Value* mask, double divisor) {
+jit::Node* find_mask_division(const jit::Value* mask, double divisor) {
   const auto [user, place] = mask->uses().front();
   std::vector<jit::Node*> nodes{user};
   if (user->kind() == c10::aten::mul && user->inputs().size() == 2) {
@@ -97,7 +97,7 @@ jit::Node* division_beside(const jit::Value* mask, double divisor) {
   }
   const auto division = std::ranges::find_if(nodes, [&](const jit::Node* node) {
     return (node->kind() == c10::aten::div || node->kind() == c10::aten::div_) &&
-           node->inputs().size() == 2 && number_at(node, 1) == divisor;
+           node->inputs().size() == 2 && constant_input(node, 1) == divisor;
   });
   return division == nodes.end() ? nullptr : *division;
 }
@@ -106,11 +106,11 @@ jit::Node* division_beside(const jit::Value* mask, double divisor) {
 void make_floor_follow_mode(jit::Node* floor) {
   if (!is_sole_use(floor->input(0), {c10::aten::add, c10::aten::add_})) return;
   jit::Node *const sum = floor->input(0)->node(), *const draw = sum->input(0)->node();
-  const double kept = number_at(sum, 1);
-  jit::Node* const division = division_beside(floor->output(), kept);
-  if (division == nullptr || kept <= 0 || kept > 1 || number_at(sum, 2) != 1 ||
+  const double kept = constant_input(sum, 1);
+  jit::Node* const division = find_mask_division(floor->output(), kept);
+  if (division == nullptr || kept <= 0 || kept > 1 || constant_input(sum, 2) != 1 ||
       !is_sole_use(sum->input(0), {c10::aten::rand, c10::aten::rand_like}) ||
-      input_named(draw, {"generator"}))
+      find_input_index(draw, {"generator"}))
     return;
   jit::Graph& graph = *floor->owningGraph();
   const jit::WithInsertPoint after(floor->next());
@@ -133,7 +133,7 @@ bool trains_in_evaluation_mode(jit::Graph& graph, const StoredValues& stored) {
     if (std::ranges::none_of(node->inputs(), is_trained)) continue;
     trained.insert(node->outputs().begin(), node->outputs().end());
     if (constant_mode_of(node).value_or(true)) continue;
-    const auto weight = input_named(node, {"weight"});
+    const auto weight = find_input_index(node, {"weight"});
     if (!weight || node->input(*weight)->mustBeNone() || is_trained(node->input(*weight))) return true;
   }
   return false;
@@ -143,7 +143,7 @@ bool trains_in_evaluation_mode(jit::Graph& graph, const StoredValues& stored) {
 
 void adapt_exported_graph(torch::jit::Graph& graph, const StoredValues& stored) {
   const Values written = written_values(graph);
-  for (jit::Node* node : nodes_in(graph.block())) {
+  for (jit::Node* node : all_nodes(graph.block())) {
     if (node->outputs().size() != 1) continue;
     const bool is_written = written.contains(node->output());
     if (const auto tensor = stored.find(node->output()); tensor != stored.end()) {
@@ -152,7 +152,7 @@ void adapt_exported_graph(torch::jit::Graph& graph, const StoredValues& stored) 
       make_mask_follow_mode(node);
     } else if (is_sole_use(node->output(), {c10::aten::floor, c10::aten::floor_})) {
       make_floor_follow_mode(node);
-    } else if (node->kind() == c10::aten::view && input_named(node, {"size"}) && !is_written) {
+    } else if (node->kind() == c10::aten::view && find_input_index(node, {"size"}) && !is_written) {
       // view() becomes reshape(): the exporter drops a no-op contiguous(), but layouts differ here.
       node->replaceWithNewSymbol(c10::aten::reshape);
       node->destroy();
@@ -167,7 +167,7 @@ std::vector<std::string> differences_from_pytorch(torch::jit::Graph& training, t
     clauses.emplace_back(
         "was exported in evaluation mode, wholly or in part, so dropout is always off there and norms keep "
         "their statistics (call train() before the export)");
-  const std::vector<jit::Node*> nodes = nodes_in(evaluation.block());
+  const std::vector<jit::Node*> nodes = all_nodes(evaluation.block());
   if (const auto update = std::ranges::find(nodes, c10::prim::SetAttr, &jit::Node::kind);
       update != nodes.end())
     clauses.push_back("updates its buffer " + (*update)->s(c10::attr::name) +

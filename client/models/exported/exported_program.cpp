@@ -33,7 +33,7 @@ Json parse_json(std::string_view text) {
   if (is_nested_too_deeply(text)) throw Refusal("has JSON that is nested too deeply");
   const auto values = static_cast<std::size_t>(
       std::ranges::count_if(text, [](char c) { return c == '[' || c == '{' || c == ','; }));
-  limit(values, kMostValues, "JSON values");
+  check_limit(values, kMostValues, "JSON values");
   if (const auto shortage = memory_shortage(values * kBytesPerValue + 3 * text.size()))
     throw Refusal(*shortage);
   Json root = Json::parse(text, nullptr, /*allow_exceptions=*/false);
@@ -41,27 +41,27 @@ Json parse_json(std::string_view text) {
   return root;
 }
 
-const std::string& text_of(const Json& value) { return value.get_ref<const std::string&>(); }
-const Json::array_t& list_of(const Json& value) { return value.get_ref<const Json::array_t&>(); }
+const std::string& json_string(const Json& value) { return value.get_ref<const std::string&>(); }
+const Json::array_t& json_list(const Json& value) { return value.get_ref<const Json::array_t&>(); }
 
 // Returns the only field of an object, which is how the schema stores a union.
-const Json::object_t::value_type& choice_of(const Json& value) {
+const Json::object_t::value_type& union_field(const Json& value) {
   expect(value.is_object() && value.size() == 1, "an object with one field");
   return *value.get_ref<const Json::object_t&>().begin();
 }
 
-std::int64_t integer_of(const Json& value) {
+std::int64_t json_integer(const Json& value) {
   expect(value.is_number_integer(), "an integer");
   return value.get<std::int64_t>();
 }
 
-double real_of(const Json& value) {
+double json_real(const Json& value) {
   if (value == "NaN") return std::nan("");
   return value == "Infinity" ? HUGE_VAL : value == "-Infinity" ? -HUGE_VAL : value.get<double>();
 }
 
-std::int64_t size_of(const Json& value) {
-  const std::int64_t size = integer_of(value.at("as_int"));
+std::int64_t json_size(const Json& value) {
+  const std::int64_t size = json_integer(value.at("as_int"));
   expect(size >= 0, "a size");
   return size;
 }
@@ -71,11 +71,11 @@ struct ElementType {
   std::uint64_t bytes;
 };
 
-ElementType element_type_of(const Json& value) {
+ElementType parse_element_type(const Json& value) {
   // Bytes per element by the schema's type, from 1: uint8, 4 integers, 3 floats, 3 complex, bool, bfloat16.
   constexpr std::array<std::uint64_t, 13> kBytes{1, 1, 2, 4, 8, 2, 4, 8, 4, 8, 16, 1, 2};
   constexpr int kBFloat16 = 15;
-  const std::int64_t number = integer_of(value);
+  const std::int64_t number = json_integer(value);
   if (number < 1 || number > std::ssize(kBytes))
     throw Refusal(
         "has tensors of an unsupported type, such as float8 or uint16; convert them before the export");
@@ -83,15 +83,15 @@ ElementType element_type_of(const Json& value) {
           kBytes[static_cast<std::size_t>(number - 1)]};
 }
 
-std::int64_t dense_layout_of(const Json& value) {
+std::int64_t parse_dense_layout(const Json& value) {
   constexpr int kStrided = 7;
   if (value != kStrided) throw Refusal("has sparse tensors; call to_dense() on them before the export");
   return 0;
 }
 
-std::int64_t memory_format_of(const Json& value) {
+std::int64_t parse_memory_format(const Json& value) {
   // The schema numbers them from 1: contiguous, channels last in 2-D and in 3-D, preserved.
-  const std::int64_t number = integer_of(value);
+  const std::int64_t number = json_integer(value);
   expect(number >= 1 && number <= 4, "a memory format");
   return number == 1 ? 0 : number == 4 ? 1 : number;
 }
@@ -104,15 +104,16 @@ std::uint64_t checked_size(std::uint64_t a, std::int64_t b, std::uint64_t c = 0)
 }
 
 void read_geometry(const Json& meta, Tensor& tensor) {
-  dense_layout_of(meta.at("layout"));
-  const ElementType type = element_type_of(meta.at("dtype"));
+  parse_dense_layout(meta.at("layout"));
+  const ElementType type = parse_element_type(meta.at("dtype"));
   tensor.element_type = type.in_libtorch;
-  tensor.offset = size_of(meta.at("storage_offset"));
+  tensor.offset = json_size(meta.at("storage_offset"));
   tensor.bytes = type.bytes;
   tensor.record_bytes = checked_size(type.bytes, tensor.offset, type.bytes);
-  limit(meta.at("sizes").size(), kMostAxes, "axes");
-  for (const Json& entry : list_of(meta.at("sizes"))) {
-    const std::int64_t size = size_of(entry), stride = size_of(meta.at("strides").at(tensor.sizes.size()));
+  check_limit(meta.at("sizes").size(), kMostAxes, "axes");
+  for (const Json& entry : json_list(meta.at("sizes"))) {
+    const std::int64_t size = json_size(entry),
+                       stride = json_size(meta.at("strides").at(tensor.sizes.size()));
     tensor.sizes.push_back(size);
     tensor.strides.push_back(stride);
     tensor.bytes = checked_size(tensor.bytes, size);
@@ -122,26 +123,27 @@ void read_geometry(const Json& meta, Tensor& tensor) {
   if (tensor.bytes == 0) tensor.record_bytes = 0;
 }
 
-std::size_t leaves_of(const Json& tree) {
+std::size_t count_leaves(const Json& tree) {
   std::size_t leaves = tree.at("type").is_null() ? 1 : 0;
-  for (const Json& child : list_of(tree.at("children_spec"))) leaves += leaves_of(child);
+  for (const Json& child : json_list(tree.at("children_spec"))) leaves += count_leaves(child);
   return leaves;
 }
 
 // Returns the keys of a dictionary, or the fields of a dataclass. Empty for a sequence.
-Json keys_of(const Json& tree) {
+Json tree_keys(const Json& tree) {
   const Json& context = tree.at("context");
-  if (!context.is_string() || !text_of(context).starts_with('[')) return Json::array();
-  const Json keys = parse_json(text_of(context));
+  if (!context.is_string() || !json_string(context).starts_with('[')) return Json::array();
+  const Json keys = parse_json(json_string(context));
   return keys.at(0).is_array() ? keys.at(0) : keys;  // a dataclass lists its empty fields apart
 }
 
 // Returns the prediction's index among the graph's outputs, which are the leaves of forward()'s result.
 std::size_t place_of_prediction(const Json& tree, const Json& named_tuples) {
-  const Json::array_t& children = list_of(tree.at("children_spec"));
+  const Json::array_t& children = json_list(tree.at("children_spec"));
   if (children.empty()) return 0;
   const bool is_tuple = tree.at("type") == "collections.namedtuple";
-  const Json keys = is_tuple ? named_tuples.at(text_of(tree.at("context"))).at("field_names") : keys_of(tree);
+  const Json keys =
+      is_tuple ? named_tuples.at(json_string(tree.at("context"))).at("field_names") : tree_keys(tree);
   auto key = std::find(keys.begin(), keys.end(), "logits");
   if (key == keys.end() && !is_tuple) key = std::find(keys.begin(), keys.end(), "out");
   auto chosen = static_cast<std::size_t>(key - keys.begin());
@@ -152,12 +154,12 @@ std::size_t place_of_prediction(const Json& tree, const Json& named_tuples) {
     chosen = 0;
   }
   std::size_t before = 0;
-  for (std::size_t i = 0; i < chosen; ++i) before += leaves_of(children[i]);
+  for (std::size_t i = 0; i < chosen; ++i) before += count_leaves(children[i]);
   return before + place_of_prediction(children[chosen], named_tuples);
 }
 
 void check_schema(const Json& root) {
-  if (const std::int64_t schema = integer_of(root.at("schema_version").at("major")); schema != kSchema)
+  if (const std::int64_t schema = json_integer(root.at("schema_version").at("major")); schema != kSchema)
     throw Refusal("has version " + std::to_string(schema) + " of the schema of torch.export; version " +
                   std::to_string(kSchema) + " is accepted, so export it with PyTorch 2.9 to 2.16");
   // Refuses lowered programs, since decompositions need not keep dropout, detach() and no_grad().
@@ -169,9 +171,9 @@ void check_schema(const Json& root) {
 
 void add_guard(const std::string& guard, Program& program) {
   constexpr std::size_t kMostGuards = 1000, kLongest = 10'000;
-  limit(guard.size(), kLongest, "characters in a guard");
+  check_limit(guard.size(), kLongest, "characters in a guard");
   if (!is_trivial_guard(guard)) program.guards.push_back(guard);
-  limit(program.guards.size(), kMostGuards, "guards");
+  check_limit(program.guards.size(), kMostGuards, "guards");
 }
 
 // Adds guards for a size's bounds, which the file stores separately, by symbol. Every size is at least 2.
@@ -181,10 +183,10 @@ void add_bounds(const Json& ranges, std::string_view formula, const std::string&
   formula.remove_prefix(kOpening.size());
   const auto range = ranges.find(std::string(formula.substr(0, formula.find('\''))));
   if (range == ranges.end()) return;
-  if (const Json& least = range->at("min_val"); !least.is_null() && integer_of(least) > 2)
+  if (const Json& least = range->at("min_val"); !least.is_null() && json_integer(least) > 2)
     add_guard(size + " >= " + least.dump(), program);
   if (const Json& most = range->at("max_val"); !most.is_null())
-    add_guard(size + " <= " + std::to_string(integer_of(most)), program);
+    add_guard(size + " <= " + std::to_string(json_integer(most)), program);
 }
 
 // Marks the statistics of frozen norms as frozen: they never change, so they are not sent, and allow DP-SGD.
@@ -223,13 +225,14 @@ class ProgramParser {
   ProgramParser(const Json& weights, const Json& constants) : weights_(weights), constants_(constants) {}
 
   Program parse(const Json& root) && {
-    for (const Json& guard : root.value("guards_code", Json::array())) add_guard(text_of(guard), program_);
+    for (const Json& guard : root.value("guards_code", Json::array()))
+      add_guard(json_string(guard), program_);
     const Json& module = root.at("graph_module");
     const Json& graph = module.at("graph");
-    const Json::array_t& specs = list_of(module.at("signature").at("input_specs"));
-    limit(specs.size(), kMostInputs, "tensors");
+    const Json::array_t& specs = json_list(module.at("signature").at("input_specs"));
+    check_limit(specs.size(), kMostInputs, "tensors");
     for (const Json& spec : specs) {
-      const auto& [kind, fields] = choice_of(spec);
+      const auto& [kind, fields] = union_field(spec);
       if (kind == "user_input") {
         add_input(fields.at("arg"), graph, root.at("range_constraints"));
       } else if (kind != "constant_input") {
@@ -237,10 +240,10 @@ class ProgramParser {
       }
     }
     add_calls(graph, false);
-    for (const Json& spec : list_of(module.at("signature").at("output_specs")))
+    for (const Json& spec : json_list(module.at("signature").at("output_specs")))
       expect(spec.contains("user_output"), "only the outputs of forward()");
     const Json tree =
-        parse_json(text_of(module.at("module_call_graph").at(0).at("signature").at("out_spec")));
+        parse_json(json_string(module.at("module_call_graph").at(0).at("signature").at("out_spec")));
     const Json& output =
         graph.at("outputs").at(place_of_prediction(tree.at(1), module.at("treespec_namedtuple_fields")));
     const Operand prediction = output.contains("as_tensor") ? operand(output) : Operand();
@@ -252,9 +255,9 @@ class ProgramParser {
   }
 
  private:
-  Variable define(const Json& name) {
+  Variable define_variable(const Json& name) {
     const Variable variable{program_.variables++};
-    scope_[text_of(name)] = variable;
+    scope_[json_string(name)] = variable;
     return variable;
   }
 
@@ -262,14 +265,15 @@ class ProgramParser {
     if (!given.contains("as_tensor"))
       throw Refusal("has an input that is no tensor; export a wrapper that takes only tensors");
     const Json& name = given.at("as_tensor").at("name");
-    const Json& meta = graph.at("tensor_values").at(text_of(name));
-    Input input{text_of(name), define(name), element_type_of(meta.at("dtype")).in_libtorch, {}};
-    limit(meta.at("sizes").size(), kMostAxes, "axes");
-    for (const Json& size : list_of(meta.at("sizes"))) {
+    const Json& meta = graph.at("tensor_values").at(json_string(name));
+    Input input{
+        json_string(name), define_variable(name), parse_element_type(meta.at("dtype")).in_libtorch, {}};
+    check_limit(meta.at("sizes").size(), kMostAxes, "axes");
+    for (const Json& size : json_list(meta.at("sizes"))) {
       if (size.contains("as_expr"))
-        add_bounds(ranges, text_of(size.at("as_expr").at("expr_str")),
+        add_bounds(ranges, json_string(size.at("as_expr").at("expr_str")),
                    "L['" + input.name + "'].size()[" + std::to_string(input.sizes.size()) + ']', program_);
-      input.sizes.push_back(size.contains("as_expr") ? Input::kAnySize : size_of(size));
+      input.sizes.push_back(size.contains("as_expr") ? Input::kAnySize : json_size(size));
     }
     if (input.sizes.empty() || input.sizes.front() != Input::kAnySize)
       throw Refusal("has a fixed batch size in its input " + shown_name(input.name) +
@@ -283,14 +287,14 @@ class ProgramParser {
     if (kind != "parameter" && kind != "buffer" && kind != "tensor_constant")
       throw Refusal("needs a " + shown_name(kind) + " beside its tensors; train the module in a Python loop");
     Tensor& tensor = program_.tensors.emplace_back();
-    tensor.name = text_of(spec.at(kind + "_name"));
-    tensor.variable = define(spec.at("arg").at("name"));
+    tensor.name = json_string(spec.at(kind + "_name"));
+    tensor.variable = define_variable(spec.at("arg").at("name"));
     const bool is_weight = kind == "parameter" || (kind == "buffer" && spec.at("persistent").get<bool>());
     const Json& entry = (is_weight ? weights_ : constants_).at("config").at(tensor.name);
     if (entry.at("use_pickle").get<bool>())
       throw Refusal("has pickled its tensor " + shown_name(tensor.name) +
                     ", and no pickle is run; export plain tensors, not subclasses");
-    tensor.record = (is_weight ? "data/weights/" : "data/constants/") + text_of(entry.at("path_name"));
+    tensor.record = (is_weight ? "data/weights/" : "data/constants/") + json_string(entry.at("path_name"));
     const Json& meta = entry.at("tensor_meta");
     if (is_weight)
       tensor.role = kind == "buffer"                       ? Tensor::Role::buffer
@@ -300,14 +304,14 @@ class ProgramParser {
   }
 
   Operand operand(const Json& value, bool is_result = false) {
-    const auto& [kind, content] = choice_of(value);
+    const auto& [kind, content] = union_field(value);
     return operand(kind, content, is_result);
   }
 
   Operand operand(std::string_view kind, const Json& value, bool is_result) {
     if (kind == "as_name") {
-      if (is_result) return define(value);
-      const auto found = scope_.find(text_of(value));
+      if (is_result) return define_variable(value);
+      const auto found = scope_.find(json_string(value));
       expect(found != scope_.end(), "each value before its uses");
       return found->second;
     }
@@ -315,32 +319,32 @@ class ProgramParser {
     if (kind.starts_with("as_sym_") || kind == "as_optional_tensor") return operand(value, is_result);
     if (kind == "as_none") return {};
     if (kind == "as_bool") return value.get<bool>();
-    if (kind == "as_int") return integer_of(value);
-    if (kind == "as_float") return real_of(value);
-    if (kind == "as_complex") return std::complex(real_of(value.at("real")), real_of(value.at("imag")));
-    if (kind == "as_string") return text_of(value);
+    if (kind == "as_int") return json_integer(value);
+    if (kind == "as_float") return json_real(value);
+    if (kind == "as_complex") return std::complex(json_real(value.at("real")), json_real(value.at("imag")));
+    if (kind == "as_string") return json_string(value);
     if (kind == "as_device") return AnyDevice{};
-    if (kind == "as_scalar_type") return std::int64_t{element_type_of(value).in_libtorch};
-    if (kind == "as_layout") return dense_layout_of(value);
-    if (kind == "as_memory_format") return memory_format_of(value);
+    if (kind == "as_scalar_type") return std::int64_t{parse_element_type(value).in_libtorch};
+    if (kind == "as_layout") return parse_dense_layout(value);
+    if (kind == "as_memory_format") return parse_memory_format(value);
     throw Refusal("has an argument of the unsupported kind " + shown_name(kind) +
                   "; train the module in a Python loop");
   }
 
   Argument argument(const Json& value, bool is_result) {
     using Type = Argument::Type;
-    std::string_view kind = choice_of(value).first;
-    const Json& content = choice_of(value).second;
+    std::string_view kind = union_field(value).first;
+    const Json& content = union_field(value).second;
     Argument found;
     found.is_list = kind.ends_with('s');
     if (found.is_list) {
       kind.remove_suffix(1);
-      for (const Json& element : list_of(content))
+      for (const Json& element : json_list(content))
         found.operands.push_back(operand(kind, element, is_result));
     } else {
       found.operands.push_back(operand(kind, content, is_result));
     }
-    limit(operands_ += found.operands.size() + 1, 20 * kMostCalls, "arguments");
+    check_limit(operands_ += found.operands.size() + 1, 20 * kMostCalls, "arguments");
     found.type = kind == "as_tensor"         ? Type::tensor
                  : kind.ends_with("_tensor") ? Type::optional_tensor
                  : kind.ends_with("_int")    ? Type::integer
@@ -351,8 +355,8 @@ class ProgramParser {
   }
 
   void add_calls(const Json& graph, bool without_gradient) {
-    for (const Json& node : list_of(graph.at("nodes"))) {
-      const std::string& target = text_of(node.at("target"));
+    for (const Json& node : json_list(graph.at("nodes"))) {
+      const std::string& target = json_string(node.at("target"));
       const auto flag = [&](std::size_t i) {
         return node.at("inputs").at(i).at("arg").at("as_bool").get<bool>();
       };
@@ -373,21 +377,21 @@ class ProgramParser {
   void add_call(const Json& node, bool without_gradient) {
     constexpr int kKeyword = 2;
     Call& call = program_.calls.emplace_back();
-    limit(program_.calls.size(), kMostCalls, "operator calls");
-    call.target = text_of(node.at("target"));
+    check_limit(program_.calls.size(), kMostCalls, "operator calls");
+    call.target = json_string(node.at("target"));
     call.without_gradient = without_gradient;
-    for (const Json& input : list_of(node.at("inputs"))) {
+    for (const Json& input : json_list(node.at("inputs"))) {
       call.arguments.push_back(argument(input.at("arg"), false));
-      if (input.at("kind") == kKeyword) call.arguments.back().keyword = text_of(input.at("name"));
+      if (input.at("kind") == kKeyword) call.arguments.back().keyword = json_string(input.at("name"));
     }
-    for (const Json& output : list_of(node.at("outputs"))) call.results.push_back(argument(output, true));
+    for (const Json& output : json_list(node.at("outputs"))) call.results.push_back(argument(output, true));
     // The exporter names an assignment copy__default; the module's own calls are copy_, copy__1 and so on.
     call.is_assignment = call.target == "torch.ops.aten.copy_.default" &&
-                         name_in(node.at("outputs").at(0)).starts_with("copy__default");
+                         argument_name(node.at("outputs").at(0)).starts_with("copy__default");
   }
 
-  static std::string name_in(const Json& value) {
-    const Json& content = choice_of(value).second;
+  static std::string argument_name(const Json& value) {
+    const Json& content = union_field(value).second;
     return content.is_object() ? content.value("name", content.value("as_name", "")) : "";
   }
 
@@ -395,12 +399,12 @@ class ProgramParser {
   void add_block(const Json& node, std::size_t place, bool without_gradient) {
     const Json& graph = node.at("inputs").at(place).at("arg").at("as_graph").at("graph");
     Scope other;
-    for (const Json& input : list_of(graph.at("inputs")))
-      other[name_in(input)] = block_operand(node.at("inputs").at(++place).at("arg"));
+    for (const Json& input : json_list(graph.at("inputs")))
+      other[argument_name(input)] = block_operand(node.at("inputs").at(++place).at("arg"));
     std::swap(scope_, other);
     add_calls(graph, without_gradient);
-    for (std::size_t i = 0; i < list_of(node.at("outputs")).size(); ++i) {
-      if (const std::string name = name_in(node.at("outputs").at(i)); !name.empty())
+    for (std::size_t i = 0; i < json_list(node.at("outputs")).size(); ++i) {
+      if (const std::string name = argument_name(node.at("outputs").at(i)); !name.empty())
         other[name] = block_operand(graph.at("outputs").at(i));
     }
     std::swap(scope_, other);
@@ -439,7 +443,7 @@ void refuse_foreign_operator(std::string_view target) {
                 "; write that step with plain tensor operators, or train the module in a Python loop");
 }
 
-void limit(std::size_t count, std::size_t most, const char* things) {
+void check_limit(std::size_t count, std::size_t most, const char* things) {
   if (count > most)
     throw Refusal("exceeds the limit of " + std::to_string(most) + ' ' + things +
                   "; train the module in a Python loop");

@@ -84,7 +84,7 @@ Program parse_program(std::string_view graph, std::string_view weights, std::str
 // Throws the Refusal of an operator that is not part of ATen.
 [[noreturn]] void refuse_foreign_operator(std::string_view target);
 // Throws Refusal if `count` exceeds `most`. `things` names the counted items in the message.
-void limit(std::size_t count, std::size_t most, const char* things);
+void check_limit(std::size_t count, std::size_t most, const char* things);
 // Returns a name from the file in a form that is safe for a message.
 std::string shown_name(std::string_view name);
 

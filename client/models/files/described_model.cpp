@@ -24,7 +24,7 @@ namespace {
 constexpr const char* kDescriptionKey = "gossamer";
 constexpr std::uint64_t kLongestDescription = 100'000'000;
 
-std::optional<ModelDescription> description_in(const std::string& path, const Safetensors& content) {
+std::optional<ModelDescription> stored_description(const std::string& path, const Safetensors& content) {
   const auto text = content.metadata.find(kDescriptionKey);
   if (text == content.metadata.end()) return std::nullopt;
   return parse_model_description(path, text->second);
@@ -145,7 +145,7 @@ ModelFileFacts inspect_model_file(const std::string& path) {
   }
   const FileMapping file(path);
   const Safetensors content = parse_safetensors(path, file.text());
-  ModelFileFacts facts{true, description_in(path, content)};
+  ModelFileFacts facts{true, stored_description(path, content)};
   double floats = 0;
   for (const StoredTensor& tensor : content.tensors)
     floats += static_cast<double>(tensor.bytes.size()) / sizeof(float);
@@ -155,7 +155,7 @@ ModelFileFacts inspect_model_file(const std::string& path) {
 
 void load_weights(Model& model, const std::string& path) {
   const std::optional<ModelDescription> description =
-      is_safetensors_file(path) ? description_in(path, parse_safetensors(path, read_weights_file(path)))
+      is_safetensors_file(path) ? stored_description(path, parse_safetensors(path, read_weights_file(path)))
                                 : std::nullopt;
   if (!description || description->weights_sha256.empty()) return model.load(path);
   const FloatBuffer before(model.values().begin(), model.values().end());

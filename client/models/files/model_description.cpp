@@ -125,7 +125,7 @@ class DescribedField {
     expect(value_->is_number(), "a number");
     return value_->get<double>();
   }
-  float single() const {
+  float as_float() const {
     expect(std::abs(number()) <= static_cast<double>(std::numeric_limits<float>::max()), "a 32-bit float");
     return static_cast<float>(number());
   }
@@ -167,9 +167,9 @@ class DescribedField {
     }
     return values;
   }
-  std::vector<float> singles() const {
+  std::vector<float> as_float_list() const {
     std::vector<float> values;
-    for (const DescribedField& field : list()) values.push_back(field.single());
+    for (const DescribedField& field : list()) values.push_back(field.as_float());
     return values;
   }
   std::vector<std::string> texts() const {
@@ -182,7 +182,7 @@ class DescribedField {
     std::map<std::string, ValueRange> ranges;
     for (auto entry = value_->begin(); entry != value_->end(); ++entry) {
       const DescribedField field = (*this)[entry.key()];
-      const std::vector<float> bounds = field.singles();
+      const std::vector<float> bounds = field.as_float_list();
       field.expect(bounds.size() == 2 && ValueRange{bounds[0], bounds[1]}.is_sane(), "two numbers around 0");
       ranges[entry.key()] = {bounds[0], bounds[1]};
     }
@@ -232,9 +232,9 @@ DataDescription described_data(const DescribedField& input, const DescribedField
   for (const DescribedField& column : input["columns"].list())
     data.shape.names.push_back(column_text({column["name"].text(), column["categories"].texts()}));
   data.missing = input["missing"].choice<MissingRule>(kMissingRuleNames);
-  data.preparation.fill = input["fill"].singles();
+  data.preparation.fill = input["fill"].as_float_list();
   for (const DescribedField& scale : input["scales"].list())
-    data.preparation.scales.push_back({scale["mean"].singles(), scale["factor"].singles()});
+    data.preparation.scales.push_back({scale["mean"].as_float_list(), scale["factor"].as_float_list()});
   read_described_table(input["table"], data);
   data.shape.classes = output["classes"].integer(1);
   if (output.has("shape")) {
@@ -244,8 +244,8 @@ DataDescription described_data(const DescribedField& input, const DescribedField
   data.shape.labels =
       output["labels"].integer(1, data.shape.has_label_array() ? kMostDescribed : data.shape.feature_count());
   data.shape.class_names = output["names"].texts();
-  data.preparation.target.mean = output["mean"].single();
-  data.preparation.target.deviation = output["deviation"].single();
+  data.preparation.target.mean = output["mean"].as_float();
+  data.preparation.target.deviation = output["deviation"].as_float();
   return data;
 }
 
@@ -261,7 +261,7 @@ PrivacyGuarantee described_privacy(const DescribedField& privacy) {
   return guarantee;
 }
 
-ModelDescription described_model_of(const DescribedField& root) {
+ModelDescription read_description_json(const DescribedField& root) {
   if (const std::int64_t version = root["version"].integer(1); version != ModelDescription::kVersion)
     throw std::invalid_argument("version is " + std::to_string(version) + "; this program reads version " +
                                 std::to_string(ModelDescription::kVersion));
@@ -326,7 +326,7 @@ ModelDescription parse_model_description(const std::string& file, std::string_vi
     throw FileError(file + ": the model's description is damaged; expected a JSON object");
   ModelDescription description;
   try {
-    description = described_model_of({root, ""});
+    description = read_description_json({root, ""});
   } catch (const std::invalid_argument& error) {
     throw FileError(file + ": in the model's description " + error.what());
   }

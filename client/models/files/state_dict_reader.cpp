@@ -59,7 +59,7 @@ const T& as(const Value& value) {
   return *content;
 }
 
-std::vector<std::int64_t> integers(const Value& value) {
+std::vector<std::int64_t> tuple_integers(const Value& value) {
   const std::vector<Value>& items = *as<Tuple>(value).items;
   if (items.size() > kMostDimensions) refuse("holds a tensor of more than 64 dimensions");
   std::vector<std::int64_t> result;
@@ -69,7 +69,7 @@ std::vector<std::int64_t> integers(const Value& value) {
 }
 
 // Returns whether every element of the tensor lies inside its storage.
-bool inside(const PickledTensor& tensor) {
+bool fits_storage(const PickledTensor& tensor) {
   if (tensor.storage_elements < 0 || tensor.offset < 0 || tensor.sizes.size() != tensor.strides.size())
     return false;
   std::int64_t elements = 1, last = tensor.offset;
@@ -97,7 +97,7 @@ class Unpickler {
 
   Value run() {
     for (;;) {
-      const auto code = fixed<Opcode>();
+      const auto code = read_fixed<Opcode>();
       if (code == kStop) return pop();
       step(code);
     }
@@ -107,7 +107,7 @@ class Unpickler {
   void step(Opcode code) {
     switch (code) {
       case kProto:
-        if (fixed<unsigned char>() > 5) refuse("is pickled in an unknown protocol");
+        if (read_fixed<unsigned char>() > 5) refuse("is pickled in an unknown protocol");
         break;
       case kMark:
         stack_.push_back({Mark{}});
@@ -122,48 +122,48 @@ class Unpickler {
         stack_.push_back({std::int64_t{code == kNewTrue}});
         break;
       case kBinInt:
-        stack_.push_back({std::int64_t{fixed<std::int32_t>()}});
+        stack_.push_back({std::int64_t{read_fixed<std::int32_t>()}});
         break;
       case kBinInt1:
-        stack_.push_back({std::int64_t{fixed<std::uint8_t>()}});
+        stack_.push_back({std::int64_t{read_fixed<std::uint8_t>()}});
         break;
       case kBinInt2:
-        stack_.push_back({std::int64_t{fixed<std::uint16_t>()}});
+        stack_.push_back({std::int64_t{read_fixed<std::uint16_t>()}});
         break;
       case kLong1:
-        stack_.push_back(long_integer());
+        stack_.push_back(read_long());
         break;
       case kBinUnicode:
-        push_text(text(fixed<std::uint32_t>()));
+        push_text(read_chars(read_fixed<std::uint32_t>()));
         break;
       case kShortBinUnicode:
-        push_text(text(fixed<std::uint8_t>()));
+        push_text(read_chars(read_fixed<std::uint8_t>()));
         break;
       case kBinFloat:
         skip_value(sizeof(double));
         break;
       case kShortBinBytes:
-        skip_value(fixed<std::uint8_t>());
+        skip_value(read_fixed<std::uint8_t>());
         break;
       case kBinBytes:
-        skip_value(fixed<std::uint32_t>());
+        skip_value(read_fixed<std::uint32_t>());
         break;
       case kByteArray8:
-        skip_value(fixed<std::uint64_t>());
+        skip_value(read_fixed<std::uint64_t>());
         break;
       case kFrame:
-        fixed<std::uint64_t>();
+        read_fixed<std::uint64_t>();
         break;
       case kStackGlobal: {
         const Value member = pop();
         const std::string global = *as<Text>(pop()) + ' ' + *as<Text>(member);
         if (global.find('\n') != std::string::npos) refuse("is not a valid pickle");
-        stack_.push_back({Global{name(global)}});
+        stack_.push_back({Global{checked_name(global)}});
         break;
       }
       case kGlobal: {
-        const std::string module = line();
-        stack_.push_back({Global{name(module + ' ' + line())}});
+        const std::string module = read_text_line();
+        stack_.push_back({Global{checked_name(module + ' ' + read_text_line())}});
         break;
       }
       case kReduce: {
@@ -171,7 +171,7 @@ class Unpickler {
         const Value function = pop();
         const Global* const global = std::get_if<Global>(&function.content);
         const Tuple* const listed = std::get_if<Tuple>(&arguments.content);
-        stack_.push_back(global != nullptr && listed != nullptr ? call(*global->name, *listed->items)
+        stack_.push_back(global != nullptr && listed != nullptr ? call_global(*global->name, *listed->items)
                                                                 : Value{});
         break;
       }
@@ -196,7 +196,7 @@ class Unpickler {
         memo_.insert_or_assign(static_cast<std::uint32_t>(memo_.size()), top());
         break;
       case kEmptyDict:
-        stack_.push_back(dictionary());
+        stack_.push_back(new_dictionary());
         break;
       case kEmptyTuple:
         push_tuple(0);
@@ -211,7 +211,7 @@ class Unpickler {
         push_tuple(3);
         break;
       case kTuple:
-        stack_.push_back(tuple(pop_to_mark()));
+        stack_.push_back(checked_tuple(pop_to_mark()));
         break;
       case kSetItem: {
         const Value value = pop();
@@ -226,19 +226,19 @@ class Unpickler {
         break;
       }
       case kBinPut:
-        memo_[fixed<std::uint8_t>()] = top();
+        memo_[read_fixed<std::uint8_t>()] = top();
         break;
       case kLongBinPut:
-        memo_[fixed<std::uint32_t>()] = top();
+        memo_[read_fixed<std::uint32_t>()] = top();
         break;
       case kBinGet:
-        stack_.push_back(remembered(fixed<std::uint8_t>()));
+        stack_.push_back(memo_entry(read_fixed<std::uint8_t>()));
         break;
       case kLongBinGet:
-        stack_.push_back(remembered(fixed<std::uint32_t>()));
+        stack_.push_back(memo_entry(read_fixed<std::uint32_t>()));
         break;
       case kBinPersistentId:
-        stack_.push_back(storage_of(pop()));
+        stack_.push_back(parse_storage(pop()));
         break;
       default:
         refuse("holds something other than named tensors");
@@ -246,40 +246,40 @@ class Unpickler {
   }
 
   template <class T>
-  T fixed() {
+  T read_fixed() {
     T value;
     if (bytes_.size() - at_ < sizeof value) refuse("ends within its table of tensors");
     std::memcpy(&value, bytes_.data() + at_, sizeof value);
     at_ += sizeof value;
     return value;
   }
-  std::string text(std::size_t size) {
+  std::string read_chars(std::size_t size) {
     if (bytes_.size() - at_ < size) refuse("ends within its table of tensors");
     std::string value(reinterpret_cast<const char*>(bytes_.data() + at_), size);
     at_ += size;
     return value;
   }
-  std::string line() {
+  std::string read_text_line() {
     std::size_t end = at_;
     while (end < bytes_.size() && bytes_[end] != std::byte{'\n'}) ++end;
     if (end == bytes_.size()) refuse("ends within its table of tensors");
-    std::string value = text(end - at_);
+    std::string value = read_chars(end - at_);
     ++at_;
     return value;
   }
-  static Text name(std::string value) {
+  static Text checked_name(std::string value) {
     if (value.size() > kLongestName) refuse("holds a name of more than 1024 characters");
     return std::make_shared<const std::string>(std::move(value));
   }
   void push_text(std::string value) {
-    stack_.push_back(value.size() > kLongestName ? Value{} : Value{name(std::move(value))});
+    stack_.push_back(value.size() > kLongestName ? Value{} : Value{checked_name(std::move(value))});
   }
   void skip_value(std::size_t size) {
-    text(size);
+    read_chars(size);
     stack_.emplace_back();
   }
-  Value long_integer() {
-    const std::string digits = text(fixed<std::uint8_t>());
+  Value read_long() {
+    const std::string digits = read_chars(read_fixed<std::uint8_t>());
     if (digits.size() > sizeof(std::int64_t)) return {};
     std::uint64_t value =
         !digits.empty() && static_cast<signed char>(digits.back()) < 0 ? ~std::uint64_t{0} : 0;
@@ -309,9 +309,9 @@ class Unpickler {
     if (stack_.size() < size) refuse("is not a valid pickle");
     std::vector<Value> items(stack_.end() - static_cast<std::ptrdiff_t>(size), stack_.end());
     stack_.resize(stack_.size() - size);
-    stack_.push_back(tuple(std::move(items)));
+    stack_.push_back(checked_tuple(std::move(items)));
   }
-  static Value tuple(std::vector<Value> items) {
+  static Value checked_tuple(std::vector<Value> items) {
     int depth = 1;
     for (const Value& item : items) {
       if (const Tuple* inner = std::get_if<Tuple>(&item.content)) depth = std::max(depth, inner->depth + 1);
@@ -319,12 +319,12 @@ class Unpickler {
     if (depth > kDeepest) return {};
     return {Tuple{std::make_shared<const std::vector<Value>>(std::move(items)), depth}};
   }
-  const Value& remembered(std::uint32_t index) const {
+  const Value& memo_entry(std::uint32_t index) const {
     const auto found = memo_.find(index);
     if (found == memo_.end()) refuse("is not a valid pickle");
     return found->second;
   }
-  Value dictionary() {
+  Value new_dictionary() {
     dictionaries_.emplace_back();
     return {Dictionary{dictionaries_.size() - 1}};
   }
@@ -338,14 +338,14 @@ class Unpickler {
   }
 
   // Parses a persistent id: ("storage", type, record, device, elements).
-  static Value storage_of(const Value& id) {
+  static Value parse_storage(const Value& id) {
     const std::vector<Value>& items = *as<Tuple>(id).items;
     if (items.size() != 5 || *as<Text>(items[0]) != "storage") refuse("holds a storage of an unknown form");
     return {Storage{as<Global>(items[1]).name, as<Text>(items[2]), as<std::int64_t>(items[4])}};
   }
 
-  Value call(const std::string& function, const std::vector<Value>& arguments) {
-    if (function == kOrderedDict && arguments.empty()) return dictionary();
+  Value call_global(const std::string& function, const std::vector<Value>& arguments) {
+    if (function == kOrderedDict && arguments.empty()) return new_dictionary();
     if (function == kRebuildParameter && !arguments.empty()) return arguments[0];
     if (function == kRebuildTensor && arguments.size() >= 4) {
       const Storage& storage = as<Storage>(arguments[0]);
@@ -354,9 +354,9 @@ class Unpickler {
                            *storage.record,
                            storage.elements,
                            as<std::int64_t>(arguments[1]),
-                           integers(arguments[2]),
-                           integers(arguments[3])};
-      if (!inside(tensor)) refuse("holds a tensor that lies outside of its storage");
+                           tuple_integers(arguments[2]),
+                           tuple_integers(arguments[3])};
+      if (!fits_storage(tensor)) refuse("holds a tensor that lies outside of its storage");
       return {std::make_shared<const PickledTensor>(std::move(tensor))};
     }
     return {};
@@ -371,7 +371,7 @@ class Unpickler {
 
 // Returns the weights in a checkpoint: under one of the usual keys, or else its only dictionary of tensors.
 // Null if it has no such dictionary.
-const Entries* weights_in(const Entries& checkpoint, const Unpickler& unpickler) {
+const Entries* find_weights(const Entries& checkpoint, const Unpickler& unpickler) {
   for (const char* const usual :
        {"state_dict", "model_state_dict", "model", "model_state", "net", "module"}) {
     for (const auto& [key, value] : checkpoint.items) {
@@ -403,7 +403,7 @@ std::vector<PickledTensor> unpickle_state_dict(std::span<const std::byte> pickle
   if (whole == nullptr) refuse("holds no dictionary, but another object, such as a whole module");
   const Entries* weights = &unpickler.entries_of(*whole);
   for (int depth = 0; depth < kDeepest && !weights->has_only_tensors; ++depth) {
-    const Entries* const inner = weights_in(*weights, unpickler);
+    const Entries* const inner = find_weights(*weights, unpickler);
     if (inner == nullptr) break;
     weights = inner;
   }

@@ -73,8 +73,8 @@ at::Tensor read_storage(caffe2::serialize::PyTorchStreamReader& archive, const P
 }
 
 // Returns a tensor that views the mapped bytes, or a copy if they are not aligned.
-at::Tensor tensor_in(const std::shared_ptr<const FileMapping>& file, std::span<const std::byte> bytes,
-                     at::IntArrayRef sizes, at::ScalarType type) {
+at::Tensor mapped_tensor(const std::shared_ptr<const FileMapping>& file, std::span<const std::byte> bytes,
+                         at::IntArrayRef sizes, at::ScalarType type) {
   if (reinterpret_cast<std::uintptr_t>(bytes.data()) % at::elementSize(type) == 0)
     return at::from_blob(
         const_cast<std::byte*>(bytes.data()), sizes, [file](void*) {}, type);
@@ -155,7 +155,7 @@ std::string read_weights_file(const std::string& path) {
   return read_file(path);
 }
 
-std::map<std::string, ZipMember> records_of(const std::string& path, std::istream& archive) {
+std::map<std::string, ZipMember> archive_records(const std::string& path, std::istream& archive) {
   std::map<std::string, ZipMember> records;
   for (const ZipMember& record : list_zip(path, archive))
     records[record.name.substr(record.name.find('/') + 1)] = record;
@@ -178,8 +178,8 @@ NamedTensors map_weights(const std::string& path) {
   if (is_safetensors_file(path)) {
     NamedTensors found;
     for (const StoredTensor& stored : parse_safetensors(path, file->text()).tensors) {
-      found.emplace_back(stored.name, tensor_in(file, stored.bytes, stored.shape,
-                                                stored_type(path, stored.name, stored.type)));
+      found.emplace_back(stored.name, mapped_tensor(file, stored.bytes, stored.shape,
+                                                    stored_type(path, stored.name, stored.type)));
     }
     return found;
   }
@@ -187,14 +187,14 @@ NamedTensors map_weights(const std::string& path) {
   std::map<std::string, ZipMember> records;
   const auto map_storage = [&](caffe2::serialize::PyTorchStreamReader& archive, const PickledTensor& entry,
                                at::ScalarType type) {
-    if (records.empty()) records = records_of(path, bytes);
+    if (records.empty()) records = archive_records(path, bytes);
     const std::string name = "data/" + entry.record;
     const ZipMember& record = records.at(name);
     if (record.is_deflated) return read_storage(archive, entry, type);
     const std::size_t offset = archive.getRecordOffset(name);
     TORCH_CHECK(offset <= file->bytes().size() && record.size <= file->bytes().size() - offset);
-    return tensor_in(file, file->bytes().subspan(offset, record.size),
-                     {static_cast<std::int64_t>(record.size / at::elementSize(type))}, type);
+    return mapped_tensor(file, file->bytes().subspan(offset, record.size),
+                         {static_cast<std::int64_t>(record.size / at::elementSize(type))}, type);
   };
   return read_pickled_weights(path, bytes, map_storage);
 }

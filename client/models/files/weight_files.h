@@ -16,7 +16,7 @@ bool is_safetensors_file(const std::string& path);
 std::string read_weights_file(const std::string& path);
 
 // Returns the members of a PyTorch archive, by their names inside its one folder. Throws FileError.
-std::map<std::string, ZipMember> records_of(const std::string& path, std::istream& archive);
+std::map<std::string, ZipMember> archive_records(const std::string& path, std::istream& archive);
 
 // Reads the tensors of a safetensors file, or of a state_dict of torch.save(), which may be part of a
 // checkpoint. They keep the file's element types. Throws FileError.

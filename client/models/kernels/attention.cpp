@@ -16,7 +16,7 @@ at::Tensor widened_for_attention(const at::Tensor& tensor) {
   return tensor.element_size() < 4 ? tensor.to(at::kFloat) : tensor;
 }
 
-at::Tensor with_heads_of(const at::Tensor& query, const at::Tensor& tensor) {
+at::Tensor repeat_heads(const at::Tensor& query, const at::Tensor& tensor) {
   const std::int64_t heads = query.size(-3), groups = tensor.size(-3);
   TORCH_CHECK(groups > 0 && heads % groups == 0, "attention has ", heads,
               " heads of queries, which is not a multiple of its ", groups, " heads of keys or values");
@@ -51,8 +51,8 @@ at::Tensor attention_weights(const at::Tensor& scores, const at::Tensor& bias) {
 at::Tensor plain_attention(const at::Tensor& query, const at::Tensor& key, const at::Tensor& value,
                            const c10::optional<at::Tensor>& mask, double dropout, bool is_causal,
                            c10::optional<double> scale, bool has_grouped_queries) {
-  const at::Tensor keys = widened_for_attention(has_grouped_queries ? with_heads_of(query, key) : key);
-  const at::Tensor values = widened_for_attention(has_grouped_queries ? with_heads_of(query, value) : value);
+  const at::Tensor keys = widened_for_attention(has_grouped_queries ? repeat_heads(query, key) : key);
+  const at::Tensor values = widened_for_attention(has_grouped_queries ? repeat_heads(query, value) : value);
   const double factor = scale.value_or(1 / std::sqrt(static_cast<double>(query.size(-1))));
   const at::Tensor scores = at::matmul(widened_for_attention(query) * factor, keys.transpose(-2, -1));
   at::Tensor weights = attention_weights(scores, attention_bias(scores, mask, is_causal));

@@ -23,14 +23,14 @@ inline constexpr std::size_t kRowLanes = hn::MaxLanes(Floats());
 inline constexpr float kHiddenScore = -std::numeric_limits<float>::infinity();
 
 // Loads up to `count` floats; the other lanes get `filler`.
-HWY_INLINE FloatVector load_some(const float* from, std::size_t count, float filler = 0) {
+HWY_INLINE FloatVector load_partial(const float* from, std::size_t count, float filler = 0) {
   if (HWY_LIKELY(count >= kRowLanes)) return hn::LoadU(Floats(), from);
   float lanes[kRowLanes];
   for (std::size_t i = 0; i < kRowLanes; ++i) lanes[i] = i < count ? from[i] : filler;
   return hn::LoadU(Floats(), lanes);
 }
 
-HWY_INLINE void store_some(FloatVector values, std::size_t count, float* to) {
+HWY_INLINE void store_partial(FloatVector values, std::size_t count, float* to) {
   if (HWY_LIKELY(count >= kRowLanes)) return hn::StoreU(values, Floats(), to);
   float lanes[kRowLanes];
   hn::StoreU(values, Floats(), lanes);
@@ -48,8 +48,8 @@ void drop_chunks(const DropoutMask& mask, const float* x, std::size_t count, flo
     random_chunk(mask.key, index / kRandomChunk, bits);
     for (std::size_t i = 0; i < part; i += kRowLanes) {
       const auto dropped = hn::RebindMask(Floats(), hn::Lt(random_integers(bits + skipped + i), least));
-      store_some(hn::Mul(load_some(x + done + i, part - i), hn::IfThenZeroElse(dropped, scale)), part - i,
-                 y + done + i);
+      store_partial(hn::Mul(load_partial(x + done + i, part - i), hn::IfThenZeroElse(dropped, scale)),
+                    part - i, y + done + i);
     }
     done += part;
   }
@@ -71,13 +71,14 @@ void softmax_row(float* scores, std::size_t length, const float* addend) {
   }
   auto highest = hn::Set(d, kHiddenScore), sums = hn::Zero(d);
   for (std::size_t i = 0; i < length; i += kRowLanes)
-    highest = hn::Max(highest, load_some(scores + i, length - i, kHiddenScore));
+    highest = hn::Max(highest, load_partial(scores + i, length - i, kHiddenScore));
   highest = hn::MaxOfLanes(d, highest);
   if (hn::GetLane(highest) == kHiddenScore) highest = hn::Zero(d);
   for (std::size_t i = 0; i < length; i += kRowLanes) {
-    const auto power = exp_of_nonpositive(hn::Sub(load_some(scores + i, length - i, kHiddenScore), highest));
+    const auto power =
+        exp_of_nonpositive(hn::Sub(load_partial(scores + i, length - i, kHiddenScore), highest));
     sums = hn::Add(sums, power);
-    store_some(power, length - i, scores + i);
+    store_partial(power, length - i, scores + i);
   }
   const float sum = hn::GetLane(hn::SumOfLanes(d, sums)), factor = sum == 0 ? 0 : 1 / sum;
   for (std::size_t i = 0; i < length; ++i) scores[i] *= factor;
@@ -88,7 +89,7 @@ void softmax_row_back(const float* weights, const float* kept, std::size_t lengt
   const Floats d;
   auto sums = hn::Zero(d);
   for (std::size_t i = 0; i < length; i += kRowLanes)
-    sums = hn::MulAdd(load_some(kept + i, length - i), load_some(gradient + i, length - i), sums);
+    sums = hn::MulAdd(load_partial(kept + i, length - i), load_partial(gradient + i, length - i), sums);
   const float sum = hn::GetLane(hn::SumOfLanes(d, sums));
   for (std::size_t i = 0; i < length; ++i) gradient[i] = kept[i] * gradient[i] - weights[i] * sum;
 }

@@ -29,24 +29,24 @@ inline constexpr std::size_t kConvolutionDepth = 256;
 // Returns a padded row length, since rows of a power of two would compete for the same cache sets.
 HWY_INLINE std::size_t row_step(std::size_t channels) { return channels + kPanelColumns / 2; }
 
-using Four = std::array<RowVector, 4>;
-using Tile = std::array<Four, 4>;
+using FourVectors = std::array<RowVector, 4>;
+using Tile = std::array<FourVectors, 4>;
 
-HWY_INLINE Four input_line(const Four& x) {
+HWY_INLINE FourVectors input_line(const FourVectors& x) {
   return {hn::Sub(x[0], x[2]), hn::Add(x[1], x[2]), hn::Sub(x[2], x[1]), hn::Sub(x[1], x[3])};
 }
-HWY_INLINE std::array<RowVector, 2> output_line(const Four& x) {
+HWY_INLINE std::array<RowVector, 2> output_line(const FourVectors& x) {
   return {hn::Add(x[0], hn::Add(x[1], x[2])), hn::Sub(hn::Sub(x[1], x[2]), x[3])};
 }
-HWY_INLINE Four output_line_back(RowVector a, RowVector b) {
+HWY_INLINE FourVectors output_line_back(RowVector a, RowVector b) {
   return {a, hn::Add(a, b), hn::Sub(a, b), hn::Neg(b)};
 }
-HWY_INLINE Four weight_line(RowVector a, RowVector b, RowVector c) {
+HWY_INLINE FourVectors weight_line(RowVector a, RowVector b, RowVector c) {
   const auto half = hn::Set(RowFloats(), 0.5F);
   const auto outer = hn::Mul(half, hn::Add(a, c)), inner = hn::Mul(half, b);
   return {a, hn::Add(outer, inner), hn::Sub(outer, inner), c};
 }
-HWY_INLINE std::array<RowVector, 3> weight_line_back(const Four& x) {
+HWY_INLINE std::array<RowVector, 3> weight_line_back(const FourVectors& x) {
   const auto half = hn::Set(RowFloats(), 0.5F);
   const auto sum = hn::Mul(half, hn::Add(x[1], x[2])), difference = hn::Mul(half, hn::Sub(x[1], x[2]));
   return {hn::Add(x[0], sum), difference, hn::Add(sum, x[3])};
@@ -58,28 +58,28 @@ class TiledImages {
   TiledImages(std::size_t height, std::size_t width, std::size_t channels)
       : height_(height), width_(width), channels_(channels), nothing_(channels, 0.0F) {}
 
-  std::size_t per_image() const { return ((height_ + 1) / 2) * ((width_ + 1) / 2); }
+  std::size_t tiles_per_image() const { return ((height_ + 1) / 2) * ((width_ + 1) / 2); }
 
   // Transforms `count` input tiles, from `first` on, into `to`: [place][tile][row_step(channels)].
   void load_inputs(const float* x, std::size_t first, std::size_t count, float* to) const {
     const RowFloats d;
     for (std::size_t tile = 0; tile < count; ++tile) {
       std::array<const float*, kPlaces> from;
-      const Place place = place_of(first + tile);
+      const Place place = tile_place(first + tile);
       for (std::size_t i = 0; i < kPlaces; ++i) {
         // The top row of a tile's inputs lies above its outputs; one above the image wraps around to a large
         // number.
         const std::size_t row = place.row + i / 4 - 1, column = place.column + i % 4 - 1;
-        from[i] = pixel_or(x, place.image, row, column, nothing_.data());
+        from[i] = pixel_or_padding(x, place.image, row, column, nothing_.data());
       }
       float* const out = to + tile * row_step(channels_);
       for (std::size_t channel = 0; channel < channels_; channel += hn::Lanes(d)) {
         Tile rows;
         for (std::size_t i = 0; i < kPlaces; ++i) rows[i / 4][i % 4] = hn::LoadU(d, from[i] + channel);
-        for (Four& row : rows) row = input_line(row);
+        for (FourVectors& row : rows) row = input_line(row);
         for (std::size_t column = 0; column < 4; ++column)
-          store(input_line({rows[0][column], rows[1][column], rows[2][column], rows[3][column]}), column,
-                count, out + channel);
+          store_column(input_line({rows[0][column], rows[1][column], rows[2][column], rows[3][column]}),
+                       column, count, out + channel);
       }
     }
   }
@@ -89,15 +89,17 @@ class TiledImages {
     const RowFloats d;
     for (std::size_t tile = 0; tile < count; ++tile) {
       std::array<const float*, 4> from;
-      const Place place = place_of(first + tile);
+      const Place place = tile_place(first + tile);
       for (std::size_t i = 0; i < 4; ++i)
-        from[i] = pixel_or(y, place.image, place.row + i / 2, place.column + i % 2, nothing_.data());
+        from[i] = pixel_or_padding(y, place.image, place.row + i / 2, place.column + i % 2, nothing_.data());
       float* const out = to + tile * row_step(channels_);
       for (std::size_t channel = 0; channel < channels_; channel += hn::Lanes(d)) {
-        const Four upper = output_line_back(hn::LoadU(d, from[0] + channel), hn::LoadU(d, from[1] + channel));
-        const Four lower = output_line_back(hn::LoadU(d, from[2] + channel), hn::LoadU(d, from[3] + channel));
+        const FourVectors upper =
+            output_line_back(hn::LoadU(d, from[0] + channel), hn::LoadU(d, from[1] + channel));
+        const FourVectors lower =
+            output_line_back(hn::LoadU(d, from[2] + channel), hn::LoadU(d, from[3] + channel));
         for (std::size_t column = 0; column < 4; ++column)
-          store(output_line_back(upper[column], lower[column]), column, count, out + channel);
+          store_column(output_line_back(upper[column], lower[column]), column, count, out + channel);
       }
     }
   }
@@ -108,11 +110,11 @@ class TiledImages {
     const RowFloats d;
     float beyond[kPanelColumns];
     for (std::size_t tile = 0; tile < count; ++tile) {
-      const Place place = place_of(first + tile);
+      const Place place = tile_place(first + tile);
       for (std::size_t half = 0; half < panel_columns(); half += hn::Lanes(d)) {
-        std::array<Four, 2> lines;
+        std::array<FourVectors, 2> lines;
         for (std::size_t column = 0; column < 4; ++column) {
-          Four values;
+          FourVectors values;
           for (std::size_t row = 0; row < 4; ++row) {
             const std::size_t at = (4 * row + column) * count + tile;
             values[row] = hn::LoadU(d, from + at * panel_columns() + half);
@@ -136,17 +138,17 @@ class TiledImages {
   struct Place {
     std::size_t image, row, column;
   };
-  Place place_of(std::size_t tile) const {
-    const std::size_t columns = (width_ + 1) / 2, in_image = tile % per_image();
-    return {tile / per_image(), 2 * (in_image / columns), 2 * (in_image % columns)};
+  Place tile_place(std::size_t tile) const {
+    const std::size_t columns = (width_ + 1) / 2, in_image = tile % tiles_per_image();
+    return {tile / tiles_per_image(), 2 * (in_image / columns), 2 * (in_image % columns)};
   }
-  const float* pixel_or(const float* images, std::size_t image, std::size_t row, std::size_t column,
-                        const float* other) const {
+  const float* pixel_or_padding(const float* images, std::size_t image, std::size_t row, std::size_t column,
+                                const float* other) const {
     if (row >= height_ || column >= width_) return other;
     return images + ((image * height_ + row) * width_ + column) * channels_;
   }
   // Stores one column of a transformed tile, whose first place is at `to`.
-  void store(const Four& values, std::size_t column, std::size_t tiles, float* to) const {
+  void store_column(const FourVectors& values, std::size_t column, std::size_t tiles, float* to) const {
     const std::size_t place_step = tiles * row_step(channels_);
     for (std::size_t row = 0; row < 4; ++row)
       hn::StoreU(values[row], RowFloats(), to + (4 * row + column) * place_step);
@@ -179,11 +181,11 @@ void make_panel(const Weights& weights, std::size_t rows, std::size_t column, fl
       const auto tap = [&](std::size_t i) {
         return hn::LoadU(d, taps[weights.turned ? kTaps - 1 - i : i] + half);
       };
-      const std::array<Four, 3> lines{weight_line(tap(0), tap(1), tap(2)),
-                                      weight_line(tap(3), tap(4), tap(5)),
-                                      weight_line(tap(6), tap(7), tap(8))};
+      const std::array<FourVectors, 3> lines{weight_line(tap(0), tap(1), tap(2)),
+                                             weight_line(tap(3), tap(4), tap(5)),
+                                             weight_line(tap(6), tap(7), tap(8))};
       for (std::size_t i = 0; i < 4; ++i) {
-        const Four values = weight_line(lines[0][i], lines[1][i], lines[2][i]);
+        const FourVectors values = weight_line(lines[0][i], lines[1][i], lines[2][i]);
         for (std::size_t j = 0; j < 4; ++j)
           hn::StoreU(values[j], d, panel + ((4 * j + i) * (rows + 1) + row) * width + half);
       }
@@ -199,9 +201,9 @@ void read_panel(const float* sums, std::size_t out, std::size_t in, std::size_t 
   float taps[kTaps][kPanelColumns];
   for (std::size_t row = 0; row < out; ++row) {
     for (std::size_t half = 0; half < width; half += hn::Lanes(d)) {
-      std::array<Four, 3> lines;
+      std::array<FourVectors, 3> lines;
       for (std::size_t i = 0; i < 4; ++i) {
-        Four values;
+        FourVectors values;
         for (std::size_t j = 0; j < 4; ++j)
           values[j] = hn::LoadU(d, sums + ((4 * j + i) * (out + 1) + row) * width + half);
         const auto three = weight_line_back(values);
@@ -223,7 +225,7 @@ void read_panel(const float* sums, std::size_t out, std::size_t in, std::size_t 
 void filter_images(const ConvolutionShape& shape, const float* x, const Weights& weights, float* y) {
   const TiledImages inputs(shape.height, shape.width, shape.in),
       outputs(shape.height, shape.width, shape.out);
-  const std::size_t tiles = shape.examples * inputs.per_image(), width = panel_columns();
+  const std::size_t tiles = shape.examples * inputs.tiles_per_image(), width = panel_columns();
   const std::size_t step = row_step(shape.in), panel_size = kPlaces * (shape.in + 1) * width;
   const std::size_t most = tiles_at_once(shape, tiles);
   // If all tiles fit into one group, each weight panel is used once, so only one is kept at a time.
@@ -264,7 +266,7 @@ void filter_weight_gradient(const ConvolutionShape& shape, const float* x, const
                             float* grad_weight) {
   const TiledImages inputs(shape.height, shape.width, shape.in),
       outputs(shape.height, shape.width, shape.out);
-  const std::size_t tiles = shape.examples * inputs.per_image(), width = panel_columns();
+  const std::size_t tiles = shape.examples * inputs.tiles_per_image(), width = panel_columns();
   const std::size_t in_step = row_step(shape.in), out_step = row_step(shape.out);
   const std::size_t panel_size = kPlaces * (shape.out + 1) * width;
   const std::size_t most = tiles_at_once(shape, tiles);

@@ -97,7 +97,7 @@ struct AttentionNode : torch::autograd::Function<AttentionNode> {
   }
 };
 
-bool fit_attention(const at::Tensor& query, const at::Tensor& key, const at::Tensor& value) {
+bool supports_fusion(const at::Tensor& query, const at::Tensor& key, const at::Tensor& value) {
   for (const at::Tensor* x : {&query, &key, &value}) {
     if (!x->is_cpu() || x->scalar_type() != at::kFloat || x->layout() != at::kStrided || x->is_nested() ||
         x->dim() != 4 || x->numel() == 0 || x->size(0) != query.size(0) || x->size(1) != query.size(1))
@@ -106,14 +106,14 @@ bool fit_attention(const at::Tensor& query, const at::Tensor& key, const at::Ten
   return key.size(3) == query.size(3) && key.size(2) == value.size(2);
 }
 
-bool fits_scores(const at::Tensor& mask, at::IntArrayRef scores) {
+bool mask_fits_scores(const at::Tensor& mask, at::IntArrayRef scores) {
   return mask.is_cpu() && mask.layout() == at::kStrided && !mask.requires_grad() && mask.dim() > 0 &&
          (mask.scalar_type() == at::kBool || mask.scalar_type() == at::kFloat) &&
          at::is_expandable_to(mask.sizes(), scores);
 }
 
 // Returns whether the mask hides all future keys; exported language models often pass a causal mask so.
-bool hides_future(const at::Tensor& mask, std::int64_t keys) {
+bool is_causal_mask(const at::Tensor& mask, std::int64_t keys) {
   if (mask.dim() < 2 || mask.size(-1) != keys || mask.size(-2) != keys) return false;
   return !(mask.scalar_type() == at::kBool ? mask : mask.ne(-HUGE_VAL))
               .contiguous()
@@ -139,14 +139,15 @@ at::Tensor fused_attention(const at::Tensor& query, const at::Tensor& key, const
   const auto plain = [&] {
     return plain_attention(query, key, value, mask, dropout, is_causal, scale, has_grouped_queries);
   };
-  if (!fit_attention(query, key, value) || !(dropout >= 0 && dropout < 1)) return plain();
+  if (!supports_fusion(query, key, value) || !(dropout >= 0 && dropout < 1)) return plain();
   const std::array<std::int64_t, 4> scores{query.size(0), query.size(1), query.size(2), key.size(2)};
-  if (mask && (is_causal || !fits_scores(*mask, scores))) return plain();
+  if (mask && (is_causal || !mask_fits_scores(*mask, scores))) return plain();
   const std::optional<std::uint64_t> dropout_key = dropout > 0 ? ScriptDraws::next_key() : 0;
   if (!dropout_key) return plain();
 
   c10::optional<at::Tensor> addend;
-  const bool skips_future = scores[2] == scores[3] && (is_causal || (mask && hides_future(*mask, scores[3])));
+  const bool skips_future =
+      scores[2] == scores[3] && (is_causal || (mask && is_causal_mask(*mask, scores[3])));
   if (mask || is_causal != skips_future)
     addend = score_addend(mask ? *mask : at::ones({scores[2], scores[3]}, at::kBool).tril(), scores);
   // Without a backward pass all heads share one buffer for their weights.

@@ -22,7 +22,7 @@ HWY_INLINE std::size_t rows_at_once(std::size_t channels) {
   return std::max<std::size_t>(kFloatsAtOnce / channels, 8);
 }
 
-void moments(const float* x, std::size_t rows, std::span<float> mean, std::span<float> variance) {
+void compute_moments(const float* x, std::size_t rows, std::span<float> mean, std::span<float> variance) {
   const RowFloats d;
   const std::size_t channels = mean.size(), most = rows_at_once(channels);
   std::vector<double> means(channels, 0.0), squares(channels, 0.0);
@@ -71,7 +71,7 @@ void scale_rows_of_channels(const NormOutput& norm, const float* x, const float*
   }
 }
 
-HWY_INLINE RowVector gradient_at(const NormGradient& gradient, std::size_t at) {
+HWY_INLINE RowVector load_gradient(const NormGradient& gradient, std::size_t at) {
   const RowFloats d;
   const auto grad_y = hn::LoadU(d, gradient.of_y + at);
   if (gradient.y == nullptr) return grad_y;
@@ -90,7 +90,7 @@ void gradient_sums(const NormGradient& gradient, std::span<float> sum, std::span
       const auto mean = hn::LoadU(d, gradient.mean.data() + channel);
       auto all = hn::Zero(d), weighted = hn::Zero(d);
       for (std::size_t at = first * channels + channel; at < last * channels; at += channels) {
-        const auto value = gradient_at(gradient, at);
+        const auto value = load_gradient(gradient, at);
         all = hn::Add(all, value);
         weighted = hn::MulAdd(value, hn::Sub(hn::LoadU(d, gradient.x + at), mean), weighted);
         if (behind_relu != nullptr) hn::StoreU(value, d, behind_relu + at);
@@ -120,7 +120,7 @@ void input_gradient(const NormGradient& gradient, const ChannelFactors& factors,
       };
       const auto distance = hn::Sub(hn::LoadU(d, gradient.x + at), of_channel(gradient.mean));
       const auto rest = hn::MulAdd(distance, of_channel(factors.of_distance), of_channel(factors.constant));
-      hn::StoreU(hn::MulAdd(gradient_at(gradient, at), of_channel(factors.of_gradient), rest), d,
+      hn::StoreU(hn::MulAdd(load_gradient(gradient, at), of_channel(factors.of_gradient), rest), d,
                  grad_x + at);
     }
   }
@@ -132,13 +132,13 @@ HWY_AFTER_NAMESPACE();
 #if HWY_ONCE
 namespace gossamer {
 
-HWY_EXPORT(moments);
+HWY_EXPORT(compute_moments);
 HWY_EXPORT(scale_rows_of_channels);
 HWY_EXPORT(gradient_sums);
 HWY_EXPORT(input_gradient);
 
 void channel_moments(const float* x, std::size_t rows, std::span<float> mean, std::span<float> variance) {
-  HWY_DYNAMIC_DISPATCH(moments)(x, rows, mean, variance);
+  HWY_DYNAMIC_DISPATCH(compute_moments)(x, rows, mean, variance);
 }
 void scale_channels(const NormOutput& norm, const float* x, const float* addend, float* y) {
   HWY_DYNAMIC_DISPATCH(scale_rows_of_channels)(norm, x, addend, y);

@@ -224,9 +224,9 @@ struct ChannelsLast {
     return static_cast<std::uint32_t>(output * kSide * filter_step);
   }
 
-  // each_pixel() and each_weight() call visit(index in libtorch's order, float&).
+  // for_each_pixel() and for_each_weight() call visit(index in libtorch's order, float&).
   template <class Visit>
-  void each_pixel(const Visit& visit) {
+  void for_each_pixel(const Visit& visit) {
     for (std::size_t input = 0, index = 0; input < shape.inputs; ++input) {
       for (std::size_t row = 0; row < shape.height; ++row, index += shape.width) {
         float* const first =
@@ -237,7 +237,7 @@ struct ChannelsLast {
     }
   }
   template <class Visit>
-  void each_weight(const Visit& visit) {
+  void for_each_weight(const Visit& visit) {
     for (std::size_t output = 0, index = 0; output < shape.outputs; ++output) {
       for (std::size_t input = 0; input < shape.inputs; ++input) {
         for (std::size_t row = 0; row < kSide; ++row, index += kSide) {
@@ -270,14 +270,14 @@ float sum_of_winners(PooledGradient grad_y, std::size_t count) {
   return sum;
 }
 
-void weight_pass(const PooledShape& shape, const float* x, PooledGradient grad_y, float* grad_weight,
-                 float* grad_bias) {
+void weight_gradient_pass(const PooledShape& shape, const float* x, PooledGradient grad_y, float* grad_weight,
+                          float* grad_bias) {
   ChannelsLast last(shape);
   const std::size_t windows = shape.windows();
   std::vector<Term> terms(windows);
   std::fill_n(grad_bias, shape.outputs, 0.0F);
   for (std::size_t example = 0; example < shape.examples; ++example, x += shape.image_floats()) {
-    last.each_pixel([x](std::size_t index, float& pixel) { pixel = x[index]; });
+    last.for_each_pixel([x](std::size_t index, float& pixel) { pixel = x[index]; });
     for (std::size_t output = 0; output < shape.outputs; ++output) {
       // Collects the winners' terms without a branch, which the CPU could not predict.
       std::size_t count = 0;
@@ -292,13 +292,14 @@ void weight_pass(const PooledShape& shape, const float* x, PooledGradient grad_y
       grad_y = {grad_y.values + windows, grad_y.winners + windows};
     }
   }
-  last.each_weight([grad_weight](std::size_t index, float sum) { grad_weight[index] = sum; });
+  last.for_each_weight([grad_weight](std::size_t index, float sum) { grad_weight[index] = sum; });
 }
 
-void input_pass(const PooledShape& shape, const float* weight, PooledGradient grad_y, float* grad_x) {
+void input_gradient_pass(const PooledShape& shape, const float* weight, PooledGradient grad_y,
+                         float* grad_x) {
   constexpr std::size_t kPlaces = kNoWinner, kLists = kPlaces + 1;  // lists per window; the last is unused
   ChannelsLast last(shape);
-  last.each_weight([weight](std::size_t index, float& tap) { tap = weight[index]; });
+  last.for_each_weight([weight](std::size_t index, float& tap) { tap = weight[index]; });
   const std::size_t windows = shape.windows(), room = shape.outputs + 1;  // + 1 avoids cache conflicts
   std::vector<Term, BufferAllocator<Term>> terms(windows * kLists * room);
   std::vector<std::uint32_t> counts(windows * kLists);
@@ -319,7 +320,7 @@ void input_pass(const PooledShape& shape, const float* weight, PooledGradient gr
                     {&last.image[last.image_patch(i, place)], last.image_step});
       }
     }
-    last.each_pixel([grad_x](std::size_t index, float sum) { grad_x[index] = sum; });
+    last.for_each_pixel([grad_x](std::size_t index, float sum) { grad_x[index] = sum; });
   }
 }
 
@@ -331,8 +332,8 @@ HWY_AFTER_NAMESPACE();
 namespace gossamer {
 
 HWY_EXPORT(forward_pass);
-HWY_EXPORT(weight_pass);
-HWY_EXPORT(input_pass);
+HWY_EXPORT(weight_gradient_pass);
+HWY_EXPORT(input_gradient_pass);
 
 void pooled_forward(const PooledShape& shape, const float* x, const float* weight, const float* bias,
                     PooledOutput y) {
@@ -340,11 +341,11 @@ void pooled_forward(const PooledShape& shape, const float* x, const float* weigh
 }
 void pooled_weight_gradient(const PooledShape& shape, const float* x, PooledGradient grad_y,
                             float* grad_weight, float* grad_bias) {
-  HWY_DYNAMIC_DISPATCH(weight_pass)(shape, x, grad_y, grad_weight, grad_bias);
+  HWY_DYNAMIC_DISPATCH(weight_gradient_pass)(shape, x, grad_y, grad_weight, grad_bias);
 }
 void pooled_input_gradient(const PooledShape& shape, const float* weight, PooledGradient grad_y,
                            float* grad_x) {
-  HWY_DYNAMIC_DISPATCH(input_pass)(shape, weight, grad_y, grad_x);
+  HWY_DYNAMIC_DISPATCH(input_gradient_pass)(shape, weight, grad_y, grad_x);
 }
 
 }  // namespace gossamer

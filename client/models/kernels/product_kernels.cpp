@@ -54,8 +54,8 @@ struct Strip {
 };
 
 // Stores the end of a result row that does not fill a vector.
-HWY_NOINLINE void finish_part(const Strip& strip, RowVector sums, std::size_t column, std::size_t width,
-                              float* to) {
+HWY_NOINLINE void store_row_tail(const Strip& strip, RowVector sums, std::size_t column, std::size_t width,
+                                 float* to) {
   const RowFloats d;
   float lanes[kProductLanes] = {};
   if (strip.keep != 0 || strip.bias != nullptr) {
@@ -131,8 +131,8 @@ HWY_INLINE void multiply_tile(const Strip& strip, const float* panel, std::size_
     RowVector last[kRows];
     for (std::size_t r = 0; r < kRows; ++r) last[r] = sums[r][whole];
     for (std::size_t r = 0; r < strip.count; ++r)
-      finish_part(strip, last[r], column + whole * kProductLanes, columns - column - whole * kProductLanes,
-                  strip.result[r]);
+      store_row_tail(strip, last[r], column + whole * kProductLanes, columns - column - whole * kProductLanes,
+                     strip.result[r]);
   }
 }
 
@@ -189,7 +189,7 @@ HWY_INLINE void transpose_four(const std::array<const float*, 4>& from, std::siz
 
 // Returns the submatrix that begins at line `line`, and at float `offset` of each line.
 template <class Float>
-HWY_INLINE MatrixLines<Float> lines_from(MatrixLines<Float> all, std::size_t line, std::size_t offset) {
+HWY_INLINE MatrixLines<Float> submatrix(MatrixLines<Float> all, std::size_t line, std::size_t offset) {
   if (all.picked == nullptr) return {all[line] + offset, all.step};
   return {all.values + offset, all.step, all.picked + line};
 }
@@ -198,7 +198,7 @@ HWY_INLINE void transpose_block(MatrixLines<const float> from, std::size_t rows,
                                 MatrixLines<float> to) {
   std::size_t row = 0;
   for (; row + 4 <= rows; row += 4)
-    transpose_four({from[row], from[row + 1], from[row + 2], from[row + 3]}, columns, lines_from(to, 0, row));
+    transpose_four({from[row], from[row + 1], from[row + 2], from[row + 3]}, columns, submatrix(to, 0, row));
   for (; row < rows; ++row) {
     for (std::size_t column = 0; column < columns; ++column) to[column][row] = from[row][column];
   }
@@ -209,8 +209,8 @@ void transpose_lines(MatrixLines<const float> from, std::size_t rows, std::size_
   constexpr std::size_t kSide = 64;
   for (std::size_t row = 0; row < rows; row += kSide) {
     for (std::size_t column = 0; column < columns; column += kSide) {
-      transpose_block(lines_from(from, row, column), std::min(kSide, rows - row),
-                      std::min(kSide, columns - column), lines_from(to, column, row));
+      transpose_block(submatrix(from, row, column), std::min(kSide, rows - row),
+                      std::min(kSide, columns - column), submatrix(to, column, row));
     }
   }
 }
@@ -235,8 +235,8 @@ HWY_INLINE void transpose_panel(MatrixLines<const float> from, std::size_t lines
     for (std::size_t k = 0; k < depth; k += kSide) {
       for (std::size_t next = line + kSide; next < std::min(line + 2 * kSide, lines); ++next)
         __builtin_prefetch(from[next] + k, 0, 2);
-      transpose_block(lines_from(from, line, k), std::min(kSide, lines - line), std::min(kSide, depth - k),
-                      lines_from(panel, k, line));
+      transpose_block(submatrix(from, line, k), std::min(kSide, lines - line), std::min(kSide, depth - k),
+                      submatrix(panel, k, line));
     }
   }
 }
@@ -250,7 +250,7 @@ void pack_right(const ProductFactor& right, const Block& block, float* panels) {
   if (rest != last_width) std::fill_n(last, block.depth * last_width, 0.0F);
   if (right.transposed) {
     for (std::size_t column = 0; column < block.columns; column += kProductPanel, panels += step) {
-      transpose_panel(lines_from(right.lines, block.column + column, block.first), block.columns - column,
+      transpose_panel(submatrix(right.lines, block.column + column, block.first), block.columns - column,
                       block.depth, {panels, panels == last ? last_width : kProductPanel});
     }
     return;
@@ -329,7 +329,7 @@ void multiply_block(const MatrixProduct& product, const Block& block, const floa
   for (std::size_t row = 0; row < product.rows; row += kStripRows) {
     const std::size_t packed = row % kBlockRows;
     if (left.transposed && packed == 0) {
-      pack_left(lines_from(left.lines, block.first, row), std::min(kBlockRows, product.rows - row),
+      pack_left(submatrix(left.lines, block.first, row), std::min(kBlockRows, product.rows - row),
                 block.depth, strips);
     }
     strip.count = std::min(kStripRows, product.rows - row);

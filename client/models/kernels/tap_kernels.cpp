@@ -17,7 +17,7 @@ constexpr std::size_t kGroupPixels = 2048;
 constexpr std::size_t kLeastTapChannels = 32;
 
 bool uses_patches(const TapShape& shape) { return shape.in < kLeastTapChannels; }
-std::size_t all_taps(const TapShape& shape) { return shape.height.kernel * shape.width.kernel; }
+std::size_t tap_count(const TapShape& shape) { return shape.height.kernel * shape.width.kernel; }
 std::size_t input_pixels(const TapShape& shape) { return shape.height.input * shape.width.input; }
 std::size_t output_pixels(const TapShape& shape) { return shape.height.output() * shape.width.output(); }
 
@@ -31,23 +31,23 @@ struct OutputRange {
   std::size_t size() const { return end - begin; }
 };
 
-OutputRange outputs_inside(const TapAxis& axis, std::size_t tap) {
+OutputRange unpadded_outputs(const TapAxis& axis, std::size_t tap) {
   OutputRange range{0, axis.output()};
   while (range.size() > 0 && tap_input(axis, range.begin, tap) >= axis.input) ++range.begin;
   while (range.size() > 0 && tap_input(axis, range.end - 1, tap) >= axis.input) --range.end;
   return range;
 }
 
-std::size_t pixels_inside(const TapShape& shape, std::size_t tap) {
-  return outputs_inside(shape.height, tap / shape.width.kernel).size() *
-         outputs_inside(shape.width, tap % shape.width.kernel).size();
+std::size_t unpadded_pixels(const TapShape& shape, std::size_t tap) {
+  return unpadded_outputs(shape.height, tap / shape.width.kernel).size() *
+         unpadded_outputs(shape.width, tap % shape.width.kernel).size();
 }
 
 // Returns the taps that take part in the products. An arranged weight is [out, these taps, in].
 std::vector<std::uint32_t> used_taps(const TapShape& shape) {
   std::vector<std::uint32_t> taps;
-  for (std::uint32_t tap = 0; tap < all_taps(shape); ++tap) {
-    if (uses_patches(shape) || pixels_inside(shape, tap) > 0) taps.push_back(tap);
+  for (std::uint32_t tap = 0; tap < tap_count(shape); ++tap) {
+    if (uses_patches(shape) || unpadded_pixels(shape, tap) > 0) taps.push_back(tap);
   }
   return taps;
 }
@@ -83,7 +83,7 @@ std::vector<TapPixels> tap_pixels(const TapShape& shape) {
   std::vector<TapPixels> all;
   for (const std::size_t tap : used_taps(shape)) {
     const std::size_t tap_row = tap / width.kernel, tap_column = tap % width.kernel;
-    const OutputRange rows = outputs_inside(height, tap_row), columns = outputs_inside(width, tap_column);
+    const OutputRange rows = unpadded_outputs(height, tap_row), columns = unpadded_outputs(width, tap_column);
     TapPixels pixels{rows.size() * columns.size(), all.size() * shape.in};
     pixels.inputs.reserve(examples * pixels.per_example);
     pixels.outputs.reserve(examples * pixels.per_example);
@@ -106,7 +106,7 @@ std::vector<TapPixels> tap_pixels(const TapShape& shape) {
 class PatchRows {
  public:
   explicit PatchRows(const TapShape& shape)
-      : shape_(shape), length_(all_taps(shape) * shape.in), all_(shape.examples * output_pixels(shape)) {
+      : shape_(shape), length_(tap_count(shape) * shape.in), all_(shape.examples * output_pixels(shape)) {
     values_.resize(std::min(kRows, all_) * length_);
   }
 
@@ -118,14 +118,14 @@ class PatchRows {
   }
   std::size_t first() const { return first_; }
   std::size_t rows() const { return rows_; }
-  MatrixLines<float> room() { return {values_.data(), length_}; }
-  MatrixLines<const float> copied_from(const float* x) {
+  MatrixLines<float> patch_buffer() { return {values_.data(), length_}; }
+  MatrixLines<const float> copy_patches(const float* x) {
     std::ranges::fill(values_, 0.0F);
-    each_run([&](float* patch, std::size_t at, std::size_t count) { std::copy_n(x + at, count, patch); });
+    for_each_run([&](float* patch, std::size_t at, std::size_t count) { std::copy_n(x + at, count, patch); });
     return {values_.data(), length_};
   }
   void add_to(float* x) {
-    each_run([&](const float* patch, std::size_t at, std::size_t count) {
+    for_each_run([&](const float* patch, std::size_t at, std::size_t count) {
       for (std::size_t i = 0; i < count; ++i) x[at + i] += patch[i];
     });
   }
@@ -135,7 +135,7 @@ class PatchRows {
 
   // Calls use(patch, at, count) for each run of `count` patch floats that match the images' from `at` on.
   template <class Use>
-  void each_run(const Use& use) {
+  void for_each_run(const Use& use) {
     const TapAxis &height = shape_.height, &width = shape_.width;
     const std::size_t rows = height.output(), columns = width.output();
     for (std::size_t pixel = first_; pixel < first_ + rows_; ++pixel) {
@@ -165,7 +165,7 @@ class PatchRows {
 // The inverse of arrange_weight(), with zeros for the unused taps.
 void restore_weight(const TapShape& shape, const float* arranged, float* weight) {
   const std::vector<std::uint32_t> taps = used_taps(shape);
-  const std::size_t step = all_taps(shape);
+  const std::size_t step = tap_count(shape);
   for (std::size_t out = 0; out < shape.out; ++out, weight += shape.in * step) {
     if (taps.size() == step && step > 1) {
       transpose_matrix({arranged + out * step * shape.in, shape.in}, step, shape.in, {weight, step});
@@ -182,15 +182,15 @@ void restore_weight(const TapShape& shape, const float* arranged, float* weight)
 
 bool is_mostly_padding(const TapShape& shape) {
   std::size_t inside = 0;
-  for (std::size_t tap = 0; tap < all_taps(shape); ++tap) inside += pixels_inside(shape, tap);
-  return 2 * inside < all_taps(shape) * output_pixels(shape);
+  for (std::size_t tap = 0; tap < tap_count(shape); ++tap) inside += unpadded_pixels(shape, tap);
+  return 2 * inside < tap_count(shape) * output_pixels(shape);
 }
 
 std::size_t arranged_size(const TapShape& shape) { return shape.out * used_taps(shape).size() * shape.in; }
 
 void arrange_weight(const TapShape& shape, const float* weight, float* arranged) {
   const std::vector<std::uint32_t> taps = used_taps(shape);
-  const std::size_t step = all_taps(shape);
+  const std::size_t step = tap_count(shape);
   for (std::size_t out = 0; out < shape.out; ++out, weight += shape.in * step) {
     if (taps.size() == step && step > 1) {
       transpose_matrix({weight, step}, shape.in, step, {arranged + out * step * shape.in, shape.in});
@@ -211,7 +211,7 @@ void convolve_taps(const TapShape& shape, const float* x, const float* arranged,
       multiply_matrices({patches.rows(),
                          shape.out,
                          length,
-                         {patches.copied_from(x)},
+                         {patches.copy_patches(x)},
                          {{arranged, length}, true},
                          result,
                          0,
@@ -241,7 +241,8 @@ void convolve_taps_back(const TapShape& shape, const float* grad_y, const float*
   if (uses_patches(shape)) {
     for (PatchRows patches(shape); patches.next();) {
       const ProductFactor outputs{{grad_y + patches.first() * shape.out, shape.out}};
-      multiply_matrices({patches.rows(), length, shape.out, outputs, {{arranged, length}}, patches.room()});
+      multiply_matrices(
+          {patches.rows(), length, shape.out, outputs, {{arranged, length}}, patches.patch_buffer()});
       patches.add_to(grad_x);
     }
     return;
@@ -268,7 +269,7 @@ void tap_weight_gradient(const TapShape& shape, const float* x, const float* gra
                          length,
                          patches.rows(),
                          outputs,
-                         {patches.copied_from(x)},
+                         {patches.copy_patches(x)},
                          {sums.data(), length},
                          keep});
     }

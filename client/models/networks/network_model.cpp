@@ -43,7 +43,7 @@ void skip_draws(const Network& network, const Operation& operation, std::int64_t
 
 // A dense layer of a stage: it adds to its weight's gradient in place, if there is one. Autograd would first
 // make a second tensor of that size, for every micro-batch.
-struct AddingDense : torch::autograd::Function<AddingDense> {
+struct AccumulatingDense : torch::autograd::Function<AccumulatingDense> {
   static at::Tensor forward(torch::autograd::AutogradContext* context, const at::Tensor& x,
                             const at::Tensor& weight, const at::Tensor& bias, bool relu) {
     at::Tensor y = relu ? dense_relu(x, weight, bias) : dense(x, weight, bias);
@@ -64,7 +64,7 @@ struct AddingDense : torch::autograd::Function<AddingDense> {
   }
 };
 
-at::Tensor as_batch_of(const at::Tensor& x, const std::vector<std::int64_t>& shape) {
+at::Tensor reshape_batch(const at::Tensor& x, const std::vector<std::int64_t>& shape) {
   if (x.dim() > 0 && x.sizes().slice(1) == at::IntArrayRef(shape)) return x;
   at::DimVector sizes{-1};
   sizes.append(shape.begin(), shape.end());
@@ -210,7 +210,7 @@ at::Tensor NetworkModel::forward_blocks(const at::Tensor& input, BlockRange bloc
     throw std::invalid_argument("the model does not hold these blocks");
   const bool is_first = blocks.first == 0;
   at::Tensor x =
-      as_batch_of(input, is_first ? network_.input : network_.blocks[blocks.first - 1].output_shape());
+      reshape_batch(input, is_first ? network_.input : network_.blocks[blocks.first - 1].output_shape());
   if (has_draws_ && training()) {
     if (examples_left_ < x.size(0)) begin_batch(x.size(0));
     examples_left_ -= x.size(0);
@@ -243,7 +243,7 @@ at::Tensor NetworkModel::run(Step& step, const at::Tensor& x, const at::Tensor& 
   const Operation& operation = *step.operation;
   switch (operation.kind) {
     case Operation::Kind::reshape:
-      return as_batch_of(x, operation.shape);
+      return reshape_batch(x, operation.shape);
     case Operation::Kind::crop:
       return training() ? random_crop(x, operation.kernel, step.draws) : centre_crop(x, operation.kernel);
     case Operation::Kind::convolution:
@@ -252,9 +252,10 @@ at::Tensor NetworkModel::run(Step& step, const at::Tensor& x, const at::Tensor& 
       const at::Tensor rows = x.dim() > 2 ? x.reshape({-1, x.size(-1)}) : x;
       const Layer layer = layer_of(step);
       if (blocks_ != network_.whole() && !has_hooks() && !tracing() && at::GradMode::is_enabled())
-        return as_batch_of(AddingDense::apply(rows, layer.weight, layer.bias, step.relu), operation.shape);
-      return as_batch_of(step.relu ? apply_dense_relu(rows, layer) : apply_dense(rows, layer),
-                         operation.shape);
+        return reshape_batch(AccumulatingDense::apply(rows, layer.weight, layer.bias, step.relu),
+                             operation.shape);
+      return reshape_batch(step.relu ? apply_dense_relu(rows, layer) : apply_dense(rows, layer),
+                           operation.shape);
     }
     case Operation::Kind::batch_norm:
       return normalise(

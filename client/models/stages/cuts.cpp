@@ -42,8 +42,8 @@ std::string without_blanks(const std::string& word) {
 using StageCost = std::function<double(std::size_t stage, BlockRange blocks)>;
 
 // Returns the division into stages whose highest cost is lowest, and that cost.
-std::pair<std::vector<BlockRange>, double> balance(const ModelOutline& model, std::size_t stages,
-                                                   const StageCost& cost) {
+std::pair<std::vector<BlockRange>, double> balance_stages(const ModelOutline& model, std::size_t stages,
+                                                          const StageCost& cost) {
   struct Best {
     double cost = kImpossible;
     std::size_t first = 0;  // the first block of the last stage
@@ -178,13 +178,13 @@ std::vector<BlockRange> choose_cuts(const ModelOutline& model, std::int64_t stag
   }
   constexpr double kNoise = 1.05;
   const auto count = static_cast<std::size_t>(stages);
-  const double allowed = kNoise * balance(model, count, seconds).second;
-  return balance(model, count,
-                 [&](std::size_t stage, BlockRange range) {
-                   return seconds(stage, range) <= allowed
-                              ? weights_before[range.end] - weights_before[range.first]
-                              : kImpossible;
-                 })
+  const double allowed = kNoise * balance_stages(model, count, seconds).second;
+  return balance_stages(model, count,
+                        [&](std::size_t stage, BlockRange range) {
+                          return seconds(stage, range) <= allowed
+                                     ? weights_before[range.end] - weights_before[range.first]
+                                     : kImpossible;
+                        })
       .first;
 }
 

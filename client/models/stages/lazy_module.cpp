@@ -52,7 +52,7 @@ void ModuleFile::leave_out_large_records() {
     return size;
   });
   writer.setMinVersion(reader.version());
-  for (const auto& [name, record] : records_of(path_, bytes)) {
+  for (const auto& [name, record] : archive_records(path_, bytes)) {
     if (name == "version" || name == ".data/version") continue;
     if (name.starts_with("data/") && record.size >= kLargeRecord) {
       const std::uint64_t index = large_.size(), offset = reader.getRecordOffset(name);

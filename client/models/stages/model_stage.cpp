@@ -15,7 +15,7 @@ namespace gossamer {
 namespace {
 
 template <class T>
-at::Tensor copied_as(std::span<const T> values, at::IntArrayRef sizes) {
+at::Tensor copy_to_tensor(std::span<const T> values, at::IntArrayRef sizes) {
   if (std::ssize(values) != c10::multiply_integers(sizes))
     throw std::invalid_argument("a stage got " + std::to_string(values.size()) + " values, and expects " +
                                 std::to_string(c10::multiply_integers(sizes)));
@@ -55,7 +55,7 @@ class AutogradStage final : public ModelStage {
     if (passes_.contains(batch.id)) throw std::invalid_argument("a micro-batch went forward twice");
     const at::AutoGradMode with_gradients(true);
     set_training(true);
-    Pass pass{.input = tensor_of(input)};
+    Pass pass{.input = input_tensor(input)};
     if (!shape_.is_first) pass.input.set_requires_grad(true);
     if (network_ != nullptr && batch.begins_batch_of > 0) network_->begin_batch(batch.begins_batch_of);
     if (batch.stash_version)
@@ -67,17 +67,18 @@ class AutogradStage final : public ModelStage {
   float loss(std::uint64_t id, std::span<const std::int64_t> labels, float share) override {
     const at::AutoGradMode with_gradients(true);
     set_training(true);
-    Pass& pass = pass_of(id);
-    const at::Tensor loss = model_->loss(pass.output, copied_as(labels, {std::ssize(labels)}));
+    Pass& pass = find_pass(id);
+    const at::Tensor loss = model_->loss(pass.output, copy_to_tensor(labels, {std::ssize(labels)}));
     pass.loss = share == 1 ? loss : loss * share;
     return loss.item<float>();
   }
 
   std::span<const float> backward(std::uint64_t id, std::span<const float> grad_output) override {
-    const Pass pass = std::move(pass_of(id));
+    const Pass pass = std::move(find_pass(id));
     passes_.erase(id);
     const at::Tensor& root = pass.loss.defined() ? pass.loss : pass.output;
-    const at::Tensor grad_root = pass.loss.defined() ? at::Tensor() : copied_as(grad_output, root.sizes());
+    const at::Tensor grad_root =
+        pass.loss.defined() ? at::Tensor() : copy_to_tensor(grad_output, root.sizes());
     gradient();
     if (root.requires_grad()) {
       const StashedPass stashed(values(), pass.weights.get());
@@ -92,7 +93,7 @@ class AutogradStage final : public ModelStage {
   std::span<const float> evaluate(const StageInput& input) override {
     const at::NoGradGuard no_grad;
     set_training(false);
-    return keep_as_result(model_->forward(tensor_of(input)));
+    return keep_as_result(model_->forward(input_tensor(input)));
   }
 
  private:
@@ -101,17 +102,17 @@ class AutogradStage final : public ModelStage {
     std::shared_ptr<FloatBuffer> weights{};  // the stashed weights, or null
   };
 
-  Pass& pass_of(std::uint64_t id) {
+  Pass& find_pass(std::uint64_t id) {
     const auto found = passes_.find(id);
     if (found == passes_.end()) throw std::invalid_argument("a micro-batch has not gone forward");
     return found->second;
   }
 
-  at::Tensor tensor_of(const StageInput& input) const {
+  at::Tensor input_tensor(const StageInput& input) const {
     if (input.examples < 1) throw std::invalid_argument("a stage got no examples");
     std::vector<std::int64_t> sizes = shape_.input;
     sizes.insert(sizes.begin(), input.examples);
-    return input.tokens.empty() ? copied_as(input.floats, sizes) : copied_as(input.tokens, sizes);
+    return input.tokens.empty() ? copy_to_tensor(input.floats, sizes) : copy_to_tensor(input.tokens, sizes);
   }
 
   std::span<const float> keep_as_result(const at::Tensor& tensor) {

@@ -32,14 +32,14 @@ bool is_constant_or_attribute(const torch::jit::Value* value) {
 }
 
 // Returns the name of the submodule whose forward() the node calls; otherwise empty.
-std::string called_part(const torch::jit::Node* node) {
+std::string called_submodule(const torch::jit::Node* node) {
   if (node->kind() != c10::prim::CallMethod || !node->s(c10::attr::name).starts_with("forward")) return "";
   return attribute_path(node->input(0)).value_or("");
 }
 
 // Inlines one call of the module's other methods, or of a Sequential. Returns whether there was such a call.
 bool inline_one_call(torch::jit::Graph& graph) {
-  for (torch::jit::Node* node : nodes_in(graph.block())) {
+  for (torch::jit::Node* node : all_nodes(graph.block())) {
     if (node->kind() != c10::prim::CallMethod) continue;
     const std::optional<std::string> path = attribute_path(node->input(0));
     const auto type = node->input(0)->type()->cast<c10::ClassType>();
@@ -63,7 +63,7 @@ void for_each_use(torch::jit::Node* node,
   }
 }
 
-void note_uses(torch::jit::Node* node, ScriptSequence::Link& link) {
+void record_uses(torch::jit::Node* node, ScriptSequence::Link& link) {
   for_each_use(node, [&](torch::jit::Node* user, torch::jit::Value* value) {
     std::optional<std::string> path = attribute_path(value);
     if (!path || user->kind() == c10::prim::GetAttr) return;
@@ -96,18 +96,18 @@ void ScriptSequence::find_links() {
   for (std::size_t i = 0; i <= nodes_.size(); ++i) {
     torch::jit::Node* const node = i < nodes_.size() ? nodes_[i] : graph_->return_node();
     for_each_use(node, [&](torch::jit::Node*, torch::jit::Value* value) { last_use[value] = i; });
-    if (!called_part(node).empty()) last_call = i;
+    if (!called_submodule(node).empty()) last_call = i;
   }
   std::vector<torch::jit::Value*> live(graph_->inputs().begin(), graph_->inputs().end());
   borders_.push_back({0, nullptr});
   Link link;
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
-    note_uses(nodes_[i], link);
+    record_uses(nodes_[i], link);
     live.insert(live.end(), nodes_[i]->outputs().begin(), nodes_[i]->outputs().end());
     std::erase_if(live, [&](torch::jit::Value* value) {
       return last_use[value] <= i || is_constant_or_attribute(value);
     });
-    if (const std::string part = called_part(nodes_[i]); !part.empty()) {
+    if (const std::string part = called_submodule(nodes_[i]); !part.empty()) {
       link.calls.push_back(part);
       // A submodule that is called again names only the block of its first call.
       link.name = std::ranges::find(links_, part, &Link::name) == links_.end() ? part : link.name;
@@ -118,7 +118,7 @@ void ScriptSequence::find_links() {
     links_.push_back(std::exchange(link, {}));
     borders_.push_back({i + 1, live.front()});
   }
-  note_uses(graph_->return_node(), link);
+  record_uses(graph_->return_node(), link);
   if (link.name.empty()) link.name = "output";
   links_.push_back(std::move(link));
   borders_.push_back({nodes_.size(), graph_->outputs().front()});

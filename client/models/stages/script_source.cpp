@@ -45,7 +45,7 @@ class TensorOwners {
   }
 
   // Returns the first block that uses the tensor. An unused tensor belongs to the last block.
-  std::size_t block_of(const at::Tensor& tensor) const {
+  std::size_t owning_block(const at::Tensor& tensor) const {
     const auto found = of_memory_.find(memory_of(tensor));
     return found == of_memory_.end() ? last_block_ : found->second.begin()->first;
   }
@@ -55,7 +55,7 @@ class TensorOwners {
   }
 
   // Returns a clause like "a.weight and b.weight are tied" if a cut after this block would separate users.
-  std::string tie_across(std::size_t block) const {
+  std::string describe_tie(std::size_t block) const {
     std::string tie;
     const auto look_at = [&](const auto& table) {
       for (const auto& entry : table) {
@@ -183,11 +183,11 @@ class ScriptSource final : public BlockSource {
   const ModelOutline& outline() const override { return outline_; }
 
   std::unique_ptr<Model> make(BlockRange blocks) const override {
-    const torch::jit::Module module = module_of(blocks);
+    const torch::jit::Module module = module_of_blocks(blocks);
     const bool is_first = blocks.first == 0, is_last = blocks.end == outline_.blocks.size();
     return make_script_part(
         options_, shape_,
-        {module, is_first ? *inputs_ : inputs_behind(blocks.first - 1, module),
+        {module, is_first ? *inputs_ : inputs_after_cut(blocks.first - 1, module),
          is_last ? std::optional(outputs_) : std::nullopt, earlier_[blocks.first], is_first ? warning_ : ""});
   }
 
@@ -208,13 +208,13 @@ class ScriptSource final : public BlockSource {
 
  private:
   // Returns a module of these blocks. Only its tensors hold their mappings, until a model takes the values.
-  torch::jit::Module module_of(BlockRange blocks) const {
+  torch::jit::Module module_of_blocks(BlockRange blocks) const {
     const LazyModule lazy(file_);
     const torch::jit::Module& module = lazy.module();
     // Omits effects_of(), which would freeze the submodules' code before ScriptModes has changed it.
     const TensorOwners owners(module, ScriptSequence(module), {});
     const auto is_own = [&](const at::Tensor& tensor) {
-      return owners.block_of(tensor) >= blocks.first && owners.block_of(tensor) < blocks.end;
+      return owners.owning_block(tensor) >= blocks.first && owners.owning_block(tensor) < blocks.end;
     };
     for (const torch::jit::Module& part : module.modules()) {
       for (std::size_t slot = 0; slot < part.num_slots(); ++slot) {
@@ -238,7 +238,7 @@ class ScriptSource final : public BlockSource {
       for (const auto& part : trial.lazy.module().named_modules()) {
         if (link.has_use_of(part.name)) block.parts.push_back(part.name);
       }
-      if (const std::string tie = trial.owners.tie_across(outline_.blocks.size()); !tie.empty())
+      if (const std::string tie = trial.owners.describe_tie(outline_.blocks.size()); !tie.empty())
         block.no_cut_behind = "no cut is possible behind " + link.name + ", since " + tie;
       outline_.blocks.push_back(std::move(block));
     }
@@ -246,7 +246,7 @@ class ScriptSource final : public BlockSource {
     const auto add = [&](const NamedTensors& tensors, TensorRole role) {
       for (const auto& [name, tensor] : tensors) {
         const auto size = static_cast<std::size_t>(tensor.numel());
-        outline_.blocks[trial.owners.block_of(tensor)].tensors.push_back(
+        outline_.blocks[trial.owners.owning_block(tensor)].tensors.push_back(
             {name, tensor.sizes().vec(), std::exchange(offset, offset + size), size, role});
       }
     };
@@ -304,14 +304,14 @@ class ScriptSource final : public BlockSource {
     try {
       trial.predict(inputs_->arguments(inputs_->zeros(2)), true,
                     [&](std::size_t block, const at::Tensor&, const ScriptDraws& draws) {
-                      earlier_[block + 1] = {.keys = draws.keys_given()};
+                      earlier_[block + 1] = {.keys = draws.keys_issued()};
                     });
     } catch (const std::exception&) {
       // The module may need real examples. The later blocks then keep their own seed offsets.
     }
   }
 
-  ScriptInputs inputs_behind(std::size_t block, const torch::jit::Module& part) const {
+  ScriptInputs inputs_after_cut(std::size_t block, const torch::jit::Module& part) const {
     Options options = options_;
     options.set("model.arrays", "auto");
     return ScriptInputs::candidates(options, {FeatureKind::reals, outline_.blocks[block].output},

@@ -38,7 +38,7 @@ void describe_code(torch::jit::Function& function, std::ostream& out) {
   const auto graph = torch::jit::toGraphFunction(function).graph()->copy();
   torch::jit::Inline(*graph);
   out << without_class_names(graph->toString(false));
-  for (const torch::jit::Node* node : nodes_in(graph->block())) {
+  for (const torch::jit::Node* node : all_nodes(graph->block())) {
     const c10::Symbol value = c10::attr::value;
     if (node->hasAttribute(value) && node->kindOf(value) == torch::jit::AttributeKind::t)
       out << checksum_of_tensor(node->t(value)) << '\n';

@@ -309,7 +309,7 @@ std::string lacks_operator_clause(const std::string& name) {
          " lacks; write that step with other operators, or train the module in a Python loop";
 }
 
-std::optional<std::string> lacking_operator_in(const std::exception& error) {
+std::optional<std::string> stub_error_clause(const std::exception& error) {
   std::string reason = torch_reason(error);
   if (!reason.starts_with(kNeedsOperator)) return std::nullopt;
   return reason;

@@ -20,6 +20,6 @@ std::vector<std::string> operator_stubs();
 // Returns the error text "needs the operator ..., which libtorch ... lacks", with the remedy.
 std::string lacks_operator_clause(const std::string& name);
 // Returns the text of lacks_operator_clause() if `error` came from calling a stub.
-std::optional<std::string> lacking_operator_in(const std::exception& error);
+std::optional<std::string> stub_error_clause(const std::exception& error);
 
 }  // namespace gossamer

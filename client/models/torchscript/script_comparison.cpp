@@ -13,7 +13,7 @@ double finite_norm(const at::Tensor& tensor) {
   return tensor.nan_to_num(0.0, 0.0, 0.0).norm().item<double>();
 }
 
-double gap_between(const at::Tensor& a, const at::Tensor& b) {
+double l2_distance(const at::Tensor& a, const at::Tensor& b) {
   if (a.sizes() != b.sizes()) return HUGE_VAL;
   return (a.nan_to_num(0.0, 0.0, 0.0) - b.nan_to_num(0.0, 0.0, 0.0)).norm().item<double>();
 }
@@ -28,10 +28,10 @@ std::optional<std::string> first_difference(const TrialResults& expected, const 
     for (const auto& result : expected.*kind) squares += std::pow(finite_norm(result.second), 2);
     for (std::size_t i = 0; i < (expected.*kind).size(); ++i) {
       const auto& [name, right] = (expected.*kind)[i];
-      const double size = finite_norm(right), gap = gap_between(right, (found.*kind)[i].second);
+      const double size = finite_norm(right), gap = l2_distance(right, (found.*kind)[i].second);
       double bound = kShare * size + kRounding * std::sqrt(squares);
       if (perturbed != nullptr)
-        bound += kPerturbationFactor * gap_between(right, (perturbed->*kind)[i].second);
+        bound += kPerturbationFactor * l2_distance(right, (perturbed->*kind)[i].second);
       if (gap <= bound) continue;
       std::ostringstream text;
       text.precision(2);

@@ -11,7 +11,7 @@
 namespace gossamer {
 namespace {
 
-torch::jit::Value* moved(torch::jit::Value* tensor, at::Device device) {
+torch::jit::Value* insert_move(torch::jit::Value* tensor, at::Device device) {
   return tensor->owningGraph()->insert(c10::aten::to, {tensor, c10::IValue(device)});
 }
 
@@ -19,7 +19,7 @@ torch::jit::Value* moved(torch::jit::Value* tensor, at::Device device) {
 bool replace_move(torch::jit::Node* node, at::Device device) {
   const std::string_view name = node->kind().toQualString();
   if (name != "aten::cuda" && (name != "aten::cpu" || device.is_cpu())) return false;
-  node->output()->replaceAllUsesWith(moved(node->input(0), device));
+  node->output()->replaceAllUsesWith(insert_move(node->input(0), device));
   node->destroy();
   return true;
 }
@@ -51,7 +51,7 @@ void move_constant(torch::jit::Node* node, at::Device device) {
 
 // Sets the device of a factory call such as torch.arange(n), which would make its result on the CPU.
 void set_factory_device(torch::jit::Node* node, at::Device device) {
-  const auto place = input_named(node, {"device"});
+  const auto place = find_input_index(node, {"device"});
   const auto is_tensor = [](const torch::jit::Value* value) {
     return value->type()->kind() == c10::TypeKind::TensorType;
   };
@@ -62,10 +62,10 @@ void set_factory_device(torch::jit::Node* node, at::Device device) {
 // Moves the lengths of packed sequences to and from the CPU, the only device on which libtorch handles them.
 void move_packed_lengths(torch::jit::Node* node, at::Device device) {
   if (node->kind() == c10::aten::_pack_padded_sequence)
-    node->replaceInput(1, moved(node->input(1), at::kCPU));
+    node->replaceInput(1, insert_move(node->input(1), at::kCPU));
   if (node->kind() != c10::aten::_pad_packed_sequence) return;
   const torch::jit::WithInsertPoint behind(node->next());
-  torch::jit::Value* const lengths = moved(node->output(1), device);
+  torch::jit::Value* const lengths = insert_move(node->output(1), device);
   node->output(1)->replaceAllUsesAfterNodeWith(lengths->node(), lengths);
 }
 
@@ -73,7 +73,7 @@ void move_packed_lengths(torch::jit::Node* node, at::Device device) {
 
 bool move_graph(torch::jit::Graph& graph, at::Device device) {
   bool changed = !device.is_cpu();
-  for (torch::jit::Node* node : nodes_in(graph.block())) {
+  for (torch::jit::Node* node : all_nodes(graph.block())) {
     const torch::jit::WithInsertPoint before(node);
     if (replace_move(node, device)) {
       changed = true;

@@ -17,7 +17,7 @@ ScriptDraws*& draws_of_thread() {
   return draws;
 }
 
-std::mutex& generator_turns() {
+std::mutex& generator_mutex() {
   static std::mutex mutex;
   return mutex;
 }
@@ -46,7 +46,7 @@ struct DropoutNode : torch::autograd::Function<DropoutNode> {
 ScriptDraws::ScriptDraws(std::uint64_t seed, bool with_generator)
     : seed_(seed), keys_(seed, Purpose::augmentation) {
   if (with_generator) {
-    turn_ = std::unique_lock(generator_turns());
+    turn_ = std::unique_lock(generator_mutex());
     at::Generator generator = at::detail::getDefaultCPUGenerator();
     const std::scoped_lock lock(generator.mutex());
     generator_before_ = generator.get_state();

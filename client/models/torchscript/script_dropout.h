@@ -23,7 +23,7 @@ class ScriptDraws {
 
   // Returns whether the module has drawn random numbers. The check draws too, so call it only once.
   bool were_used() const;
-  std::int64_t keys_given() const noexcept { return keys_given_; }
+  std::int64_t keys_issued() const noexcept { return keys_given_; }
 
   // Returns the key of the next DropoutMask; null on a thread without ScriptDraws.
   static std::optional<std::uint64_t> next_key();

@@ -34,7 +34,7 @@ bool archive_has_record(const std::string& path, std::string_view ending) {
 }
 
 // Returns the operator's name that follows `lead` in a compiler message; empty if there is none.
-std::string operator_behind(std::string_view message, std::string_view lead) {
+std::string operator_name_after(std::string_view message, std::string_view lead) {
   const std::size_t found = message.find(lead);
   if (found == std::string_view::npos) return {};
   message.remove_prefix(found + lead.size());
@@ -47,7 +47,7 @@ std::string why_module_fails(const std::string& path, const std::exception& erro
   if (archive_has_record(path, "/data.pkl") && !is_module_file(path))
     return "is a file of torch.save(), not of torch.export.save() or TorchScript; a state_dict belongs in "
            "model.initial";
-  if (const std::string unknown = operator_behind(message, "Unknown builtin op: "); !unknown.empty())
+  if (const std::string unknown = operator_name_after(message, "Unknown builtin op: "); !unknown.empty())
     return lacks_operator_clause(unknown);
   // A call of a stub fails to compile with keywords or several results; the message then quotes the call.
   for (const std::string& stub : operator_stubs()) {
@@ -57,7 +57,7 @@ std::string why_module_fails(const std::string& path, const std::exception& erro
   // If no overload fits, the compiler's message begins with the schemas that it has tried.
   const std::string reason = torch_reason(error);
   if (reason.starts_with("Arguments for call are not valid") || reason.starts_with("aten::")) {
-    if (const std::string changed = operator_behind(message, "aten::"); !changed.empty())
+    if (const std::string changed = operator_name_after(message, "aten::"); !changed.empty())
       return lacks_operator_clause("aten::" + changed + " in a newer form");
   }
   return "is not a TorchScript module of torch.jit.save() that libtorch " TORCH_VERSION " can load: " +
@@ -79,7 +79,7 @@ torch::jit::Module load_module(const std::string& path, std::istream& bytes) {
     try {
       return torch::jit::load(bytes, at::Device(at::kCPU));
     } catch (const std::exception& error) {
-      const std::string unknown = operator_behind(error.what(), "Unknown builtin op: aten::");
+      const std::string unknown = operator_name_after(error.what(), "Unknown builtin op: aten::");
       if (unknown.empty() || unknown.find(':') != std::string::npos || stubs.size() == kMostStubs ||
           !stubs.insert(unknown).second)
         throw FileError(path + ": " + why_module_fails(path, error));

@@ -12,23 +12,23 @@
 namespace gossamer {
 namespace {
 
-bool may_draw(const torch::jit::Node* node) {
+bool may_use_rng(const torch::jit::Node* node) {
   // A call that is not inlined, as through an interface, may do anything.
   if (node->kind() == c10::prim::CallMethod || node->kind() == c10::prim::fork) return true;
   const std::string_view name = node->kind().toQualString();
   for (const std::string_view drawn : {"aten::rand", "aten::normal", "aten::bernoulli"}) {
     if (name.starts_with(drawn)) return true;
   }
-  return input_named(node, {"generator"}) || drops_out(node) ||
+  return find_input_index(node, {"generator"}) || applies_dropout(node) ||
          name.find("dropout") != std::string_view::npos;
 }
 
 void add_effects(torch::jit::Function& function, ScriptEffects& effects) {
   const auto graph = torch::jit::toGraphFunction(function).graph()->copy();
   torch::jit::Inline(*graph);
-  for (const torch::jit::Node* node : nodes_in(graph->block())) {
-    effects.may_draw = effects.may_draw || may_draw(node);
-    if (may_draw(node) && (function.name() != "forward" || own_dropout_for(node) == nullptr))
+  for (const torch::jit::Node* node : all_nodes(graph->block())) {
+    effects.may_draw = effects.may_draw || may_use_rng(node);
+    if (may_use_rng(node) && (function.name() != "forward" || dropout_replacement(node) == nullptr))
       effects.needs_generator = true;
     if (node->kind() == c10::prim::SetAttr)
       effects.assigned.emplace(node->input(0)->type().get(), node->s(c10::attr::name));
@@ -37,18 +37,18 @@ void add_effects(torch::jit::Function& function, ScriptEffects& effects) {
 
 }  // namespace
 
-std::vector<torch::jit::Node*> nodes_in(torch::jit::Block* block) {
+std::vector<torch::jit::Node*> all_nodes(torch::jit::Block* block) {
   std::vector<torch::jit::Node*> nodes;
   for (torch::jit::Node* node : block->nodes()) {
     nodes.push_back(node);
     for (torch::jit::Block* inner : node->blocks())
-      std::ranges::copy(nodes_in(inner), std::back_inserter(nodes));
+      std::ranges::copy(all_nodes(inner), std::back_inserter(nodes));
   }
   return nodes;
 }
 
-std::optional<std::size_t> input_named(const torch::jit::Node* node,
-                                       std::initializer_list<std::string_view> names) {
+std::optional<std::size_t> find_input_index(const torch::jit::Node* node,
+                                            std::initializer_list<std::string_view> names) {
   const c10::FunctionSchema* const schema = node->kind().is_aten() ? node->maybeSchema() : nullptr;
   if (schema == nullptr) return std::nullopt;
   for (std::size_t i = 0; i < std::min(schema->arguments().size(), node->inputs().size()); ++i) {
@@ -57,22 +57,23 @@ std::optional<std::size_t> input_named(const torch::jit::Node* node,
   return std::nullopt;
 }
 
-bool drops_out(const torch::jit::Node* node) {
+bool applies_dropout(const torch::jit::Node* node) {
   const bool is_dropout =
       std::string_view(node->kind().toQualString()).find("dropout") != std::string_view::npos;
-  const auto position = is_dropout ? input_named(node, {"p"}) : input_named(node, {"dropout", "dropout_p"});
+  const auto position =
+      is_dropout ? find_input_index(node, {"p"}) : find_input_index(node, {"dropout", "dropout_p"});
   if (!position) return false;
   const auto probability = torch::jit::toIValue(node->input(*position));
   return !probability || !probability->isDouble() || probability->toDouble() != 0;
 }
 
-const char* own_dropout_for(const torch::jit::Node* node) {
+const char* dropout_replacement(const torch::jit::Node* node) {
   const std::string_view name = node->kind().toQualString();
   if (name == "aten::dropout") return kScriptDropout;
   if (name == "aten::dropout_") return kScriptDropoutInPlace;
   if (name == "aten::feature_dropout") return kScriptFeatureDropout;
   if (name == "aten::feature_dropout_") return kScriptFeatureDropoutInPlace;
-  return name == "aten::scaled_dot_product_attention" && drops_out(node) ? kScriptAttention : nullptr;
+  return name == "aten::scaled_dot_product_attention" && applies_dropout(node) ? kScriptAttention : nullptr;
 }
 
 ScriptEffects effects_of(const torch::jit::Module& module) {

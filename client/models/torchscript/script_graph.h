@@ -22,18 +22,18 @@ inline constexpr const char* kEvaluationGuards = "_gossamer_evaluation_guards";
 inline bool has_both_graphs(const torch::jit::Module& module) { return module.hasattr(kEvaluationGuards); }
 
 // Returns the block's nodes in execution order, including those inside branches and loops.
-std::vector<torch::jit::Node*> nodes_in(torch::jit::Block* block);
+std::vector<torch::jit::Node*> all_nodes(torch::jit::Block* block);
 
 // Returns the position of the input that has one of these names in the operator's schema.
-std::optional<std::size_t> input_named(const torch::jit::Node* node,
-                                       std::initializer_list<std::string_view> names);
+std::optional<std::size_t> find_input_index(const torch::jit::Node* node,
+                                            std::initializer_list<std::string_view> names);
 
 // Returns whether the node is dropout, or contains it, with a probability that is not the constant 0.
-bool drops_out(const torch::jit::Node* node);
+bool applies_dropout(const torch::jit::Node* node);
 
 // Returns the operator of script_operators.h that takes the node's place and draws from the stream of
 // script_dropout.h, or null.
-const char* own_dropout_for(const torch::jit::Node* node);
+const char* dropout_replacement(const torch::jit::Node* node);
 
 // The side effects of calling a module, as far as the code of forward() and its hooks shows them.
 struct ScriptEffects {

@@ -42,14 +42,14 @@ at::Tensor with_checked_lstms(const InputTrial& predict, const ScriptInputs& inp
 }
 
 // Returns why the inputs do not fit. Tries two batch sizes, since torch.jit.trace() can hard-code one.
-std::optional<Misfit> misfit_of(const ScriptInputs& inputs, ScriptOutputs& outputs,
-                                const InputTrial& predict) {
+std::optional<Misfit> find_misfit(const ScriptInputs& inputs, ScriptOutputs& outputs,
+                                  const InputTrial& predict) {
   for (const std::int64_t examples : {2, 3}) {
     at::Tensor prediction;
     try {
       prediction = with_checked_lstms(predict, inputs, inputs.zeros(examples));
     } catch (const std::exception& error) {
-      if (const auto clause = lacking_operator_in(error)) return Misfit{*clause, true};
+      if (const auto clause = stub_error_clause(error)) return Misfit{*clause, true};
       const std::string reason =
           "forward() fails on a batch of " + inputs.text(examples) + ": " + torch_reason(error);
       if (examples == 2) return Misfit{reason};
@@ -65,7 +65,7 @@ std::optional<Misfit> misfit_of(const ScriptInputs& inputs, ScriptOutputs& outpu
 }
 
 // Returns whether two input forms give different predictions; only the user can tell which is meant.
-bool predicts_otherwise(const ScriptInputs& chosen, const ScriptInputs& other, const InputTrial& predict) {
+bool predictions_differ(const ScriptInputs& chosen, const ScriptInputs& other, const InputTrial& predict) {
   constexpr double kRounding = 1e-4;
   const at::Tensor features = other.random(2, at::detail::createCPUGenerator(1));
   try {
@@ -83,12 +83,12 @@ InputChoice choose_input_form(std::span<const ScriptInputs> candidates, ScriptOu
                               const InputTrial& predict) {
   std::vector<Misfit> misfits;
   for (const ScriptInputs& inputs : candidates) {
-    if (const auto misfit = misfit_of(inputs, outputs, predict)) {
+    if (const auto misfit = find_misfit(inputs, outputs, predict)) {
       misfits.push_back(*misfit);
       continue;
     }
     if (!misfits.empty() || inputs.is_unchanged() || candidates.size() < 2 ||
-        !predicts_otherwise(inputs, candidates[1], predict))
+        !predictions_differ(inputs, candidates[1], predict))
       return {&inputs, ""};
     return {&inputs,
             "gets batches of " + inputs.text(2) + " floats, but also takes " + candidates[1].text(2) +

@@ -53,11 +53,11 @@ ScriptInputs::ScriptInputs(const ExampleShape& shape, std::vector<Form> forms)
   for (std::size_t i = 0; i < shape.arrays.size(); ++i) {
     const InputArray& array = shape.arrays[i];
     is_unchanged_ =
-        is_unchanged_ && (array.type == InputArray::Type::unknown || forms_[i] == own_form_of(array));
+        is_unchanged_ && (array.type == InputArray::Type::unknown || forms_[i] == stored_form(array));
   }
 }
 
-ScriptInputs::Form ScriptInputs::own_form_of(const InputArray& array) {
+ScriptInputs::Form ScriptInputs::stored_form(const InputArray& array) {
   using Type = InputArray::Type;
   return {converted_extents(array), array.extents, has_channels_last(array),
           array.type == Type::reals   ? at::kFloat
@@ -66,12 +66,12 @@ ScriptInputs::Form ScriptInputs::own_form_of(const InputArray& array) {
           array.type == Type::bytes ? 255.0F : 1.0F};
 }
 
-std::vector<ScriptInputs::Form> ScriptInputs::forms_of(const InputArray& array, const std::string& rule,
-                                                       bool is_alone) {
+std::vector<ScriptInputs::Form> ScriptInputs::candidate_forms(const InputArray& array,
+                                                              const std::string& rule, bool is_alone) {
   using Type = InputArray::Type;
   const Form converted{converted_extents(array), converted_extents(array)};
   if (rule == "converted") return {converted};
-  const Form own = own_form_of(array), shaped{own.stored, own.given, own.moves_channels};
+  const Form own = stored_form(array), shaped{own.stored, own.given, own.moves_channels};
   std::vector<Form> forms{own, shaped, {own.stored, own.stored, false, own.type, own.factor}, converted};
   // Prefers the converted form for a single array, as built-in models get it, and for images.
   if (is_alone || (array.type == Type::bytes && array.extents.size() >= 2))
@@ -105,7 +105,7 @@ std::vector<ScriptInputs> ScriptInputs::candidates(const Options& options, const
   // All combinations of forms, each with the number of arguments that lack their preferred form.
   std::vector<std::pair<int, std::vector<Form>>> choices(1);
   for (const InputArray& array : shape.arrays) {
-    const std::vector<Form> forms = forms_of(array, rule, shape.arrays.size() == 1);
+    const std::vector<Form> forms = candidate_forms(array, rule, shape.arrays.size() == 1);
     std::vector<std::pair<int, std::vector<Form>>> longer;
     for (const auto& choice : choices) {
       for (const Form& form : forms) {

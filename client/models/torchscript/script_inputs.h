@@ -49,8 +49,8 @@ class ScriptInputs {
   };
 
   ScriptInputs(const ExampleShape& shape, std::vector<Form> forms);
-  static Form own_form_of(const InputArray& array);
-  static std::vector<Form> forms_of(const InputArray& array, const std::string& rule, bool is_alone);
+  static Form stored_form(const InputArray& array);
+  static std::vector<Form> candidate_forms(const InputArray& array, const std::string& rule, bool is_alone);
 
   std::vector<std::int64_t> features_;
   std::int64_t vocabulary_;  // vocabulary size for text; otherwise 0

@@ -11,7 +11,7 @@
 namespace gossamer {
 namespace {
 
-torch::jit::Method loss_method_of(const torch::jit::Module& module, const std::string& path) {
+torch::jit::Method find_loss_method(const torch::jit::Module& module, const std::string& path) {
   if (was_exported(module))
     throw ConfigError(
         "model.loss = module: " + path +
@@ -25,7 +25,7 @@ torch::jit::Method loss_method_of(const torch::jit::Module& module, const std::s
 }
 
 void check_loss_node(const torch::jit::Node* node, const ScriptEffects& effects, const std::string& path) {
-  if (node->isNondeterministic() || drops_out(node))
+  if (node->isNondeterministic() || applies_dropout(node))
     throw FileError(path + ": loss() draws random numbers; draw them in forward(), which may return a tuple");
   const bool assigns = node->kind() == c10::prim::SetAttr;
   if (!assigns && node->kind() != c10::prim::GetAttr) return;
@@ -41,10 +41,10 @@ void check_loss_node(const torch::jit::Node* node, const ScriptEffects& effects,
 
 ScriptLoss::ScriptLoss(const torch::jit::Module& module, const ScriptEffects& effects,
                        const std::string& path)
-    : method_(loss_method_of(module, path)) {
+    : method_(find_loss_method(module, path)) {
   const auto graph = method_.graph()->copy();
   torch::jit::Inline(*graph);
-  for (const torch::jit::Node* node : nodes_in(graph->block())) check_loss_node(node, effects, path);
+  for (const torch::jit::Node* node : all_nodes(graph->block())) check_loss_node(node, effects, path);
 }
 
 at::Tensor ScriptLoss::operator()(const c10::IValue& output, const at::Tensor& target) {

@@ -8,23 +8,24 @@
 namespace gossamer {
 namespace {
 
-std::optional<std::size_t> mode_input_of(const torch::jit::Node* node) {
-  return input_named(node, {"train", "training", "use_input_stats"});
+std::optional<std::size_t> mode_input_index(const torch::jit::Node* node) {
+  return find_input_index(node, {"train", "training", "use_input_stats"});
 }
 
 bool depends_on_mode(const torch::jit::Node* node) {
-  if (const auto mean = input_named(node, {"running_mean"})) {
+  if (const auto mean = find_input_index(node, {"running_mean"})) {
     // A norm without statistics of its own takes the batch's in both modes.
     const c10::Symbol source = node->input(*mean)->node()->kind();
     return source != c10::prim::Constant && !source.is_aten();
   }
-  return drops_out(node) || std::string_view(node->kind().toQualString()).starts_with("aten::rrelu");
+  return applies_dropout(node) || std::string_view(node->kind().toQualString()).starts_with("aten::rrelu");
 }
 
 // Makes attention's dropout follow the mode: it has only a probability, which a trace records as in training.
 void make_attention_follow_mode(torch::jit::Node* node) {
-  const auto position = input_named(node, {"dropout_p"});
-  if (!position || !drops_out(node) || node->input(*position)->node()->kind() != c10::prim::Constant) return;
+  const auto position = find_input_index(node, {"dropout_p"});
+  if (!position || !applies_dropout(node) || node->input(*position)->node()->kind() != c10::prim::Constant)
+    return;
   torch::jit::Graph& graph = *node->owningGraph();
   const torch::jit::WithInsertPoint before(node);
   torch::jit::Value* const mode = graph.insertGetAttr(graph.inputs().front(), "training");
@@ -38,13 +39,14 @@ bool replace_traced_modes(const torch::jit::Module& part) {
   bool never_trains = false;
   for (const torch::jit::Method& method : part.get_methods()) {
     const auto graph = method.graph();
-    for (torch::jit::Node* node : nodes_in(graph->block())) {
+    for (torch::jit::Node* node : all_nodes(graph->block())) {
       make_attention_follow_mode(node);
       const std::optional<bool> trains = constant_mode_of(node);
       if (!trains) continue;
       if (*trains) {
         const torch::jit::WithInsertPoint before(node);
-        node->replaceInput(*mode_input_of(node), graph->insertGetAttr(graph->inputs().front(), "training"));
+        node->replaceInput(*mode_input_index(node),
+                           graph->insertGetAttr(graph->inputs().front(), "training"));
       } else {
         never_trains = true;
       }
@@ -63,7 +65,7 @@ bool has_trained_parameter(const torch::jit::Module& part) {
 }  // namespace
 
 std::optional<bool> constant_mode_of(const torch::jit::Node* node) {
-  const auto flag = mode_input_of(node);
+  const auto flag = mode_input_index(node);
   if (!flag || !depends_on_mode(node)) return std::nullopt;
   const auto constant = torch::jit::toIValue(node->input(*flag));
   if (!constant || !constant->isBool()) return std::nullopt;

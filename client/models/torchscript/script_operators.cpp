@@ -40,7 +40,7 @@ bool is_multiple(std::int64_t channels, std::size_t of) {
 }
 
 // Returns the value of both axes, or -1 if they differ.
-std::int64_t of_both_axes(at::IntArrayRef values) {
+std::int64_t value_of_both_axes(at::IntArrayRef values) {
   return !values.empty() && values.size() <= 2 && values.front() == values.back() ? values.front() : -1;
 }
 
@@ -52,7 +52,7 @@ bool is_host_convolution(const at::Tensor& x, const at::Tensor& weight, const Op
 bool is_plain_convolution(const at::Tensor& x, const at::Tensor& weight, const OptionalTensor& bias,
                           at::IntArrayRef dilation, std::int64_t groups) {
   return is_host_convolution(x, weight, bias) && weight.size(2) == weight.size(3) &&
-         x.size(1) == weight.size(1) * groups && of_both_axes(dilation) == 1;
+         x.size(1) == weight.size(1) * groups && value_of_both_axes(dilation) == 1;
 }
 
 // Runs a specialized convolution kernel; returns an undefined tensor if none fits.
@@ -77,7 +77,8 @@ at::Tensor fast_convolution(const at::Tensor& x, const at::Tensor& weight, const
     taps = tap_shape(x, weight, stride, padding, dilation);
   if (taps && !taps_are_faster(*taps)) taps.reset();
   if (is_plain_convolution(x, weight, bias, dilation, groups) && !(taps && is_mostly_padding(*taps))) {
-    const at::Tensor y = convolve_faster(x, weight, of_both_axes(stride), of_both_axes(padding), groups);
+    const at::Tensor y =
+        convolve_faster(x, weight, value_of_both_axes(stride), value_of_both_axes(padding), groups);
     if (y.defined()) return bias ? y.add_(bias->view({-1, 1, 1})) : y;
   }
   return taps ? tap_convolution(x, weight, bias, *taps) : at::Tensor();
@@ -88,7 +89,7 @@ at::Tensor script_convolution(const at::Tensor& x, const at::Tensor& weight, con
                               std::int64_t groups) {
   at::Tensor y = fast_convolution(x, weight, bias, stride, padding, dilation, groups);
   if (y.defined()) return y;
-  const bool takes_any_layout = groups == 1 && !is_narrow_shortcut(weight, of_both_axes(stride));
+  const bool takes_any_layout = groups == 1 && !is_narrow_shortcut(weight, value_of_both_axes(stride));
   // Converts a first layer's input rather than its far larger result: the next layers want channels last.
   if (takes_any_layout && is_host_convolution(x, weight, bias) && x.size(1) == 3 &&
       is_multiple(weight.size(0), kPanelColumns))
@@ -119,7 +120,7 @@ at::Tensor script_pooled_convolution(const at::Tensor& x, const at::Tensor& weig
                                      const OptionalTensor& bias, at::IntArrayRef stride,
                                      at::IntArrayRef padding, at::IntArrayRef dilation, std::int64_t groups) {
   if (is_plain_convolution(x, weight, bias, dilation, groups) && bias && groups == 1 && weight.size(2) == 5 &&
-      of_both_axes(stride) == 1 && of_both_axes(padding) >= 0)
+      value_of_both_axes(stride) == 1 && value_of_both_axes(padding) >= 0)
     return pooled_convolution(x, weight, *bias, padding.front());
   const at::Tensor y = script_convolution(x, weight, bias, stride, padding, dilation, groups);
   if (is_host_floats(y, 4) && y.is_contiguous() && std::min(y.size(2), y.size(3)) >= 2)

@@ -20,15 +20,15 @@ namespace {
 
 namespace jit = torch::jit;
 
-bool is_any(const jit::Node* node, std::initializer_list<std::string_view> names) {
+bool is_any_operator(const jit::Node* node, std::initializer_list<std::string_view> names) {
   return node != nullptr && std::ranges::find(names, node->kind().toQualString()) != names.end();
 }
 
 // Returns whether a node may change the gradient mode, as a `with` block or a call that is not inlined may.
 bool may_switch_gradients(jit::Node* node) {
-  return is_any(node, {"prim::Enter", "prim::Exit", "aten::set_grad_enabled", "prim::CallMethod"}) ||
+  return is_any_operator(node, {"prim::Enter", "prim::Exit", "aten::set_grad_enabled", "prim::CallMethod"}) ||
          std::ranges::any_of(node->blocks(), [](jit::Block* inner) {
-           return std::ranges::any_of(nodes_in(inner), may_switch_gradients);
+           return std::ranges::any_of(all_nodes(inner), may_switch_gradients);
          });
 }
 
@@ -51,7 +51,7 @@ std::vector<std::int64_t> constant_list(const jit::Value* value) {
 
 bool is_constant_false(const jit::Value* value) { return !jit::constant_as<bool>(value).value_or(true); }
 
-bool is_relu(const jit::Node* node) { return is_any(node, {"aten::relu", "aten::relu_"}); }
+bool is_relu(const jit::Node* node) { return is_any_operator(node, {"aten::relu", "aten::relu_"}); }
 
 bool is_pool_of_two(const jit::Node* node) {
   const auto all_are = [&](std::size_t input, std::int64_t expected) {
@@ -59,18 +59,18 @@ bool is_pool_of_two(const jit::Node* node) {
                                [&](std::int64_t value) { return value == expected; });
   };
   // Inputs 1 to 5 are kernel, stride (empty: the kernel's), padding, dilation and ceil_mode.
-  return is_any(node, {"aten::max_pool2d"}) && all_are(1, 2) && all_are(2, 2) && all_are(3, 0) &&
+  return is_any_operator(node, {"aten::max_pool2d"}) && all_are(1, 2) && all_are(2, 2) && all_are(3, 0) &&
          all_are(4, 1) && is_constant_false(node->input(5));
 }
 
 // Returns the arguments of conv1d() or conv2d(), by `axes`; empty for other nodes, and for a named padding.
 std::vector<jit::Value*> convolution_arguments(jit::Node* node, std::size_t axes) {
   const auto in = node->inputs();
-  if (is_any(node, {axes == 1 ? "aten::conv1d" : "aten::conv2d"}) &&
+  if (is_any_operator(node, {axes == 1 ? "aten::conv1d" : "aten::conv2d"}) &&
       in[4]->type()->kind() == c10::TypeKind::ListType)
     return in.vec();
   // A trace has the general form: in[3] is the stride, in[6] whether it is transposed, in[8] the groups.
-  if (is_any(node, {"aten::_convolution"}) && constant_list(in[3]).size() == axes &&
+  if (is_any_operator(node, {"aten::_convolution"}) && constant_list(in[3]).size() == axes &&
       constant_list(in[3]).front() > 0 && is_constant_false(in[6]))
     return {in[0], in[1], in[2], in[3], in[4], in[5], in[8]};
   return {};
@@ -102,7 +102,7 @@ void replace_convolution(jit::Node* node) {
 }
 
 void replace_norm(jit::Node* node) {
-  const bool of_groups = is_any(node, {"aten::group_norm"});
+  const bool of_groups = is_any_operator(node, {"aten::group_norm"});
   if (jit::Node* const next = only_user(node); is_relu(next)) {
     replace_chain({node, next}, of_groups ? kScriptGroupNormRelu : kScriptNormRelu, node->inputs().vec());
   } else {
@@ -110,7 +110,9 @@ void replace_norm(jit::Node* node) {
   }
 }
 
-bool is_attention(const jit::Node* node) { return is_any(node, {"aten::scaled_dot_product_attention"}); }
+bool is_attention(const jit::Node* node) {
+  return is_any_operator(node, {"aten::scaled_dot_product_attention"});
+}
 
 // Returns a node's inputs, plus attention's `scale` and `enable_gqa` if an older libtorch lacks them.
 std::vector<jit::Value*> all_arguments(jit::Node* node) {
@@ -126,7 +128,7 @@ std::vector<jit::Value*> all_arguments(jit::Node* node) {
 // Replaces each node for which `operator_for` returns a name. Returns whether there was one.
 bool replace_operators(jit::Graph& graph, const char* (*operator_for)(const jit::Node*)) {
   bool found = false;
-  for (jit::Node* node : nodes_in(graph.block())) {
+  for (jit::Node* node : all_nodes(graph.block())) {
     const char* const name = operator_for(node);
     if (name == nullptr) continue;
     register_script_operators();
@@ -136,38 +138,38 @@ bool replace_operators(jit::Graph& graph, const char* (*operator_for)(const jit:
   return found;
 }
 
-const char* fast_product_for(const jit::Node* node) {
+const char* product_replacement(const jit::Node* node) {
   if (is_attention(node)) return kScriptFusedAttention;
   // The form with out= has a fourth input, and is left alone.
-  return is_any(node, {"aten::linear"}) && node->inputs().size() == 3 && products_beat_blas(SIZE_MAX)
+  return is_any_operator(node, {"aten::linear"}) && node->inputs().size() == 3 && products_beat_blas(SIZE_MAX)
              ? kScriptLinear
              : nullptr;
 }
 
 // Returns the operator that replaces an lstm() node; null for other nodes, and for packed sequences.
-const char* fast_lstm_for(const jit::Node* node) {
-  return node->kind() == c10::aten::lstm && input_named(node, {"batch_first"}) ? kScriptLstm : nullptr;
+const char* lstm_replacement(const jit::Node* node) {
+  return node->kind() == c10::aten::lstm && find_input_index(node, {"batch_first"}) ? kScriptLstm : nullptr;
 }
 
 // Returns whether the node is one of the fast layers whose result may have its channels last.
 bool is_fast_layer(const jit::Node* node) {
-  return is_any(node, {kScriptConvolution, kScriptPooledConvolution, kScriptSequenceConvolution, kScriptNorm,
-                       kScriptNormRelu, kScriptGroupNorm, kScriptGroupNormRelu});
+  return is_any_operator(node, {kScriptConvolution, kScriptPooledConvolution, kScriptSequenceConvolution,
+                                kScriptNorm, kScriptNormRelu, kScriptGroupNorm, kScriptGroupNormRelu});
 }
 
 // Returns whether the operator takes any memory layout, and returns a new tensor that may have the same.
 bool preserves_layout(const jit::Node* node) {
-  if (!is_any(node, {"aten::relu", "aten::hardtanh", "aten::silu", "aten::hardswish", "aten::leaky_relu",
-                     "aten::sigmoid", "aten::tanh", "aten::avg_pool2d", "aten::add", "aten::mul",
-                     "aten::max_pool2d", "aten::adaptive_avg_pool2d", "aten::max_pool1d",
-                     "aten::adaptive_avg_pool1d"}))
+  if (!is_any_operator(node, {"aten::relu", "aten::hardtanh", "aten::silu", "aten::hardswish",
+                              "aten::leaky_relu", "aten::sigmoid", "aten::tanh", "aten::avg_pool2d",
+                              "aten::add", "aten::mul", "aten::max_pool2d", "aten::adaptive_avg_pool2d",
+                              "aten::max_pool1d", "aten::adaptive_avg_pool1d"}))
     return false;
   return node->maybeSchema() != nullptr && !node->schema().is_mutable();  // not the form with out=
 }
 
 bool changes_in_place(const jit::Node* node) {
-  return is_any(node, {"aten::relu_", "aten::hardtanh_", "aten::silu_", "aten::hardswish_",
-                       "aten::leaky_relu_", "aten::add_", "aten::mul_"});
+  return is_any_operator(node, {"aten::relu_", "aten::hardtanh_", "aten::silu_", "aten::hardswish_",
+                                "aten::leaky_relu_", "aten::add_", "aten::mul_"});
 }
 
 // Returns whether a use depends on the image's memory layout, as view() and libtorch's random draws do.
@@ -175,7 +177,7 @@ bool layout_matters(const jit::Value* image) {
   return std::ranges::any_of(image->uses(), [](const jit::Use& use) {
     if (changes_in_place(use.user)) return use.offset == 0 && layout_matters(use.user->output());
     return !is_fast_layer(use.user) && !preserves_layout(use.user) &&
-           !is_any(use.user, {"aten::size", "aten::dim"});
+           !is_any_operator(use.user, {"aten::size", "aten::dim"});
   });
 }
 
@@ -196,9 +198,9 @@ void guard_gradient(jit::Node* node, std::size_t input) {
 // permute(). Its batch norm misreads some such gradients. Returns whether the graph has either.
 bool guard_fragile_gradients(jit::Graph& graph) {
   bool found = false;
-  for (jit::Node* node : nodes_in(graph.block())) {
-    const bool is_norm = is_any(node, {"aten::batch_norm", "aten::instance_norm"});
-    if (!is_norm && !is_any(node, {"aten::gelu", "aten::gelu_"})) continue;
+  for (jit::Node* node : all_nodes(graph.block())) {
+    const bool is_norm = is_any_operator(node, {"aten::batch_norm", "aten::instance_norm"});
+    if (!is_norm && !is_any_operator(node, {"aten::gelu", "aten::gelu_"})) continue;
     register_script_operators();
     // The guard's hook stays with the autograd node, whichever node uses the result.
     pass_result_through(node, is_norm ? kScriptSafeNormGradient : kScriptContiguousGradient);
@@ -221,7 +223,7 @@ void restore_gradient_layouts(jit::Node* node, const std::unordered_set<const ji
 void restore_layouts(jit::Graph& graph) {
   std::unordered_set<const jit::Value*> rearranged;
   const auto is_rearranged = [&](const jit::Value* value) { return rearranged.contains(value); };
-  for (jit::Node* node : nodes_in(graph.block())) {
+  for (jit::Node* node : all_nodes(graph.block())) {
     if (changes_in_place(node) && is_rearranged(node->input(0))) {
       rearranged.insert(node->output());
       restore_gradient_layouts(node, rearranged);
@@ -239,7 +241,7 @@ void restore_layouts(jit::Graph& graph) {
 }
 
 bool make_gradient_dense(jit::Node* node) {
-  const auto flag = input_named(node, {"sparse", "sparse_grad"});
+  const auto flag = find_input_index(node, {"sparse", "sparse_grad"});
   if (!flag || node->input(*flag)->type()->kind() != c10::TypeKind::BoolType ||
       !jit::constant_as<bool>(node->input(*flag)).value_or(true))
     return false;
@@ -270,7 +272,7 @@ bool avoid_fused_inference(jit::Node* node) {
 // Drops a traced convolution's arguments after the ninth: the tracing process's TF32 and cuDNN choices.
 void drop_traced_settings(jit::Node* node) {
   constexpr std::size_t kArguments = 9;
-  if (is_any(node, {"aten::_convolution"}))
+  if (is_any_operator(node, {"aten::_convolution"}))
     replace_chain({node}, "aten::convolution", node->inputs().slice(0, kArguments).vec());
 }
 
@@ -279,7 +281,7 @@ void drop_traced_settings(jit::Node* node) {
 // have another meaning in older versions of libtorch. Returns whether it has changed the graph.
 bool make_graph_trainable(jit::Graph& graph, at::Device device = at::kCPU) {
   bool changed = move_graph(graph, device);
-  for (jit::Node* node : nodes_in(graph.block())) {
+  for (jit::Node* node : all_nodes(graph.block())) {
     if (make_gradient_dense(node) || avoid_fused_inference(node)) changed = true;
   }
   return changed;
@@ -293,13 +295,13 @@ std::shared_ptr<torch::jit::Graph> with_fast_layers(torch::jit::Graph& forward) 
   make_graph_trainable(*graph);
   jit::ConstantPropagation(graph);
   std::vector<jit::Node*> convolutions, norms;
-  for (jit::Node* node : nodes_in(graph->block())) {
-    if (is_any(node, {"aten::grad", "aten::backward"}))
+  for (jit::Node* node : all_nodes(graph->block())) {
+    if (is_any_operator(node, {"aten::grad", "aten::backward"}))
       return nullptr;  // the layers have no second derivative
     if (is_convolution(node)) convolutions.push_back(node);
-    if (is_any(node, {"aten::batch_norm", "aten::group_norm"})) norms.push_back(node);
+    if (is_any_operator(node, {"aten::batch_norm", "aten::group_norm"})) norms.push_back(node);
   }
-  bool is_faster = replace_operators(*graph, fast_product_for);
+  bool is_faster = replace_operators(*graph, product_replacement);
   if (!convolutions.empty()) {
     register_script_operators();
     std::ranges::for_each(convolutions, replace_convolution);
@@ -307,9 +309,9 @@ std::shared_ptr<torch::jit::Graph> with_fast_layers(torch::jit::Graph& forward) 
     restore_layouts(*graph);
     is_faster = true;
   }
-  if (replace_operators(*graph, fast_lstm_for)) is_faster = true;
+  if (replace_operators(*graph, lstm_replacement)) is_faster = true;
   if (!is_faster) return nullptr;
-  replace_operators(*graph, own_dropout_for);
+  replace_operators(*graph, dropout_replacement);
   guard_fragile_gradients(*graph);
   return graph;
 }
@@ -317,7 +319,7 @@ std::shared_ptr<torch::jit::Graph> with_fast_layers(torch::jit::Graph& forward) 
 std::shared_ptr<torch::jit::Graph> with_safe_gradients(torch::jit::Graph& forward) {
   std::shared_ptr<jit::Graph> graph = forward.copy();
   jit::Inline(*graph);
-  const bool is_mended = make_graph_trainable(*graph), drops = replace_operators(*graph, own_dropout_for);
+  const bool is_mended = make_graph_trainable(*graph), drops = replace_operators(*graph, dropout_replacement);
   return guard_fragile_gradients(*graph) || is_mended || drops ? graph : nullptr;
 }
 
@@ -325,7 +327,7 @@ std::shared_ptr<torch::jit::Graph> for_device(torch::jit::Graph& method, c10::De
   std::shared_ptr<jit::Graph> graph = method.copy();
   jit::Inline(*graph);
   make_graph_trainable(*graph, device);
-  if (!device.is_cpu()) std::ranges::for_each(nodes_in(graph->block()), drop_traced_settings);
+  if (!device.is_cpu()) std::ranges::for_each(all_nodes(graph->block()), drop_traced_settings);
   guard_fragile_gradients(*graph);
   return graph;
 }

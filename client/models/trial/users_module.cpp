@@ -131,7 +131,7 @@ void UsersModule::check_state_changes() {
   try {
     try_output(kTrialBatch);
   } catch (const std::exception& error) {
-    if (const auto clause = lacking_operator_in(error)) refuse(*clause);
+    if (const auto clause = stub_error_clause(error)) refuse(*clause);
     return;  // the module may need real examples
   }
   std::vector<std::string> lost = changed_local();
@@ -152,7 +152,7 @@ void UsersModule::check_state_changes() {
          "(changes of a finite 32-bit float buffer are kept)");
 }
 
-std::vector<at::Tensor> UsersModule::gradients_of(const at::Tensor& output) {
+std::vector<at::Tensor> UsersModule::parameter_gradients(const at::Tensor& output) {
   if (output.requires_grad()) output.sum().backward({}, {}, /*create_graph=*/false, parameters());
   std::vector<at::Tensor> gradients;
   for (const at::Tensor& parameter : parameters())
@@ -168,7 +168,7 @@ void UsersModule::check_unused_parameters() {
   std::vector<std::string> names;
   try {
     const auto gradients =
-        gradients_of(loss(try_forward(trial_features(kTrialBatch)), trial_labels(kTrialBatch)));
+        parameter_gradients(loss(try_forward(trial_features(kTrialBatch)), trial_labels(kTrialBatch)));
     for (std::size_t i = 0; i < gradients.size(); ++i) {
       if (!gradients[i].defined()) names.push_back(layout()->tensors()[i].name);
     }
@@ -192,7 +192,7 @@ bool UsersModule::ignores_labels() {
   const auto gradient_at = [&](const at::Tensor& features) {
     const Trial trial(*this, /*training=*/true, /*with_gradients=*/true);
     std::vector<at::Tensor> parts{at::zeros({1})};
-    for (const at::Tensor& gradient : gradients_of(loss(try_forward(features), labels))) {
+    for (const at::Tensor& gradient : parameter_gradients(loss(try_forward(features), labels))) {
       if (gradient.defined()) parts.push_back(gradient.to_dense().flatten().nan_to_num());
     }
     return at::cat(parts);
@@ -204,7 +204,7 @@ bool UsersModule::ignores_labels() {
   }
 }
 
-bool UsersModule::trains_on(std::int64_t examples) {
+bool UsersModule::trains_on_batch(std::int64_t examples) {
   const Trial trial(*this, /*training=*/true, traits_.evaluates_with_gradients);
   try {
     try_output(examples);
@@ -215,7 +215,7 @@ bool UsersModule::trains_on(std::int64_t examples) {
 }
 
 std::int64_t UsersModule::smallest_batch() {
-  if (smallest_batch_ == 0) smallest_batch_ = !trains_on(1) && trains_on(2) ? 2 : 1;
+  if (smallest_batch_ == 0) smallest_batch_ = !trains_on_batch(1) && trains_on_batch(2) ? 2 : 1;
   return smallest_batch_;
 }
 

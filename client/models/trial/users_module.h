@@ -81,9 +81,9 @@ class UsersModule : public Model {
   void check_state_changes();
   void check_unused_parameters();
   bool ignores_labels();
-  bool trains_on(std::int64_t examples);
+  bool trains_on_batch(std::int64_t examples);
   // Returns a gradient per parameter, which is undefined if `output` does not depend on it.
-  std::vector<at::Tensor> gradients_of(const at::Tensor& output);
+  std::vector<at::Tensor> parameter_gradients(const at::Tensor& output);
 
   std::vector<std::string> warnings_;  // clauses with the module as their subject
   std::int64_t smallest_batch_ = 0;    // 0: not known yet

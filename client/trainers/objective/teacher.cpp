@@ -101,7 +101,7 @@ at::Tensor Teacher::logits(const at::Tensor& features) {
   const at::Device device = features.device();
   const at::Tensor own =
       factor_.defined() ? at::addcmul(shift_.to(device), features, factor_.to(device)) : features;
-  return class_logits(forward_on(device, *model_, own), shape_.classes);
+  return class_logits(forward_on_device(device, *model_, own), shape_.classes);
 }
 
 std::string Teacher::checksum() const {

@@ -6,24 +6,25 @@
 namespace gossamer {
 namespace {
 
-std::string setting_of(const std::string& method, const char* key) {
+std::string method_setting(const std::string& method, const char* key) {
   return "algorithm." + method + '.' + key;
 }
 
 }  // namespace
 
 std::vector<OptionSpec> elastic_options(const std::string& method) {
-  return {real_option(setting_of(method, "beta"), 0.9, "moving rate of the centre, alpha times data.clients")
-              .above(0)
-              .at_most(1),
-          real_option(setting_of(method, "alpha"), 0, "moving rate of one client; 0 = beta / data.clients")
-              .at_least(0)};
+  return {
+      real_option(method_setting(method, "beta"), 0.9, "moving rate of the centre, alpha times data.clients")
+          .above(0)
+          .at_most(1),
+      real_option(method_setting(method, "alpha"), 0, "moving rate of one client; 0 = beta / data.clients")
+          .at_least(0)};
 }
 
 double elastic_alpha(const Options& options, const std::string& method) {
-  const double alpha = options.real(setting_of(method, "alpha"));
+  const double alpha = options.real(method_setting(method, "alpha"));
   if (alpha > 0) return alpha;
-  return options.real(setting_of(method, "beta")) / static_cast<double>(options.integer("data.clients"));
+  return options.real(method_setting(method, "beta")) / static_cast<double>(options.integer("data.clients"));
 }
 
 AlgorithmTraits elastic_traits() {
@@ -37,11 +38,11 @@ AlgorithmTraits elastic_traits() {
 void preset_elastic(Options& options, const std::string& method) {
   preset_whole_cohort(options, method);
   preset_local_steps(options, method);
-  const double alpha = options.real(setting_of(method, "alpha"));
+  const double alpha = options.real(method_setting(method, "alpha"));
   const double clients = static_cast<double>(options.integer("data.clients"));
-  const double beta = alpha > 0 ? alpha * clients : options.real(setting_of(method, "beta"));
+  const double beta = alpha > 0 ? alpha * clients : options.real(method_setting(method, "beta"));
   if (beta > 1) {
-    throw ConfigError(setting_of(method, "alpha") + " = " + shortest(alpha) +
+    throw ConfigError(method_setting(method, "alpha") + " = " + shortest(alpha) +
                       ": times data.clients this is above 1, " +
                       "where the centre overshoots; give at most " + shortest(1 / clients));
   }

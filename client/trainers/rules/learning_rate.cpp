@@ -14,7 +14,7 @@ using Curve = std::function<double(double)>;
 const char* const kSchedule = "client.lr_schedule";
 const char* const kCosineRounds = "client.lr_schedule.cosine.rounds";
 
-Curve curve_of(const Options& options) {
+Curve schedule_curve(const Options& options) {
   const std::string& name = options.text(kSchedule);
   if (name == "step") {
     const auto every = static_cast<double>(options.integer("client.lr_schedule.step.rounds"));
@@ -45,7 +45,7 @@ Curve curve_of(const Options& options) {
 LearningRate::LearningRate(const Options& options)
     : rate_(options.real("client.lr")),
       warmup_(options.integer("client.warmup_rounds")),
-      curve_(curve_of(options)) {}
+      curve_(schedule_curve(options)) {}
 
 double LearningRate::at(Round round) const {
   if (is_constant()) return rate_;

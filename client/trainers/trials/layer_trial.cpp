@@ -25,8 +25,8 @@ at::Tensor stand_in_loss(const at::Tensor& logits, std::int64_t examples) {
 }
 
 // Names the results of a trial. In `sums`, example i has the weight i + 1.
-TrialResults results_with(Model& model, const std::vector<at::Tensor>& sums, const at::Tensor& logits,
-                          const std::vector<double>& squares) {
+TrialResults named_results(Model& model, const std::vector<at::Tensor>& sums, const at::Tensor& logits,
+                           const std::vector<double>& squares) {
   TrialResults results;
   for (std::size_t i = 0; i < sums.size(); ++i)
     results.gradients.emplace_back("the gradient of " + model.layout()->tensors()[i].name, sums[i]);
@@ -41,7 +41,7 @@ std::vector<at::Tensor> zero_sums(Model& model) {
   return sums;
 }
 
-TrialResults results_of_singles(Model& model, const at::Tensor& features) {
+TrialResults results_per_example(Model& model, const at::Tensor& features) {
   std::vector<at::Tensor> sums = zero_sums(model), outputs;
   std::vector<double> squares;
   for (std::int64_t i = 0; i < features.size(0); ++i) {
@@ -57,7 +57,7 @@ TrialResults results_of_singles(Model& model, const at::Tensor& features) {
       squares.back() += gradient.square().sum().item<double>();
     }
   }
-  return results_with(model, sums, at::cat(outputs), squares);
+  return named_results(model, sums, at::cat(outputs), squares);
 }
 
 TrialResults results_of_layers(Model& model, const at::Tensor& features) {
@@ -80,7 +80,7 @@ TrialResults results_of_layers(Model& model, const at::Tensor& features) {
     products.add_to(factors, false, sum_of[layer.weight.unsafeGetTensorImpl()],
                     sum_of[layer.bias.unsafeGetTensorImpl()]);
   }
-  return results_with(model, sums, logits, squares);
+  return named_results(model, sums, logits, squares);
 }
 
 std::size_t kept_in_training(Model& model, const at::Tensor& features) {
@@ -108,7 +108,7 @@ LayerTrial try_tracing(Model& model) {
     trial.kept_floats = kept_in_training(model, batches.front());
     model.set_training(false);  // dropout would mask a batch differently from single examples
     std::size_t drawn = 0;
-    trial.obstacle = find_difference([&](const at::Tensor& x) { return results_of_singles(model, x); },
+    trial.obstacle = find_difference([&](const at::Tensor& x) { return results_per_example(model, x); },
                                      [&](const at::Tensor& x) { return results_of_layers(model, x); },
                                      [&] { return batches[drawn++ % batches.size()]; });
     if (trial.obstacle) trial.obstacle = "in a trial of the batched pass " + *trial.obstacle;

@@ -18,7 +18,7 @@ namespace {
 
 constexpr std::int64_t kFewestTrialExamples = 2;  // batch norm needs two
 
-std::int64_t largest_part_of(const BatchSettings& batches) {
+std::int64_t largest_micro_batch(const BatchSettings& batches) {
   return std::max(kFewestTrialExamples,
                   batches.size == 0 ? batches.micro_batch : std::min(batches.size, batches.micro_batch));
 }
@@ -30,31 +30,31 @@ TrialStep::TrialStep(const Options& options, Model& model, ExampleShape shape)
       shape_(std::move(shape)),
       device_(device_of(options)),
       precision_(precision_of(options)),
-      batch_size_(largest_part_of(BatchSettings(options))) {}
+      batch_size_(largest_micro_batch(BatchSettings(options))) {}
 
 void TrialStep::try_gpu() const {
   if (device_.is_cpu() || !runs_on_cpu()) return;
-  train_strictly(true);
-  if (failure_on(device_, kFewestTrialExamples).empty()) return;
-  train_strictly(false);
-  try_with(kFewestTrialExamples);
+  set_strict_determinism(true);
+  if (failure_on_device(device_, kFewestTrialExamples).empty()) return;
+  set_strict_determinism(false);
+  try_batch_size(kFewestTrialExamples);
 }
 
 void TrialStep::try_full_batch() const {
-  if (runs_on_cpu()) try_with(batch_size_);
+  if (runs_on_cpu()) try_batch_size(batch_size_);
 }
 
 // Returns whether the trial works on the CPU, tried first since unsuitable examples may break a GPU.
-bool TrialStep::runs_on_cpu() const { return failure_on(at::kCPU, kFewestTrialExamples).empty(); }
+bool TrialStep::runs_on_cpu() const { return failure_on_device(at::kCPU, kFewestTrialExamples).empty(); }
 
-void TrialStep::try_with(std::int64_t examples) const {
-  if (const std::string reason = failure_on(device_, examples); !reason.empty() && !device_.is_cpu())
+void TrialStep::try_batch_size(std::int64_t examples) const {
+  if (const std::string reason = failure_on_device(device_, examples); !reason.empty() && !device_.is_cpu())
     throw ConfigError("run.device = " + device_.str() + ": the model fails there, but not on the CPU: " +
                       reason + "; mend the module, or use " +
                       (precision_ == Precision::bfloat16 ? "run.precision = tf32" : "run.device = cpu"));
 }
 
-std::string TrialStep::failure_on(at::Device device, std::int64_t examples) const {
+std::string TrialStep::failure_on_device(at::Device device, std::int64_t examples) const {
   std::string reason;
   try {
     at::Tensor features = model_.trial_features(examples);

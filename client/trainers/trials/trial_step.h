@@ -21,14 +21,14 @@ class TrialStep {
 
   // Both methods throw machine faults, and ConfigError for a module that runs on the CPU but not on the GPU.
   // They ignore other failures, since a module may need real examples.
-  void try_gpu() const;  // tries two examples, and sets train_strictly(); no-op on the CPU
+  void try_gpu() const;  // tries two examples, and sets set_strict_determinism(); no-op on the CPU
   void try_full_batch() const;
 
  private:
   bool runs_on_cpu() const;
-  void try_with(std::int64_t examples) const;
+  void try_batch_size(std::int64_t examples) const;
   // Runs the pass, and returns why it failed; empty if it succeeds.
-  std::string failure_on(at::Device device, std::int64_t examples) const;
+  std::string failure_on_device(at::Device device, std::int64_t examples) const;
 
   Model& model_;
   ExampleShape shape_;

@@ -84,7 +84,7 @@ TEST(PictureFormats, OthersAreRefusedByTheirName) {
 
 TEST(PictureFormats, ScalingAndGreyKeep16Bits) {
   const Raster grey =
-      scaled_to(in_grey(picture_in("x", "P3 1 1 65535 1000 2000 3000")), 2, 3, usual_scaler());
+      resize_raster(to_grey(picture_in("x", "P3 1 1 65535 1000 2000 3000")), 2, 3, default_scaler());
   ASSERT_EQ(grey.samples(), 6U);
   EXPECT_NEAR(grey.at(5), 0.299 * 1000 + 0.587 * 2000 + 0.114 * 3000, 4);
 }
@@ -98,7 +98,7 @@ std::vector<std::uint32_t> scaled_noise(Scaler scaler) {
     const int width = extent(), height = extent(), new_width = extent(), new_height = extent();
     Raster raster = blank_raster(width, height, i % 2 == 0 ? 1 : 3, i % 4 < 2);
     for (std::uint8_t& byte : raster.bytes) byte = static_cast<std::uint8_t>(random());
-    const Raster scaled = scaled_to(raster, new_width, new_height, scaler);
+    const Raster scaled = resize_raster(raster, new_width, new_height, scaler);
     for (std::size_t sample = 0; sample < scaled.samples(); ++sample) samples.push_back(scaled.at(sample));
   }
   return samples;

@@ -71,12 +71,12 @@ class BmpDecoder {
     return static_cast<std::size_t>(((is_top_down_ ? y : height_ - 1 - y) * width_ + x) * raster_.channels);
   }
 
-  std::uint32_t index_at(std::uint64_t offset, std::int64_t x) const {
+  std::uint32_t palette_index(std::uint64_t offset, std::int64_t x) const {
     const auto bit = static_cast<std::uint64_t>(x * bits_);
     return file_.little_endian(offset + bit / 8, 1) >> (8 - bits_ - bit % 8) & ((1U << bits_) - 1);
   }
 
-  void paint(std::int64_t x, std::int64_t y, std::uint64_t index) {
+  void set_pixel(std::int64_t x, std::int64_t y, std::uint64_t index) {
     if (x >= width_ || y >= height_) return;  // runs may cover a row's padding
     const std::uint64_t colour = kBmpFileHeader + header_ + index * (header_ == kBmpOldHeader ? 3 : 4);
     if (colour + 3 > start_) file_.refuse("a colour that its palette lacks");
@@ -86,7 +86,7 @@ class BmpDecoder {
   void read_indices() {
     make_raster_of_rows(3);
     for (std::int64_t y = 0; y < height_; ++y) {
-      for (std::int64_t x = 0; x < width_; ++x) paint(x, y, index_at(row_start(y), x));
+      for (std::int64_t x = 0; x < width_; ++x) set_pixel(x, y, palette_index(row_start(y), x));
     }
   }
 
@@ -99,7 +99,7 @@ class BmpDecoder {
       const std::uint32_t count = file_.little_endian(at, 1), second = file_.little_endian(at + 1, 1);
       at += 2;
       if (count > 0) {
-        for (std::uint32_t i = 0; i < count; ++i) paint(x++, y, index_at(at - 1, i % (8 / bits_)));
+        for (std::uint32_t i = 0; i < count; ++i) set_pixel(x++, y, palette_index(at - 1, i % (8 / bits_)));
       } else if (second == kEndOfPicture) {
         return;
       } else if (second == kEndOfRow) {
@@ -109,14 +109,14 @@ class BmpDecoder {
         x += file_.little_endian(at++, 1);
         y += file_.little_endian(at++, 1);
       } else {
-        for (std::uint32_t i = 0; i < second; ++i) paint(x++, y, index_at(at, i));
+        for (std::uint32_t i = 0; i < second; ++i) set_pixel(x++, y, palette_index(at, i));
         at += (std::uint64_t{second} * bits_ + 15) / 16 * 2;
       }
     }
   }
 
   // Returns the bit masks of red, green, blue and alpha.
-  std::array<std::uint32_t, 4> masks() const {
+  std::array<std::uint32_t, 4> channel_masks() const {
     if (coding_ == kBmpPlain && bits_ == 16) return {0x7C00, 0x3E0, 0x1F, 0};
     if (coding_ == kBmpPlain) return {0xFF0000, 0xFF00, 0xFF, 0};
     const auto mask = [&](std::uint64_t i) {
@@ -126,7 +126,7 @@ class BmpDecoder {
   }
 
   void read_colours() {
-    const std::array<std::uint32_t, 4> mask = masks();
+    const std::array<std::uint32_t, 4> mask = channel_masks();
     const std::size_t channels = mask[3] != 0 ? 4 : 3, size = bits_ / 8;
     make_raster_of_rows(static_cast<int>(channels));
     std::uint32_t any_alpha = 0;

@@ -47,7 +47,7 @@ Raster PictureFile::raster(std::int64_t width, std::int64_t height, int channels
   return blank_raster(static_cast<int>(width), static_cast<int>(height), channels, is_deep);
 }
 
-bool ends_without_jump(std::jmp_buf& way_out, const std::function<void()>& calls) {
+bool runs_without_longjmp(std::jmp_buf& way_out, const std::function<void()>& calls) {
   if (setjmp(way_out) != 0) return false;
   calls();
   return true;

@@ -49,6 +49,6 @@ int exif_orientation(std::span<const std::uint8_t> exif);
 
 // Runs calls into a C library whose error handler jumps to `way_out`, and returns false if it did. `calls`
 // must hold no object with a destructor while the library runs.
-bool ends_without_jump(std::jmp_buf& way_out, const std::function<void()>& calls);
+bool runs_without_longjmp(std::jmp_buf& way_out, const std::function<void()>& calls);
 
 }  // namespace gossamer

@@ -40,7 +40,7 @@ class JpegDecoder {
   JpegDecoder& operator=(const JpegDecoder&) = delete;
 
   Raster decode() {
-    call([&] {
+    call_libjpeg([&] {
       jpeg_create_decompress(&jpeg_);
       jpeg_.progress = &progress_;
       jpeg_mem_src(&jpeg_, file_.bytes.data(), file_.bytes.size());
@@ -54,16 +54,16 @@ class JpegDecoder {
     for (auto* marker = jpeg_.marker_list; marker != nullptr && orientation == 1; marker = marker->next)
       orientation = exif_orientation({marker->data, marker->data_length});
     PixelBox box = file_.wanted != nullptr ? shrink_for_crop(orientation) : PixelBox{};
-    call([&] { jpeg_start_decompress(&jpeg_); });
+    call_libjpeg([&] { jpeg_start_decompress(&jpeg_); });
     const bool has_end = std::ranges::equal(file_.bytes.last(2), std::array{0xFF, JPEG_EOI});
     const bool skips =
         file_.wanted != nullptr && file_.wanted->may_skip && orientation == 1 && has_end && can_skip();
-    const JDIMENSION rows = skips ? skip_to(box) : jpeg_.output_height;
+    const JDIMENSION rows = skips ? skip_to_box(box) : jpeg_.output_height;
     Raster raster = blank_raster(static_cast<int>(jpeg_.output_width), static_cast<int>(rows),
                                  jpeg_.num_components, false);
     raster.orientation = orientation;
     raster.box = box;
-    call([&] {
+    call_libjpeg([&] {
       for (JDIMENSION y = 0; y < rows; ++y) {
         JSAMPROW row = &raster.bytes[y * raster.row_bytes()];
         jpeg_read_scanlines(&jpeg_, &row, 1);
@@ -96,7 +96,7 @@ class JpegDecoder {
 
   // Skips the pixels before the box, makes the box relative to the rest, and returns the rows to read. The
   // margin is for a bilinear filter, and for the colours at the edge.
-  JDIMENSION skip_to(PixelBox& box) {
+  JDIMENSION skip_to_box(PixelBox& box) {
     const double margin = 3 + std::max(box.width, box.height) / file_.wanted->least_extent;
     const auto within = [](double at, JDIMENSION end) {
       return static_cast<JDIMENSION>(std::clamp<double>(at, 0, end));
@@ -105,7 +105,7 @@ class JpegDecoder {
     JDIMENSION columns = within(box.left + box.width + margin, jpeg_.output_width) - left;
     const JDIMENSION top = within(box.top - margin, jpeg_.output_height);
     const JDIMENSION rows = within(box.top + box.height + margin, jpeg_.output_height) - top;
-    call([&] {
+    call_libjpeg([&] {
       jpeg_crop_scanline(&jpeg_, &left, &columns);  // moves `left` to the edge of a block
       jpeg_skip_scanlines(&jpeg_, top);
     });
@@ -114,8 +114,8 @@ class JpegDecoder {
     return rows;
   }
 
-  void call(const std::function<void()>& calls) {
-    if (ends_without_jump(way_out_, calls)) return;
+  void call_libjpeg(const std::function<void()>& calls) {
+    if (runs_without_longjmp(way_out_, calls)) return;
     if (errors_.msg_code == JWRN_JPEG_EOF) file_.refuse_as_cut();
     if (errors_.msg_code == JERR_OUT_OF_MEMORY) throw std::bad_alloc();
     file_.refuse(reason_.data());

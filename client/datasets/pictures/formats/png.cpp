@@ -23,12 +23,12 @@ class PngDecoder {
     info_ = png_create_info_struct(png_);
     if (info_ == nullptr) throw std::bad_alloc();
     png_set_read_fn(png_, this, on_read);
-    call([&] { png_read_info(png_, info_); });
+    call_libpng([&] { png_read_info(png_, info_); });
     const std::int64_t width = png_get_image_width(png_, info_), height = png_get_image_height(png_, info_);
     file_.check_extents(width, height);
     constexpr std::size_t kBestDeflateRatio = 1032;
     file_.part(0, png_get_rowbytes(png_, info_) * static_cast<std::size_t>(height) / kBestDeflateRatio);
-    call([&] {
+    call_libpng([&] {
       png_set_expand(png_);  // expands palettes, depths below 8 bits, and a transparent colour
       if (std::endian::native == std::endian::little) png_set_swap(png_);
       png_set_interlace_handling(png_);
@@ -38,7 +38,7 @@ class PngDecoder {
         file_.raster(width, height, png_get_channels(png_, info_), png_get_bit_depth(png_, info_) == 16);
     std::vector<png_bytep> rows(static_cast<std::size_t>(height));
     for (std::size_t y = 0; y < rows.size(); ++y) rows[y] = &raster.bytes[y * raster.row_bytes()];
-    call([&] {
+    call_libpng([&] {
       png_read_image(png_, rows.data());
       png_read_end(png_, info_);
     });
@@ -50,8 +50,8 @@ class PngDecoder {
   }
 
  private:
-  void call(const std::function<void()>& calls) {
-    if (ends_without_jump(way_out_, calls)) return;
+  void call_libpng(const std::function<void()>& calls) {
+    if (runs_without_longjmp(way_out_, calls)) return;
     if (is_cut_) file_.refuse_as_cut();
     file_.refuse(reason_.data());
   }

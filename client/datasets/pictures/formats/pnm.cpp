@@ -23,7 +23,7 @@ class PnmScanner {
   }
 
   // Returns the pixel bytes after the one blank that ends the header; programs on Windows write two.
-  std::span<const std::uint8_t> body(std::uint64_t size) const {
+  std::span<const std::uint8_t> pixel_data(std::uint64_t size) const {
     const bool has_two =
         file_.bytes.size() == at_ + 2 + size && peek() == '\r' && file_.bytes[at_ + 1] == '\n';
     return file_.part(at_ + (has_two ? 2 : 1), size);
@@ -51,10 +51,10 @@ Raster decode_pnm(const PictureFile& file) {
     file.refuse("a maximum of " + std::to_string(maximum) + "; expected 1 to 65535");
   const std::size_t samples = std::size_t{width} * height * static_cast<std::size_t>(channels);
   const std::size_t bitmap_row = (width + 7) / 8;
-  const std::span<const std::uint8_t> body = scanner.body(is_text         ? samples
-                                                          : is_bitmap     ? bitmap_row * height
-                                                          : maximum > 255 ? 2 * samples
-                                                                          : samples);
+  const std::span<const std::uint8_t> body = scanner.pixel_data(is_text         ? samples
+                                                                : is_bitmap     ? bitmap_row * height
+                                                                : maximum > 255 ? 2 * samples
+                                                                                : samples);
   Raster raster = file.raster(width, height, channels, 255 % maximum != 0);
   if (!is_text && maximum == 255) {
     std::ranges::copy(body, raster.bytes.begin());

@@ -70,7 +70,7 @@ Raster blank_raster(int width, int height, int channels, bool is_deep) {
   return raster;
 }
 
-Raster as_shown(Raster raster) {
+Raster to_displayed(Raster raster) {
   if (raster.is_deep) drop_repeated_bytes(raster);
   if (raster.channels % 2 == 0) blend_onto_white(raster);
   if (raster.orientation >= 2 && raster.orientation <= 8) turn_upright(raster);
@@ -78,7 +78,7 @@ Raster as_shown(Raster raster) {
 }
 
 // The weights of ITU-R BT.601, in 256ths.
-Raster in_grey(const Raster& raster) {
+Raster to_grey(const Raster& raster) {
   if (raster.channels == 1) return raster;
   Raster grey = blank_raster(raster.width, raster.height, 1, raster.is_deep);
   for (std::size_t i = 0; i < grey.pixels(); ++i)

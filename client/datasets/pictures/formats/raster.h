@@ -30,7 +30,7 @@ struct Raster {
   bool is_deep = false;  // samples have 16 bits, in the byte order of the machine
   std::vector<std::uint8_t> bytes{};
 
-  // Decoders set the next members, and as_shown() applies them.
+  // Decoders set the next members, and to_displayed() applies them.
   int orientation = 1;  // as in EXIF and TIFF
   bool is_premultiplied = false;
 
@@ -69,9 +69,9 @@ struct Raster {
 Raster blank_raster(int width, int height, int channels, bool is_deep);
 
 // Returns the raster upright, blended onto white (1 or 3 channels), and in 8 bits if that is lossless.
-Raster as_shown(Raster raster);
+Raster to_displayed(Raster raster);
 // Converts a raster of 1 or 3 channels to grey.
-Raster in_grey(const Raster& raster);
+Raster to_grey(const Raster& raster);
 // Writes `channels` planes of values from 0 to 1. Requires a raster with as many channels, or with one.
 void write_planes(const Raster& raster, int channels, float* floats);
 

@@ -78,7 +78,7 @@ Raster decode_picture(std::string_view name, std::span<const std::uint8_t> bytes
                                               : "not a readable image";
     throw FileError(std::string(name) + ": " + found + "; " + std::string(kFormatsRead));
   }
-  Raster raster = as_shown(format->decode({name, format->name, bytes, most_extent, part}));
+  Raster raster = to_displayed(format->decode({name, format->name, bytes, most_extent, part}));
   if (part != nullptr && raster.box.width == 0) raster.box = part->choose(raster.width, raster.height);
   return raster;
 }

@@ -21,10 +21,10 @@ struct TiffSource {
   bool is_cut = false;
   std::array<char, 256> fault{};
 
-  static TiffSource& of(void* handle) { return *static_cast<TiffSource*>(handle); }
+  static TiffSource& from_handle(void* handle) { return *static_cast<TiffSource*>(handle); }
 
   static tmsize_t read(thandle_t handle, void* into, tmsize_t wanted) {
-    TiffSource& self = of(handle);
+    TiffSource& self = from_handle(handle);
     const auto rest = self.bytes.subspan(std::min<std::uint64_t>(self.at, self.bytes.size()));
     const tmsize_t count = std::clamp<tmsize_t>(wanted, 0, std::ssize(rest));
     std::copy_n(rest.begin(), count, static_cast<std::uint8_t*>(into));
@@ -34,13 +34,13 @@ struct TiffSource {
   }
 
   static toff_t seek(thandle_t handle, toff_t offset, int from) {
-    TiffSource& self = of(handle);
+    TiffSource& self = from_handle(handle);
     return self.at = offset + (from == SEEK_CUR ? self.at : from == SEEK_END ? self.bytes.size() : 0);
   }
 
   [[gnu::format(printf, 4, 0)]] static int on_error(TIFF*, void* handle, const char*, const char* format,
                                                     va_list values) {
-    TiffSource& self = of(handle);
+    TiffSource& self = from_handle(handle);
     if (self.fault.front() == '\0') std::vsnprintf(self.fault.data(), self.fault.size(), format, values);
     return 1;  // stops libtiff from printing the error
   }
@@ -65,26 +65,26 @@ class TiffDecoder {
     tiff_.reset(TIFFClientOpenExt(
         "TIFF", "rm", &source_, TiffSource::read, [](thandle_t, void*, tmsize_t) -> tmsize_t { return 0; },
         TiffSource::seek, [](thandle_t) { return 0; },
-        [](thandle_t handle) -> toff_t { return TiffSource::of(handle).bytes.size(); }, nullptr, nullptr,
-        options.get()));
+        [](thandle_t handle) -> toff_t { return TiffSource::from_handle(handle).bytes.size(); }, nullptr,
+        nullptr, options.get()));
     if (!tiff_ || source_.is_cut) refuse();
     source_.fault.front() = '\0';  // faults in optional tags do not count
   }
 
   Raster decode() {
     if (is_preview()) file_.refuse("its first page is a preview, as in the raw files of cameras");
-    const auto bits = field<std::uint16_t>(TIFFTAG_BITSPERSAMPLE);
-    const auto sample_format = field<std::uint16_t>(TIFFTAG_SAMPLEFORMAT);
+    const auto bits = read_tag<std::uint16_t>(TIFFTAG_BITSPERSAMPLE);
+    const auto sample_format = read_tag<std::uint16_t>(TIFFTAG_SAMPLEFORMAT);
     if (bits > 16 || (sample_format != SAMPLEFORMAT_UINT && sample_format != SAMPLEFORMAT_VOID))
       file_.refuse(
           "signed, floating-point or 32-bit values, which have no white; data.dataset = npy takes them");
-    const auto model = field<std::uint16_t>(TIFFTAG_PHOTOMETRIC);
+    const auto model = read_tag<std::uint16_t>(TIFFTAG_PHOTOMETRIC);
     const bool is_grey = model == PHOTOMETRIC_MINISBLACK || model == PHOTOMETRIC_MINISWHITE;
     Raster raster = (is_grey || model == PHOTOMETRIC_RGB) && (bits == 8 || bits == 16)
                         ? read_samples(is_grey ? 1 : 3, bits == 16)
                         : read_converted(is_grey);
     if (source_.fault.front() != '\0') refuse();
-    raster.orientation = field<std::uint16_t>(TIFFTAG_ORIENTATION);
+    raster.orientation = read_tag<std::uint16_t>(TIFFTAG_ORIENTATION);
     raster.has_more_frames = TIFFReadDirectory(tiff_.get()) != 0 && !is_preview();
     return raster;
   }
@@ -99,13 +99,15 @@ class TiffDecoder {
   tmsize_t most_block_bytes() const { return tmsize_t{8} * file_.most_extent * file_.most_extent; }
 
   template <class Value>
-  Value field(std::uint32_t tag) const {
+  Value read_tag(std::uint32_t tag) const {
     Value value = 0;
     TIFFGetFieldDefaulted(tiff_.get(), tag, &value);
     return value;
   }
 
-  bool is_preview() const { return (field<std::uint32_t>(TIFFTAG_SUBFILETYPE) & FILETYPE_REDUCEDIMAGE) != 0; }
+  bool is_preview() const {
+    return (read_tag<std::uint32_t>(TIFFTAG_SUBFILETYPE) & FILETYPE_REDUCEDIMAGE) != 0;
+  }
 
   // Returns the meaning (EXTRASAMPLE_*) of the first sample after the colours.
   std::uint16_t extra_sample() const {
@@ -116,13 +118,13 @@ class TiffDecoder {
   }
 
   Raster make_raster(int channels, bool is_deep) const {
-    return file_.raster(field<std::uint32_t>(TIFFTAG_IMAGEWIDTH), field<std::uint32_t>(TIFFTAG_IMAGELENGTH),
-                        channels, is_deep);
+    return file_.raster(read_tag<std::uint32_t>(TIFFTAG_IMAGEWIDTH),
+                        read_tag<std::uint32_t>(TIFFTAG_IMAGELENGTH), channels, is_deep);
   }
 
   // Reads grey or RGB samples directly, at their full depth.
   Raster read_samples(int colours, bool is_deep) {
-    const int stored = field<std::uint16_t>(TIFFTAG_SAMPLESPERPIXEL);
+    const int stored = read_tag<std::uint16_t>(TIFFTAG_SAMPLESPERPIXEL);
     const bool has_alpha = stored == colours + 1 && extra_sample() != EXTRASAMPLE_UNSPECIFIED;
     const bool has_padding = colours == 3 && stored == 4;
     if (stored != colours && !has_alpha && !has_padding)
@@ -130,13 +132,13 @@ class TiffDecoder {
                    " channels that are neither grey nor colour; data.dataset = npy takes them");
     Raster raster = make_raster(colours + (has_alpha ? 1 : 0), is_deep);
     raster.is_premultiplied = extra_sample() == EXTRASAMPLE_ASSOCALPHA;
-    if (field<std::uint16_t>(TIFFTAG_PLANARCONFIG) == PLANARCONFIG_SEPARATE) {
+    if (read_tag<std::uint16_t>(TIFFTAG_PLANARCONFIG) == PLANARCONFIG_SEPARATE) {
       for (int plane = 0; plane < raster.channels; ++plane)
         read_plane(raster, static_cast<std::uint16_t>(plane), 1);
     } else {
       read_plane(raster, 0, static_cast<std::size_t>(stored));
     }
-    if (field<std::uint16_t>(TIFFTAG_PHOTOMETRIC) == PHOTOMETRIC_MINISWHITE) {
+    if (read_tag<std::uint16_t>(TIFFTAG_PHOTOMETRIC) == PHOTOMETRIC_MINISWHITE) {
       for (std::size_t i = 0; i < raster.samples(); i += static_cast<std::size_t>(raster.channels))
         raster.set(i, raster.white() - raster.at(i));
     }
@@ -149,9 +151,9 @@ class TiffDecoder {
     const bool has_tiles = TIFFIsTiled(tiff) != 0;
     const auto width = static_cast<std::uint32_t>(raster.width),
                height = static_cast<std::uint32_t>(raster.height);
-    const std::uint32_t across = has_tiles ? field<std::uint32_t>(TIFFTAG_TILEWIDTH) : width;
-    const std::uint32_t down = has_tiles ? field<std::uint32_t>(TIFFTAG_TILELENGTH)
-                                         : std::min(field<std::uint32_t>(TIFFTAG_ROWSPERSTRIP), height);
+    const std::uint32_t across = has_tiles ? read_tag<std::uint32_t>(TIFFTAG_TILEWIDTH) : width;
+    const std::uint32_t down = has_tiles ? read_tag<std::uint32_t>(TIFFTAG_TILELENGTH)
+                                         : std::min(read_tag<std::uint32_t>(TIFFTAG_ROWSPERSTRIP), height);
     file_.check_extents(across, down);
     const std::size_t step = stored * raster.sample_bytes(), kept = std::min(step, raster.pixel_bytes());
     require_memory(file_.name, step * across * down);
@@ -186,7 +188,7 @@ class TiffDecoder {
     // Requests the file's own orientation, so that nothing is turned: libtiff would only mirror.
     if (TIFFReadRGBAImageOriented(tiff_.get(), static_cast<std::uint32_t>(raster.width),
                                   static_cast<std::uint32_t>(raster.height), pixels.data(),
-                                  field<std::uint16_t>(TIFFTAG_ORIENTATION), 1) == 0)
+                                  read_tag<std::uint16_t>(TIFFTAG_ORIENTATION), 1) == 0)
       refuse();
     raster.channels = is_grey ? 1 : 4;
     raster.is_premultiplied = true;

@@ -38,7 +38,7 @@ def simulate(folder: Path, keys: list[str]) -> subprocess.CompletedProcess[str]:
                           capture_output=True, text=True, check=False)
 
 
-def learns(method: str, out: Path) -> bool:
+def check_method_learns(method: str, out: Path) -> bool:
     """Runs the method KEY=NAME, prints its line, and returns whether it has passed."""
     folder = out / method.replace("=", "-")
     more = SLOW.get(method, "").split()
@@ -72,7 +72,7 @@ def main() -> int:
         if not names.get(key):
             parser.error(f"{key}: expected one of {', '.join(names)}")
         methods += [choice] if "=" in choice else [f"{key}={name}" for name in names[key]]
-    failed = [method for method in methods if not learns(method, arguments.out)]
+    failed = [method for method in methods if not check_method_learns(method, arguments.out)]
     return 1 if failed else 0
 
 

@@ -18,23 +18,23 @@ Settings = dict[str, object]
 EXAMPLES = 60000
 
 
-def draw(seed: int) -> Settings:
+def draw_settings(seed: int) -> Settings:
     rng = random.Random(seed)
 
-    def between(low: float, high: float) -> float:
+    def log_uniform(low: float, high: float) -> float:
         return float(f"{math.exp(rng.uniform(math.log(low), math.log(high))):.2g}")
 
     placement = rng.choice(["example"] * 3 + ["central"] * 4 + ["client", "distributed"])
     clients = rng.choice({"example": [2, 4, 8, 20], "distributed": [10, 20, 50]}.get(placement, [20, 100, 300, 1000]))
     settings: Settings = {
         "run.seed": seed, "privacy.insecure_seed": seed, "run.rounds": rng.choice([3, 5, 10, 20]),
-        "data.clients": clients, "client.local_steps": rng.choice([3, 6]), "client.lr": between(0.03, 0.5),
+        "data.clients": clients, "client.local_steps": rng.choice([3, 6]), "client.lr": log_uniform(0.03, 0.5),
         "privacy.mechanism": "gaussian", "privacy.placement": placement,
-        "privacy.target_epsilon": between(1, 16), "privacy.clip_norm": between(0.03, 10)}
+        "privacy.target_epsilon": log_uniform(1, 16), "privacy.clip_norm": log_uniform(0.03, 10)}
     if placement == "example":
         lot = rng.choice([10, 50, 200])
         settings |= {"privacy.lot_size": lot, "privacy.sampling_rate": lot * clients / EXAMPLES,
-                     "client.lr": between(0.05, 4), "client.local_steps": rng.choice([5, 20])}
+                     "client.lr": log_uniform(0.05, 4), "client.local_steps": rng.choice([5, 20])}
     elif placement == "distributed":
         settings["privacy.secure_aggregation"] = "bonawitz"
     elif rng.random() < 0.1:
@@ -75,7 +75,7 @@ def main() -> None:
     middle: list[bool] = []
     good: list[bool] = []
     for seed in range(arguments.first, arguments.first + arguments.runs):
-        settings = draw(seed)
+        settings = draw_settings(seed)
         accuracy, warning = run(arguments.program, arguments.mnist, settings)
         (bad if accuracy < 0.3 else good if accuracy > 0.7 else middle).append(bool(warning))
         print(f"{seed:4} {settings['privacy.placement']:12} {accuracy:6.1%} {warning}", flush=True)

@@ -23,7 +23,7 @@ VERDICTS = "| claim | paper | measured | verdict |\n| --- | --- | --- | --- |\n"
 Row = dict[str, str]
 
 
-def rows_in(path: pathlib.Path) -> list[Row]:
+def read_csv_rows(path: pathlib.Path) -> list[Row]:
     with path.open(newline="", encoding="utf-8") as file:
         return list(csv.DictReader(file))
 
@@ -45,7 +45,7 @@ def verdict_table(results: str) -> str:
 def write_runs(folder: pathlib.Path) -> None:
     """Writes a CSV file with one row per run of all sweeps."""
     runs = [{"sweep": table.stem, **row} for table in sorted(folder.glob("*.md"))
-            if table.with_suffix(".csv").exists() for row in rows_in(table.with_suffix(".csv"))]
+            if table.with_suffix(".csv").exists() for row in read_csv_rows(table.with_suffix(".csv"))]
     columns = [name for name in dict.fromkeys(itertools.chain(*runs)) if name != "folder"]
     with (RESULTS / f"{folder.name}.csv").open("w", newline="", encoding="utf-8") as file:
         writer = csv.DictWriter(file, columns, extrasaction="ignore", lineterminator="\n")
@@ -53,7 +53,7 @@ def write_runs(folder: pathlib.Path) -> None:
         writer.writerows(runs)
 
 
-def replaced(block: re.Match[str], report: pathlib.Path) -> str:
+def regenerate_block(block: re.Match[str], report: pathlib.Path) -> str:
     begin, name, shown, end = block.groups()
     folder = report / name
     if not (folder / "results.md").exists():
@@ -82,7 +82,7 @@ def main() -> None:
     if not any((report / block[2] / "results.md").exists() for block in BLOCK.finditer(text)):
         sys.exit(f"{report} has no folder of an experiment that docs/results.md shows; "
                  "give a folder that gossamer experiment report has written")
-    page.write_text(BLOCK.sub(lambda block: replaced(block, report), text), encoding="utf-8")
+    page.write_text(BLOCK.sub(lambda block: regenerate_block(block, report), text), encoding="utf-8")
 
 
 if __name__ == "__main__":

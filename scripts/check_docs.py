@@ -95,7 +95,7 @@ class Names:
         return key in self.keys or any(known.startswith(key + ".") for known in self.keys)
 
 
-def blocks_of(text: str) -> list[Block]:
+def parse_blocks(text: str) -> list[Block]:
     blocks: list[Block] = []
     fence = ""
     after_blank, in_list = True, False
@@ -135,7 +135,7 @@ def blocks_of(text: str) -> list[Block]:
 
 
 def page_of(root: Path, name: str) -> Page:
-    page = Page(name, blocks_of((root / name).read_text(encoding="utf-8")))
+    page = Page(name, parse_blocks((root / name).read_text(encoding="utf-8")))
     for block in page.blocks:
         if block.kind == "code":
             page.files.update(block.info.split()[1:])
@@ -144,7 +144,7 @@ def page_of(root: Path, name: str) -> Page:
     return page
 
 
-def attributes_of(package: Path) -> Iterator[str]:
+def package_attributes(package: Path) -> Iterator[str]:
     for file in package.glob("*.py"):
         for owner in ast.parse(file.read_text(encoding="utf-8")).body:
             if not isinstance(owner, ast.ClassDef):
@@ -156,7 +156,7 @@ def attributes_of(package: Path) -> Iterator[str]:
                     yield f"{owner.name.lower()}.{node.attr}"
 
 
-def files_of(root: Path) -> set[str]:
+def repository_files(root: Path) -> set[str]:
     """Returns all files and folders. In a clone only those that git tracks, since another clone lacks the others."""
     files: set[str] = set()
     if (root / ".git").exists():
@@ -171,8 +171,8 @@ def files_of(root: Path) -> set[str]:
     return files
 
 
-def names_of(root: Path) -> Names:
-    files = files_of(root)
+def collect_known_names(root: Path) -> Names:
+    files = repository_files(root)
     reference = (root / "docs/reference.md").read_text(encoding="utf-8")
     keys = set(re.findall(r"^\| `([a-z_]+\.[\w.]+)` \|", reference, re.MULTILINE))
     flags = set(FLAG.findall((root / "docs/commands.md").read_text(encoding="utf-8")))
@@ -182,7 +182,7 @@ def names_of(root: Path) -> Names:
     ignored = root / ".gitignore"
     made = {line.strip("/") for line in ignored.read_text(encoding="utf-8").split()} if ignored.exists() else set()
     return Names(keys, {key.split(".")[0] for key in keys}, flags, files, folders, made,
-                 set(attributes_of(root / "python/gossamer")))
+                 set(package_attributes(root / "python/gossamer")))
 
 
 def slug(heading: str) -> str:
@@ -190,7 +190,7 @@ def slug(heading: str) -> str:
     return re.sub(r"[^\w\- ]", "", text).replace(" ", "-")
 
 
-def anchors_of(page: Page) -> set[str]:
+def page_anchors(page: Page) -> set[str]:
     anchors: set[str] = set()
     for block in page.blocks:
         if block.kind == "heading":
@@ -205,7 +205,7 @@ def anchors_of(page: Page) -> set[str]:
 class Checker:
     def __init__(self, root: Path) -> None:
         self.root = root
-        self.names = names_of(root)
+        self.names = collect_known_names(root)
         found = {*root.glob("docs/**/*.md"), *root.glob("*/README.md")}
         wanted = ["README.md", "CONTRIBUTING.md", *sorted(str(p.relative_to(root)) for p in found)]
         self.pages = {name: page_of(root, name) for name in wanted if (root / name).exists()}
@@ -213,10 +213,10 @@ class Checker:
     def findings(self) -> Iterator[Finding]:
         for page in self.pages.values():
             for block in page.blocks:
-                for what in self.faults_of(page, block):
+                for what in self.block_faults(page, block):
                     yield Finding(page.name, block.line, what)
 
-    def faults_of(self, page: Page, block: Block) -> Iterator[str]:
+    def block_faults(self, page: Page, block: Block) -> Iterator[str]:
         if block.kind == "code":
             yield from self.names_in_code(page, block)
             return
@@ -241,7 +241,7 @@ class Checker:
             yield f"dead link: {target}: no such file"
         elif name != "." and name not in self.names.files:
             yield f"dead link: {target}: git does not track it"
-        elif anchor and name in self.pages and anchor not in anchors_of(self.pages[name]):
+        elif anchor and name in self.pages and anchor not in page_anchors(self.pages[name]):
             yield f"dead link: {target}: no such heading"
 
     def names_in_span(self, page: Page, span: str) -> Iterator[str]:
@@ -301,7 +301,7 @@ class Checker:
 
 def written_words(text: str) -> int:
     """Counts the words outside code blocks and generated parts. A word has a letter or a digit."""
-    prose = "\n".join(block.text for block in blocks_of(GENERATED_PART.sub("", text)) if block.kind != "code")
+    prose = "\n".join(block.text for block in parse_blocks(GENERATED_PART.sub("", text)) if block.kind != "code")
     return sum(any(c.isalnum() for c in word) for word in re.split(r"[ \t\n|]+", prose))
 
 

@@ -65,7 +65,7 @@ def saved_suites() -> Iterator[Suite]:
         yield Suite(**fields | {"tests": [Test(**test) for test in fields["tests"]]})
 
 
-def excerpt(output: str, case: str) -> list[str]:
+def failure_excerpt(output: str, case: str) -> list[str]:
     """Returns the end of a GoogleTest case's output, the start of a failed compiler's, or else the output's end."""
     name = re.escape(case)
     if own := re.search(rf"^\[ RUN +\] {name}$.*?^failed \S+ \S+ {name}$", output, re.MULTILINE | re.DOTALL):
@@ -88,7 +88,7 @@ def read_file(suite: Suite, whole: Test, report: Path, output: str) -> None:
         tests.append(whole)
     for test in tests:
         if test.result == "failed":
-            test.output = excerpt(output, test.name.partition(":")[2])
+            test.output = failure_excerpt(output, test.name.partition(":")[2])
     if all(test.result == "skipped" for test in tests):
         suite.lacking += re.findall(r"\bskipped: (.+)", output)[-1:] or [""]
     suite.tests += tests
@@ -128,7 +128,7 @@ def run_alone(build: Path, name: str) -> Suite:
     return again
 
 
-def retry(suite: Suite, build: Path) -> None:
+def retry_failed_tests(suite: Suite, build: Path) -> None:
     """Reruns failed tests that may race, and marks those that pass twice as flaky. Stops once the suite must fail."""
     listed = subprocess.check_output(
         ["ctest", "--test-dir", build, "--show-only=json-v1", "-L", MAY_RACE, "-E", ORACLES])
@@ -160,7 +160,7 @@ def add(arguments: argparse.Namespace) -> int:
     if arguments.ctest:
         read_ctest(suite, arguments.ctest, arguments.status)
         if arguments.retry and suite.with_result("failed"):
-            retry(suite, arguments.ctest)
+            retry_failed_tests(suite, arguments.ctest)
     else:
         result = {0: "passed", 77: "skipped"}.get(arguments.status, "failed")
         read_file(suite, Test(result, suite.testing_s, arguments.test or suite.name), REPORTS / f"{suite.name}.txt",

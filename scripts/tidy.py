@@ -38,7 +38,7 @@ class Build(NamedTuple):
     flags: tuple[str, ...]
 
 
-def flags_of(command: str) -> tuple[str, ...]:
+def compile_flags(command: str) -> tuple[str, ...]:
     words = shlex.split(command.replace("-isystem ", "-isystem"))
     return tuple(word for word in words if word.startswith(("-D", "-I", "-isystem", "-std=")))
 
@@ -47,7 +47,7 @@ def read_builds(folder: Path) -> dict[str, Build]:
     builds: dict[str, Build] = {}
     for entry in json.loads((folder / "compile_commands.json").read_text()):
         path = Path(entry["file"])
-        flags = flags_of(entry["command"])
+        flags = compile_flags(entry["command"])
         target = re.fullmatch(r"(.+)_\d+\.cpp", path.name)
         if target and path.is_relative_to(folder):
             text = path.read_text()
@@ -59,7 +59,7 @@ def read_builds(folder: Path) -> dict[str, Build]:
     return builds
 
 
-def build_of(file: str, builds: dict[str, Build], folder: Path) -> Build:
+def build_for_file(file: str, builds: dict[str, Build], folder: Path) -> Build:
     if file.endswith(".c"):  # a C file includes only gossamer.h
         return Build(file, ("-std=c99", f"-I{ROOT}/engine/c"))
     if file.startswith("examples/"):  # a separate project, which includes the library's headers
@@ -127,7 +127,7 @@ def main() -> int:
     groups: dict[Build, list[str]] = {}
     for file in arguments.files:
         if file.endswith((".c", ".cpp")):
-            groups.setdefault(build_of(file, builds, arguments.build), []).append(file)
+            groups.setdefault(build_for_file(file, builds, arguments.build), []).append(file)
     checker = Checker(arguments.files, arguments.all)
     longest_first = sorted(groups, key=lambda build: -len(groups[build]))
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:

@@ -18,7 +18,7 @@ CLIENTS, SHARDS, ROUNDS, REPEATS = 4, 3, 30, 3
 COLUMNS = ("bytes_down", "bytes_up", "bytes_control", "wall_s", "processor_s")
 
 
-def take_part(folder: str, floats: int, replicas: int, number: int) -> None:
+def run_participant(folder: str, floats: int, replicas: int, number: int) -> None:
     """Runs one process: a shard if `number` is below SHARDS, else a client."""
     address = f"ipc://{folder}/shard0"
     if number >= SHARDS:
@@ -42,7 +42,7 @@ def measure(floats: int, replicas: int) -> dict[str, float]:
     before = processor_seconds()
     with tempfile.TemporaryDirectory() as folder:
         with concurrent.futures.ProcessPoolExecutor(SHARDS + CLIENTS, multiprocessing.get_context("fork")) as pool:
-            for part in [pool.submit(take_part, folder, floats, replicas, n) for n in range(SHARDS + CLIENTS)]:
+            for part in [pool.submit(run_participant, folder, floats, replicas, n) for n in range(SHARDS + CLIENTS)]:
                 part.result()
         records = gossamer.Run(f"{folder}/run").records
     figures = {name: statistics.mean(record[name] for record in records) for name in COLUMNS[:3]}

@@ -71,7 +71,7 @@ class Subject:
             elif name in FP16:
                 self.module.register_comm_hook(None, default_hooks.fp16_compress_hook)
         elif name.startswith("torchft"):
-            self.optimizer = with_torchft(self.net, self.optimizer, address, rank)
+            self.optimizer = wrap_with_torchft(self.net, self.optimizer, address, rank)
         elif name != "alone":
             self.module = gossamer.torch.DistributedDataParallel(
                 self.net, address, [self.optimizer], [self.schedule], CONFIGS[name] | {"security.insecure": True},
@@ -92,7 +92,7 @@ class Subject:
         self.seconds.append(time.perf_counter() - start)
 
 
-def with_torchft(net: Any, optimizer: Any, lighthouse: str, rank: int) -> Any:
+def wrap_with_torchft(net: Any, optimizer: Any, lighthouse: str, rank: int) -> Any:
     import torch
     import torchft
 
@@ -184,7 +184,7 @@ def lighthouse(port: int, heartbeat_ms: int | None) -> None:
     server.shutdown()
 
 
-def kills(args: argparse.Namespace) -> None:
+def measure_recovery_from_kills(args: argparse.Namespace) -> None:
     import torch._dynamo  # noqa: F401 - the first optimizer would import it in each process
     os.environ["GLOO_SOCKET_IFNAME"] = "lo"
     cases: list[tuple[str, int | None]] = [("uncompressed", None)]
@@ -221,7 +221,7 @@ def run(args: argparse.Namespace, part: str, hosts: list[str]) -> Any:
     return json.loads(outputs[0].splitlines()[-1])
 
 
-def reached(seconds: list[float], losses: list[float], goal: float) -> tuple[float, float]:
+def steps_and_time_to_goal(seconds: list[float], losses: list[float], goal: float) -> tuple[float, float]:
     """Returns the steps and the time to reach the goal, interpolated linearly between two evaluations."""
     block = next((k for k, loss in enumerate(losses) if loss <= goal), None)
     if block is None:
@@ -230,7 +230,7 @@ def reached(seconds: list[float], losses: list[float], goal: float) -> tuple[flo
     return (block + share) * BLOCK, sum(seconds[:block * BLOCK]) + share * sum(seconds[block * BLOCK:][:BLOCK])
 
 
-def one_turn(args: argparse.Namespace) -> list[tuple[str, float, float]]:
+def run_one_turn(args: argparse.Namespace) -> list[tuple[str, float, float]]:
     """Runs a part once and prints its table. Returns the ratios, with their names and thresholds."""
     part = args.part
     if part == "kill":
@@ -241,7 +241,7 @@ def one_turn(args: argparse.Namespace) -> list[tuple[str, float, float]]:
     goal, step, times = results[SUBJECTS[part][0]][1][-1], {}, {}
     print(f"{part}, to a loss of {goal:.3f}:")
     for name, (seconds, losses) in results.items():
-        steps, times[name] = reached(seconds, losses, goal + 1e-4)
+        steps, times[name] = steps_and_time_to_goal(seconds, losses, goal + 1e-4)
         # With local steps only a few steps wait, which the median would miss.
         step[name] = (statistics.mean if part == "diloco" else statistics.median)(seconds[BLOCK:])
         print(f"  {name:22} {1000 * step[name]:6.1f} ms per step {steps:5.0f} steps {times[name]:6.1f} s   losses",
@@ -264,8 +264,8 @@ def one_turn(args: argparse.Namespace) -> list[tuple[str, float, float]]:
     return bars
 
 
-def table(args: argparse.Namespace) -> bool:
-    turns, meets_all = [one_turn(argparse.Namespace(**vars(args) | {"turn": k})) for k in range(args.turns)], True
+def print_table(args: argparse.Namespace) -> bool:
+    turns, meets_all = [run_one_turn(argparse.Namespace(**vars(args) | {"turn": k})) for k in range(args.turns)], True
     for bars in zip(*turns):
         (name, _, least), ratios = bars[0], sorted(ratio for _, ratio, _ in bars)
         meets_all &= (meets := statistics.median(ratios) >= least)
@@ -284,5 +284,5 @@ if __name__ == "__main__":
     parser.add_argument("--rank", type=int, help=argparse.SUPPRESS)
     arguments = parser.parse_args()
     if arguments.rank is None:
-        sys.exit(0 if table(arguments) else 1)
-    (kills if arguments.part == "kill" else time_subjects)(arguments)
+        sys.exit(0 if print_table(arguments) else 1)
+    (measure_recovery_from_kills if arguments.part == "kill" else time_subjects)(arguments)

@@ -41,7 +41,7 @@ def gossamer(words: str) -> float:
     return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
 
 
-def made_photos() -> list[Path]:
+def make_photos() -> list[Path]:
     """Writes JPEGs of noise at three scales, which are as large as ImageNet's (about 110 kB), and returns them."""
     random = np.random.default_rng(0)
     for i in range(100):
@@ -52,7 +52,7 @@ def made_photos() -> list[Path]:
     return sorted(Path().glob("*.jpg"))
 
 
-def pictures(photos: list[Path], count: int, classes: int = 1000) -> str:
+def write_pictures(photos: list[Path], count: int, classes: int = 1000) -> str:
     name = f"{count}_pictures"
     for part, files in ("train", count), ("val", classes):
         for label in range(classes):
@@ -62,7 +62,7 @@ def pictures(photos: list[Path], count: int, classes: int = 1000) -> str:
     return name
 
 
-def tokens(count: int) -> str:
+def write_tokens(count: int) -> str:
     os.mkdir(name := f"{count}_tokens")
     text = np.arange(5000, dtype=np.uint16) % 256  # the logits of a large vocabulary would hide the data's memory
     np.lib.format.open_memmap(f"{name}/train.npy", "w+", np.uint16, (count,))[:len(text)] = text
@@ -70,7 +70,7 @@ def tokens(count: int) -> str:
     return name
 
 
-def array(gigabytes: int) -> str:
+def write_array(gigabytes: int) -> str:
     os.mkdir(name := f"{gigabytes}_GB_array")
     for part, count in ("train", gigabytes * 10**9 // (224 * 224 * 3) + 1), ("test", 200):
         np.lib.format.open_memmap(f"{name}/x_{part}.npy", "w+", np.uint8, (count, 224, 224, 3))
@@ -99,7 +99,7 @@ def ten_steps(data: str) -> None:
           f"{ticks / os.sysconf('SC_CLK_TCK'):.1f} CPU s before the first step; init {init_s:.1f} CPU s", flush=True)
 
 
-def exported(module: torch.nn.Module, file: str) -> str:
+def export_pt2(module: torch.nn.Module, file: str) -> str:
     example = torch.zeros(2, 3, 224, 224)
     torch.export.save(torch.export.export(module, (example,), dynamic_shapes=[{0: torch.export.Dim.DYNAMIC}]), file)
     return file
@@ -125,9 +125,9 @@ def cropping_run(photos: list[Path]) -> str:
     """Returns the configuration of a model that reads one pixel."""
     if os.path.exists("2000_pictures.ini"):
         return "2000_pictures.ini"
-    data = pictures(photos, 2000, 10)
+    data = write_pictures(photos, 2000, 10)
     module = torch.nn.Sequential(torch.nn.AvgPool2d(1, 224), torch.nn.Flatten(), torch.nn.Linear(3, 10))
-    gossamer(f"init {data} --model.file {exported(module, 'pixel.pt2')} {NORMALISED} --data.clients 1 --run.rounds 1 "
+    gossamer(f"init {data} --model.file {export_pt2(module, 'pixel.pt2')} {NORMALISED} --data.clients 1 --run.rounds 1 "
              f"--client.batch_size {BATCH} --client.random_resized_crop 0.08 --client.random_flip true")
     return f"{data}.ini"
 
@@ -168,8 +168,8 @@ def cores(photos: list[Path]) -> None:
 def centre(photos: list[Path]) -> None:
     net = timm.create_model("resnet18.a1_in1k", pretrained=True).eval()
     recipe = timm.data.resolve_model_data_config(net)
-    data = pictures(photos, 1000)
-    gossamer(f"init {data} --model.file {exported(net, 'resnet.pt2')} {NORMALISED} --data.clients 1 "
+    data = write_pictures(photos, 1000)
+    gossamer(f"init {data} --model.file {export_pt2(net, 'resnet.pt2')} {NORMALISED} --data.clients 1 "
              f"--data.pictures.crop {recipe['crop_pct']} --server.evaluate never")
     gossamer(f"simulate {data}.ini --run.rounds 1 --client.local_steps 1 --client.lr 1e-30 --run.out unchanged")
     gossamer("predict --model unchanged/model.safetensors --model.file resnet.pt2 --input photos --out classes.csv")
@@ -192,17 +192,18 @@ def main() -> None:
     torch.set_num_threads(1)
     with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
         os.symlink(given.program, "gossamer")
-        photos = made_photos()
+        photos = make_photos()
         if given.photos:
             os.mkdir("photos")
             photos = [Path(shutil.copy(file, "photos")) for file in sorted(given.photos.glob("*.[jJ][pP]*[gG]"))]
         print(f"JPEGs of {statistics.mean(file.stat().st_size for file in photos) / 1000:.0f} kB")
         if "growth" in given.parts:
-            for data in pictures(photos, 10_000), pictures(photos, 100_000), tokens(10**8), tokens(10**9):
+            for data in (write_pictures(photos, 10_000), write_pictures(photos, 100_000),
+                         write_tokens(10**8), write_tokens(10**9)):
                 ten_steps(data)
         if "full" in given.parts:
-            ten_steps(pictures(photos, 1_280_000))
-            ten_steps(array(40))
+            ten_steps(write_pictures(photos, 1_280_000))
+            ten_steps(write_array(40))
         for part in crops, cores, centre:
             if part.__name__ in given.parts:
                 part(photos)

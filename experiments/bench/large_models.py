@@ -39,17 +39,17 @@ CASES = {"mean-2": Case(2), "mean-8": Case(8), "killed-2": Case(2, {}, True), "k
          "secure-sum": Case(3, {"privacy.secure_aggregation": "bonawitz"})}
 
 
-def memory(pid: int, field: str) -> int:
+def process_memory_bytes(pid: int, field: str) -> int:
     """Returns a field of /proc/PID/status in bytes; 0 once the process has ended."""
     found = Path(f"/proc/{pid}/status").read_text().partition(field + ":")[2].split()
     return 1024 * int(found[0]) if found else 0
 
 
-def take_part(folder: str, name: str, client: int) -> None:
+def run_participant(folder: str, name: str, client: int) -> None:
     """Runs one process of a case. Client -1 is the server."""
     case, address = CASES[name], f"ipc://{folder}/socket"
     model = {f"layer{k}": np.full(PARAMETERS // TENSORS, k, np.float32) for k in range(TENSORS)}
-    own = memory(os.getpid(), "RssAnon")
+    own = process_memory_bytes(os.getpid(), "RssAnon")
     Path(folder, f"own-{os.getpid()}").write_text(str(own))
     if client < 0:
         gossamer.serve(model, address, progress=False, config=[case.settings, {
@@ -78,11 +78,11 @@ def measure(name: str, folder: str, ends: contextlib.ExitStack) -> str:
     while pids := [process.pid for process in servers + sites if process.poll() is None]:
         if any(process.returncode for process in servers[-1:] + sites):
             raise SystemExit(f"{name}: a process has failed")
-        now = {pid: memory(pid, "RssAnon") for pid in pids}
+        now = {pid: process_memory_bytes(pid, "RssAnon") for pid in pids}
         together = max(together, sum(now.values()))
         for pid in pids:
             anonymous[pid] = max(anonymous.get(pid, 0), now[pid])
-            resident[pid] = max(resident.get(pid, 0), memory(pid, "VmHWM"))
+            resident[pid] = max(resident.get(pid, 0), process_memory_bytes(pid, "VmHWM"))
         if not killed.exists() and journal.exists() and journal.stat().st_size > (2 * case.sites - 1) * 4 * PARAMETERS:
             servers[0].kill()
             servers[0].wait()
@@ -92,11 +92,11 @@ def measure(name: str, folder: str, ends: contextlib.ExitStack) -> str:
     if killed.exists() != case.is_killed:
         raise SystemExit(f"{name}: the server was not killed")
 
-    def copies(processes: list[subprocess.Popen[bytes]]) -> str:
+    def peak_copies(processes: list[subprocess.Popen[bytes]]) -> str:
         most = max(anonymous[one.pid] - int(Path(folder, f"own-{one.pid}").read_text()) for one in processes)
         return f"{most / 4 / PARAMETERS:.2f} | {max(resident[one.pid] for one in processes) / 1e9:.2f}"
     summary = json.loads(Path(folder, "run", "summary.json").read_text())
-    return f"{copies(servers)} | {copies(sites)} | {together / 2 ** 30:.1f} | {summary['model_sha256'][:12]}"
+    return f"{peak_copies(servers)} | {peak_copies(sites)} | {together / 2 ** 30:.1f} | {summary['model_sha256'][:12]}"
 
 
 def main() -> None:
@@ -114,6 +114,6 @@ def main() -> None:
 
 if __name__ == "__main__":
     if sys.argv[1:2] == ["--part"]:
-        take_part(sys.argv[2], sys.argv[3], int(sys.argv[4]))
+        run_participant(sys.argv[2], sys.argv[3], int(sys.argv[4]))
     else:
         main()

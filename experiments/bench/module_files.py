@@ -16,7 +16,7 @@ from pytorch_table import our_rate, spread
 TURNS = 15
 
 
-def ratios(gossamer: str, row: Row, folder: Path) -> list[float]:
+def rate_ratios(gossamer: str, row: Row, folder: Path) -> list[float]:
     scripted, exported = row.write(folder), dataclasses.replace(row, exported=True).write(folder)
     return [our_rate(gossamer, row, exported) / our_rate(gossamer, row, scripted) for _ in range(TURNS)]
 
@@ -27,7 +27,7 @@ def main() -> None:
     warnings.simplefilter("ignore")
     for row in Row("MLP", perceptron, (784,), 10, 3000), ROWS["cnn_1d"], ROWS["resnet"]:
         with tempfile.TemporaryDirectory() as folder:
-            print(f"{row.title}: {spread(ratios(sys.argv[1], row, Path(folder)), '.2f')}", flush=True)
+            print(f"{row.title}: {spread(rate_ratios(sys.argv[1], row, Path(folder)), '.2f')}", flush=True)
 
 
 if __name__ == "__main__":

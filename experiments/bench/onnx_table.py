@@ -53,7 +53,7 @@ class Subject:
         classes = np.concatenate([self.predict(first, 100) for first in range(0, len(self.examples), 100)])
         return float(np.mean(classes == labels))
 
-    def take_turn(self, batch: int, calls: int) -> None:
+    def time_predictions(self, batch: int, calls: int) -> None:
         self.predict(0, batch)  # brings the weights back into the cache
         began = time.thread_time()
         for call in range(calls):
@@ -77,7 +77,7 @@ def main() -> None:
     subjects = [Subject(file, examples) for file in arguments.files]
     for _ in range(arguments.turns):
         for subject in subjects:
-            subject.take_turn(arguments.batch, arguments.calls)
+            subject.time_predictions(arguments.batch, arguments.calls)
 
     print(f"ONNX Runtime {onnxruntime.__version__}, one thread, {arguments.batch} per call\n")
     print("| File | Bytes | Share | Test accuracy | ms per call | Speed-up |\n|---|---|---|---|---|---|")

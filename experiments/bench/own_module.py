@@ -23,7 +23,7 @@ if "avx512vl" in Path("/proc/cpuinfo").read_text():
     TUNED["OPENBLAS_CORETYPE"] = "SKYLAKEX"
 
 
-def seconds_of(command: list[str], epochs: int) -> float:
+def training_seconds(command: list[str], epochs: int) -> float:
     with tempfile.TemporaryDirectory() as folder:
         begin = time.perf_counter()
         subprocess.run([*command, str(epochs)], cwd=folder, env=os.environ | TUNED, check=True, capture_output=True)
@@ -31,7 +31,7 @@ def seconds_of(command: list[str], epochs: int) -> float:
 
 
 def examples_per_second(command: list[str]) -> float:
-    return EXAMPLES * EPOCHS / (seconds_of(command, EPOCHS + 1) - seconds_of(command, 1))
+    return EXAMPLES * EPOCHS / (training_seconds(command, EPOCHS + 1) - training_seconds(command, 1))
 
 
 def main() -> None:

@@ -29,7 +29,7 @@ def hidden_layers(width: int) -> list[int]:
     return [width] * 6 + [width * 3 // 2]
 
 
-def ours(args: argparse.Namespace, command: list[str], schedule: str | None) -> float:
+def measure_gossamer(args: argparse.Namespace, command: list[str], schedule: str | None) -> float:
     keys = {"model.name": "mlp", "model.mlp.hidden": ",".join(map(str, hidden_layers(args.width))), "data.clients": 1,
             "data.digits.samples_per_client": BATCH * STEPS, "client.batch_size": BATCH, "run.rounds": ROUNDS,
             "run.threads": 1, "server.evaluate": "never", "server.checkpoint_every": 0}
@@ -72,7 +72,7 @@ def torch_rank(args: argparse.Namespace) -> None:
     torch.distributed.destroy_process_group()
 
 
-def theirs(args: argparse.Namespace) -> dict[str, float]:
+def measure_pytorch(args: argparse.Namespace) -> dict[str, float]:
     with tempfile.TemporaryDirectory() as folder:
         command = [*MPIRUN, sys.executable, __file__, f"--width={args.width}", f"--meet={folder}/store"]
         said = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True,
@@ -80,11 +80,12 @@ def theirs(args: argparse.Namespace) -> dict[str, float]:
     return dict(json.loads(said.splitlines()[-1]))
 
 
-def table(args: argparse.Namespace) -> bool:
+def print_table(args: argparse.Namespace) -> bool:
     alone, cluster = [args.program, "simulate"], [*MPIRUN, args.program, "train"]
-    turns = [{"one process, micro-batches": ours(args, alone, "1f1b"), "two ranks, 1f1b": ours(args, cluster, "1f1b"),
-              **theirs(args), "two ranks, gpipe": ours(args, cluster, "gpipe"),
-              "one process, whole batches": ours(args, alone, None)} for _ in range(args.turns)]
+    turns = [{"one process, micro-batches": measure_gossamer(args, alone, "1f1b"),
+              "two ranks, 1f1b": measure_gossamer(args, cluster, "1f1b"),
+              **measure_pytorch(args), "two ranks, gpipe": measure_gossamer(args, cluster, "gpipe"),
+              "one process, whole batches": measure_gossamer(args, alone, None)} for _ in range(args.turns)]
     medians = {}
     for name in turns[0]:
         steps = [1000 * turn[name] for turn in turns]
@@ -109,5 +110,5 @@ if __name__ == "__main__":
         os.environ.pop(variable, None)
     os.environ["OMP_NUM_THREADS"] = "1"
     if arguments.meet is None:
-        sys.exit(0 if table(arguments) else 1)
+        sys.exit(0 if print_table(arguments) else 1)
     torch_rank(arguments)

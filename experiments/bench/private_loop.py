@@ -37,22 +37,22 @@ def read(name: str, header: int) -> Tensor:
         return torch.tensor(np.frombuffer(file.read(), np.uint8, offset=header))
 
 
-def split(name: str) -> tuple[Tensor, Tensor]:
+def read_split(name: str) -> tuple[Tensor, Tensor]:
     return read(f"{name}-images-idx3", 16).reshape(-1, 784) / 255, read(f"{name}-labels-idx1", 8).long()
 
 
-def build() -> nn.Module:
+def build_model() -> nn.Module:
     return nn.Sequential(nn.Linear(784, 200), nn.ReLU(), nn.Linear(200, 200), nn.ReLU(), nn.Linear(200, 10))
 
 
-def by_gossamer(work: gossamer.Work, net: nn.Module, x: Tensor, y: Tensor) -> float:
+def train_with_gossamer(work: gossamer.Work, net: nn.Module, x: Tensor, y: Tensor) -> float:
     optimizer = torch.optim.SGD(net.parameters(), LR)
     began = time.thread_time()
     gossamer.torch.dp_sgd(work, net, optimizer, (x, y))
     return time.thread_time() - began
 
 
-def by_opacus(work: gossamer.Work, net: nn.Module, x: Tensor, y: Tensor) -> float:
+def train_with_opacus(work: gossamer.Work, net: nn.Module, x: Tensor, y: Tensor) -> float:
     model, optimizer, loss, _ = opacus.PrivacyEngine(accountant="rdp").make_private(
         module=net, optimizer=torch.optim.SGD(net.parameters(), LR), criterion=nn.CrossEntropyLoss(),
         data_loader=DataLoader(TensorDataset(x, y), LOT), noise_multiplier=NOISE, max_grad_norm=1,
@@ -68,22 +68,23 @@ def by_opacus(work: gossamer.Work, net: nn.Module, x: Tensor, y: Tensor) -> floa
 
 def measure(subject: Subject, seed: int) -> tuple[float, float]:
     """Returns the accuracy in percent, and the milliseconds of a step."""
-    (x, y), (test_x, test_y) = split("train"), split("t10k")
+    (x, y), (test_x, test_y) = read_split("train"), read_split("t10k")
     seconds: list[float] = []
     config: dict[str, Any] = {}
 
     def train(work: gossamer.Work) -> None:
-        net = work.load(build())
+        net = work.load(build_model())
         seconds.append(subject(work, net, x.chunk(SITES)[work.client], y.chunk(SITES)[work.client]))
         config.update(work.config)
         work.submit(net)
 
     torch.manual_seed(seed)
     with tempfile.TemporaryDirectory() as folder:
-        run = gossamer.simulate(train, build(), examples=[len(x) // SITES] * SITES, workers=0, progress=False, config={
+        examples = [len(x) // SITES] * SITES
+        run = gossamer.simulate(train, build_model(), examples=examples, workers=0, progress=False, config={
             "run": {"out": f"{folder}/run", "rounds": ROUNDS, "seed": seed}, "cohort.fraction": 1,
-            "privacy": PRIVACY if subject is by_gossamer else {}})
-        if subject is by_gossamer and seed == 0:
+            "privacy": PRIVACY if subject is train_with_gossamer else {}})
+        if subject is train_with_gossamer and seed == 0:
             accountant = opacus.accountants.create_accountant("rdp")
             accountant.history = [(config["privacy.noise_multiplier"], RATE, ROUNDS * STEPS)]
             print(f"epsilon: {run.summary['epsilon']:.5f}, by Opacus {accountant.get_epsilon(1e-5):.5f}")
@@ -95,7 +96,7 @@ def main() -> None:
     logging.disable(logging.WARNING)
     warnings.simplefilter("ignore")
     torch.set_num_threads(1)
-    turns = np.array([[measure(subject, seed) for subject in (by_gossamer, by_opacus)]
+    turns = np.array([[measure(subject, seed) for subject in (train_with_gossamer, train_with_opacus)]
                       for seed in range(int(sys.argv[2]) if sys.argv[2:] else 5)])
     for name, (accuracy, step) in zip(("Gossamer", f"Opacus {opacus.__version__}"), turns.transpose(1, 2, 0)):
         print(f"{name}: {accuracy.mean():.2f}% ({accuracy.min():.2f} to {accuracy.max():.2f}), "

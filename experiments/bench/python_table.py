@@ -61,11 +61,12 @@ def batch_plans(clients: int) -> list[Plan]:
 
 
 def large_plans(case: Case) -> list[Plan]:
-    def ours(name: str, port: int, settings: str = "") -> Plan:
+    def gossamer_plan(name: str, port: int, settings: str = "") -> Plan:
         address = f"tcp://127.0.0.1:{port}"
         return Plan(name, case, [f"subjects serve {address} {settings}", *[f"subjects join {address}"] * 2])
 
-    return [ours("Gossamer", 5555), ours("Gossamer without its journal", 5556, "server.journal=false"),
+    return [gossamer_plan("Gossamer", 5555),
+            gossamer_plan("Gossamer without its journal", 5556, "server.journal=false"),
             Plan("Flower, start_server", case, ["flower legacy_server", *["flower legacy_client"] * 2]),
             Plan("Flower, SuperLink", case, ["flower deployment"], polls=True),
             Plan("NVFlare", case, ["nvflare"], polls=True)]
@@ -74,17 +75,17 @@ def large_plans(case: Case) -> list[Plan]:
 def size_plans(kind: str, sites: int, tiny: bool) -> list[Plan]:
     case = Case(kind, sites, 1, floats=250_000 if tiny else 120_000_000)
 
-    def fleet(name: str, prefix: str, arguments: str) -> Plan:
+    def fleet_plan(name: str, prefix: str, arguments: str) -> Plan:
         joins = [f"sizes {prefix}join {client} {arguments}" for client in range(sites)]
         return Plan(name, case, [f"sizes {prefix}serve {arguments}", *joins], sites)
 
-    plans = [fleet("plain sockets", "plain_", "5554"), fleet("no journal", "", "5555"),
-             fleet("journal", "", "5556 journal"), Plan("writing and syncing alone", case, ["sizes write"]),
-             fleet("keys, no journal", "", "5557 keys"), Plan("cipher alone", case, ["sizes cipher"] * 2, 2)]
+    plans = [fleet_plan("plain sockets", "plain_", "5554"), fleet_plan("no journal", "", "5555"),
+             fleet_plan("journal", "", "5556 journal"), Plan("writing and syncing alone", case, ["sizes write"]),
+             fleet_plan("keys, no journal", "", "5557 keys"), Plan("cipher alone", case, ["sizes cipher"] * 2, 2)]
     return plans[:2] if sites > 2 else plans if kind == "float32" else plans[:4]
 
 
-def groups(tiny: bool) -> dict[str, list[Plan]]:
+def plan_groups(tiny: bool) -> dict[str, list[Plan]]:
     small = Case("logistic", 1000, 20 if tiny else 50, 60, 10_000)
     return {"cnn": round_plans(Case("cnn", 100, 1, *((10, 200) if tiny else (600, 10_000)))),
             "logistic": round_plans(small),
@@ -103,12 +104,12 @@ def groups(tiny: bool) -> dict[str, list[Plan]]:
             "large": large_plans(Case("large", 2, 1, floats=250_000 if tiny else 62_500_000))}
 
 
-def descendants(pid: int) -> list[int]:
+def process_tree(pid: int) -> list[int]:
     """Returns the ids of a process and all its descendants."""
     found = [pid]
     for path in Path(f"/proc/{pid}/task").glob("*/children"):
         with contextlib.suppress(OSError):
-            found += [below for child in path.read_text().split() for below in descendants(int(child))]
+            found += [below for child in path.read_text().split() for below in process_tree(int(child))]
     return found
 
 
@@ -133,39 +134,39 @@ class Subject:
                 subprocess.Popen([sys.executable, Path(__file__).with_name(f"python_{script}.py"), *words], cwd=folder,
                                  env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
                 for script, *words in map(str.split, plan.commands)]
-        ends.callback(self._end)
-        self._timers = [self._readable(listener).accept()[0] for _ in range(plan.timers)]
-        self._collect()
+        ends.callback(self._kill_processes)
+        self._timers = [self._wait_until_readable(listener).accept()[0] for _ in range(plan.timers)]
+        self._collect_timings()
 
     def _pids(self) -> list[int]:
-        return [pid for process in self._processes if process.returncode is None for pid in descendants(process.pid)]
+        return [pid for process in self._processes if process.returncode is None for pid in process_tree(process.pid)]
 
     def _signal(self, number: int) -> None:
         for pid in self._pids():
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, number)
 
-    def _end(self) -> None:
+    def _kill_processes(self) -> None:
         self._signal(signal.SIGSTOP)  # so that no process starts another
         self._signal(signal.SIGKILL)
         for process in self._processes:
             process.wait()
 
-    def _failed(self) -> SystemExit:
+    def _failure_exit(self) -> SystemExit:
         return SystemExit(f"{self.plan.name} has failed:\n{self._log.read_text()[-4000:]}")
 
-    def _readable(self, file: Any) -> Any:
+    def _wait_until_readable(self, file: Any) -> Any:
         for _ in range(PATIENCE_S):
             if select.select([file], [], [], 1)[0]:
                 return file
             if any(process.poll() is not None for process in self._processes):
                 break
-        raise self._failed()
+        raise self._failure_exit()
 
-    def _collect(self) -> float:
-        lines = [self._readable(timer).recv(100).split() for timer in self._timers]
+    def _collect_timings(self) -> float:
+        lines = [self._wait_until_readable(timer).recv(100).split() for timer in self._timers]
         if not all(lines):
-            raise self._failed()
+            raise self._failure_exit()
         if self.plan.polls:
             self._signal(signal.SIGSTOP)
         for pid in self._pids():
@@ -197,7 +198,7 @@ class Subject:
         before = self._processor_s()
         for timer in self._timers:
             timer.send(b"g")
-        self.seconds.append(self._collect())
+        self.seconds.append(self._collect_timings())
         self.processor_s.append((self._processor_s() - before) / self.plan.case.rounds)
 
 
@@ -225,10 +226,10 @@ def main() -> None:
     parser.add_argument("--tiny", action="store_true", help="little data and a small model, to check the scripts")
     parser.add_argument("--only", action="append", metavar="SUBJECT", help="subjects whose names begin so")
     parser.add_argument("--json", help="writes all values to this file")
-    parser.add_argument("groups", nargs="*", metavar="GROUP", help=", ".join(groups(False)))
+    parser.add_argument("groups", nargs="*", metavar="GROUP", help=", ".join(plan_groups(False)))
     arguments = parser.parse_args()
     require_isolation()
-    known = groups(arguments.tiny)
+    known = plan_groups(arguments.tiny)
     if unknown := [group for group in arguments.groups if group not in known]:
         parser.error(f"{unknown[0]}: expected {', '.join(known)}")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # ends the subjects

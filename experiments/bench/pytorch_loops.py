@@ -15,7 +15,7 @@ from pytorch_rows import CLIP_NORM, NOISE_MULTIPLIER, Row
 Step = Callable[[Tensor, Tensor], None]
 
 
-def loss_of(scores: Tensor, y: Tensor) -> Tensor:
+def flat_cross_entropy(scores: Tensor, y: Tensor) -> Tensor:
     return cross_entropy(scores.flatten(0, -2), y.flatten())
 
 
@@ -24,7 +24,7 @@ def plain_step(row: Row, module: Any, layout: torch.memory_format = torch.contig
 
     def step(x: Tensor, y: Tensor) -> None:
         optimizer.zero_grad()
-        loss_of(module(x.contiguous(memory_format=layout)), y).backward()
+        flat_cross_entropy(module(x.contiguous(memory_format=layout)), y).backward()
         optimizer.step()
 
     return step
@@ -87,5 +87,5 @@ def operations_per_sample(row: Row) -> float:
     counter = FlopCounterMode(display=False)
     # The counter knows neither oneDNN's LSTM nor the CPU's fused attention.
     with torch.backends.mkldnn.flags(enabled=False), sdpa_kernel(SDPBackend.MATH), counter:
-        loss_of(row.module()(x), y).backward()
+        flat_cross_entropy(row.module()(x), y).backward()
     return counter.get_total_flops() / len(x)

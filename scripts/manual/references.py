@@ -24,7 +24,7 @@ def python_reference(package: str) -> str:
                        for name in public_names(package))
 
 
-def declarations(header: str) -> Iterator[tuple[str, str]]:
+def header_declarations(header: str) -> Iterator[tuple[str, str]]:
     """Yields (comment, code) in the header's order. The code is empty for a comment that stands alone."""
     comment: list[str] = []
     code: list[str] = []
@@ -54,7 +54,7 @@ def declared_name(code: str) -> str:
     raise PluginError(f"the C reference finds no name in: {bare}")
 
 
-def narrowed(code: str) -> str:
+def wrap_prototype(code: str) -> str:
     """Gives each parameter of a long prototype a line."""
     if len(code) <= WIDEST_PROTOTYPE or "{" in code or "//" in code:
         return code
@@ -64,7 +64,7 @@ def narrowed(code: str) -> str:
 
 def c_reference(header: str) -> str:
     entries: list[tuple[str, str]] = []
-    for comment, code in declarations((ROOT / header).read_text(encoding="utf-8")):
+    for comment, code in header_declarations((ROOT / header).read_text(encoding="utf-8")):
         # Constants without a comment belong to the type or constant above them.
         if not comment and code.startswith(("enum", "#")) and entries and entries[-1][1].startswith(("typedef", "#")):
             comment, above = entries.pop()
@@ -73,7 +73,7 @@ def c_reference(header: str) -> str:
     parts = []
     for comment, code in entries:
         if code:
-            parts += [f"## `{declared_name(code)}`", f"```c\n{narrowed(code)}\n```"]
+            parts += [f"## `{declared_name(code)}`", f"```c\n{wrap_prototype(code)}\n```"]
         elif parts:
             parts.append("---")
         spans = re.split(r"(`[^`]*`)", comment)

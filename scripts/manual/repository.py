@@ -30,7 +30,7 @@ PLACEHOLDER = re.compile(rf"{CODE}|<(?!br>)(?P<name>[a-z][\w.]*)>", re.MULTILINE
 NAMED_FENCE = re.compile(r"^( *```\w+) +([\w./-]+) *$", re.MULTILINE)
 
 
-def with_links(markdown: str, page: str, change: Callable[[str], str | None]) -> str:
+def rewrite_links(markdown: str, page: str, change: Callable[[str], str | None]) -> str:
     """Calls `change` with each link's path in the repository. The link is kept if that returns None."""
     def replacement(match: re.Match[str]) -> str:
         if not match["path"]:
@@ -81,7 +81,7 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
         files.append(File.generated(config, moved, abs_src_path=str(ROOT / path)))
     wanted = re.findall(rf"{OUTSIDE}([\w./]+)", str(config.nav))
     for file in files.documentation_pages():
-        with_links(file.content_string, repository_path(file), wanted.append)
+        rewrite_links(file.content_string, repository_path(file), wanted.append)
     while wanted:
         path = wanted.pop()
         if (ROOT / path / "README.md").exists():
@@ -93,7 +93,7 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
         content = (ROOT / path).read_bytes() if text is None else text
         file = File.generated(config, place, content=content, inclusion=InclusionLevel.NOT_IN_NAV)
         files.append(file)
-        with_links(text or "", repository_path(file), wanted.append)
+        rewrite_links(text or "", repository_path(file), wanted.append)
     return files
 
 
@@ -102,6 +102,6 @@ def on_page_markdown(markdown: str, page: Page, config: MkDocsConfig, files: Fil
         place = site_path(path)
         return place and posixpath.relpath(f"/{place}", posixpath.dirname(f"/{page.file.src_uri}"))
 
-    markdown = with_links(markdown, repository_path(page.file), relative)
+    markdown = rewrite_links(markdown, repository_path(page.file), relative)
     markdown = PLACEHOLDER.sub(lambda match: f"&lt;{match['name']}&gt;" if match["name"] else match[0], markdown)
     return NAMED_FENCE.sub(r'\1 title="\2"', markdown)

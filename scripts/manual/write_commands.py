@@ -25,41 +25,42 @@ TABLE_HEAD = "\n| Flag | Meaning |\n| --- | --- |\n"
 ENTRY = re.compile(r"^\.TP\n\\fB(.*)\\fR\n(.*(?:\n\.br\n.*)?)$", re.MULTILINE)
 
 
-def entries(manual: str, section: str) -> list[tuple[str, str]]:
+def man_entries(manual: str, section: str) -> list[tuple[str, str]]:
     """Returns the (words, explanation) of one section of the manual page, without roff's escapes."""
-    def plain(roff: str) -> str:
+    def unescape_roff(roff: str) -> str:
         return roff.replace("\\&", "").replace("\\-", "-").replace("\\e", "\\")
 
     text = manual.partition(f".SH {section}\n")[2].partition("\n.SH ")[0]
-    found = [(plain(words), plain(explanation)) for words, explanation in ENTRY.findall(text)]
+    found = [(unescape_roff(words), unescape_roff(explanation)) for words, explanation in ENTRY.findall(text)]
     if not found:
         sys.exit(f"write_commands.py: the program's manual page has no entries under {section}")
     return found
 
 
-def escaped(text: str) -> str:
+def escape_markdown(text: str) -> str:
     return re.sub(r"([*|])", r"\\\1", text)
 
 
 def row(flag: str, explanation: str) -> str:
     shown = " or ".join(f"`{choice}`" for choice in flag.split("|"))
-    return f"| {shown} | {escaped(explanation)} |\n"
+    return f"| {shown} | {escape_markdown(explanation)} |\n"
 
 
-def wrapped(synopsis: str) -> str:
+def wrap_synopsis(synopsis: str) -> str:
     """Breaks a synopsis into lines, but not between a flag and its value."""
     joined = re.sub(r" (?!\[|--)", "\0", synopsis)
     lines = textwrap.wrap(joined, 76, subsequent_indent="    ", break_long_words=False, break_on_hyphens=False)
     return "\n".join(lines).replace("\0", " ")
 
 
-def page_of(manual: str) -> str:
-    page = HEAD + "\n## Common flags\n" + TABLE_HEAD + "".join(row(*entry) for entry in entries(manual, "FLAGS"))
-    for words, explanation in entries(manual, "COMMANDS"):
+def commands_page(manual: str) -> str:
+    page = HEAD + "\n## Common flags\n" + TABLE_HEAD + "".join(row(*entry) for entry in man_entries(manual, "FLAGS"))
+    for words, explanation in man_entries(manual, "COMMANDS"):
         if words.startswith("gossamer "):
             explanation, _, example = explanation.partition("\n.br\n$ ")
             sentence = explanation[0].upper() + explanation[1:].rstrip(".")
-            page += f"\n## gossamer {words.split()[1]}\n\n{escaped(sentence)}.\n\n```text\n{wrapped(words)}\n```\n"
+            page += f"\n## gossamer {words.split()[1]}\n\n{escape_markdown(sentence)}.\n\n"
+            page += f"```text\n{wrap_synopsis(words)}\n```\n"
             page += f"\n```sh\n{example}\n```\n" if example else ""
         else:
             page += ("" if page.endswith("|\n") else TABLE_HEAD) + row(words, explanation)
@@ -75,7 +76,7 @@ def main() -> int:
     with tempfile.TemporaryDirectory() as folder:
         manual = Path(folder) / "gossamer.1"
         subprocess.run([arguments.program.resolve(), "list", "--man", manual], check=True)
-        page = page_of(manual.read_text(encoding="utf-8"))
+        page = commands_page(manual.read_text(encoding="utf-8"))
     if not arguments.check:
         arguments.page.write_text(page, encoding="utf-8")
     elif not arguments.page.exists() or arguments.page.read_text(encoding="utf-8") != page:

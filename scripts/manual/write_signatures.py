@@ -20,25 +20,25 @@ CONSTRUCTED = {"Accelerator", "Compressor", "DistributedDataParallel", "Distribu
 PART = re.compile(r"^<!-- python (\S+) -->$(?:\n```python\n[^`]*```)?", re.MULTILINE)
 
 
-def source_of(package: str, folder: Path = ROOT / "python") -> Path:
+def source_file(package: str, folder: Path = ROOT / "python") -> Path:
     path = folder / package.replace(".", "/")
     return path / "__init__.py" if path.is_dir() else path.with_suffix(".py")
 
 
 def public_names(package: str) -> list[str]:
     """Returns the package's __all__: functions first, then classes, then exceptions."""
-    for node in ast.parse(source_of(package).read_bytes()).body:
+    for node in ast.parse(source_file(package).read_bytes()).body:
         if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "__all__":
             return sorted(ast.literal_eval(node.value), key=lambda n: (n[0].isupper(), n.endswith("Error"), n))
     raise ValueError(f"the package {package} has no __all__")
 
 
-def definition(name: str, file: Path) -> ast.stmt | None:
+def find_definition(name: str, file: Path) -> ast.stmt | None:
     for node in reversed(ast.parse(file.read_bytes()).body):  # overloads come before their function
         if isinstance(node, (ast.FunctionDef, ast.ClassDef)) and node.name == name:
             return node
         if isinstance(node, ast.ImportFrom) and node.level and any(alias.name == name for alias in node.names):
-            return definition(name, source_of(node.module or "", file.parents[node.level - 1]))
+            return find_definition(name, source_file(node.module or "", file.parents[node.level - 1]))
     return None
 
 
@@ -52,7 +52,7 @@ def signature(name: str, function: ast.FunctionDef) -> str:
 
 def signatures(package: str) -> Iterator[str]:
     for name in public_names(package):
-        node = definition(name, source_of(package))
+        node = find_definition(name, source_file(package))
         if isinstance(node, ast.FunctionDef):
             yield signature(name, node)
         elif isinstance(node, ast.ClassDef):

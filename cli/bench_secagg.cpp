@@ -62,7 +62,7 @@ double primitives_ms(std::size_t masks, std::size_t agreements, std::uint32_t bi
 class SecureSumBench {
  public:
   SecureSumBench(std::uint32_t clients, double lost_share, std::uint32_t bits)
-      : context_(context_of(clients, lost_share, bits)),
+      : context_(make_sum_context(clients, lost_share, bits)),
         bits_(bits),
         survivors_(clients - count_of_share(lost_share, clients)) {}
 
@@ -92,7 +92,7 @@ class SecureSumBench {
   }
 
  private:
-  static Context context_of(std::uint32_t clients, double lost_share, std::uint32_t bits) {
+  static Context make_sum_context(std::uint32_t clients, double lost_share, std::uint32_t bits) {
     Terms terms{.id = {1, 0},
                 .cohort = std::vector<ClientId>(clients),
                 .colluding = count_of_share(kColludingShare, clients),
@@ -110,14 +110,14 @@ class SecureSumBench {
     for (; server.is_open(); server.close_step())
       for (const ClientId client : server.asked())
         if (client < survivors_ || server.step() < Step::mask) {
-          answers_[index_of(server.step())].push_back(ask(clients[client], client, server));
+          answers_[index_of(server.step())].push_back(run_client_step(clients[client], client, server));
           server.take(client, answers_[index_of(server.step())].back());
         }
     reduce(expected_, bits_);
     return server.sum();
   }
 
-  Bytes ask(SumClient& client, ClientId id, const SumServer& server) {
+  Bytes run_client_step(SumClient& client, ClientId id, const SumServer& server) {
     const Bytes question = server.question(id);
     std::vector<std::uint32_t> values;
     if (server.step() == Step::mask) {

@@ -21,18 +21,18 @@
 namespace gossamer {
 namespace {
 
-int checked(int result, const char* call) {
+int check_syscall(int result, const char* call) {
   if (result < 0) throw RunError(std::string("bench: ") + call + ": " + std::strerror(errno));
   return result;
 }
 
 GOSSAMER_MULTIVERSION
-void add_to(float* __restrict sum, const float* __restrict values, std::size_t count) {
+void accumulate_floats(float* __restrict sum, const float* __restrict values, std::size_t count) {
   for (std::size_t i = 0; i < count; ++i) sum[i] += values[i];
 }
 
 std::shared_ptr<Descriptor> connect_ranks(Rank self, const std::function<int(int port)>& share) {
-  const auto end = std::make_shared<Descriptor>(checked(socket(AF_INET, SOCK_STREAM, 0), "socket"));
+  const auto end = std::make_shared<Descriptor>(check_syscall(socket(AF_INET, SOCK_STREAM, 0), "socket"));
   sockaddr_in address{};
   address.sin_family = AF_INET;
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
@@ -40,24 +40,24 @@ std::shared_ptr<Descriptor> connect_ranks(Rank self, const std::function<int(int
   auto* const raw = reinterpret_cast<sockaddr*>(&address);
   std::shared_ptr<Descriptor> connection = end;
   if (self == 0) {
-    checked(bind(end->get(), raw, length), "bind");
-    checked(listen(end->get(), 1), "listen");
-    checked(getsockname(end->get(), raw, &length), "getsockname");
+    check_syscall(bind(end->get(), raw, length), "bind");
+    check_syscall(listen(end->get(), 1), "listen");
+    check_syscall(getsockname(end->get(), raw, &length), "getsockname");
     share(ntohs(address.sin_port));
-    connection = std::make_shared<Descriptor>(checked(accept(end->get(), nullptr, nullptr), "accept"));
+    connection = std::make_shared<Descriptor>(check_syscall(accept(end->get(), nullptr, nullptr), "accept"));
   } else {
     address.sin_port = htons(static_cast<std::uint16_t>(share(0)));
-    checked(connect(end->get(), raw, length), "connect");
+    check_syscall(connect(end->get(), raw, length), "connect");
   }
   const int on = 1;
-  checked(setsockopt(connection->get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on), "setsockopt");
-  checked(fcntl(connection->get(), F_SETFL, O_NONBLOCK), "fcntl");
+  check_syscall(setsockopt(connection->get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on), "setsockopt");
+  check_syscall(fcntl(connection->get(), F_SETFL, O_NONBLOCK), "fcntl");
   return connection;
 }
 
 // Sends `out` and receives `in` at the same time. Calls arrived(n) once n bytes of `in` have come.
 template <class Arrived>
-void exchange(int socket, std::span<const float> out, std::span<float> in, const Arrived& arrived) {
+void send_and_receive(int socket, std::span<const float> out, std::span<float> in, const Arrived& arrived) {
   const std::span<const std::byte> sending = std::as_bytes(out);
   const std::span<std::byte> receiving = std::as_writable_bytes(in);
   std::size_t sent = 0, received = 0;
@@ -65,7 +65,7 @@ void exchange(int socket, std::span<const float> out, std::span<float> in, const
     bool waits = true;
     if (sent < sending.size()) {
       const ssize_t count = send(socket, sending.data() + sent, sending.size() - sent, MSG_NOSIGNAL);
-      if (count < 0 && errno != EAGAIN) checked(-1, "send");
+      if (count < 0 && errno != EAGAIN) check_syscall(-1, "send");
       if (count > 0) {
         sent += static_cast<std::size_t>(count);
         waits = false;
@@ -74,7 +74,7 @@ void exchange(int socket, std::span<const float> out, std::span<float> in, const
     if (received < receiving.size()) {
       const ssize_t count = recv(socket, receiving.data() + received, receiving.size() - received, 0);
       if (count == 0) throw RunError("bench: the other rank has gone");
-      if (count < 0 && errno != EAGAIN) checked(-1, "recv");
+      if (count < 0 && errno != EAGAIN) check_syscall(-1, "recv");
       if (count > 0) {
         received += static_cast<std::size_t>(count);
         arrived(received);
@@ -83,7 +83,7 @@ void exchange(int socket, std::span<const float> out, std::span<float> in, const
     }
     if (!waits) continue;
     pollfd either{socket, static_cast<short>(POLLIN | (sent < sending.size() ? POLLOUT : 0)), 0};
-    checked(poll(&either, 1, -1), "poll");
+    check_syscall(poll(&either, 1, -1), "poll");
   }
 }
 
@@ -97,12 +97,12 @@ SumInPlace make_socket_all_reduce(Rank self, const std::function<int(int port)>&
     const std::span<float> own = self == 0 ? lower : upper, other = self == 0 ? upper : lower;
     room->resize(own.size());
     std::size_t added = 0;
-    exchange(connection->get(), other, *room, [&](std::size_t bytes) {
+    send_and_receive(connection->get(), other, *room, [&](std::size_t bytes) {
       const std::size_t here = bytes / sizeof(float);
-      add_to(own.data() + added, room->data() + added, here - added);
+      accumulate_floats(own.data() + added, room->data() + added, here - added);
       added = here;
     });
-    exchange(connection->get(), own, other, [](std::size_t) {});
+    send_and_receive(connection->get(), own, other, [](std::size_t) {});
   };
 }
 

@@ -50,8 +50,8 @@ GOSSAMER_MULTIVERSION double mean_magnitude(const float* row, std::size_t n) {
 }
 
 // Writes a row's signs, and adds its magnitudes times `scale` to the columns' sums.
-GOSSAMER_MULTIVERSION void take_row(const float* __restrict row, std::size_t n, double scale,
-                                    double* __restrict columns, std::byte* __restrict bits) {
+GOSSAMER_MULTIVERSION void encode_row_signs(const float* __restrict row, std::size_t n, double scale,
+                                            double* __restrict columns, std::byte* __restrict bits) {
   for (std::size_t j = 0; j < n; ++j) columns[j] += scale * static_cast<double>(std::abs(row[j]));
   for (std::size_t begin = 0; begin < n; begin += 32) {
     const auto count = static_cast<std::uint32_t>(std::min<std::size_t>(32, n - begin));
@@ -128,7 +128,7 @@ class OneBitMatrix final : public FusedMethod {
       store_scale(mean_magnitude(row, columns_), out);
       const double scale = scale_at(out);
       squares += scale * scale;
-      take_row(row, columns_, scale, sums, out + sizeof(MatrixScale));
+      encode_row_signs(row, columns_, scale, sums, out + sizeof(MatrixScale));
     }
     for (std::size_t j = 0; j < columns_; ++j)
       store_scale(squares > 0 ? sums[j] / squares : 0, payload.data(), j);

@@ -51,29 +51,29 @@ class ScheduledQsgd final : public Compressor {
   }
 
   CompressorTraits traits() const noexcept override { return traits_; }
-  std::size_t state_floats() const override { return in_round(1).state_floats(); }
-  std::vector<StatePiece> state_pieces() const override { return in_round(1).state_pieces(); }
+  std::size_t state_floats() const override { return compressor_for_round(1).state_floats(); }
+  std::vector<StatePiece> state_pieces() const override { return compressor_for_round(1).state_pieces(); }
 
   Compressed compress(SharedFloats values, std::span<float> state, MessageContext context,
                       Rng& rng) const override {
-    return in_round(context.round).compress(std::move(values), state, context, rng);
+    return compressor_for_round(context.round).compress(std::move(values), state, context, rng);
   }
   Result<std::monostate> decompress_add(const Compressed& content, float weight,
                                         std::span<float> sum) const override {
-    return reader_of(content).decompress_add(content, weight, sum);
+    return compressor_for_payload(content).decompress_add(content, weight, sum);
   }
   Result<std::monostate> decompress(const Compressed& content, std::span<float> values) const override {
-    return reader_of(content).decompress(content, values);
+    return compressor_for_payload(content).decompress(content, values);
   }
 
  private:
-  const Compressor& in_round(Round round) const {
+  const Compressor& compressor_for_round(Round round) const {
     return *std::prev(by_round_.upper_bound(std::max<Round>(round, 1)))->second;
   }
   // Returns the compressor for a payload's length, or for an unknown length any one, which will refuse it.
-  const Compressor& reader_of(const Compressed& content) const {
+  const Compressor& compressor_for_payload(const Compressed& content) const {
     const auto found = by_length_.find(content.payload.size());
-    return found == by_length_.end() ? in_round(1) : *found->second;
+    return found == by_length_.end() ? compressor_for_round(1) : *found->second;
   }
 
   CompressorTraits traits_;

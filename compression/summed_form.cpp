@@ -80,7 +80,7 @@ class LinearPayloads final : public SummedForm {
       throw std::logic_error("pack: a vector or a state of another layout");
     FloatBuffer packed(packed_.size());
     float* next = packed.data();
-    Rng keys = keys_of(round);
+    Rng keys = round_rng(round);
     ByteBuffer payload;
     for (const auto& [whole, method, floats] : tensors_) {
       const std::size_t own = method->state_floats(whole.size), bytes = floats * sizeof(float);
@@ -99,7 +99,7 @@ class LinearPayloads final : public SummedForm {
     if (mean.size() != packed_.size()) throw std::logic_error("unpack: a vector of another layout");
     FloatBuffer update(floats_, 0.0F);
     const float* next = mean.data();
-    Rng keys = keys_of(round);
+    Rng keys = round_rng(round);
     ByteBuffer payload;
     for (const auto& [whole, method, floats] : tensors_) {
       const std::uint64_t key = keys.bits64();
@@ -114,7 +114,7 @@ class LinearPayloads final : public SummedForm {
   }
 
  private:
-  Rng keys_of(Round round) const {
+  Rng round_rng(Round round) const {
     return {seed_, Purpose::compression, kEveryClient, static_cast<std::uint64_t>(round)};
   }
 

@@ -19,7 +19,7 @@ bool is_sent(const TensorSpec& tensor, FrozenAs received) {
   return tensor.travels() && !(received == FrozenAs::values && is_extra(tensor));
 }
 
-std::vector<Gap> gaps_of(const ParameterLayout& layout, FrozenAs received) {
+std::vector<Gap> unsent_ranges(const ParameterLayout& layout, FrozenAs received) {
   std::vector<Gap> gaps;
   for (const TensorSpec& tensor : layout.tensors()) {
     if (is_sent(tensor, received)) continue;
@@ -37,7 +37,7 @@ std::vector<Gap> gaps_of(const ParameterLayout& layout, FrozenAs received) {
 class TravellingPart final : public Compressor {
  public:
   TravellingPart(const ParameterLayout& layout, FrozenAs received, std::unique_ptr<Compressor> rest)
-      : size_(layout.size()), gaps_(gaps_of(layout, received)), rest_(std::move(rest)) {
+      : size_(layout.size()), gaps_(unsent_ranges(layout, received)), rest_(std::move(rest)) {
     travelling_ = size_;
     for (const Gap& gap : gaps_) travelling_ -= gap.values.size();
   }
@@ -51,7 +51,7 @@ class TravellingPart final : public Compressor {
   Compressed compress(SharedFloats values, std::span<float> state, MessageContext context,
                       Rng& rng) const override {
     FloatBuffer moving(travelling_);
-    each_part([&](std::size_t whole, std::size_t part, std::size_t size) {
+    for_each_sent_range([&](std::size_t whole, std::size_t part, std::size_t size) {
       std::ranges::copy(values.values.subspan(whole, size),
                         moving.begin() + static_cast<std::ptrdiff_t>(part));
     });
@@ -63,8 +63,8 @@ class TravellingPart final : public Compressor {
   Result<std::monostate> decompress_add(const Compressed& content, float weight,
                                         std::span<float> sum) const override {
     FloatBuffer moving;
-    if (auto read = decompress_moving(content, sum.size(), moving); !read) return read;
-    each_part([&](std::size_t whole, std::size_t part, std::size_t size) {
+    if (auto read = decompress_sent_part(content, sum.size(), moving); !read) return read;
+    for_each_sent_range([&](std::size_t whole, std::size_t part, std::size_t size) {
       for (std::size_t i = 0; i < size; ++i) sum[whole + i] += weight * moving[part + i];
     });
     return std::monostate{};
@@ -72,8 +72,8 @@ class TravellingPart final : public Compressor {
 
   Result<std::monostate> decompress(const Compressed& content, std::span<float> values) const override {
     FloatBuffer moving;
-    if (auto read = decompress_moving(content, values.size(), moving); !read) return read;
-    each_part([&](std::size_t whole, std::size_t part, std::size_t size) {
+    if (auto read = decompress_sent_part(content, values.size(), moving); !read) return read;
+    for_each_sent_range([&](std::size_t whole, std::size_t part, std::size_t size) {
       std::copy_n(moving.begin() + static_cast<std::ptrdiff_t>(part), size,
                   values.begin() + static_cast<std::ptrdiff_t>(whole));
     });
@@ -85,7 +85,7 @@ class TravellingPart final : public Compressor {
  private:
   // Calls visit(offset in the whole vector, offset in the sent part, length) for each sent range.
   template <class Visit>
-  void each_part(const Visit& visit) const {
+  void for_each_sent_range(const Visit& visit) const {
     std::size_t whole = 0, part = 0;
     for (const Gap& gap : gaps_) {
       if (gap.begin > whole) visit(whole, part, gap.begin - whole);
@@ -95,8 +95,8 @@ class TravellingPart final : public Compressor {
     if (size_ > whole) visit(whole, part, size_ - whole);
   }
 
-  Result<std::monostate> decompress_moving(const Compressed& content, std::size_t size,
-                                           FloatBuffer& moving) const {
+  Result<std::monostate> decompress_sent_part(const Compressed& content, std::size_t size,
+                                              FloatBuffer& moving) const {
     if (content.elements != size_ || size != size_)
       return malformed("a vector of " + std::to_string(content.elements) + " floats; expected " +
                        std::to_string(size_));

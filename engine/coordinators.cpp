@@ -15,7 +15,7 @@ bool are_peers(const Options& options) { return topologies().make(options)->kind
 
 namespace {
 
-std::unique_ptr<Coordinator> coordinator_of(const RunSetup& setup, ServerParts parts) {
+std::unique_ptr<Coordinator> make_base_coordinator(const RunSetup& setup, ServerParts parts) {
   const Options& options = setup.options;
   if (options.integer("server.replicas") > 0)
     log_warning("server.replicas = 1: not used, since only shards on separate servers can be lost singly");
@@ -35,7 +35,7 @@ std::unique_ptr<Coordinator> choose_coordinator(const RunSetup& setup, ServerPar
   if (setup.strategy == nullptr && !setup.coordinator && !setup.options.text(kStrategyKey).empty())
     throw ConfigError("server.strategy = " + setup.options.text(kStrategyKey) +
                       ": this server has no strategy; pass strategy= in Python, or leave the setting out");
-  auto coordinator = setup.coordinator ? setup.coordinator() : coordinator_of(setup, std::move(parts));
+  auto coordinator = setup.coordinator ? setup.coordinator() : make_base_coordinator(setup, std::move(parts));
   if (setup.strategy != nullptr) coordinator->use(*setup.strategy);
   return coordinator;
 }

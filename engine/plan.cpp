@@ -55,7 +55,8 @@ FrameBytes frame_bytes(const Options& options, const ParameterLayout& layout) {
   return bytes;
 }
 
-void write_down(std::ostream& out, const Options& options, const FrameBytes& frames, std::uint64_t down) {
+void write_downlink_plan(std::ostream& out, const Options& options, const FrameBytes& frames,
+                         std::uint64_t down) {
   out << "# bytes_down " << (frames.down_known ? "" : "at most ") << down;
   if (sends_differences(options))
     out << " where all have the model before (a difference: " << frames.down
@@ -126,7 +127,7 @@ void write_tree_plan(std::ostream& out, const Options& options, const TreePlan& 
                              node->over_clients ? of_clients : of_aggregators, node->children);
     if (node->level == 0) break;
   }
-  write_down(out, options, of_clients, down);
+  write_downlink_plan(out, options, of_clients, down);
   out << ", bytes_up "
       << (options.text("topology.tree.filter") == "none" && of_clients.known ? "" : "at most ") << up << '\n'
       << "# virtual time at most " << round << " s, with bsp on every level\n";
@@ -140,7 +141,7 @@ void write_server_plan(std::ostream& out, const Options& options, const Paramete
                            static_cast<double>(cohort + (sends_differences(options) ? 8 : 4));
   out << "# a round: " << cohort << " of " << options.integer("data.clients") << " clients, " << layout.size()
       << " floats a model\n";
-  write_down(out, options, frames, frames.down * static_cast<std::size_t>(cohort));
+  write_downlink_plan(out, options, frames, frames.down * static_cast<std::size_t>(cohort));
   out << ", bytes_up " << (frames.known ? "" : "at most ") << frames.up * static_cast<std::size_t>(cohort)
       << "\n# virtual time at most " << training + exchange_seconds(devices, frames, cohort) << " s\n"
       << "# memory: about " << std::llround(models_mb + states_in_memory_mb)

@@ -24,7 +24,7 @@
 namespace gossamer {
 namespace {
 
-RunServices with_host(RunServices services, const RunSetup& setup, RunKeeper& keeper) {
+RunServices with_host_callbacks(RunServices services, const RunSetup& setup, RunKeeper& keeper) {
   services.evaluate = setup.evaluate;
   services.recorded = [&setup, driver = std::move(services.recorded)](const RoundMetrics& metrics) {
     if (driver) driver(metrics);
@@ -88,7 +88,7 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
   const Options& options = setup.options;
   if (setup.initial) announce_uncompressed(options, *setup.initial->layout);
   if (setup.initial && options.flag("server.tensors_only"))
-    settle_tensors(options, folder, *setup.initial->layout);
+    record_or_check_layout(options, folder, *setup.initial->layout);
   const std::string untrained = driving.clock == "virtual" ? "" : hash_if_steps_have_noise(setup);
   setup.initial.reset();
   if (setup.began) setup.began();
@@ -117,7 +117,7 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
     keeper.add_extra_checkpoints();
   if (const auto epsilon = setup.spent ? keeper.epsilon() : std::nullopt) setup.spent(*epsilon);
   if (setup.opened) setup.opened(keeper.folder());
-  keeper.set_services(with_host(std::move(driving.services), setup, keeper));
+  keeper.set_services(with_host_callbacks(std::move(driving.services), setup, keeper));
 
   std::string stopped_by;
   std::exception_ptr failure;

@@ -71,7 +71,7 @@ ZmqServerSettings listener_settings(const RunSetup& setup, const std::shared_ptr
 }
 
 // Returns the settings of the connection to the parent in a tree, or to shard 0.
-ZmqClientSettings upward_settings(const RunSetup& setup) {
+ZmqClientSettings parent_link_settings(const RunSetup& setup) {
   ZmqClientSettings settings;
   settings.connect = setup.options.text("server.connect");
   settings.keys = keys_between_servers(setup.options);
@@ -80,9 +80,9 @@ ZmqClientSettings upward_settings(const RunSetup& setup) {
   return settings;
 }
 
-std::unique_ptr<Transport> listen_for(const RunSetup& setup, std::int64_t children,
-                                      const std::shared_ptr<UpdateStore>& store) {
-  allow_connections(children);
+std::unique_ptr<Transport> listen_for_children(const RunSetup& setup, std::int64_t children,
+                                               const std::shared_ptr<UpdateStore>& store) {
+  raise_open_file_limit(children);
   return at_a_distance(setup.options, make_zmq_server(listener_settings(setup, store)));
 }
 
@@ -91,8 +91,8 @@ std::unique_ptr<Transport> open_to_sites(const RunSetup& setup, std::unique_ptr<
                                          const std::filesystem::path& folder) {
   RunDescription run = describe_run(setup.options, *setup.initial->layout, max_payload_bytes(setup));
   run.keys[kStartIdKey] = random_id();
-  if (!folder.empty()) run.keys[kRunIdKey] = run_id_of(folder);
-  listener = with_site_notices(std::move(listener), folder, id_in(run, kRunIdKey),
+  if (!folder.empty()) run.keys[kRunIdKey] = read_or_make_run_id(folder);
+  listener = with_site_notices(std::move(listener), folder, run_entry(run, kRunIdKey),
                                setup.options.integer("data.clients"));
   return describing(setup.listener ? setup.listener(std::move(listener)) : std::move(listener), run);
 }
@@ -104,7 +104,7 @@ bool wants_final_model_sent(const Options& options) {
 }
 
 // Returns the personal layers of model.initial as a frame. They are sent once, since models never carry them.
-std::optional<Frame> first_layers_of(const RunSetup& setup) {
+std::optional<Frame> initial_personal_layers(const RunSetup& setup) {
   if (setup.options.text("model.initial").empty() || setup.options.text("model.personal").empty())
     return std::nullopt;
   FloatBuffer layers;
@@ -130,15 +130,15 @@ ModelOutbox root_outbox(const RunSetup& setup, Transport& transport,
       return std::nullopt;  // a shard is lost; saving the model reports that
     }
   };
-  return {transport, [layers = first_layers_of(setup)] { return layers; }, final_model};
+  return {transport, [layers = initial_personal_layers(setup)] { return layers; }, final_model};
 }
 
 void serve_as_aggregator(const RunSetup& setup, const TreePlan& plan, const ServerWatch& watch) {
   const Options& options = setup.options;
   const TreeNode& node = plan.aggregator(options.integer("server.id"));
   const auto store = make_update_store(setup);
-  const auto below = open_to_sites(setup, listen_for(setup, node.children, store), {});
-  const auto above = at_a_distance(options, make_zmq_client(upward_settings(setup)));
+  const auto below = open_to_sites(setup, listen_for_children(setup, node.children, store), {});
+  const auto above = at_a_distance(options, make_zmq_client(parent_link_settings(setup)));
   log_info("aggregator " + options.raw("server.id") + ": listening on " + below->endpoint() + " for " +
            std::to_string(node.children) + (node.over_clients ? " clients" : " aggregators"));
   if (watch.listening) watch.listening(below->endpoint(), {});
@@ -156,9 +156,9 @@ void serve_as_aggregator(const RunSetup& setup, const TreePlan& plan, const Serv
 void serve_as_shard(const RunSetup& setup, const ServerWatch& watch) {
   const Options& options = setup.options;
   check_reachable("server.listen", options.text("server.listen"), "clients");
-  allow_connections(options.integer("data.clients"));
+  raise_open_file_limit(options.integer("data.clients"));
   auto hub = make_zmq_hub(listener_settings(setup, make_update_store(setup)));
-  hub->connect(upward_settings(setup));
+  hub->connect(parent_link_settings(setup));
   const auto transport = at_a_distance(options, std::move(hub));
   log_info("shard " + options.raw("server.id") + ": listening on " + transport->endpoint());
   if (watch.listening) watch.listening(transport->endpoint(), {});
@@ -251,7 +251,7 @@ RunResult serve_as_root(RunSetup& setup, Transport& transport, RunFolder folder,
   return result;
 }
 
-std::string awaited_by_root(const Options& options, const TreePlan* tree) {
+std::string awaited_members_text(const Options& options, const TreePlan* tree) {
   if (tree != nullptr) return std::to_string(tree->root().children) + " aggregators";
   const std::int64_t shards = options.integer("server.shards");
   return std::to_string(options.integer("data.clients")) + " clients" +
@@ -277,11 +277,11 @@ std::optional<RunResult> serve(RunSetup& setup, const ServerWatch& watch) {
   static_cast<void>(second_link(options));  // validates its keys before a folder is made
   const auto store = make_update_store(setup);
   follow_change_of_clients(setup.options, RunsIn::zmq);
-  auto listener = listen_for(setup, options.integer("data.clients"), store);
+  auto listener = listen_for_children(setup, options.integer("data.clients"), store);
   RunFolder folder = RunFolder::create(options);
   const auto transport = open_to_sites(setup, std::move(listener), folder.path());
   store->use_folder(folder.path());
-  log_info("listening on " + transport->endpoint() + " for " + awaited_by_root(options, tree.get()));
+  log_info("listening on " + transport->endpoint() + " for " + awaited_members_text(options, tree.get()));
   if (watch.listening) watch.listening(transport->endpoint(), folder.path());
   if (are_peers(options)) return serve_as_rendezvous(setup, *transport, std::move(folder));
   return serve_as_root(setup, *transport, std::move(folder), watch.board, *store);

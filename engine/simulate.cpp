@@ -16,14 +16,14 @@ namespace {
 
 constexpr const char* kStoppedBySignal = "signal";
 
-void restore_into(ClientStates& states, Driving& driving, const Options& options, const RunFolder& folder,
-                  const VersionedModel& subject) {
+void set_client_restorer(ClientStates& states, Driving& driving, const Options& options,
+                         const RunFolder& folder, const VersionedModel& subject) {
   driving.restore_clients = [&, checkpoints = folder.checkpoint_dir()](const CheckpointReader& reader) {
     restore_simulated_states(options, reader, checkpoints, subject.version(), states);
   };
 }
 
-void save_from(ClientStates& states, Driving& driving) {
+void set_client_saver(ClientStates& states, Driving& driving) {
   driving.services.save_clients = [&states](CheckpointWriter& writer) { states.save(writer); };
 }
 
@@ -65,9 +65,9 @@ RunResult simulate(RunSetup& setup, RunFolder folder, SimulatedClients& clients,
     recorded = round.round;
     clients.begin_round();
   };
-  if (rules.has_loop_states || saves_client_state(options, true)) save_from(states, driving);
+  if (rules.has_loop_states || saves_client_state(options, true)) set_client_saver(states, driving);
   if (rules.has_loop_states || clients_keep_state(options))
-    restore_into(states, driving, options, folder, *coordinator);
+    set_client_restorer(states, driving, options, folder, *coordinator);
   driving.drive = [&](RunKeeper& keeper) -> std::string {
     if (keeper.end() != nullptr) return keeper.end();
     recorded = coordinator->version();
@@ -95,8 +95,8 @@ RunResult simulate(RunSetup& setup, RunFolder folder, VirtualPeers& peers, Clien
   driving.clock = "virtual";
   if (states != nullptr) {
     driving.services.spilled_bytes = [&] { return states->spilled_bytes(); };
-    save_from(*states, driving);
-    restore_into(*states, driving, setup.options, folder, coordinator);
+    set_client_saver(*states, driving);
+    set_client_restorer(*states, driving, setup.options, folder, coordinator);
   }
   driving.drive = [&](RunKeeper& keeper) -> std::string {
     try {

@@ -47,13 +47,13 @@ StageMessage section_message(ShardSection section) {
           .content = as_they_are(SharedFloats::of(std::move(section.values)))};
 }
 
-ShardSection section_in(const PipelinePlan& plan, const StageMessage& message) {
+ShardSection section_from_message(const PipelinePlan& plan, const StageMessage& message) {
   const FrameHeader header{.type = FrameType::section,
                            .sequence = static_cast<std::uint64_t>(message.index),
                            .samples = message.samples,
                            .elements = message.content.elements};
-  auto section = decode_section({header, message.content.payload});
-  if (!section) reject(plan, message, section.fault().reason);
+  auto section = section_from_message({header, message.content.payload});
+  if (!section) reject_message(plan, message, section.fault().reason);
   return std::move(section).value();
 }
 
@@ -120,7 +120,7 @@ bool is_expected(const PipelinePlan& plan, const StageMessage& message, Node to)
   return !is_answer && from == plan.leader();
 }
 
-void reject(const PipelinePlan& plan, const StageMessage& message, const std::string& reason) {
+void reject_message(const PipelinePlan& plan, const StageMessage& message, const std::string& reason) {
   throw RunError("invalid data from " + plan.name_of(message.from) + " (" + reason + ")");
 }
 

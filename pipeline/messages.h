@@ -138,7 +138,7 @@ struct StageMessage {
 StageMessage control_message(StageControl control, Round round = 0);
 StageMessage section_message(ShardSection section);
 // Decodes the ShardSection in a message. Throws RunError if it is invalid.
-ShardSection section_in(const PipelinePlan& plan, const StageMessage& message);
+ShardSection section_from_message(const PipelinePlan& plan, const StageMessage& message);
 
 inline bool is_stage_frame(FrameType type) { return type == FrameType::stage || type == FrameType::pipeline; }
 Frame encode_stage_message(std::uint64_t run_id, const StageMessage& message);
@@ -168,6 +168,7 @@ bool unpack_all(const Compressed& content, std::vector<T>& values) {
 }
 
 // Throws RunError for an invalid message, since the run cannot go on without the sender.
-[[noreturn]] void reject(const PipelinePlan& plan, const StageMessage& message, const std::string& reason);
+[[noreturn]] void reject_message(const PipelinePlan& plan, const StageMessage& message,
+                                 const std::string& reason);
 
 }  // namespace gossamer

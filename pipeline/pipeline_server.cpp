@@ -47,7 +47,7 @@ void PipelineServer::perform(Actions actions) {
   while (!actions.empty()) {
     Actions after;
     const Overloaded carry_out{
-        [&](const SendModel& send) { start(send); },
+        [&](const SendModel& send) { start_pipeline_round(send); },
         [&](const Refuse& refusal) {
           log_warning(describe(refusal, coordinator_.children()));
           keeper_.note({coordinator_.children().name_of(refusal.client), refusal.round, refusal.reason});
@@ -66,7 +66,7 @@ void PipelineServer::perform(Actions actions) {
   }
 }
 
-void PipelineServer::start(const SendModel& send) {
+void PipelineServer::start_pipeline_round(const SendModel& send) {
   const std::vector<Compressed> weights = range_.split(send.model);
   for (const ClientId pipeline : send.clients) {
     const std::uint64_t bytes = group_.train(pipeline, send.round, send.terms, send.since, weights);

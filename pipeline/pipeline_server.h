@@ -24,7 +24,7 @@ class PipelineServer {
 
  private:
   void perform(Actions actions);
-  void start(const SendModel& send);
+  void start_pipeline_round(const SendModel& send);
 
   StageGroup& group_;
   Coordinator& coordinator_;

@@ -125,7 +125,7 @@ std::string PipelinePlan::name_of(Node node) const {
          (pipelines > 1 ? " of pipeline " + std::to_string(pipeline_of(node)) : "");
 }
 
-std::size_t floats_in(const std::vector<std::int64_t>& shape) {
+std::size_t floats_in_shape(const std::vector<std::int64_t>& shape) {
   return static_cast<std::size_t>(
       std::accumulate(shape.begin(), shape.end(), std::int64_t{1}, std::multiplies<>()));
 }
@@ -135,10 +135,10 @@ std::int64_t smallest_micro_batch(const ModelOutline& model) {
   return std::ranges::any_of(model.tensors(model.whole()), is_of_norm) ? 2 : 1;
 }
 
-std::uint64_t most_pipeline_bytes(const Options& options, const ModelOutline& model) {
+std::uint64_t max_pipeline_payload(const Options& options, const ModelOutline& model) {
   constexpr std::uint64_t kSlack = 1 << 23;  // room for state chunks and a round's batch sizes
-  std::size_t widest = floats_in(model.input);
-  for (const BlockOutline& block : model.blocks) widest = std::max(widest, floats_in(block.output));
+  std::size_t widest = floats_in_shape(model.input);
+  for (const BlockOutline& block : model.blocks) widest = std::max(widest, floats_in_shape(block.output));
   const auto rows =
       static_cast<std::size_t>(PipelinePlan(options).schedule == Schedule::pipedream
                                    ? std::max(kLargestMicroBatch, options.integer("client.batch_size"))
@@ -147,7 +147,7 @@ std::uint64_t most_pipeline_bytes(const Options& options, const ModelOutline& mo
   return 8 * std::max(rows * widest, ParameterLayout(model.tensors(model.whole())).size()) + kSlack;
 }
 
-std::shared_ptr<const Parameters> parameters_of(const ParameterLayout& outline, FloatBuffer values) {
+std::shared_ptr<const Parameters> make_parameters(const ParameterLayout& outline, FloatBuffer values) {
   FloatBuffer frozen;
   for (const TensorSpec& tensor : outline.tensors()) {
     const float* const first = values.data() + tensor.offset;

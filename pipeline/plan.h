@@ -61,14 +61,14 @@ struct PipelinePlan {
 };
 
 // Returns the number of floats in one example of this shape.
-std::size_t floats_in(const std::vector<std::int64_t>& shape);
+std::size_t floats_in_shape(const std::vector<std::int64_t>& shape);
 // Returns 2 for a model with batch norm, else 1.
 std::int64_t smallest_micro_batch(const ModelOutline& model);
 // Returns the longest payload between the processes of the run.
-std::uint64_t most_pipeline_bytes(const Options& options, const ModelOutline& model);
+std::uint64_t max_pipeline_payload(const Options& options, const ModelOutline& model);
 
 // Returns a model with the tensors of `outline`. Its layout takes the frozen ones' values from `values`.
-std::shared_ptr<const Parameters> parameters_of(const ParameterLayout& outline, FloatBuffer values);
+std::shared_ptr<const Parameters> make_parameters(const ParameterLayout& outline, FloatBuffer values);
 
 // Copies tensors between a part of a model and the whole, by their names.
 class TensorMap {

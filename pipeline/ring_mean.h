@@ -20,8 +20,8 @@ class RingMean {
 
  private:
   // Returns the segment that this node sends in a hop, which it has received in the hop before.
-  std::span<float> segment_of(std::int64_t hop) const;
-  void send(double weight);
+  std::span<float> segment_of_hop(std::int64_t hop) const;
+  void send_segment(double weight);
 
   StageInbox& inbox_;
   Round round_;

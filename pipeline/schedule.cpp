@@ -19,7 +19,8 @@ std::vector<StageStep> steps_between_flushes(Schedule schedule, std::int64_t sta
   return steps;
 }
 
-std::vector<std::int64_t> cut_batch(std::int64_t examples, std::int64_t wanted, std::int64_t smallest) {
+std::vector<std::int64_t> micro_batch_sizes(std::int64_t examples, std::int64_t wanted,
+                                            std::int64_t smallest) {
   const std::int64_t fewest = (examples + kLargestMicroBatch - 1) / kLargestMicroBatch;
   const std::int64_t count = std::max(fewest, std::min(wanted, examples / smallest));
   std::vector<std::int64_t> sizes;

@@ -64,7 +64,8 @@ CompressedUpdate ServedRange::join(const UpdateInfo& info, std::span<const Compr
     if (!piece.up) continue;
     part.resize(piece.floats);
     if (auto read = piece.up->decompress(updates[stage], part); !read)
-      reject(plan_, {.from = plan_.node(info.client, static_cast<std::int64_t>(stage))}, read.fault().reason);
+      reject_message(plan_, {.from = plan_.node(info.client, static_cast<std::int64_t>(stage))},
+                     read.fault().reason);
     piece.map.to_whole(part, range);
   }
   Rng unused(0, Purpose::compression);

@@ -23,7 +23,7 @@ ShardGroup::ShardGroup(StageGroup& group, std::span<const BlockRange> stages, co
   }
 }
 
-void ShardGroup::tell_at(const std::vector<ShardOrder>& orders, Seconds since) {
+void ShardGroup::send_orders_at(const std::vector<ShardOrder>& orders, Seconds since) {
   for (const auto some : per_frame(orders)) {
     const StageMessage message{.subject = Subject::orders, .content = {0, encode_orders(0, some).payload}};
     for (const Node node : plan_.further_shards()) group_.command(node, message, since);
@@ -37,7 +37,7 @@ std::vector<std::vector<ShardSection>> ShardGroup::show(std::vector<ShardOrder> 
   for (const Node node : plan_.further_shards()) {
     std::vector<ShardSection>& sections = shown.emplace_back();
     while (sections.empty() || sections.back().kind != ShardSection::Kind::end)
-      sections.push_back(section_in(plan_, group_.answer(node, Subject::section)));
+      sections.push_back(section_from_message(plan_, group_.answer(node, Subject::section)));
     sections.pop_back();
   }
   return shown;

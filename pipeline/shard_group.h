@@ -13,8 +13,8 @@ class ShardGroup final : public ShardPort {
   // Gives each shard the cuts and its range of `initial`. `group` must outlive this, and is set up later.
   ShardGroup(StageGroup& group, std::span<const BlockRange> stages, const Parameters& initial);
 
-  void tell(const std::vector<ShardOrder>& orders) override { tell_at(orders, 0); }
-  void serve(SendModel& send) override { tell_at(orders_of(send), send.since); }
+  void tell(const std::vector<ShardOrder>& orders) override { send_orders_at(orders, 0); }
+  void serve(SendModel& send) override { send_orders_at(orders_of(send), send.since); }
   // Always succeeds, since a pipeline's update is reported only once every shard has its piece.
   bool take(const CompressedUpdate&) override { return true; }
   std::vector<std::vector<ShardSection>> show(std::vector<ShardOrder> orders) override;
@@ -22,7 +22,7 @@ class ShardGroup final : public ShardPort {
   bool is_broken() const noexcept override { return group_.has_failed(); }
 
  private:
-  void tell_at(const std::vector<ShardOrder>& orders, Seconds since);
+  void send_orders_at(const std::vector<ShardOrder>& orders, Seconds since);
 
   StageGroup& group_;
   const PipelinePlan& plan_;

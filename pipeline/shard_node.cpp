@@ -8,17 +8,17 @@ namespace gossamer {
 void ShardNode::deliver(const StageMessage& message) {
   const bool sets_up = message.subject == Subject::set_up || message.subject == Subject::floats;
   if (!is_expected(plan_, message, self_) || sets_up == (shard_ != nullptr))
-    reject(plan_, message, "a message that " + plan_.name_of(self_) + " does not expect");
+    reject_message(plan_, message, "a message that " + plan_.name_of(self_) + " does not expect");
   if (sets_up) return set_up(message);
-  if (message.subject == Subject::update) return take_update(message);
-  if (message.subject == Subject::section) return shard_->restore(section_in(plan_, message));
+  if (message.subject == Subject::update) return receive_update(message);
+  if (message.subject == Subject::section) return shard_->restore(section_from_message(plan_, message));
   const auto orders = decode_orders({{.type = FrameType::order}, message.content.payload});
-  if (!orders) reject(plan_, message, orders.fault().reason);
+  if (!orders) reject_message(plan_, message, orders.fault().reason);
   const Shard::Answers answers{
-      [&](const Shard::Model& model) { serve(model, message.arrives); },
+      [&](const Shard::Model& model) { send_model_pieces(model, message.arrives); },
       [&](ShardSection section) { send(plan_.leader(), section_message(std::move(section))); }};
   for (const ShardOrder& order : orders.value()) {
-    if (order.client >= plan_.pipelines) reject(plan_, message, "an order about an unknown pipeline");
+    if (order.client >= plan_.pipelines) reject_message(plan_, message, "an order about an unknown pipeline");
     shard_->carry_out(order, answers);
   }
 }
@@ -29,7 +29,7 @@ void ShardNode::set_up(const StageMessage& message) {
   if (message.subject == Subject::set_up) {
     const BlockRange blocks = std::get<SetUpStage>(message.control).blocks;
     if (blocks.first != end || blocks.end <= end)
-      reject(plan_, message, "blocks that are not the next stage");
+      reject_message(plan_, message, "blocks that are not the next stage");
     return stages_.push_back(blocks);
   }
   const ShardPlan ranges(ParameterLayout(model_.tensors(model_.whole())), plan_.shards);
@@ -37,14 +37,14 @@ void ShardNode::set_up(const StageMessage& message) {
   FloatBuffer values(outline.size());
   if (std::ssize(stages_) != plan_.stages || end != model_.blocks.size() ||
       !unpack(message.content, std::span(values)))
-    reject(plan_, message, "stages or weights of another model");
-  const auto initial = parameters_of(outline, std::move(values));
+    reject_message(plan_, message, "stages or weights of another model");
+  const auto initial = make_parameters(outline, std::move(values));
   range_ = std::make_unique<ServedRange>(options_, model_, stages_, plan_.shard_of(self_), *initial->layout);
   shard_ = std::make_unique<Shard>(with_plain_updates(options_), initial);
   send(plan_.leader(), control_message(StageReady{}));
 }
 
-void ShardNode::serve(const Shard::Model& model, Seconds since) {
+void ShardNode::send_model_pieces(const Shard::Model& model, Seconds since) {
   Work& work =
       at_work_[model.client] = {{.subject = Subject::notice, .round = model.round, .index = model.client}};
   work.updates.resize(stages_.size());
@@ -58,11 +58,11 @@ void ShardNode::serve(const Shard::Model& model, Seconds since) {
   }
 }
 
-void ShardNode::take_update(const StageMessage& message) {
+void ShardNode::receive_update(const StageMessage& message) {
   const ClientId pipeline = plan_.pipeline_of(message.from);
   Work& work = at_work_[pipeline];
   if (work.notice.round != message.round || work.awaited.erase(message.from) == 0)
-    reject(plan_, message, "an update out of turn");
+    reject_message(plan_, message, "an update out of turn");
   work.updates[static_cast<std::size_t>(plan_.stage_of(message.from))] = message.content;
   work.notice.samples += static_cast<std::int64_t>(message.counted_bytes());
   work.notice.sent = std::max(work.notice.sent, message.arrives);

@@ -31,8 +31,8 @@ class ShardNode {
   };
 
   void set_up(const StageMessage& message);
-  void serve(const Shard::Model& model, Seconds since);
-  void take_update(const StageMessage& message);
+  void send_model_pieces(const Shard::Model& model, Seconds since);
+  void receive_update(const StageMessage& message);
   void send(Node to, StageMessage message);
 
   const Options& options_;

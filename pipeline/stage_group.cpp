@@ -44,7 +44,7 @@ void StageGroup::set_up(std::vector<BlockRange> stages) {
     const StageMessage ready = answer(node, Subject::ready);
     const std::uint64_t floats = std::get<StageReady>(ready.control).state_floats;
     if (floats > most_state_floats(plan_.stage_of(node)))
-      reject(plan_, ready, "a state that is larger than its optimizer and residual");
+      reject_message(plan_, ready, "a state that is larger than its optimizer and residual");
     state_floats_.push_back(floats);
   }
 }
@@ -76,7 +76,7 @@ StageMessage StageGroup::answer(Node from, Subject subject) {
       control_bytes_ += message.counted_bytes();
       return message;
     }
-    if (!router_.turn()) throw std::logic_error("pipeline: a command has no answer");
+    if (!router_.step_or_wait()) throw std::logic_error("pipeline: a command has no answer");
   }
 }
 
@@ -109,14 +109,14 @@ std::optional<StageMessage> StageGroup::next_result(const std::function<bool()>&
   std::deque<StageMessage>& messages = router_.leader_inbox();
   while (router_.is_virtual() || messages.empty()) {
     if (gives_up && gives_up()) return std::nullopt;
-    if (!router_.turn()) break;
+    if (!router_.step_or_wait()) break;
   }
   if (messages.empty()) throw std::logic_error("pipeline: all stages wait");
   const auto first = std::ranges::min_element(
       messages, {}, [](const StageMessage& message) { return std::tuple(message.arrives, message.from); });
   StageMessage message = std::move(*first);
   messages.erase(first);
-  if (!is_result(message)) reject(plan_, message, "an answer without a question");
+  if (!is_result(message)) reject_message(plan_, message, "an answer without a question");
   if (router_.is_virtual()) time_ = std::max(time_, message.arrives);
   return message;
 }
@@ -127,10 +127,10 @@ std::optional<PipelineOutcome> StageGroup::next_outcome(const std::function<bool
     const auto work = at_work_.find(is_notice ? message->index : plan_.pipeline_of(message->from));
     if (work == at_work_.end() || work->second.outcome.info.round != message->round ||
         work->second.awaited.erase({message->from, message->subject}) == 0)
-      reject(plan_, *message, "a result out of turn");
+      reject_message(plan_, *message, "a result out of turn");
     PipelineOutcome& outcome = work->second.outcome;
     if (message->subject == Subject::report) {
-      note_report(*message, outcome);
+      record_report(*message, outcome);
     } else if (is_notice) {
       control_bytes_ += message->counted_bytes();
       outcome.bytes_up += static_cast<std::uint64_t>(message->samples);
@@ -139,15 +139,15 @@ std::optional<PipelineOutcome> StageGroup::next_outcome(const std::function<bool
       outcome.updates[static_cast<std::size_t>(plan_.stage_of(message->from))] = message->content;
     }
     if (!work->second.awaited.empty()) continue;
-    settle_idle_shares(work->first);
+    compute_idle_shares(work->first);
     return std::move(at_work_.extract(work).mapped().outcome);
   }
   return std::nullopt;
 }
 
-void StageGroup::note_report(const StageMessage& message, PipelineOutcome& outcome) {
+void StageGroup::record_report(const StageMessage& message, PipelineOutcome& outcome) {
   const auto& report = std::get<StageReport>(message.control);
-  if (!report.is_valid()) reject(plan_, message, "a report with invalid times or counts");
+  if (!report.is_valid()) reject_message(plan_, message, "a report with invalid times or counts");
   control_bytes_ += message.counted_bytes();
   outcome.bytes_up += report.totals.bytes_up;
   outcome.bytes_down += report.totals.bytes_down;
@@ -158,7 +158,7 @@ void StageGroup::note_report(const StageMessage& message, PipelineOutcome& outco
   outcome.info.train_loss = report.train_loss;
 }
 
-void StageGroup::settle_idle_shares(ClientId pipeline) {
+void StageGroup::compute_idle_shares(ClientId pipeline) {
   const auto rows =
       std::span(timeline_.rows).subspan(static_cast<std::size_t>(plan_.node(pipeline, 0)), stages_.size());
   Seconds end = 0;
@@ -173,19 +173,20 @@ FloatBuffer StageGroup::predict(const StageInput& input) {
               .samples = input.examples,
               .content = has_tokens ? pack(input.tokens) : pack(input.floats)});
   const StageMessage message = answer(plan_.stages - 1, Subject::floats);
-  FloatBuffer logits(static_cast<std::size_t>(input.examples) * floats_in(model_.blocks.back().output));
-  if (!unpack(message.content, std::span(logits))) reject(plan_, message, "logits of another size");
+  FloatBuffer logits(static_cast<std::size_t>(input.examples) * floats_in_shape(model_.blocks.back().output));
+  if (!unpack(message.content, std::span(logits))) reject_message(plan_, message, "logits of another size");
   return logits;
 }
 
-void StageGroup::get(Node node, StageVector vector, std::size_t offset, std::span<float> into) {
+void StageGroup::fetch_floats(Node node, StageVector vector, std::size_t offset, std::span<float> into) {
   command(node, control_message(CopyFloats{false, vector, offset, into.size()}));
   const StageMessage message = answer(node, Subject::floats);
-  if (!unpack(message.content, into)) reject(plan_, message, "another number of floats");
+  if (!unpack(message.content, into)) reject_message(plan_, message, "another number of floats");
 }
 
 // Sends a chunk to a node. Weights go to the same stage of all pipelines.
-void StageGroup::put(Node node, StageVector vector, std::size_t offset, std::span<const float> values) {
+void StageGroup::send_floats(Node node, StageVector vector, std::size_t offset,
+                             std::span<const float> values) {
   const StageMessage floats{.subject = Subject::floats, .content = pack(values)};
   const Node end = vector == StageVector::values ? plan_.nodes() : node + 1;
   for (; node < end; node += plan_.stages) {
@@ -200,7 +201,7 @@ void StageGroup::gather_weights(const WeightSink& sink) {
   for (const Chunk& chunk : chunks()) {
     if (chunk.vector != StageVector::values) continue;
     values.resize(chunk.size);
-    get(chunk.node, chunk.vector, chunk.offset, values);
+    fetch_floats(chunk.node, chunk.vector, chunk.offset, values);
     sink(stages_[static_cast<std::size_t>(chunk.node)], chunk.offset, values);
   }
 }
@@ -213,7 +214,7 @@ void StageGroup::scatter_weights(StageHost& host) {
       stage.reset();
       stage = host.make_stage(0, stages_[static_cast<std::size_t>(chunk.node)]);
     }
-    put(chunk.node, chunk.vector, chunk.offset, stage->values().subspan(chunk.offset, chunk.size));
+    send_floats(chunk.node, chunk.vector, chunk.offset, stage->values().subspan(chunk.offset, chunk.size));
   }
 }
 
@@ -240,7 +241,7 @@ void StageGroup::save(CheckpointWriter& writer) {
     writer.add_stream(chunk.name, chunk.size * sizeof(float),
                       [this, chunk](const CheckpointWriter::Sink& sink) {
                         FloatBuffer values(chunk.size);
-                        get(chunk.node, chunk.vector, chunk.offset, values);
+                        fetch_floats(chunk.node, chunk.vector, chunk.offset, values);
                         sink(std::as_bytes(std::span(values)));
                       });
   }
@@ -255,7 +256,7 @@ bool StageGroup::restore(const CheckpointReader& reader) {
   for (const Chunk& chunk : chunks()) {
     const std::span<const float> values = reader.floats(chunk.name);
     if (values.size() != chunk.size) throw FileError("the checkpoint's " + chunk.name + " has another size");
-    put(chunk.node, chunk.vector, chunk.offset, values);
+    send_floats(chunk.node, chunk.vector, chunk.offset, values);
     reader.forget(chunk.name);
   }
   return true;

@@ -92,11 +92,11 @@ class StageGroup {
 
   // Sends a message, and returns its counted bytes. A command that follows its tensor counts no extra frame.
   std::uint64_t send(Node to, StageMessage message, Seconds since = 0);
-  void get(Node node, StageVector vector, std::size_t offset, std::span<float> into);
-  void put(Node node, StageVector vector, std::size_t offset, std::span<const float> values);
+  void fetch_floats(Node node, StageVector vector, std::size_t offset, std::span<float> into);
+  void send_floats(Node node, StageVector vector, std::size_t offset, std::span<const float> values);
   std::optional<StageMessage> next_result(const std::function<bool()>& gives_up);
-  void note_report(const StageMessage& message, PipelineOutcome& outcome);
-  void settle_idle_shares(ClientId pipeline);
+  void record_report(const StageMessage& message, PipelineOutcome& outcome);
+  void compute_idle_shares(ClientId pipeline);
   std::vector<Chunk> chunks() const;
   std::size_t most_state_floats(std::int64_t stage) const;
 

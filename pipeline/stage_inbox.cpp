@@ -11,14 +11,14 @@ StageInbox::StageInbox(const PipelinePlan& run, Node node, bool is_virtual, Send
 void StageInbox::deliver(StageMessage message) {
   constexpr std::size_t kMostWaiting = 1 << 16;
   if (!is_expected(plan, message, self))
-    reject(plan, message, "a message that is not for " + plan.name_of(self));
-  std::deque<StageMessage>& queue = queues_[place_of(message.subject)];
-  if (queue.size() >= kMostWaiting) reject(plan, message, "far more messages than the schedule has");
+    reject_message(plan, message, "a message that is not for " + plan.name_of(self));
+  std::deque<StageMessage>& queue = queues_[queue_index(message.subject)];
+  if (queue.size() >= kMostWaiting) reject_message(plan, message, "far more messages than the schedule has");
   queue.push_back(std::move(message));
 }
 
 StageMessage StageInbox::take(Subject subject) {
-  std::deque<StageMessage>& queue = queues_[place_of(subject)];
+  std::deque<StageMessage>& queue = queues_[queue_index(subject)];
   StageMessage message = std::move(queue.front());
   queue.pop_front();
   virtual_now_ = std::max(virtual_now_, message.arrives);

@@ -10,8 +10,8 @@
 
 namespace gossamer {
 
-// A node's message queues and its clock. In virtual time the clock advances by pass(), and to the arrival of
-// each message that is taken, so no result depends on the order in which nodes run.
+// A node's message queues and its clock. In virtual time the clock advances by advance_clock(), and to the
+// arrival of each message that is taken, so no result depends on the order in which nodes run.
 class StageInbox {
  public:
   using Send = std::function<void(Node to, StageMessage message)>;
@@ -28,19 +28,19 @@ class StageInbox {
   void send(Node to, StageMessage message);
 
   Seconds now() const;
-  void pass(Seconds modelled) noexcept { virtual_now_ += modelled; }
+  void advance_clock(Seconds modelled) noexcept { virtual_now_ += modelled; }
 
   const PipelinePlan plan;
   const Node self;
 
  private:
   // Returns the index of a subject's queue. All commands share one, so that they keep their order.
-  static std::size_t place_of(Subject subject) noexcept {
+  static std::size_t queue_index(Subject subject) noexcept {
     const bool is_command =
         subject <= Subject::train || subject == Subject::tokens || subject == Subject::features;
     return is_command ? 0 : static_cast<std::size_t>(subject);
   }
-  const std::deque<StageMessage>& queue_of(Subject subject) const { return queues_[place_of(subject)]; }
+  const std::deque<StageMessage>& queue_of(Subject subject) const { return queues_[queue_index(subject)]; }
 
   bool is_virtual_;
   Send send_;

@@ -45,7 +45,7 @@ bool StageNode::step() {
     if (progress == StageRound::Progress::done) end_round();
     return progress != StageRound::Progress::waits;
   }
-  if (!awaited_.empty()) return take_weights();
+  if (!awaited_.empty()) return receive_weights();
   const std::optional<StageMessage> command = inbox_.take_command();
   if (command) execute(*command);
   return command.has_value();
@@ -53,27 +53,27 @@ bool StageNode::step() {
 
 void StageNode::execute(const StageMessage& command) {
   if (context_.has_value() == (command.subject == Subject::set_up))
-    reject(inbox_.plan, command, "a command out of turn");
+    reject_message(inbox_.plan, command, "a command out of turn");
   if (command.subject == Subject::set_up) return set_up(command);
   if (command.subject == Subject::train) return begin_round(command);
-  if (command.subject == Subject::copy) return copy(command);
+  if (command.subject == Subject::copy) return copy_floats(command);
   predict(command);
 }
 
-bool StageNode::take_weights() {
+bool StageNode::receive_weights() {
   const std::span<float> values = context_->stage->values();
   while (!awaited_.empty() && inbox_.has(Subject::weights)) {
     const StageMessage weights = inbox_.take(Subject::weights);
     if (weights.round != round_ || awaited_.erase(weights.from) == 0)
-      reject(inbox_.plan, weights, "weights out of turn");
+      reject_message(inbox_.plan, weights, "weights out of turn");
     const Piece& piece = pieces_.at(weights.from);
     if (!unpack(weights.content, values.subspan(piece.offset, piece.size)))
-      reject(inbox_.plan, weights, "weights of another size");
+      reject_message(inbox_.plan, weights, "weights of another size");
   }
   // The leader's weights must precede its command. Only those of other shards can come later.
   if (awaited_.contains(command_.from))
-    reject(inbox_.plan, command_,
-           "a command without its " + std::to_string(pieces_.at(command_.from).size) + " floats");
+    reject_message(inbox_.plan, command_,
+                   "a command without its " + std::to_string(pieces_.at(command_.from).size) + " floats");
   if (!awaited_.empty()) return false;
   if (inbox_.plan.has_server) received_.assign(values.begin(), values.end());
   work_.emplace(inbox_, *context_, command_);
@@ -87,7 +87,7 @@ void StageNode::set_up(const StageMessage& command) {
   if (blocks.first >= blocks.end || blocks.end > model.blocks.size() ||
       (blocks.first == 0) != plan.is_first(inbox_.self) ||
       (blocks.end == model.blocks.size()) != plan.is_last(inbox_.self))
-    reject(plan, command, "blocks that are not a stage of this model");
+    reject_message(plan, command, "blocks that are not a stage of this model");
   const ClientId pipeline = plan.pipeline_of(inbox_.self);
   auto source = plan.is_first(inbox_.self) ? host_.make_source(pipeline) : nullptr;
   if (source && source->examples() < smallest_micro_batch(model))
@@ -118,11 +118,11 @@ void StageNode::set_up(const StageMessage& command) {
 
 void StageNode::send_ready() {
   std::size_t state = 0;
-  for (const std::span<float> part : parts_of(StageVector::state)) state += part.size();
+  for (const std::span<float> part : spans_of_vector(StageVector::state)) state += part.size();
   inbox_.send(inbox_.plan.leader(), control_message(StageReady{state}));
 }
 
-std::vector<std::span<float>> StageNode::parts_of(StageVector vector) {
+std::vector<std::span<float>> StageNode::spans_of_vector(StageVector vector) {
   if (vector == StageVector::values) return {context_->stage->values()};
   std::vector<std::span<float>> parts;
   if (keeps_optimizer_) {
@@ -133,24 +133,24 @@ std::vector<std::span<float>> StageNode::parts_of(StageVector vector) {
   return parts;
 }
 
-void StageNode::copy(const StageMessage& command) {
+void StageNode::copy_floats(const StageMessage& command) {
   const auto [puts, vector, offset, size] = std::get<CopyFloats>(command.control);
   if (vector > StageVector::state || size > kChunkFloats)
-    reject(inbox_.plan, command, "an invalid range of floats");
+    reject_message(inbox_.plan, command, "an invalid range of floats");
   FloatBuffer chunk(size);
   if (puts &&
       (!inbox_.has(Subject::floats) || !unpack(inbox_.take(Subject::floats).content, std::span(chunk))))
-    reject(inbox_.plan, command, "a command without its " + std::to_string(size) + " floats");
+    reject_message(inbox_.plan, command, "a command without its " + std::to_string(size) + " floats");
   std::span<float> left = chunk;
   std::size_t skipped = offset;
-  for (std::span<float> part : parts_of(vector)) {
+  for (std::span<float> part : spans_of_vector(vector)) {
     const std::size_t begin = std::min(skipped, part.size());
     skipped -= begin;
     part = part.subspan(begin, std::min(left.size(), part.size() - begin));
     std::ranges::copy(puts ? left.first(part.size()) : part, puts ? part.begin() : left.begin());
     left = left.subspan(part.size());
   }
-  if (!left.empty()) reject(inbox_.plan, command, "a range beyond its floats");
+  if (!left.empty()) reject_message(inbox_.plan, command, "a range beyond its floats");
   if (puts) return send_ready();
   inbox_.send(inbox_.plan.leader(),
               {.subject = Subject::floats, .content = as_they_are(SharedFloats::of(std::move(chunk)))});
@@ -159,14 +159,15 @@ void StageNode::copy(const StageMessage& command) {
 void StageNode::predict(const StageMessage& command) {
   const PipelinePlan& plan = inbox_.plan;
   ModelStage& stage = *context_->stage;
-  if (command.samples < 1 || command.samples > kLargestMicroBatch) reject(plan, command, "too many examples");
-  const std::size_t size = static_cast<std::size_t>(command.samples) * floats_in(stage.shape().input);
+  if (command.samples < 1 || command.samples > kLargestMicroBatch)
+    reject_message(plan, command, "too many examples");
+  const std::size_t size = static_cast<std::size_t>(command.samples) * floats_in_shape(stage.shape().input);
   std::vector<float> floats;
   std::vector<std::int64_t> tokens;
   const bool has_tokens = command.subject == Subject::tokens;
   if (!(has_tokens ? unpack_all(command.content, tokens) : unpack_all(command.content, floats)) ||
       floats.size() + tokens.size() != size)
-    reject(plan, command, "examples of another size");
+    reject_message(plan, command, "examples of another size");
   const bool is_last = plan.is_last(inbox_.self);
   inbox_.send(is_last ? plan.leader() : inbox_.self + 1,
               {.subject = is_last ? Subject::floats : Subject::features,
@@ -176,13 +177,14 @@ void StageNode::predict(const StageMessage& command) {
 
 void StageNode::begin_round(const StageMessage& command) {
   const auto& train = std::get<TrainStage>(command.control);
-  if (train.steps < 0 || train.rate_round < 0) reject(inbox_.plan, command, "negative steps or rounds");
+  if (train.steps < 0 || train.rate_round < 0)
+    reject_message(inbox_.plan, command, "negative steps or rounds");
   round_ = command.round;
   rate_round_ = std::max<Round>(1, train.rate_round);
   ClientOptimizer& optimizer = *context_->optimizer;
   if (keeps_optimizer_) {
     if (!(optimizer_steps_ >= 0 && optimizer_steps_ < 1e18F))
-      reject(inbox_.plan, command, "an invalid state");
+      reject_message(inbox_.plan, command, "an invalid state");
     optimizer.set_steps(static_cast<std::int64_t>(optimizer_steps_));
   } else {
     optimizer.reset();
@@ -190,7 +192,7 @@ void StageNode::begin_round(const StageMessage& command) {
   if (!rates_.is_constant()) optimizer.set_rate(rates_.at(rate_round_));
   command_ = command;
   for (const auto& entry : pieces_) awaited_.insert(entry.first);
-  take_weights();
+  receive_weights();
 }
 
 void StageNode::send_update() {

@@ -32,14 +32,14 @@ class StageNode {
 
   bool step();
   void execute(const StageMessage& command);
-  bool take_weights();
+  bool receive_weights();
   void set_up(const StageMessage& command);
-  void copy(const StageMessage& command);
+  void copy_floats(const StageMessage& command);
   void predict(const StageMessage& command);
   void begin_round(const StageMessage& command);
   void send_update();
   void end_round();
-  std::vector<std::span<float>> parts_of(StageVector vector);
+  std::vector<std::span<float>> spans_of_vector(StageVector vector);
   void send_ready();
 
   const Options& options_;

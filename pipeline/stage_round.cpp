@@ -17,7 +17,7 @@ constexpr double kForwardShare = 1.0 / 3;  // in virtual time, a backward pass t
 constexpr std::uint64_t kCutStreams = std::uint64_t{1} << 40U;
 constexpr std::int64_t kLargestBatch = 1 << 25;
 
-[[noreturn]] void stop_diverged(const std::string& what) {
+[[noreturn]] void throw_diverged(const std::string& what) {
   throw RunError(divergence(": " + what) + " is not finite; a lower client.lr or scaled features may help");
 }
 
@@ -40,9 +40,9 @@ StageRound::StageRound(StageInbox& inbox, StageContext& context, const StageMess
 StageRound::Progress StageRound::advance() {
   if (!batches_ && !get_batch_sizes()) return Progress::waits;
   if (steps_.empty() && !batches_->empty()) plan_next_flush();
-  if (!steps_.empty()) return follow(steps_.front());
+  if (!steps_.empty()) return run_step(steps_.front());
   if (!average_weights()) return Progress::waits;
-  if (!all_finite(std::as_bytes(stage_.values()))) stop_diverged("a weight");
+  if (!all_finite(std::as_bytes(stage_.values()))) throw_diverged("a weight");
   return Progress::done;
 }
 
@@ -53,10 +53,10 @@ bool StageRound::get_batch_sizes() {
     examples_ = static_cast<double>(context_.source->examples());
   } else {
     if (!inbox_.has(Subject::batches)) return false;
-    const StageMessage message = take(Subject::batches, 0);
+    const StageMessage message = take_message(Subject::batches, 0);
     const auto is_size = [](std::int64_t size) { return size > 0 && size <= kLargestBatch; };
     if (!unpack_all(message.content, sizes) || !std::ranges::all_of(sizes, is_size) || message.weight < 1)
-      reject(inbox_.plan, message, "invalid sizes of batches");
+      reject_message(inbox_.plan, message, "invalid sizes of batches");
     examples_ = message.weight;
   }
   if (!inbox_.plan.is_last(inbox_.self)) {
@@ -83,7 +83,8 @@ void StageRound::plan_next_flush() {
   } else {
     const std::int64_t batch = batches_->front();
     batches_->pop_front();
-    for (const std::int64_t size : cut_batch(batch, plan.micro_batches, context_.smallest_micro_batch))
+    for (const std::int64_t size :
+         micro_batch_sizes(batch, plan.micro_batches, context_.smallest_micro_batch))
       pieces_.push_back({size, batch, pieces_.empty()});
   }
   for (StageStep step :
@@ -93,7 +94,7 @@ void StageRound::plan_next_flush() {
   }
 }
 
-StageRound::Progress StageRound::follow(const StageStep& step) {
+StageRound::Progress StageRound::run_step(const StageStep& step) {
   using Kind = StageStep::Kind;
   const PipelinePlan& plan = inbox_.plan;
   const Piece& work = piece(step.micro_batch);
@@ -103,13 +104,13 @@ StageRound::Progress StageRound::follow(const StageStep& step) {
   if (step.kind == Kind::backward && !plan.is_last(inbox_.self) && !inbox_.has(Subject::gradient))
     return Progress::waits;
   if (step.kind == Kind::update && plan.sums_gradients &&
-      !take_mean(stage_.gradient(), static_cast<double>(work.batch_examples)))
+      !advance_ring_mean(stage_.gradient(), static_cast<double>(work.batch_examples)))
     return Progress::waits;
 
   const Seconds before = inbox_.now();
   Seconds modelled = 0;
   if (step.kind == Kind::update) {
-    update();
+    update_weights();
   } else {
     const bool is_forward = step.kind == Kind::forward;
     modelled = example_seconds_ * static_cast<double>(work.examples) *
@@ -136,41 +137,41 @@ void StageRound::forward(std::int64_t number, Seconds modelled) {
   if (context_.source) {
     batch = context_.source->next(work.examples);
   } else {
-    const StageMessage activation = take(Subject::activation, number);
-    if (!inbox_.has(Subject::labels) || !unpack_all(take(Subject::labels, number).content, labels_))
-      reject(inbox_.plan, activation, "an activation without labels");
-    received = floats_of(activation, context_.activations,
-                         static_cast<std::size_t>(work.examples) * floats_in(stage_.shape().input));
+    const StageMessage activation = take_message(Subject::activation, number);
+    if (!inbox_.has(Subject::labels) || !unpack_all(take_message(Subject::labels, number).content, labels_))
+      reject_message(inbox_.plan, activation, "an activation without labels");
+    received = decode_floats(activation, context_.activations,
+                             static_cast<std::size_t>(work.examples) * floats_in_shape(stage_.shape().input));
     batch = {{work.examples, received.values}, labels_};
   }
   if (!is_last) send(Subject::labels, number, pack(batch.labels));
   MicroBatch micro_batch{static_cast<std::uint64_t>(number), work.begins_batch ? work.batch_examples : 0};
   if (inbox_.plan.schedule == Schedule::pipedream && !is_last) micro_batch.stash_version = updates_;
   const std::span<const float> output = stage_.forward(micro_batch, batch.input);
-  inbox_.pass(modelled);
+  inbox_.advance_clock(modelled);
   report_.samples += work.examples;
   if (!is_last) return send(Subject::activation, number, context_.activations.encode(output, rounding_));
   const float share = static_cast<float>(work.examples) / static_cast<float>(work.batch_examples);
   const float loss = stage_.loss(micro_batch.id, batch.labels, share);
-  if (!std::isfinite(loss)) stop_diverged("the loss");
+  if (!std::isfinite(loss)) throw_diverged("the loss");
   loss_sum_ += static_cast<double>(loss) * static_cast<double>(work.examples);
 }
 
 void StageRound::backward(std::int64_t number, Seconds modelled) {
   SharedFloats grad_output;
   if (!inbox_.plan.is_last(inbox_.self)) {
-    grad_output =
-        floats_of(take(Subject::gradient, number), context_.gradients,
-                  static_cast<std::size_t>(piece(number).examples) * floats_in(stage_.shape().output));
+    grad_output = decode_floats(
+        take_message(Subject::gradient, number), context_.gradients,
+        static_cast<std::size_t>(piece(number).examples) * floats_in_shape(stage_.shape().output));
   }
   const std::span<const float> grad_input =
       stage_.backward(static_cast<std::uint64_t>(number), grad_output.values);
-  inbox_.pass(modelled);
+  inbox_.advance_clock(modelled);
   if (!inbox_.plan.is_first(inbox_.self))
     send(Subject::gradient, number, context_.gradients.encode(grad_input, rounding_));
 }
 
-void StageRound::update() {
+void StageRound::update_weights() {
   const std::span<const float> gradient = stage_.gradient();
   context_.optimizer->begin_step();
   std::size_t begin = 0;
@@ -190,7 +191,7 @@ void StageRound::update() {
   ++updates_;
 }
 
-bool StageRound::take_mean(std::span<float> values, double weight) {
+bool StageRound::advance_ring_mean(std::span<float> values, double weight) {
   if (!inbox_.plan.has_ring() || values.empty()) return true;
   if (!mean_) mean_.emplace(inbox_, round_, values, weight);
   if (!mean_->advance()) return false;
@@ -205,23 +206,26 @@ bool StageRound::average_weights() {
   const ParameterLayout& layout = *stage_.layout();
   const double weight = plan.weighs_by_examples && !plan.sums_gradients ? examples_ : 1;
   has_mixed_parameters_ = has_mixed_parameters_ || plan.sums_gradients ||
-                          take_mean(stage_.values().first(layout.parameter_count()), weight);
+                          advance_ring_mean(stage_.values().first(layout.parameter_count()), weight);
   if (!has_mixed_parameters_) return false;
   const auto buffer = std::ranges::find(layout.tensors(), TensorRole::buffer, &TensorSpec::role);
-  return buffer == layout.tensors().end() || take_mean(stage_.values().subspan(buffer->offset), weight);
+  return buffer == layout.tensors().end() ||
+         advance_ring_mean(stage_.values().subspan(buffer->offset), weight);
 }
 
-StageMessage StageRound::take(Subject subject, std::int64_t number) {
+StageMessage StageRound::take_message(Subject subject, std::int64_t number) {
   StageMessage message = inbox_.take(subject);
   if (message.round != round_ || message.index != number)
-    reject(inbox_.plan, message, "a message out of turn");
+    reject_message(inbox_.plan, message, "a message out of turn");
   return message;
 }
 
-SharedFloats StageRound::floats_of(const StageMessage& message, CutCodec& codec, std::size_t floats) const {
-  if (message.content.elements != floats) reject(inbox_.plan, message, "a micro-batch of another size");
+SharedFloats StageRound::decode_floats(const StageMessage& message, CutCodec& codec,
+                                       std::size_t floats) const {
+  if (message.content.elements != floats)
+    reject_message(inbox_.plan, message, "a micro-batch of another size");
   auto values = codec.decode(message.content, floats);
-  if (!values) reject(inbox_.plan, message, values.fault().reason);
+  if (!values) reject_message(inbox_.plan, message, values.fault().reason);
   return std::move(values).value();
 }
 

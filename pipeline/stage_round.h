@@ -47,14 +47,14 @@ class StageRound {
 
   bool get_batch_sizes();
   void plan_next_flush();
-  Progress follow(const StageStep& step);
+  Progress run_step(const StageStep& step);
   void forward(std::int64_t number, Seconds modelled);
   void backward(std::int64_t number, Seconds modelled);
-  void update();
-  bool take_mean(std::span<float> values, double weight);
+  void update_weights();
+  bool advance_ring_mean(std::span<float> values, double weight);
   bool average_weights();
-  StageMessage take(Subject subject, std::int64_t number);
-  SharedFloats floats_of(const StageMessage& message, CutCodec& codec, std::size_t floats) const;
+  StageMessage take_message(Subject subject, std::int64_t number);
+  SharedFloats decode_floats(const StageMessage& message, CutCodec& codec, std::size_t floats) const;
   void send(Subject subject, std::int64_t number, Compressed content);
   const Piece& piece(std::int64_t number) const { return pieces_[static_cast<std::size_t>(number - first_)]; }
 

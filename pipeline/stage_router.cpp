@@ -74,7 +74,7 @@ void StageRouter::deliver(Node to, StageMessage message) {
   runnable_.insert(to);
 }
 
-bool StageRouter::turn() {
+bool StageRouter::step_or_wait() {
   if (failure_) std::rethrow_exception(failure_);
   try {
     return step();
@@ -89,7 +89,7 @@ bool StageRouter::step() {
     // Poll the network between steps too, so that transfers go on meanwhile.
     const auto now = StageNetwork::Clock::now();
     if (auto frame = network_->receive(runnable_.empty() ? now + kPollInterval : now)) {
-      take(std::move(*frame));
+      handle_frame(std::move(*frame));
       return true;
     }
   }
@@ -100,7 +100,7 @@ bool StageRouter::step() {
 }
 
 // Handles a frame from the network. A process with a network has at most one node.
-void StageRouter::take(Frame frame) {
+void StageRouter::handle_frame(Frame frame) {
   const FrameHeader header = frame.header;
   if (header.type == FrameType::leave && has_leader_)
     throw RunError(decode_text(frame).value_or(plan_.name_of(header.client) + " has left"));
@@ -110,10 +110,10 @@ void StageRouter::take(Frame frame) {
   }
   if (!is_stage_frame(header.type)) return;
   auto message = decode_stage_message(std::move(frame));
-  if (!message) reject(plan_, {.from = header.client}, message.fault().reason);
+  if (!message) reject_message(plan_, {.from = header.client}, message.fault().reason);
   if (has_leader_ && is_expected(plan_, message.value(), plan_.leader()))
     return deliver(plan_.leader(), std::move(message).value());
-  if (self_ == plan_.leader()) reject(plan_, message.value(), "a message that is not for the server");
+  if (self_ == plan_.leader()) reject_message(plan_, message.value(), "a message that is not for the server");
   deliver(self_, std::move(message).value());
 }
 
@@ -137,7 +137,7 @@ bool StageRouter::follow(const std::function<bool()>& stop_requested) {
     network_->flush(StageNetwork::Clock::now() + kFlushTime);
   };
   try {
-    while (!is_over_ && !stop_requested()) turn();
+    while (!is_over_ && !stop_requested()) step_or_wait();
   } catch (const RunEnded&) {
     throw;
   } catch (const Error& error) {

@@ -49,12 +49,12 @@ class StageRouter {
   void send(Node to, StageMessage message);
   // Makes one step of a node, or if none can move waits briefly for the network. Returns false if nothing is
   // left to happen. Throws RunError if the run has failed, here or elsewhere, and again in each later call.
-  bool turn();
+  bool step_or_wait();
   // Tells the other processes of the end, which is a failure unless `success`. Does not throw.
   void finish(const std::string& reason, bool success) noexcept;
 
   // In a process without the leader, runs the nodes until the leader ends the run. Returns false after a
-  // request to stop. Throws like turn(), after telling the leader the reason.
+  // request to stop. Throws like step_or_wait(), after telling the leader the reason.
   bool follow(const std::function<bool()>& stop_requested);
 
   std::deque<StageMessage>& leader_inbox() noexcept { return leader_inbox_; }
@@ -65,7 +65,7 @@ class StageRouter {
  private:
   bool step();
   void deliver(Node to, StageMessage message);
-  void take(Frame frame);
+  void handle_frame(Frame frame);
 
   const PipelinePlan plan_;
   const std::uint64_t run_id_;

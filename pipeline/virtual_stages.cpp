@@ -14,13 +14,14 @@ bool takes_time(const StageMessage& message) {
 
 }  // namespace
 
-std::vector<double> counted_shares(const ModelOutline& model) {
+std::vector<double> forward_cost_shares(const ModelOutline& model) {
   const bool is_counted =
       std::ranges::any_of(model.blocks, [](const BlockOutline& block) { return block.multiplications > 0; });
   std::vector<double> shares;
   for (const BlockOutline& block : model.blocks) {
     double weights = 1;
-    for (const TensorSpec& tensor : block.tensors) weights += static_cast<double>(floats_in(tensor.shape));
+    for (const TensorSpec& tensor : block.tensors)
+      weights += static_cast<double>(floats_in_shape(tensor.shape));
     shares.push_back(is_counted ? static_cast<double>(block.multiplications) : weights);
   }
   const double sum = std::accumulate(shares.begin(), shares.end(), 0.0);
@@ -29,7 +30,7 @@ std::vector<double> counted_shares(const ModelOutline& model) {
 }
 
 VirtualStages::VirtualStages(const Options& options, const ModelOutline& model)
-    : plan_(options), devices_(options), shares_(counted_shares(model)) {}
+    : plan_(options), devices_(options), shares_(forward_cost_shares(model)) {}
 
 Seconds VirtualStages::example_seconds(Node node, BlockRange blocks, Round round,
                                        std::int64_t examples) const {

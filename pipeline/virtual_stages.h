@@ -10,7 +10,7 @@
 namespace gossamer {
 
 // Returns each block's share of a forward pass, by its multiplications, or if they are unknown its weights.
-std::vector<double> counted_shares(const ModelOutline& model);
+std::vector<double> forward_cost_shares(const ModelOutline& model);
 
 // Stages and their links in virtual time. Each node is a device of [devices] and [network].
 class VirtualStages {

@@ -39,7 +39,7 @@ class LeaderLinks final : public StageNetwork {
   }
 
   // Waits for the followers to register. Returns whether all have.
-  bool gather(const std::function<bool()>& stop_requested) {
+  bool await_followers(const std::function<bool()>& stop_requested) {
     const std::vector<Node> followers = plan_.followers();
     const auto is_here = [&](Node node) { return addresses_.contains(node); };
     Lobby lobby;
@@ -80,8 +80,10 @@ class LeaderLinks final : public StageNetwork {
     Connections::News news = connections_.take(listener_.receive(deadline));
     if (auto* const frame = std::get_if<Frame>(&news)) return std::move(*frame);
     if (const auto* const applicant = std::get_if<Connections::Applicant>(&news)) admit(*applicant);
-    if (const auto* const lost = std::get_if<Connections::Lost>(&news)) lose(lost->clients, lost->reason);
-    if (const auto* const bad = std::get_if<Connections::Garbled>(&news)) lose(bad->clients, bad->reason);
+    if (const auto* const lost = std::get_if<Connections::Lost>(&news))
+      drop_nodes(lost->clients, lost->reason);
+    if (const auto* const bad = std::get_if<Connections::Garbled>(&news))
+      drop_nodes(bad->clients, bad->reason);
     return std::nullopt;
   }
 
@@ -102,7 +104,7 @@ class LeaderLinks final : public StageNetwork {
     }
   }
 
-  void lose(const std::vector<Node>& nodes, const std::string& reason) {
+  void drop_nodes(const std::vector<Node>& nodes, const std::string& reason) {
     for (const Node node : nodes) {
       connections_.remove(node);
       addresses_.erase(node);
@@ -158,7 +160,7 @@ class StageLinks final : public StageNetwork {
   std::optional<Frame> receive(Clock::time_point deadline) override {
     auto message = hub_->receive(deadline);
     if (!message) {
-      take(message.fault());
+      handle_fault(message.fault());
       return std::nullopt;
     }
     const FrameHeader& header = message.value().frame.header;
@@ -182,7 +184,7 @@ class StageLinks final : public StageNetwork {
   void flush(Clock::time_point deadline) override { static_cast<void>(hub_->flush(deadline)); }
 
  private:
-  void take(const Fault& fault) {
+  void handle_fault(const Fault& fault) {
     if (fault.kind == FaultKind::timeout || fault.peer < 0) return;
     if (fault.peer == 0) throw RunError("the server is lost (" + fault.reason + ")");
     const auto place = static_cast<std::size_t>(fault.peer - 1);
@@ -213,7 +215,7 @@ class StageLinks final : public StageNetwork {
 std::unique_ptr<StageNetwork> await_stages(const Options& options, const ParameterLayout& layout,
                                            Transport& listener, const std::function<bool()>& stop_requested) {
   auto links = std::make_unique<LeaderLinks>(options, layout, listener);
-  if (!links->gather(stop_requested)) return nullptr;
+  if (!links->await_followers(stop_requested)) return nullptr;
   return links;
 }
 

@@ -49,7 +49,7 @@ class DatasetExamples final : public ExampleSet {
       throw std::runtime_error("size() is " + std::to_string(data_.size) +
                                "; expected 1 to 2^31 - 1 examples");
     if (training == nullptr) {
-      learn_shape(options);
+      infer_shape(options);
     } else {
       std::tie(shape_, first_) = std::tie(training->shape_, training->first_);
     }
@@ -100,11 +100,11 @@ class DatasetExamples final : public ExampleSet {
     return example;
   }
 
-  void learn_shape(const Options& options) {
+  void infer_shape(const Options& options) {
     const std::scoped_lock turn(added_data().turns);
     first_ = get(0);
     shape_.kind = FeatureKind::reals;
-    learn_inputs(input_names(options));
+    infer_inputs(input_names(options));
     shape_.classes = has_numbers(options) ? 1 : chosen_classes(options).count;
     shape_.class_names = chosen_classes(options).names;
     TORCH_CHECK(shape_.classes > 0, "was added without classes; give data.classes, or data.target = number");
@@ -123,7 +123,7 @@ class DatasetExamples final : public ExampleSet {
     set_target_extents(options, {std::max<std::int64_t>(values, 1)}, shape_);
   }
 
-  void learn_inputs(const std::vector<std::string>& names) {
+  void infer_inputs(const std::vector<std::string>& names) {
     using Type = InputArray::Type;
     TORCH_CHECK(names.size() == first_.inputs.size(), "an example has ", first_.inputs.size(),
                 " inputs, and data.inputs names ", names.size());
@@ -146,7 +146,7 @@ class DatasetExamples final : public ExampleSet {
     if (has_tokens) set_arrays(std::move(arrays), shape_);
   }
 
-  static at::Tensor floats_of(const at::Tensor& tensor, bool must_be_exact) {
+  static at::Tensor to_cpu_floats(const at::Tensor& tensor, bool must_be_exact) {
     at::Tensor floats = tensor.to(at::kCPU, at::kFloat).contiguous();
     const auto is_exact = [](float value) { return std::abs(value) < kLargestExactInteger; };
     TORCH_CHECK(
@@ -156,7 +156,7 @@ class DatasetExamples final : public ExampleSet {
     return floats;
   }
 
-  static void check_like(const at::Tensor& tensor, const at::Tensor& first) {
+  static void check_same_form(const at::Tensor& tensor, const at::Tensor& first) {
     TORCH_CHECK(tensor.sizes() == first.sizes() && tensor.is_floating_point() == first.is_floating_point(),
                 "is ", tensor.scalar_type(), " ", tensor.sizes(), ", and the first ", first.sizes(),
                 "; give all one type and shape, as by padding");
@@ -164,9 +164,10 @@ class DatasetExamples final : public ExampleSet {
 
   void write_features(const std::vector<at::Tensor>& inputs, float* features) const {
     for (std::size_t i = 0; i < first_.inputs.size(); ++i) {
-      check_like(inputs.at(i), first_.inputs[i]);
+      check_same_form(inputs.at(i), first_.inputs[i]);
       const bool moves_channels = inputs.size() > 1 && has_channels_last(shape_.arrays[i]);
-      const at::Tensor floats = floats_of(moves_channels ? inputs[i].permute({2, 0, 1}) : inputs[i], true);
+      const at::Tensor floats =
+          to_cpu_floats(moves_channels ? inputs[i].permute({2, 0, 1}) : inputs[i], true);
       const std::span<const float> values(floats.data_ptr<float>(), floats.numel());
       TORCH_CHECK(all_finite(std::as_bytes(values)), "has a value that is not finite");
       features = std::ranges::copy(values, features).out;
@@ -178,16 +179,16 @@ class DatasetExamples final : public ExampleSet {
                 " targets, unlike the first");
     *labels = 0;
     for (std::size_t i = 0; i < targets.size(); ++i) {
-      if (targets.size() > 1) check_like(targets[i], first_.targets[i]);
+      if (targets.size() > 1) check_same_form(targets[i], first_.targets[i]);
       TORCH_CHECK(targets[i].numel() == first_.targets[i].numel(), "has ", targets[i].numel(),
                   " targets; expected ", first_.targets[i].numel(), ", as by padding");
-      const at::Tensor floats = floats_of(targets[i], gives_targets_back_ && shape_.has_numbers());
+      const at::Tensor floats = to_cpu_floats(targets[i], gives_targets_back_ && shape_.has_numbers());
       for (const float value : std::span(floats.data_ptr<float>(), floats.numel()))
-        *labels++ = label_of(value);
+        *labels++ = encode_label(value);
     }
   }
 
-  std::int64_t label_of(float value) const {
+  std::int64_t encode_label(float value) const {
     TORCH_CHECK(std::isfinite(value), "has a target that is not finite");
     if (shape_.has_numbers()) return std::bit_cast<std::int32_t>(value);
     if (shape_.may_ignore_labels() && value == static_cast<float>(ignored_)) return kIgnoredLabel;
@@ -222,8 +223,8 @@ class DatasetExamples final : public ExampleSet {
   ExampleBatch first_;  // the first example, whose shapes all others must have
 };
 
-std::unique_ptr<FederatedData> divide_added(const Options& options, bool has_test,
-                                            const detail::MakeDataset& make) {
+std::unique_ptr<FederatedData> partition_added_dataset(const Options& options, bool has_test,
+                                                       const detail::MakeDataset& make) {
   const std::string& name = options.text("data.dataset");
   bool has_drawn = false;
   // Seed the constructor, so that random data is the same in all processes and runs.
@@ -236,10 +237,10 @@ std::unique_ptr<FederatedData> divide_added(const Options& options, bool has_tes
   };
   const auto training = open(nullptr, 1);
   auto test = has_test ? open(training.get(), 2) : nullptr;
-  if (test && repeats_training(*test, *training, /*is_thorough=*/has_drawn)) {
+  if (test && overlaps_training_set(*test, *training, /*is_thorough=*/has_drawn)) {
     // Retry with the training set's seed: a random split needs equal seeds, generated data different ones.
     const auto alike = has_drawn ? open(training.get(), 1) : nullptr;
-    if (alike && !repeats_training(*alike, *training, /*is_thorough=*/true)) {
+    if (alike && !overlaps_training_set(*alike, *training, /*is_thorough=*/true)) {
       test = alike;
     } else {
       log_warning(
@@ -262,7 +263,7 @@ std::unique_ptr<FederatedData> divide_added(const Options& options, bool has_tes
 
 }  // namespace
 
-DataSample sample_of(const std::string& dataset) {
+DataSample added_dataset_sample(const std::string& dataset) {
   const std::scoped_lock turn(added_data().turns);
   return dataset.empty() ? DataSample{{}, {}, {at::Tensor()}} : added_data().samples[dataset];
 }
@@ -274,7 +275,7 @@ void detail::add_examples(const std::string& name, const DatasetForm& form, cons
       throw ConfigError("data.test_path: data.dataset = " + name +
                         " was added without test examples; leave it out");
     return run_users_code<FileError>("data.dataset = " + name,
-                                     [&] { return divide_added(options, has_test, make); });
+                                     [&] { return partition_added_dataset(options, has_test, make); });
   };
   AddedMethod method{{name, "a data set of this executable", "", {}},
                      Registry<FederatedData>::Factory(factory)};

@@ -14,6 +14,6 @@ struct DataSample {
 };
 
 // Returns the sample of an added data set. For an empty name (a built-in set) it has one undefined target.
-DataSample sample_of(const std::string& dataset);
+DataSample added_dataset_sample(const std::string& dataset);
 
 }  // namespace gossamer

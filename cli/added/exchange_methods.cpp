@@ -16,7 +16,7 @@ const Options& default_settings() {
 }
 
 // Makes a user's method, which may read any setting. A registry passes only a few, so defaults replace them.
-auto construct_added(const std::string& chosen, const auto& make, const Options& options) {
+auto make_added_method(const std::string& chosen, const auto& make, const Options& options) {
   const bool has_all = options.schema().find("data.clients") != nullptr;
   return run_users_code<ConfigError>(chosen, [&] { return make(has_all ? options : default_settings()); });
 }
@@ -42,7 +42,7 @@ bool skips_last_client(const SyncPolicy& policy, const Options& options) {
 
 void detail::add_all_reduce(const std::string& name, const Registry<Topology>::Factory& make) {
   const auto factory = [make, chosen = "topology.name = " + name](const Options& options) {
-    auto topology = construct_added(chosen, make, options);
+    auto topology = make_added_method(chosen, make, options);
     if (topology->kind() != TopologyKind::all_reduce)
       throw ConfigError(chosen + ": only an all-reduce can be added; topology.graph gives gossip any graph");
     return topology;
@@ -53,9 +53,9 @@ void detail::add_all_reduce(const std::string& name, const Registry<Topology>::F
 
 void detail::add_policy(const std::string& name, const Registry<SyncPolicy>::Factory& make) {
   const std::string chosen = "sync.mode = " + name;
-  const auto kind = [=] { return kind_of_policy(*construct_added(chosen, make, default_settings())); };
+  const auto kind = [=] { return kind_of_policy(*make_added_method(chosen, make, default_settings())); };
   const auto factory = [=](const Options& options) {
-    auto policy = construct_added(chosen, make, options);
+    auto policy = make_added_method(chosen, make, options);
     if (kind_of_policy(*policy) != kind())
       throw ConfigError(chosen + ": its traits depend on the settings; add each kind under its own name");
     if (policy->backups() != 0 || !policy->cancels_late_work())

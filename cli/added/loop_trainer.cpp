@@ -62,7 +62,7 @@ class LoopTrainer final : public LocalTrainer {
     model_.set_training(true);
     const ThreadGenerator generator(
         Rng(options_.integer("run.seed"), Purpose::dropout, task.stream_key(), task.round).bits64());
-    Work work = work_for(task, update.info.samples);
+    Work work = make_work(task, update.info.samples);
     try {
       update.info.train_loss = loop_(model_.module(), work);
     } catch (const torch::data::WorkerException& error) {
@@ -70,7 +70,7 @@ class LoopTrainer final : public LocalTrainer {
     }
     write_change(global, update.values);
     if (!is_private_run(options_))
-      set_named_metrics(update.info.notes, named(work.metrics, update.info.weight));
+      set_named_metrics(update.info.notes, to_named_metrics(work.metrics, update.info.weight));
     if (task.client == 0 || !find_launch()) warn_of_unread_settings(options_);
     return update;
   }
@@ -80,7 +80,7 @@ class LoopTrainer final : public LocalTrainer {
     if (called_off_ && called_off_()) throw WorkCalledOff();
   }
 
-  NamedMetrics named(const MetricValues& metrics, double examples) const {
+  NamedMetrics to_named_metrics(const MetricValues& metrics, double examples) const {
     const MetricReductions reductions(options_);
     NamedMetrics all;
     for (const auto& [name, value] : metrics) {
@@ -90,7 +90,7 @@ class LoopTrainer final : public LocalTrainer {
     return all;
   }
 
-  Work work_for(const TrainTask& task, std::int64_t& samples) {
+  Work make_work(const TrainTask& task, std::int64_t& samples) {
     const auto examples = static_cast<std::size_t>(task.examples->size());
     // A data loader's workers call this from their own threads.
     const auto read = [&, examples, trainer = std::this_thread::get_id()](at::ArrayRef<std::size_t> rows) {

@@ -51,15 +51,15 @@ const at::Tensor& detail::only_target(const ExampleBatch& batch) {
 ModuleModel::ModuleModel(const Options& options, const ExampleShape& shape, detail::AnyNet net)
     : UsersModule("model.name = " + options.text("model.name"), options, shape),
       dataset_(is_added(options, "data.dataset") ? options.text("data.dataset") : ""),
-      sample_(sample_of(dataset_)),
+      sample_(added_dataset_sample(dataset_)),
       net_(std::move(net)),
       state_(*net_.module) {
   claim_tensors();
   adopt(state_.parameters, state_.buffers, state_.frozen);
   for (const auto& entry : state_.local) first_local_.push_back(entry.second.clone());
-  if (net_.module->is_training()) note_modes(*net_.module, "", true);
+  if (net_.module->is_training()) record_training_modes(*net_.module, "", true);
   choose_loss(options);
-  learn_inputs(options);
+  infer_input_forms(options);
   try_passes(options);
   check_training(options);
   check_augmentation(options);
@@ -87,14 +87,16 @@ void ModuleModel::claim_tensors() const {
 }
 
 // Records submodules whose mode differs from their parent's, so that a frozen batch norm stays in eval().
-void ModuleModel::note_modes(torch::nn::Module& part, const std::string& name, bool parent_trains) {
+void ModuleModel::record_training_modes(torch::nn::Module& part, const std::string& name,
+                                        bool parent_trains) {
   if (part.is_training() != parent_trains) {
     own_modes_.emplace_back(&part, part.is_training());
     if (parent_trains && std::ranges::any_of(part.parameters(), &at::Tensor::requires_grad))
       warn("trains its part '" + name + "' in evaluation mode, as it was made (train() changes this)");
   }
   for (const auto& child : part.named_children())
-    note_modes(*child.value(), name.empty() ? child.key() : name + '.' + child.key(), part.is_training());
+    record_training_modes(*child.value(), name.empty() ? child.key() : name + '.' + child.key(),
+                          part.is_training());
 }
 
 void ModuleModel::choose_loss(const Options& options) {
@@ -114,7 +116,7 @@ void ModuleModel::choose_loss(const Options& options) {
     refuse("gets integers as targets, which data.standardize_target would change; leave it out");
 }
 
-void ModuleModel::learn_inputs(Options options) {
+void ModuleModel::infer_input_forms(Options options) {
   if (!dataset_.empty() && !shape_.arrays.empty()) options.set("model.arrays", "unchanged");
   const std::vector<ScriptInputs> candidates = ScriptInputs::candidates(options, shape_);
   const bool may_misfit = !loss_ || has_own_loop(options) || net_.has_metrics;
@@ -187,7 +189,7 @@ void ModuleModel::check_augmentation(const Options& options) {
     return;
   const at::Tensor labels = trial_labels(kTrialBatch);
   traits_.ignores_labels = traits_.predicts() && !has_one_logit(options) &&
-                           !(labels.defined() && targets_of(labels).at(0).is_floating_point());
+                           !(labels.defined() && to_user_targets(labels).at(0).is_floating_point());
   if (traits_.ignores_labels)
     warn(
         "its loop gets the label -100 in the border of client.random_crop (give data.ignore_index = -100 if "
@@ -212,7 +214,7 @@ at::Tensor ModuleModel::predict(const at::Tensor& features) {
   seed_ = is_training_ ? randomness().bits64() : kFixedSeed;
   if (!features.is_cpu()) seed_gpu(features.device(), seed_);
   const ThreadGenerator generator(seed_);
-  latest_inputs_ = inputs_of(features);
+  latest_inputs_ = to_user_inputs(features);
   latest_ = calls_forward_ ? net_.forward(latest_inputs_) : net_.without_forward;
   return std::exchange(latest_.prediction, {});
 }
@@ -224,12 +226,12 @@ at::Tensor ModuleModel::loss(const at::Tensor& logits, const at::Tensor& labels)
   if (loss_) return (*loss_)(logits, labels, is_training_, class_weights());
   if (!own) throw std::logic_error("a module's own loss is that of its latest forward pass");
   const ThreadGenerator generator(seed_ + 1);
-  return own({std::move(latest_inputs_), targets_of(labels)}).squeeze();
+  return own({std::move(latest_inputs_), to_user_targets(labels)}).squeeze();
 }
 
 MetricValues ModuleModel::metrics(const at::Tensor& labels) {
   if (!latest_.metrics) return {};
-  ExampleBatch batch{latest_inputs_, targets_of(labels)};
+  ExampleBatch batch{latest_inputs_, to_user_targets(labels)};
   for (at::Tensor& input : batch.inputs) {
     if (!calls_forward_) input = input.clone();  // the module may overwrite it before the loss reads it
   }
@@ -237,19 +239,20 @@ MetricValues ModuleModel::metrics(const at::Tensor& labels) {
   return latest_.metrics(batch);
 }
 
-std::vector<at::Tensor> ModuleModel::inputs_of(const at::Tensor& features) const {
+std::vector<at::Tensor> ModuleModel::to_user_inputs(const at::Tensor& features) const {
   std::vector<at::Tensor> inputs;
   for (const c10::IValue& input : inputs_->arguments(features)) inputs.push_back(input.toTensor());
   return inputs;
 }
 
-std::vector<at::Tensor> ModuleModel::targets_of(const at::Tensor& labels) const {
+std::vector<at::Tensor> ModuleModel::to_user_targets(const at::Tensor& labels) const {
   const std::int64_t examples = labels.numel() / shape_.labels;
   std::vector<std::int64_t> extents = predicted_;
   extents[0] = extents[0] * examples / kTrialBatch;
   const at::Tensor whole = outputs_.target(at::empty({}).expand(extents), labels);
   // Commands that open a model file read their data later, so the sample may only exist by now.
-  std::vector<at::Tensor> targets = sample_.labels.defined() ? sample_.targets : sample_of(dataset_).targets;
+  std::vector<at::Tensor> targets =
+      sample_.labels.defined() ? sample_.targets : added_dataset_sample(dataset_).targets;
   std::int64_t offset = 0;
   for (at::Tensor& target : targets) {
     if (!target.defined()) return {whole};

@@ -28,7 +28,7 @@ class ModuleModel final : public UsersModule {
   torch::nn::Module& module() { return *net_.module; }
   // Returns a batch in the form that the user's code gets.
   ExampleBatch batch_of(const at::Tensor& features, const at::Tensor& labels) const {
-    return {inputs_of(features), targets_of(labels)};
+    return {to_user_inputs(features), to_user_targets(labels)};
   }
 
  private:
@@ -38,13 +38,13 @@ class ModuleModel final : public UsersModule {
   void refuse(const std::string& reason) const override { throw ConfigError(name_ + ": " + reason); }
 
   void claim_tensors() const;
-  void note_modes(torch::nn::Module& part, const std::string& name, bool parent_trains);
+  void record_training_modes(torch::nn::Module& part, const std::string& name, bool parent_trains);
   void choose_loss(const Options& options);
-  void learn_inputs(Options options);
+  void infer_input_forms(Options options);
   void check_training(const Options& options);
   void check_augmentation(const Options& options);
-  std::vector<at::Tensor> inputs_of(const at::Tensor& features) const;
-  std::vector<at::Tensor> targets_of(const at::Tensor& labels) const;
+  std::vector<at::Tensor> to_user_inputs(const at::Tensor& features) const;
+  std::vector<at::Tensor> to_user_targets(const at::Tensor& labels) const;
   at::Tensor predict(const at::Tensor& features);
 
   std::string dataset_;  // the name of the added data set; empty for a built-in one

@@ -35,7 +35,7 @@ NamedTensors tensors_in_file(const std::string& path) {
 // Checks a run's model.safetensors against its hash, and warns of local tensors, which such a file lacks.
 void check_described_weights(const std::string& file, const std::string& hash, const NamedTensors& local) {
   const auto lacking =
-      std::ranges::find_if_not(local, [](const auto& entry) { return counts_batches(entry.first); });
+      std::ranges::find_if_not(local, [](const auto& entry) { return is_batch_counter(entry.first); });
   if (lacking != local.end())
     log_warning(file + ": lacks " + lacking->first + ", which stays as it is; the run's model.pt has it");
   std::vector<at::Tensor> parts{at::empty({0})};
@@ -78,7 +78,7 @@ void ModuleTensors::load(const std::string& path, bool keeps_local) const {
     slots.push_back({entry.first, entry.second,
                      std::ranges::none_of(local, is_it) ? Rule::needed
                      : !keeps_local                     ? Rule::optional
-                     : counts_batches(entry.first)      ? Rule::ignored
+                     : is_batch_counter(entry.first)    ? Rule::ignored
                                                         : Rule::fixed});
   }
   fill_slots(path, tensors_in_file(path), slots);

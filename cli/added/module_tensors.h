@@ -21,6 +21,6 @@ struct ModuleTensors {
   NamedTensors local;  // tensors that are never sent, such as counters and masks
 };
 
-inline bool counts_batches(const std::string& tensor) { return tensor.ends_with("num_batches_tracked"); }
+inline bool is_batch_counter(const std::string& tensor) { return tensor.ends_with("num_batches_tracked"); }
 
 }  // namespace gossamer

@@ -8,7 +8,7 @@
 namespace gossamer {
 namespace {
 
-std::vector<std::uint64_t> checksums_of_first(const ExampleSet& examples, std::int64_t most) {
+std::vector<std::uint64_t> first_example_checksums(const ExampleSet& examples, std::int64_t most) {
   std::vector<float> features(static_cast<std::size_t>(examples.shape().feature_count()));
   std::vector<std::int64_t> labels(static_cast<std::size_t>(examples.shape().labels));
   std::vector<std::uint64_t> checksums;
@@ -22,9 +22,9 @@ std::vector<std::uint64_t> checksums_of_first(const ExampleSet& examples, std::i
 
 }  // namespace
 
-bool repeats_training(const ExampleSet& test, const ExampleSet& training, bool is_thorough) {
-  const std::vector<std::uint64_t> trained = checksums_of_first(training, is_thorough ? 20'000 : 300),
-                                   tested = checksums_of_first(test, is_thorough ? 1000 : 300);
+bool overlaps_training_set(const ExampleSet& test, const ExampleSet& training, bool is_thorough) {
+  const std::vector<std::uint64_t> trained = first_example_checksums(training, is_thorough ? 20'000 : 300),
+                                   tested = first_example_checksums(test, is_thorough ? 1000 : 300);
   const std::multiset<std::uint64_t> known(trained.begin(), trained.end());
   const auto found =
       static_cast<double>(std::ranges::count_if(tested, [&](auto one) { return known.contains(one); }));

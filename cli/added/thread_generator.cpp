@@ -15,7 +15,8 @@ constexpr auto kBeforeBackend = c10::DispatchKey::BackendSelect;
 
 thread_local at::Generator generator_of_thread;
 
-void pass_generator(const c10::OperatorHandle& op, c10::DispatchKeySet keys, torch::jit::Stack* stack) {
+void call_with_thread_generator(const c10::OperatorHandle& op, c10::DispatchKeySet keys,
+                                torch::jit::Stack* stack) {
   keys = keys & c10::DispatchKeySet(c10::DispatchKeySet::FULL_AFTER, kBeforeBackend);
   const std::size_t first = stack->size() - op.schema().arguments().size();
   c10::IValue& argument = (*stack)[first + *op.schema().argumentIndexWithName("generator")];
@@ -34,7 +35,8 @@ void ThreadGenerator::install() {
     const auto op = dispatcher.findSchema(name);
     if (op && name.name.starts_with("aten::") && op->schema().argumentIndexWithName("generator") &&
         !op->hasKernelForDispatchKey(kBeforeBackend))
-      library.impl(c10::toString(name).c_str(), torch::CppFunction::makeFromBoxedFunction<pass_generator>());
+      library.impl(c10::toString(name).c_str(),
+                   torch::CppFunction::makeFromBoxedFunction<call_with_thread_generator>());
   }
 }
 

@@ -38,7 +38,7 @@ std::size_t index_or_append(std::vector<std::string>& names, const std::string& 
 }
 
 // Makes a column of panels per title. Series of one name share their style and their entry in the legend.
-Figure side_by_side(const Figure& whole, const std::vector<RunSeries>& series) {
+Figure figure_with_column_per_title(const Figure& whole, const std::vector<RunSeries>& series) {
   Figure figure{whole.title, {}, {}};
   std::vector<std::string> titles;
   for (const RunSeries& one : series) index_or_append(titles, one.panel);
@@ -98,7 +98,7 @@ Figure figure_of_runs(std::string title, const std::vector<RunSeries>& series, c
       figure.picture.panels.back().x_log = axes.log_x;
     }
   }
-  if (!series.front().panel.empty()) return side_by_side(figure, series);
+  if (!series.front().panel.empty()) return figure_with_column_per_title(figure, series);
   return figure;
 }
 

@@ -35,7 +35,7 @@ LabelLetter take_letter(std::string_view& text) {
   return {bytes, code};
 }
 
-std::vector<LabelLetter> letters_in(std::string_view text) {
+std::vector<LabelLetter> split_into_letters(std::string_view text) {
   std::vector<LabelLetter> letters;
   while (!text.empty()) letters.push_back(take_letter(text));
   return letters;
@@ -57,7 +57,7 @@ std::size_t label_width(std::string_view text) {
 
 std::string shortened_label(std::string_view text, std::size_t width) {
   if (label_width(text) <= width) return printable_label(text);
-  const std::vector<LabelLetter> letters = letters_in(text);
+  const std::vector<LabelLetter> letters = split_into_letters(text);
   std::string head, tail;
   std::size_t used = 1;
   for (auto letter = letters.begin(); used + letter->width() <= width / 2; ++letter) {

@@ -14,7 +14,7 @@ struct AxisUnit {
   double divisor = 1;
   std::string name{};
 
-  std::string after(const std::string& label) const {
+  std::string append_to_label(const std::string& label) const {
     return name.empty() ? label : label + " (" + name + ")";
   }
 };
@@ -182,8 +182,8 @@ Panel panel_of_curves(std::vector<Curve> curves, const std::string& x_label, Plo
   }
   Panel panel;
   panel.curves = std::move(curves);
-  panel.x_label = x.after(x_label);
-  panel.y_label = y.after(y_label);
+  panel.x_label = x.append_to_label(x_label);
+  panel.y_label = y.append_to_label(y_label);
   panel.x_max = largest.x > 0 ? largest.x / x.divisor : 1;
   set_y_range(panel, y_unit);
   return panel;

@@ -57,13 +57,13 @@ PlotField with_column(PlotField field, std::string column, std::string needs = {
   return field;
 }
 
-std::optional<double> joules_in(const RoundMetrics& round) {
+std::optional<double> round_joules(const RoundMetrics& round) {
   if (!round.energy) return std::nullopt;
   return round.energy->computing_j + round.energy->radio_j + round.energy->waiting_j;
 }
 
 // Returns the cumulative bytes. Among peers only sent bytes count, since the received ones are the same.
-PlotField::Values traffic_so_far(const PlottedRun& run) {
+PlotField::Values cumulative_traffic(const PlottedRun& run) {
   const std::string topology = run.setting("topology.name");
   // An unknown topology is an all-reduce that another executable has added.
   const bool peers = !topology.empty() && (std::ranges::count(topologies().names(), topology) == 0 ||
@@ -74,7 +74,7 @@ PlotField::Values traffic_so_far(const PlottedRun& run) {
 }
 
 // Returns cumulative steps per client. They come from the samples, since sync modes count rounds differently.
-PlotField::Values steps_so_far(const PlottedRun& run) {
+PlotField::Values cumulative_steps(const PlottedRun& run) {
   const double per_step = std::strtod(run.setting("client.batch_size").c_str(), nullptr) *
                           std::strtod(run.setting("data.clients").c_str(), nullptr);
   PlotField::Values steps = running_sums(run, &RoundMetrics::samples);
@@ -86,15 +86,15 @@ PlotField::Values steps_so_far(const PlottedRun& run) {
 std::vector<PlotField> all_x_fields() {
   using enum PlotUnit;
   return {round_field("round", "round", none, &RoundMetrics::round),
-          {"bytes", "bytes", "traffic", bytes, traffic_so_far},
+          {"bytes", "bytes", "traffic", bytes, cumulative_traffic},
           with_column(summed_field("bytes_up", "sent up", bytes, &RoundMetrics::bytes_up), "sent_up"),
           round_field("epsilon", "epsilon", none, &RoundMetrics::epsilon),
           with_column(round_field("time", "time", seconds, &RoundMetrics::time_s), "time_s"),
           with_column(round_field("wall", "wall-clock time", seconds, &RoundMetrics::wall_s), "wall_s"),
           with_column(summed_field("samples", "samples", none, &RoundMetrics::samples), "samples_so_far"),
-          {"steps", "steps", "steps per client", none, steps_so_far,
+          {"steps", "steps", "steps per client", none, cumulative_steps,
            "client.batch_size and data.clients above 0 in its config.ini"},
-          with_column(summed_field("energy", "modelled energy", joules, joules_in), "energy_so_far_j",
+          with_column(summed_field("energy", "modelled energy", joules, round_joules), "energy_so_far_j",
                       "energy.modelled = true")};
 }
 
@@ -129,7 +129,7 @@ std::vector<PlotField> all_y_fields() {
        round_field("consensus_distance", "distance from the mean model", none,
                    &RoundMetrics::consensus_distance),
        round_field("rss_mb", "resident memory (MB)", none, &RoundMetrics::rss_mb),
-       round_field("energy_j", "modelled energy per round", joules, joules_in),
+       round_field("energy_j", "modelled energy per round", joules, round_joules),
        round_field("learning_rate", "learning rate", none, &RoundMetrics::learning_rate)});
   for (const ActivityName& activity : kActivities) {
     fields.push_back(round_field(activity.field, std::string(activity.label) + " per round", seconds,
@@ -141,8 +141,8 @@ std::vector<PlotField> all_y_fields() {
   return fields;
 }
 
-const PlotField& field_among(const std::vector<PlotField>& fields, const std::string& name,
-                             const std::string& key) {
+const PlotField& find_plot_field(const std::vector<PlotField>& fields, const std::string& name,
+                                 const std::string& key) {
   const auto found = std::ranges::find(fields, name, &PlotField::name);
   if (found != fields.end()) return *found;
   std::vector<std::string> names;
@@ -192,7 +192,7 @@ bool PlotField::has_values(const PlottedRun& run) const {
 
 PlotField x_field(const std::string& name, const std::string& key) {
   static const std::vector<PlotField> fields = all_x_fields();
-  return field_among(fields, name, key);
+  return find_plot_field(fields, name, key);
 }
 
 PlotField y_field(const std::string& name, const std::string& key) {
@@ -205,7 +205,7 @@ PlotField y_field(const std::string& name, const std::string& key) {
                          return named.contains(own) ? std::optional(named.at(own).mean()) : std::nullopt;
                        });
   }
-  return field_among(fields, name, key);
+  return find_plot_field(fields, name, key);
 }
 
 PlotFields fields_for(const std::vector<PlottedRun>& runs, const std::vector<std::string>& x,

@@ -34,7 +34,7 @@ std::string text_element(const std::string& tag, const std::string& text,
   return text.empty() ? std::string() : html_element(tag, html_text(text), attributes) + '\n';
 }
 
-std::string with_digits(double value, int digits) {
+std::string format_chart_number(double value, int digits) {
   std::array<char, 32> text{};
   return {
       text.data(),
@@ -79,7 +79,7 @@ std::string verdicts_html(const std::vector<VerdictRow>& verdicts) {
 // Returns the curves as JSON, each as [style, [[x, y], ...], [[x, low, high], ...]].
 std::string curves_json(const Panel& panel) {
   const auto list = [](const std::vector<std::string>& items) { return '[' + joined(items, ",") + ']'; };
-  const auto digits = [](double value) { return with_digits(value, 8); };
+  const auto digits = [](double value) { return format_chart_number(value, 8); };
   std::vector<std::string> curves;
   curves.reserve(panel.curves.size());
   for (const Curve& curve : panel.curves) {
@@ -120,7 +120,7 @@ std::string legend_html(const std::vector<std::string>& names) {
 }
 
 // Returns a table of the settings in which the runs of a figure differ, with a row per series.
-ReportTable differing_keys(const Figure& figure) {
+ReportTable differing_settings_table(const Figure& figure) {
   std::map<std::string, std::set<std::string>> seen;
   for (const Provenance& source : figure.sources) {
     for (const auto& [key, values] : source.values) seen[key].insert(values.begin(), values.end());
@@ -147,7 +147,7 @@ ReportTable differing_keys(const Figure& figure) {
 
 std::string sources_html(const Figure& figure) {
   std::string html;
-  if (const ReportTable table = differing_keys(figure); !table.rows.empty())
+  if (const ReportTable table = differing_settings_table(figure); !table.rows.empty())
     html += text_element("p", "The runs differ in these settings:") + table_html(table);
   for (std::size_t i = 0; i < figure.sources.size(); ++i) {
     const Provenance& source = figure.sources[i];
@@ -213,9 +213,9 @@ ReportTable last_values(const Figure& figure) {
     for (const Curve& curve : picture.panels[p].curves) {
       std::string& cell = table.rows.at(curve.style).emplace_back();
       if (curve.points.empty()) continue;
-      cell = with_digits(curve.points.back().y, 4);
+      cell = format_chart_number(curve.points.back().y, 4);
       if (!curve.band.empty())
-        cell += " \u00B1 " + with_digits((curve.band.back().high - curve.band.back().low) / 2, 2);
+        cell += " \u00B1 " + format_chart_number((curve.band.back().high - curve.band.back().low) / 2, 2);
     }
   }
   return table;

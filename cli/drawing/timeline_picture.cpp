@@ -20,18 +20,19 @@ constexpr std::size_t kMostBars = 48;
 constexpr std::array<const char*, 3> kStepNames{"forward", "backward", "update"};
 constexpr const char* kIdleColour = "#ececec";
 
-std::string pixels(double value) { return shortest(std::round(value * 10) / 10); }
+std::string format_pixels(double value) { return shortest(std::round(value * 10) / 10); }
 
 std::string svg_box(double x, double y, double width, double height, const std::string& colour) {
-  return "<rect x='" + pixels(x) + "' y='" + pixels(y) + "' width='" + pixels(width) + "' height='" +
-         pixels(height) + "' fill='" + colour + "'/>\n";
+  return "<rect x='" + format_pixels(x) + "' y='" + format_pixels(y) + "' width='" + format_pixels(width) +
+         "' height='" + format_pixels(height) + "' fill='" + colour + "'/>\n";
 }
 
 std::string svg_text(double x, double y, const std::string& text, const std::string& attributes = "") {
   std::string inside;
   for (const char c : printable_label(text))
     inside += c == '&' || c == '<' || c == '>' ? "&#" + std::to_string(c) + ';' : std::string(1, c);
-  return "<text x='" + pixels(x) + "' y='" + pixels(y) + "' " + attributes + ">" + inside + "</text>\n";
+  return "<text x='" + format_pixels(x) + "' y='" + format_pixels(y) + "' " + attributes + ">" + inside +
+         "</text>\n";
 }
 
 // Returns the time span to show, which ends once any stage has kMostBars steps.
@@ -44,7 +45,7 @@ Seconds shown_seconds(std::span<const Timeline::Row> rows) {
   return end > 0 ? end : 1;
 }
 
-std::string lane_of(const Timeline::Row& row, double top, Seconds shown) {
+std::string lane_svg(const Timeline::Row& row, double top, Seconds shown) {
   std::string svg = svg_text(12, top + 13, row.name) +
                     svg_text(12, top + 29, shortened_label(row.blocks, 26), "font-size='12' fill='#666666'") +
                     svg_box(kLanesLeft, top, kLanesWidth, kBar, kIdleColour);
@@ -65,7 +66,7 @@ std::string lane_of(const Timeline::Row& row, double top, Seconds shown) {
                         std::to_string(std::lround(100 * row.idle_share)) + "% idle", "text-anchor='end'");
 }
 
-std::string time_axis(double top, Seconds shown, const std::string& clock) {
+std::string time_axis_svg(double top, Seconds shown, const std::string& clock) {
   const bool in_ms = shown < 2;
   const double end = in_ms ? 1000 * shown : shown, power = std::pow(10, std::floor(std::log10(end / 4)));
   const double tick = power * (end / power > 20 ? 5 : end / power > 10 ? 2 : 1);
@@ -87,8 +88,8 @@ std::string timeline_svg(const Timeline& timeline) {
   const Seconds shown = shown_seconds(rows);
   const double bottom = kLanesTop + kLane * static_cast<double>(rows.size());
   std::string svg =
-      "<svg xmlns='http://www.w3.org/2000/svg' width='" + pixels(kSheetWidth) + "' height='" +
-      pixels(bottom + 56) +
+      "<svg xmlns='http://www.w3.org/2000/svg' width='" + format_pixels(kSheetWidth) + "' height='" +
+      format_pixels(bottom + 56) +
       "' font-family='Helvetica,Arial,DejaVu Sans,sans-serif' font-size='14' fill='#222222'>\n" +
       svg_box(0, 0, kSheetWidth, bottom + 56, "#ffffff") +
       svg_text(12, 32, timeline.schedule, "font-size='18' font-weight='bold'") +
@@ -100,8 +101,8 @@ std::string timeline_svg(const Timeline& timeline) {
            svg_text(x + 22, 32, is_idle ? "idle" : kStepNames[i]);
   }
   for (std::size_t i = 0; i < rows.size(); ++i)
-    svg += lane_of(rows[i], kLanesTop + kLane * static_cast<double>(i), shown);
-  return svg + time_axis(bottom - 6, shown, timeline.clock) + "</svg>\n";
+    svg += lane_svg(rows[i], kLanesTop + kLane * static_cast<double>(i), shown);
+  return svg + time_axis_svg(bottom - 6, shown, timeline.clock) + "</svg>\n";
 }
 
 }  // namespace gossamer

@@ -11,7 +11,8 @@
 namespace gossamer::experiment {
 namespace {
 
-std::vector<std::filesystem::path> files_ending(const std::filesystem::path& folder, const char* ending) {
+std::vector<std::filesystem::path> files_with_extension(const std::filesystem::path& folder,
+                                                        const char* ending) {
   std::vector<std::filesystem::path> files;
   std::error_code missing;
   for (const auto& entry : std::filesystem::directory_iterator(folder, missing)) {
@@ -27,8 +28,8 @@ std::vector<std::filesystem::path> included_experiments() {
   const std::filesystem::path folder = program_path().parent_path();
   for (const std::filesystem::path& prefix : {folder, folder.parent_path()}) {
     std::error_code missing;
-    auto files = files_ending(std::filesystem::canonical(prefix / "share/gossamer/experiments", missing),
-                              ".experiment");
+    auto files = files_with_extension(
+        std::filesystem::canonical(prefix / "share/gossamer/experiments", missing), ".experiment");
     if (!files.empty()) return files;
   }
   return {};
@@ -49,7 +50,7 @@ std::filesystem::path find_experiment(const std::string& word) {
                                    : expected_one_of(word, names)));
 }
 
-void remember(const Plan& plan, const std::filesystem::path& runs) {
+void save_invocation(const Plan& plan, const std::filesystem::path& runs) {
   const Request& request = plan.request;
   make_folder(runs);
   write_atomically(runs / (plan.experiment.name() + ".last"),
@@ -59,9 +60,9 @@ void remember(const Plan& plan, const std::filesystem::path& runs) {
                        "\nset = " + ini_value(request.set) + "\n");
 }
 
-std::vector<Invocation> remembered(const std::filesystem::path& runs) {
+std::vector<Invocation> saved_invocations(const std::filesystem::path& runs) {
   std::vector<Invocation> all;
-  for (const std::filesystem::path& note : files_ending(runs, ".last")) {
+  for (const std::filesystem::path& note : files_with_extension(runs, ".last")) {
     std::map<std::string, std::string> lines;
     for (const IniEntry& entry : parse_ini(read_text(note), note.string())) lines[entry.key] = entry.value;
     all.push_back({lines["file"], {lines["quick"] == "true", lines["seeds"], lines["only"], lines["set"]}});

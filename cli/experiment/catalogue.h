@@ -21,8 +21,9 @@ struct Invocation {
 };
 
 // Stores the flags of an experiment's last invocation in the folder `runs`. Throws RunError.
-void remember(const Plan& plan, const std::filesystem::path& runs);
-// Returns the invocations that remember() stored, by name. Throws ConfigError or FileError if one is damaged.
-std::vector<Invocation> remembered(const std::filesystem::path& runs);
+void save_invocation(const Plan& plan, const std::filesystem::path& runs);
+// Returns the invocations that save_invocation() stored, by name. Throws ConfigError or FileError if one is
+// damaged.
+std::vector<Invocation> saved_invocations(const std::filesystem::path& runs);
 
 }  // namespace gossamer::experiment

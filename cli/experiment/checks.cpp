@@ -26,7 +26,8 @@ class ConfigurationChecker {
       return !key.starts_with("data.") && !key.starts_with("model.") && !key.starts_with("privacy.") &&
              !Options::is_app_key(key) && key != "devices.trace" && key != "topology.graph";
     });
-    if (const auto known = loaded_.find(inputs); known != loaded_.end() && resolves(keys, known->second))
+    if (const auto known = loaded_.find(inputs);
+        known != loaded_.end() && resolves_without_loading(keys, known->second))
       return;
     const CommandLine line{
         .command = "simulate", .options = store_.options_of(keys), .extra = {}, .positional = {}};
@@ -44,7 +45,7 @@ class ConfigurationChecker {
   };
 
   // Returns whether the settings resolve without loading. False is not final: the data may settle others.
-  bool resolves(const Keys& keys, const Loaded& loaded) const {
+  bool resolves_without_loading(const Keys& keys, const Loaded& loaded) const {
     try {
       Options options = store_.options_of(keys);
       for (const auto& [key, value] : loaded.settled) options.set_default(key, value);
@@ -59,7 +60,7 @@ class ConfigurationChecker {
   std::map<Keys, Loaded> loaded_;
 };
 
-std::string download_of(const Cell& cell, const Options& options) {
+std::string download_name(const Cell& cell, const Options& options) {
   return cell.download.empty() ? options.text("data.dataset") : cell.download;
 }
 
@@ -67,7 +68,7 @@ std::string download_of(const Cell& cell, const Options& options) {
 std::string with_download_command(const std::string& error, const Cell& cell, const Options& options) {
   const std::size_t folder = error.find(" DIR downloads it");
   if (folder == std::string::npos) return error;
-  return error.substr(0, error.rfind(' ', folder - 1) + 1) + download_of(cell, options) + ' ' +
+  return error.substr(0, error.rfind(' ', folder - 1) + 1) + download_name(cell, options) + ' ' +
          data_path(options, options.text("data.dataset")).string() + " downloads it";
 }
 
@@ -87,8 +88,8 @@ void check_plan(const Plan& plan) {
   for (const Section& picture : plan.experiment.pictures) check_picture(plan, picture);
 }
 
-void in_cell(const Plan& plan, const Sweep& sweep, const Cell& cell, const Store& store,
-             const std::function<void()>& work) {
+void with_cell_in_errors(const Plan& plan, const Sweep& sweep, const Cell& cell, const Store& store,
+                         const std::function<void()>& work) {
   const std::string place = plan.experiment.file.string() + ": " + cell_name(sweep, cell) + ": ";
   try {
     work();
@@ -104,7 +105,7 @@ void check_configurations(const Plan& plan, Store& store, const std::function<bo
   for (const Sweep& sweep : plan.sweeps) {
     for (const Cell& cell : sweep.cells) {
       if (stop_requested()) return;
-      in_cell(plan, sweep, cell, store, [&] {
+      with_cell_in_errors(plan, sweep, cell, store, [&] {
         if (!finished_runs(cell, store).empty()) return;
         checker.check(cell.keys);
         if (!cell.search) return;
@@ -119,7 +120,7 @@ void warn_of_other_data(const Plan& plan, const Store& store) {
   for (const Sweep& sweep : plan.sweeps) {
     for (const Cell& cell : sweep.cells) {
       if (cell.test_examples.empty()) continue;
-      in_cell(plan, sweep, cell, store, [&] {
+      with_cell_in_errors(plan, sweep, cell, store, [&] {
         Options options = store.options_of(cell.keys);
         const std::string folder = data_path(options, options.text("data.dataset")).string();
         if (!seen.insert(folder).second) return;
@@ -128,7 +129,7 @@ void warn_of_other_data(const Plan& plan, const Store& store) {
         if (std::to_string(found) == cell.test_examples) return;
         log_warning(folder + " has " + std::to_string(found) + " test examples, but " +
                     plan.experiment.name() + " was written for the " + cell.test_examples +
-                    " of get_data.sh " + download_of(cell, options) + "; its results will differ");
+                    " of get_data.sh " + download_name(cell, options) + "; its results will differ");
       });
     }
   }

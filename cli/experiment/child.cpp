@@ -68,7 +68,7 @@ void Child::stop() {
 
 std::string Child::last_output_line() const {
   constexpr std::string_view kName = "gossamer: ";
-  const std::vector<std::string> lines = parts_of(read_text(log_), "\n");
+  const std::vector<std::string> lines = split_and_trim(read_text(log_), "\n");
   if (lines.empty()) return {};
   return lines.back().starts_with(kName) ? lines.back().substr(kName.size()) : lines.back();
 }

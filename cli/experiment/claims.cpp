@@ -16,15 +16,15 @@ namespace {
 constexpr double kRounding = 1e-12;  // 97% - 0.3% is not 96.7% in binary
 constexpr std::size_t kMostComparisons = 10'000;
 
-struct Sign {
+struct RelationSign {
   std::string_view text;
   Relation relation;
 };
-constexpr std::array<Sign, 5> kSigns{{{">=", Relation::at_least},
-                                      {"<=", Relation::at_most},
-                                      {">", Relation::above},
-                                      {"<", Relation::below},
-                                      {"=", Relation::equal}}};
+constexpr std::array<RelationSign, 5> kSigns{{{">=", Relation::at_least},
+                                              {"<=", Relation::at_most},
+                                              {">", Relation::above},
+                                              {"<", Relation::below},
+                                              {"=", Relation::equal}}};
 
 // Sets the relation, and returns the texts on its two sides.
 std::pair<std::string_view, std::string_view> read_relation(const Setting& expect, Claim& claim) {
@@ -32,7 +32,7 @@ std::pair<std::string_view, std::string_view> read_relation(const Setting& expec
   bool inside = false;
   for (std::size_t i = 0; i < text.size(); ++i) {
     if (text[i] == '(' || text[i] == ')') inside = text[i] == '(';
-    for (const Sign& sign : kSigns) {
+    for (const RelationSign& sign : kSigns) {
       if (inside || !text.substr(i).starts_with(sign.text)) continue;
       claim.relation = sign.relation;
       return {text.substr(0, i), trimmed(text.substr(i + sign.text.size()))};
@@ -44,7 +44,7 @@ std::pair<std::string_view, std::string_view> read_relation(const Setting& expec
 // Moves a factor such as "25 *" and an offset such as "+ 10%" into the claim, and returns the rest.
 std::string_view read_terms(const Setting& expect, std::string_view text, Claim& claim) {
   if (const std::size_t star = text.find('*'); star < text.find('(')) {
-    const auto factor = number_in(text.substr(0, star));
+    const auto factor = parse_number_or_percent(text.substr(0, star));
     if (!factor || *factor <= 0) expect.refuse("expected a number above 0 before *");
     claim.factor = *factor;
     text.remove_prefix(star + 1);
@@ -53,7 +53,7 @@ std::string_view read_terms(const Setting& expect, std::string_view text, Claim&
   if (close == std::string_view::npos || close + 1 == text.size()) return text;
   const std::string_view rest = trimmed(text.substr(close + 1));
   const auto offset =
-      rest.starts_with('+') || rest.starts_with('-') ? number_in(rest.substr(1)) : std::nullopt;
+      rest.starts_with('+') || rest.starts_with('-') ? parse_number_or_percent(rest.substr(1)) : std::nullopt;
   if (!offset) expect.refuse(std::string(rest) + ": expected + or - and a number");
   claim.offset = rest.starts_with('-') ? -*offset : *offset;
   return text.substr(0, close + 1);
@@ -68,7 +68,7 @@ void check_possible(const Setting& expect, const Claim& claim, bool has_number) 
 }
 
 // Returns the union of both groups' open coordinates, or nothing if they differ on an axis.
-std::optional<std::vector<Coordinate>> paired(const Group& left, const Group& right) {
+std::optional<std::vector<Coordinate>> merge_coordinates(const Group& left, const Group& right) {
   std::vector<Coordinate> both = left.open;
   for (const Coordinate& coordinate : right.open) {
     const auto same = std::ranges::find(left.open, coordinate.axis, &Coordinate::axis);
@@ -81,29 +81,29 @@ std::optional<std::vector<Coordinate>> paired(const Group& left, const Group& ri
   return both;
 }
 
-Claim common_part(const Plan& plan, const Section& section) {
+Claim read_common_claim_fields(const Plan& plan, const Section& section) {
   Claim claim{&section, section.text("text")};
   if (claim.text.empty()) claim.text = section.text("expect");
   if (const Setting* tolerance = section.find("tolerance")) {
-    claim.tolerance = number_in(tolerance->value).value_or(-1);
+    claim.tolerance = parse_number_or_percent(tolerance->value).value_or(-1);
     if (claim.tolerance < 0) tolerance->refuse("expected a number from 0 on, such as 0.005 or 0.5%");
   }
   if (const Setting* judged = plan.experiment.quick.find("claims"); judged != nullptr && plan.request.quick)
-    claim.is_judged = std::ranges::count(parts_of(judged->value), section.name) > 0;
+    claim.is_judged = std::ranges::count(split_and_trim(judged->value), section.name) > 0;
   return claim;
 }
 
 void add_claims(const Plan& plan, const Section& section, std::vector<Claim>& claims) {
   const Setting& expect = *section.find("expect");
-  Claim claim = common_part(plan, section);
+  Claim claim = read_common_claim_fields(plan, section);
   const auto [left_text, right_text] = read_relation(expect, claim);
   const Selection left = select_cells(plan, expect, left_text);
-  const auto number = number_in(right_text);
+  const auto number = parse_number_or_percent(right_text);
   if (number) claim.offset = *number;
   const Selection right = number ? Selection{nullptr, Selection::Pick::each, {Group{}}}
                                  : select_cells(plan, expect, read_terms(expect, right_text, claim));
   if (const Setting* measure = section.find("measure")) {
-    claim.measure = measure_in(*measure, measure->value);
+    claim.measure = parse_measure_setting(*measure, measure->value);
   } else if (left.sweep != nullptr) {
     claim.measure = left.sweep->measures.front();
     if (right.sweep != nullptr && right.sweep->measures.front().text != claim.measure.text)
@@ -113,7 +113,7 @@ void add_claims(const Plan& plan, const Section& section, std::vector<Claim>& cl
   const std::size_t before = claims.size();
   for (const Group& one : left.groups) {
     for (const Group& other : right.groups) {
-      const auto open = paired(one, other);
+      const auto open = merge_coordinates(one, other);
       if (!open) continue;
       if (plan.request.is_plain() && one.cells == other.cells && left.pick == right.pick)
         expect.refuse(cell_name(*left.sweep, *one.cells.front()) + " is compared with itself");
@@ -122,7 +122,7 @@ void add_claims(const Plan& plan, const Section& section, std::vector<Claim>& cl
       Claim& added = claims.emplace_back(claim);
       added.left = {left.pick, one.cells};
       added.right = {right.pick, other.cells};
-      if (!open->empty()) added.text += " (" + label_of(*open, plan.experiment) + ")";
+      if (!open->empty()) added.text += " (" + coordinates_label(*open, plan.experiment) + ")";
     }
   }
   if (claims.size() > before) return;
@@ -130,11 +130,11 @@ void add_claims(const Plan& plan, const Section& section, std::vector<Claim>& cl
   claims.push_back(claim);
 }
 
-std::optional<Sample> picked(const Claim::Side& side, const Measure& measure, Store& store) {
+std::optional<Sample> pick_sample(const Claim::Side& side, const Measure& measure, Store& store) {
   const bool wants_low = (side.pick == Selection::Pick::best) == measure.lower_is_better();
   std::optional<Sample> found;
   for (const Cell* cell : side.cells) {
-    std::optional<Sample> sample = sample_of(*cell, measure, store);
+    std::optional<Sample> sample = sample_over_seeds(*cell, measure, store);
     if (!sample || std::isnan(sample->mean())) return sample;
     if (!found || (wants_low ? sample->mean() < found->mean() : sample->mean() > found->mean()))
       found = std::move(sample);
@@ -143,7 +143,7 @@ std::optional<Sample> picked(const Claim::Side& side, const Measure& measure, St
 }
 
 // Judges a claim. `lead` is left minus right, NaN if both diverged; `bands` sums both standard deviations.
-Verdict::Kind compare(const Claim& claim, double lead, double bands) {
+Verdict::Kind judge_lead(const Claim& claim, double lead, double bands) {
   const double slack = claim.tolerance + kRounding;
   bool holds = false;
   switch (claim.relation) {
@@ -166,7 +166,7 @@ Verdict::Kind compare(const Claim& claim, double lead, double bands) {
 }
 
 // Returns a text such as "59.20 ± 0.41% against 2 × 25.10 ± 0.30% + 1.00%".
-std::string both_sides(const Claim& claim, const Sample& left, const std::optional<Sample>& right) {
+std::string comparison_text(const Claim& claim, const Sample& left, const std::optional<Sample>& right) {
   std::string text = to_text(left, claim.measure) + " against ";
   if (!right) return text + to_text(Sample{{claim.offset}}, claim.measure);
   if (claim.factor != 1) text += shortest(claim.factor) + " × ";
@@ -177,33 +177,33 @@ std::string both_sides(const Claim& claim, const Sample& left, const std::option
 }
 
 // Returns "final test accuracy: 99.00%; required: at least 97.53%". The bound includes tolerance and bands.
-std::string statement_of(const Claim& claim, const Sample& left, const std::optional<Sample>& right,
-                         double bands) {
+std::string requirement_text(const Claim& claim, const Sample& left, const std::optional<Sample>& right,
+                             double bands) {
   constexpr int kMostMoreDigits = 3;
   constexpr std::array kWords{"above ", "below ", "at least ", "at most ", "from "};
   const Measure& measure = claim.measure;
-  const std::string subject = heading_of(measure) + ": ";
+  const std::string subject = measure_heading(measure) + ": ";
   const double target = (right ? claim.factor * right->mean() : 0) + claim.offset;
   if (right && !std::isfinite(target))
-    return subject + rounded(left, measure) + " against " + rounded(*right, measure);
+    return subject + rounded_text(left, measure) + " against " + rounded_text(*right, measure);
   const bool is_strict = claim.relation == Relation::above || claim.relation == Relation::below;
   const bool adds = claim.relation == Relation::above || claim.relation == Relation::at_most;
   const double margin = is_strict ? std::max(bands, claim.tolerance) : claim.tolerance;
   const double bound = adds ? target + margin : target - margin;
   // Rounding must not hide on which side of the bound the value lies.
   int more = 0;
-  const auto text_of = [&](double value) { return rounded(Sample{{value}}, measure, more); };
+  const auto text_of = [&](double value) { return rounded_text(Sample{{value}}, measure, more); };
   const auto looks_equal = [&](double value) {
     return std::abs(value - left.mean()) > kRounding && text_of(value) == text_of(left.mean());
   };
   const bool is_range = claim.relation == Relation::equal;
   while (more < kMostMoreDigits && (looks_equal(bound) || (is_range && looks_equal(target + margin)))) ++more;
   std::string text =
-      subject + rounded(left, measure, more) + "; required: " +
+      subject + rounded_text(left, measure, more) + "; required: " +
       (is_range && margin == 0 ? "exactly " : kWords.at(static_cast<std::size_t>(claim.relation))) +
       text_of(bound);
   if (is_range && margin > 0) text += " to " + text_of(target + margin);
-  if (right && bound != right->mean()) text += " (baseline " + rounded(*right, measure, more) + ")";
+  if (right && bound != right->mean()) text += " (baseline " + rounded_text(*right, measure, more) + ")";
   return text;
 }
 
@@ -217,14 +217,14 @@ std::vector<Claim> claims_of(const Plan& plan) {
 
 Verdict judge(const Claim& claim, Store& store) {
   Verdict verdict{Verdict::Kind::not_run, claim.text, claim.section->text("paper")};
-  const std::optional<Sample> left = picked(claim.left, claim.measure, store);
-  const std::optional<Sample> right = picked(claim.right, claim.measure, store);
+  const std::optional<Sample> left = pick_sample(claim.left, claim.measure, store);
+  const std::optional<Sample> right = pick_sample(claim.right, claim.measure, store);
   if (!left || (!right && !claim.right.cells.empty())) return verdict;
-  verdict.measured = both_sides(claim, *left, right);
+  verdict.measured = comparison_text(claim, *left, right);
   const double lead = left->mean() - (right ? claim.factor * right->mean() : 0) - claim.offset;
   const double bands = left->deviation() + (right ? claim.factor * right->deviation() : 0);
-  verdict.statement = statement_of(claim, *left, right, bands);
-  verdict.kind = claim.is_judged ? compare(claim, lead, bands) : Verdict::Kind::not_judged;
+  verdict.statement = requirement_text(claim, *left, right, bands);
+  verdict.kind = claim.is_judged ? judge_lead(claim, lead, bands) : Verdict::Kind::not_judged;
   if (const std::string cause = claim.section->text("known_to_fail");
       !cause.empty() && verdict.kind == Verdict::Kind::fails) {
     verdict.kind = Verdict::Kind::fails_as_known;

@@ -31,7 +31,7 @@ constexpr int kInterrupted = 130;
 constexpr int kMostJobs = 4096;
 constexpr std::chrono::seconds kFirstRankReports{10};
 
-std::string flag_of(const CommandLine& line, const std::string& name) {
+std::string flag_value(const CommandLine& line, const std::string& name) {
   const auto found = line.extra.find(name);
   if (found == line.extra.end()) return {};
   if (found->second.empty() && name != "set") throw ConfigError("--" + name + ": a value is missing");
@@ -46,12 +46,13 @@ void refuse_flags(const CommandLine& line, std::initializer_list<const char*> fl
   }
 }
 
-Request request_of(const CommandLine& line) {
-  return {line.extra.contains("quick"), flag_of(line, "seeds"), flag_of(line, "only"), flag_of(line, "set")};
+Request request_from_flags(const CommandLine& line) {
+  return {line.extra.contains("quick"), flag_value(line, "seeds"), flag_value(line, "only"),
+          flag_value(line, "set")};
 }
 
-Store store_of(const CommandLine& line) {
-  const std::string runs = flag_of(line, "runs");
+Store store_from_flags(const CommandLine& line) {
+  const std::string runs = flag_value(line, "runs");
   return {runs.empty() ? "runs/experiments" : runs, Options(full_schema())};
 }
 
@@ -74,20 +75,21 @@ void check_quietly(const CommandLine& line, const Plan& plan, Store& store, Stop
 }
 
 // Returns a number from Open MPI's or MPICH's environment. Ranks cooperate through files, not through MPI.
-int from_mpirun(const char* open_mpi, const char* mpich, int otherwise) {
+int mpi_env_number(const char* open_mpi, const char* mpich, int otherwise) {
   for (const char* name : {open_mpi, mpich}) {
-    if (const char* value = std::getenv(name)) return static_cast<int>(number_in(value).value_or(otherwise));
+    if (const char* value = std::getenv(name))
+      return static_cast<int>(parse_number_or_percent(value).value_or(otherwise));
   }
   return otherwise;
 }
 
-Workers workers_of(const CommandLine& line, bool reports) {
+Workers workers_from_flags(const CommandLine& line, bool reports) {
   Workers workers;
-  const int ranks = from_mpirun("OMPI_COMM_WORLD_SIZE", "PMI_SIZE", 1);
+  const int ranks = mpi_env_number("OMPI_COMM_WORLD_SIZE", "PMI_SIZE", 1);
   workers.ranks = std::max(1, ranks);
   workers.jobs = workers.cores = ranks > 1 ? 1 : usable_threads();
-  if (const std::string jobs = flag_of(line, "jobs"); !jobs.empty()) {
-    const double count = number_in(jobs).value_or(0);
+  if (const std::string jobs = flag_value(line, "jobs"); !jobs.empty()) {
+    const double count = parse_number_or_percent(jobs).value_or(0);
     if (count < 1 || count > kMostJobs || count != std::floor(count))
       throw ConfigError("--jobs " + jobs + ": expected an integer from 1 to " + std::to_string(kMostJobs));
     workers.jobs = static_cast<int>(count);
@@ -115,7 +117,8 @@ int list_experiments(const CommandLine& line) {
     table.rows.push_back({plan.experiment.name(), joined({datasets.begin(), datasets.end()}),
                           std::to_string(claims_of(plan).size()), plan.experiment.base.text("title")});
   }
-  std::cout << for_terminal(table) << "\nfiles: " << printable(files.front().parent_path().string()) << "/\n";
+  std::cout << as_terminal_text(table) << "\nfiles: " << printable(files.front().parent_path().string())
+            << "/\n";
   return 0;
 }
 
@@ -132,10 +135,10 @@ void write_report(const CommandLine& line, const ReportPage& report, const std::
             << (has_page ? "\n" : " (no index.html: this program was built without Chart.js)\n");
 }
 
-int conclude(const CommandLine& line, const Plan& plan, Store& store) {
-  const std::vector<Verdict> verdicts = verdicts_of(plan, store);
+int report_verdicts(const CommandLine& line, const Plan& plan, Store& store) {
+  const std::vector<Verdict> verdicts = judge_claims(plan, store);
   std::cout << terminal_text(plan, verdicts, store) << std::flush;
-  if (const std::string out = flag_of(line, "out"); !out.empty())
+  if (const std::string out = flag_value(line, "out"); !out.empty())
     write_report(line, {plan.experiment.name(), {write_results(plan, store, out)}}, out);
   return std::ranges::count(verdicts, Verdict::Kind::fails, &Verdict::kind) > 0 ? kClaimFails : 0;
 }
@@ -144,10 +147,10 @@ int run_experiment(const CommandLine& line, bool reports) {
   if (line.positional.size() != 2)
     throw ConfigError(
         "gossamer experiment run: expected one NAME or FILE; gossamer experiment list has the names");
-  const Workers workers = workers_of(line, reports);
-  Store store = store_of(line);
+  const Workers workers = workers_from_flags(line, reports);
+  Store store = store_from_flags(line);
   StopSignal stop;  // must be made before libtorch starts threads
-  const Plan plan = checked_plan({find_experiment(line.positional[1]), request_of(line)}, store);
+  const Plan plan = checked_plan({find_experiment(line.positional[1]), request_from_flags(line)}, store);
   check_quietly(line, plan, store, stop);
   if (reports) warn_of_other_data(plan, store);
   if (line.extra.contains("plan") && !stop.requested()) {
@@ -155,17 +158,17 @@ int run_experiment(const CommandLine& line, bool reports) {
     return 0;
   }
   if (reports && !stop.requested()) {
-    if (const std::string out = flag_of(line, "out"); !out.empty()) make_folder(out);
-    remember(plan, store.root());
+    if (const std::string out = flag_value(line, "out"); !out.empty()) make_folder(out);
+    save_invocation(plan, store.root());
   }
   if (run_missing(plan, store, workers, [&] { return stop.requested(); }))
-    return reports ? conclude(line, plan, store) : 0;
+    return reports ? report_verdicts(line, plan, store) : 0;
   if (reports) log_warning("interrupted; the same command resumes");
   return kInterrupted;
 }
 
 int run_on_any_rank(const CommandLine& line) {
-  const bool reports = from_mpirun("OMPI_COMM_WORLD_RANK", "PMI_RANK", 0) == 0;
+  const bool reports = mpi_env_number("OMPI_COMM_WORLD_RANK", "PMI_RANK", 0) == 0;
   try {
     return run_experiment(line, reports);
   } catch (const Error&) {
@@ -175,14 +178,14 @@ int run_on_any_rank(const CommandLine& line) {
   }
 }
 
-std::vector<Invocation> to_report(const CommandLine& line, const Store& store) {
+std::vector<Invocation> invocations_to_report(const CommandLine& line, const Store& store) {
   std::vector<Invocation> all;
   for (std::size_t i = 1; i < line.positional.size(); ++i)
-    all.push_back({find_experiment(line.positional[i]), request_of(line)});
+    all.push_back({find_experiment(line.positional[i]), request_from_flags(line)});
   if (!all.empty()) return all;
   refuse_flags(line, {"seeds", "quick", "only", "set"},
                "report without a NAME, which shows each as it was run last");
-  all = remembered(store.root());
+  all = saved_invocations(store.root());
   std::erase_if(all, [](const Invocation& invocation) {
     if (std::error_code ignored; std::filesystem::exists(invocation.file, ignored)) return false;
     log_warning(invocation.file.string() + " is gone, and is left out of the report");
@@ -197,25 +200,25 @@ std::vector<Invocation> to_report(const CommandLine& line, const Store& store) {
 
 int report_experiments(const CommandLine& line) {
   refuse_flags(line, {"jobs", "plan"}, "report");
-  const std::filesystem::path out = flag_of(line, "out");
+  const std::filesystem::path out = flag_value(line, "out");
   if (out.empty()) throw ConfigError("gossamer experiment report: --out DIR is missing");
-  Store store = store_of(line);
+  Store store = store_from_flags(line);
   ReportPage report{"Experiments", {}};
-  for (const Invocation& invocation : to_report(line, store)) {
+  for (const Invocation& invocation : invocations_to_report(line, store)) {
     const Plan plan = checked_plan(invocation, store);
     const Backlog backlog = backlog_of(plan, store);
     const std::string name = plan.experiment.name();
     if (backlog.finished.empty()) {
       const std::string message = store.root().string() + " has no run of " + name +
-                                  " with these flags and this data ($GOSSAMER_DATA); " + command_of(plan) +
-                                  " makes them";
+                                  " with these flags and this data ($GOSSAMER_DATA); " +
+                                  command_for_plan(plan) + " makes them";
       if (line.positional.size() > 1) throw FileError(message);
       log_warning(message);
       continue;
     }
     if (!backlog.missing.empty())
       log_warning(name + ": " + std::to_string(backlog.missing.size()) + " runs are missing; " +
-                  command_of(plan) + " makes them");
+                  command_for_plan(plan) + " makes them");
     report.sections.push_back(write_results(plan, store, out / name));
   }
   if (report.sections.empty())

@@ -13,7 +13,7 @@ namespace {
 constexpr std::chrono::hours kOtherRankProjects{1};
 
 // Projects the data unless that is done, and returns the file with the settings that read the result.
-std::filesystem::path projection_of(Keys source, const Directions& directions, Store& store) {
+std::filesystem::path ensure_projection(Keys source, const Directions& directions, Store& store) {
   std::erase_if(source, [](const auto& entry) {
     return !entry.first.starts_with("data.") && entry.first != "run.seed" &&
            entry.first != "privacy.insecure_seed";
@@ -35,7 +35,7 @@ std::filesystem::path projection_of(Keys source, const Directions& directions, S
 }
 
 void project_cell(Cell& cell, const Directions& directions, Store& store) {
-  const std::filesystem::path file = projection_of(cell.keys, directions, store);
+  const std::filesystem::path file = ensure_projection(cell.keys, directions, store);
   const auto change = [&](Keys& keys) {
     std::erase_if(keys, [](const auto& entry) {
       return entry.first.starts_with("data.") && entry.first != "data.validation_fraction";
@@ -54,7 +54,7 @@ void project_data(Plan& plan, Store& store) {
   for (Sweep& sweep : plan.sweeps) {
     for (Cell& cell : sweep.cells) {
       if (!cell.directions) continue;
-      in_cell(plan, sweep, cell, store, [&] { project_cell(cell, *cell.directions, store); });
+      with_cell_in_errors(plan, sweep, cell, store, [&] { project_cell(cell, *cell.directions, store); });
     }
   }
 }

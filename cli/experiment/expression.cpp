@@ -17,7 +17,7 @@ constexpr std::size_t kLongestExpression = 400;  // bounds the recursion
 constexpr std::size_t kLongestValue = 4096;
 
 // Returns the length of the identifier with which a text begins.
-std::size_t name_length(std::string_view text) {
+std::size_t identifier_length(std::string_view text) {
   const auto is_letter = [](char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_'; };
   if (text.empty() || !is_letter(text.front())) return 0;
   const auto end =
@@ -31,7 +31,7 @@ class Calculator {
 
   double value() {
     if (whole_.size() > kLongestExpression) refuse("the expression is too long");
-    const double result = sum();
+    const double result = parse_sum();
     if (!trimmed(rest_).empty()) refuse("expected + - * / or // before " + std::string(trimmed(rest_)));
     if (!std::isfinite(result)) refuse("the result is not finite");
     return result;
@@ -42,54 +42,54 @@ class Calculator {
     throw ConfigError("{" + std::string(whole_) + "}: " + reason);
   }
 
-  bool take(std::string_view sign) {
+  bool consume_token(std::string_view sign) {
     rest_ = trimmed(rest_);
     if (!rest_.starts_with(sign)) return false;
     rest_.remove_prefix(sign.size());
     return true;
   }
 
-  void require(std::string_view sign) {
-    if (!take(sign)) refuse("expected " + std::string(sign));
+  void expect_token(std::string_view sign) {
+    if (!consume_token(sign)) refuse("expected " + std::string(sign));
   }
 
-  double sum() {
-    for (double result = product();;) {
-      if (take("+")) {
-        result += product();
-      } else if (take("-")) {
-        result -= product();
+  double parse_sum() {
+    for (double result = parse_product();;) {
+      if (consume_token("+")) {
+        result += parse_product();
+      } else if (consume_token("-")) {
+        result -= parse_product();
       } else {
         return result;
       }
     }
   }
 
-  double product() {
-    for (double result = factor();;) {
-      if (take("*")) {
-        result *= factor();
-      } else if (take("//")) {
-        result = std::floor(result / factor());
-      } else if (take("/")) {
-        result /= factor();
+  double parse_product() {
+    for (double result = parse_factor();;) {
+      if (consume_token("*")) {
+        result *= parse_factor();
+      } else if (consume_token("//")) {
+        result = std::floor(result / parse_factor());
+      } else if (consume_token("/")) {
+        result /= parse_factor();
       } else {
         return result;
       }
     }
   }
 
-  double factor() {
-    if (take("-")) return -factor();
-    if (take("(")) {
-      const double result = sum();
-      require(")");
+  double parse_factor() {
+    if (consume_token("-")) return -parse_factor();
+    if (consume_token("(")) {
+      const double result = parse_sum();
+      expect_token(")");
       return result;
     }
-    if (const std::size_t length = name_length(rest_); length > 0) {
+    if (const std::size_t length = identifier_length(rest_); length > 0) {
       const std::string name(rest_.substr(0, length));
       rest_.remove_prefix(length);
-      return named(name);
+      return parse_call_or_variable(name);
     }
     double result = 0;
     const auto [end, error] = std::from_chars(rest_.data(), rest_.data() + rest_.size(), result);
@@ -98,16 +98,16 @@ class Calculator {
     return result;
   }
 
-  double named(const std::string& name) {
-    if ((name == "min" || name == "max") && take("(")) {
-      const double first = sum();
-      require(",");
-      const double second = sum();
-      require(")");
+  double parse_call_or_variable(const std::string& name) {
+    if ((name == "min" || name == "max") && consume_token("(")) {
+      const double first = parse_sum();
+      expect_token(",");
+      const double second = parse_sum();
+      expect_token(")");
       return name == "min" ? std::min(first, second) : std::max(first, second);
     }
     const std::string text = lookup_(name);
-    const auto number = number_in(text);
+    const auto number = parse_number_or_percent(text);
     if (!number) refuse(name + " = " + text + ", which is not a number");
     return *number;
   }
@@ -117,8 +117,8 @@ class Calculator {
   const Lookup& lookup_;
 };
 
-std::string evaluated(std::string_view inside, const Lookup& lookup) {
-  if (!inside.empty() && name_length(inside) == inside.size()) return lookup(std::string(inside));
+std::string evaluate_braces(std::string_view inside, const Lookup& lookup) {
+  if (!inside.empty() && identifier_length(inside) == inside.size()) return lookup(std::string(inside));
   const double value = Calculator(inside, lookup).value();
   // Write whole numbers in full, since integer settings refuse 1e+05.
   if (value == std::floor(value) && std::abs(value) < 1e15)
@@ -128,13 +128,13 @@ std::string evaluated(std::string_view inside, const Lookup& lookup) {
 
 }  // namespace
 
-std::string expand(std::string_view text, const Lookup& lookup) {
+std::string expand_braces(std::string_view text, const Lookup& lookup) {
   std::string result;
   for (std::size_t open = text.find('{'); open != std::string_view::npos; open = text.find('{')) {
     const std::size_t close = text.find('}', open);
     if (close == std::string_view::npos) throw ConfigError("a { lacks its }");
     result += text.substr(0, open);
-    result += evaluated(trimmed(text.substr(open + 1, close - open - 1)), lookup);
+    result += evaluate_braces(trimmed(text.substr(open + 1, close - open - 1)), lookup);
     if (result.size() > kLongestValue) throw ConfigError("the value is too long");
     text.remove_prefix(close + 1);
   }
@@ -144,7 +144,7 @@ std::string expand(std::string_view text, const Lookup& lookup) {
 std::vector<std::string> names_in_braces(std::string_view text) {
   std::vector<std::string> names;
   for (bool inside = false; !text.empty();) {
-    const std::size_t length = inside ? name_length(text) : 0;
+    const std::size_t length = inside ? identifier_length(text) : 0;
     if (length > 0) names.emplace_back(text.substr(0, length));
     if (text.front() == '{' || text.front() == '}') inside = text.front() == '{';
     text.remove_prefix(std::max<std::size_t>(length, 1));

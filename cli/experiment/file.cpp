@@ -21,7 +21,7 @@ bool is_among(const std::vector<std::string>& names, std::string_view name) {
 }
 
 // Removes and returns the part of `name` before its first dot, or all of it if it has no dot.
-std::string take_part(std::string& name) {
+std::string pop_name_prefix(std::string& name) {
   const std::size_t dot = std::min(name.find('.'), name.size());
   std::string part = name.substr(0, dot);
   name.erase(0, dot + 1);
@@ -32,7 +32,7 @@ Setting make_setting(const std::string& name, const std::string& value, const st
   Setting setting{name, value, Setting::Kind::plain, origin + name + " = " + value};
   if (name.starts_with("each.")) setting.kind = Setting::Kind::each;
   if (name.starts_with("search.")) setting.kind = Setting::Kind::search;
-  if (setting.kind != Setting::Kind::plain) take_part(setting.name);
+  if (setting.kind != Setting::Kind::plain) pop_name_prefix(setting.name);
   if (std::ranges::any_of(value, [](unsigned char c) { return (c < 0x20 && c != '\t') || c == 0x7F; }))
     throw ConfigError(origin + name + ": the value holds a control character; expected plain text");
   return setting;
@@ -44,7 +44,8 @@ void add_setting(Section& section, Setting setting) {
   section.settings.push_back(std::move(setting));
 }
 
-Section& section_in(std::vector<Section>& sections, const std::string& kind, const std::string& name) {
+Section& find_or_add_section(std::vector<Section>& sections, const std::string& kind,
+                             const std::string& name) {
   const auto found = std::ranges::find_if(
       sections, [&](const Section& other) { return other.kind == kind && other.name == name; });
   return found != sections.end() ? *found : sections.emplace_back(Section{kind, name});
@@ -54,7 +55,7 @@ void add_entry(Experiment& experiment, const IniEntry& entry, const OptionSchema
   const std::string origin = experiment.file.string() + ":" + std::to_string(entry.line) + ": ";
   const Setting whole = make_setting(entry.key, entry.value, origin);
   std::string rest = entry.key;
-  const std::string kind = take_part(rest);
+  const std::string kind = pop_name_prefix(rest);
   const auto is_in_section = [&](const OptionSpec& spec) { return spec.key.starts_with(kind + "."); };
   // [app] and [guess] are parts of a configuration, but [app.NAME] is a choice of a variable named app.
   const bool is_own = (kind == "app" && rest.find('.') == std::string::npos) || kind == "guess";
@@ -64,7 +65,7 @@ void add_entry(Experiment& experiment, const IniEntry& entry, const OptionSchema
   if (kind == "experiment" || kind == "variables" || kind == "quick")
     return add_setting(kind == "quick" ? experiment.quick : experiment.base,
                        make_setting(rest, entry.value, origin));
-  const std::string name = take_part(rest);
+  const std::string name = pop_name_prefix(rest);
   if (name.empty() || rest.empty()) {
     whole.refuse(
         "[" + kind +
@@ -76,7 +77,7 @@ void add_entry(Experiment& experiment, const IniEntry& entry, const OptionSchema
                                    : kind == "picture" ? experiment.pictures
                                    : kind == "claim"   ? experiment.claims
                                                        : experiment.choices;
-  add_setting(section_in(sections, kind, name), make_setting(rest, entry.value, origin));
+  add_setting(find_or_add_section(sections, kind, name), make_setting(rest, entry.value, origin));
 }
 
 // Checks that a section of a picture or claim has only `known` lines, and all `required` ones.
@@ -197,7 +198,7 @@ Experiment read_experiment(const std::filesystem::path& file, const OptionSchema
 std::vector<Setting> parse_settings(std::string_view text, const Experiment& experiment,
                                     const OptionSchema& schema) {
   std::vector<std::string> pairs;
-  for (const std::string& word : parts_of(text, " \t\n")) {
+  for (const std::string& word : split_and_trim(text, " \t\n")) {
     if (word.find('=') != std::string::npos) {
       pairs.push_back(word);
     } else if (pairs.empty()) {

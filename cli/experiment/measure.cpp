@@ -23,23 +23,23 @@ void read_bound(Measure& measure, const std::string& clock, const std::string& b
   const std::vector<std::string> clocks{"round", "time", "bytes", "bytes_up", "samples"};
   if (std::ranges::find(clocks, clock) == clocks.end())
     throw ConfigError(clock + ": " + expected_one_of(clock, clocks));
-  const auto number = number_in(bound);
+  const auto number = parse_number_or_percent(bound);
   if (!number || *number <= 0) throw ConfigError(bound + ": expected a number above 0");
   measure.clock = clock;
   measure.bound = *number;
 }
 
-std::vector<double> column_of(const History& history, const std::string& field) {
+std::vector<double> history_column(const History& history, const std::string& field) {
   const auto found = history.columns.find(field);
   return found == history.columns.end() ? std::vector<double>() : found->second;
 }
 
 // Returns the value of `clock` (rounds, time, bytes or samples so far) at the end of each round.
-std::vector<double> clock_of(const History& history, const std::string& clock) {
-  if (clock == "round" || clock == "time") return column_of(history, clock == "time" ? "time_s" : clock);
-  std::vector<double> counts = column_of(history, clock == "bytes" ? "bytes_up" : clock);
+std::vector<double> clock_per_round(const History& history, const std::string& clock) {
+  if (clock == "round" || clock == "time") return history_column(history, clock == "time" ? "time_s" : clock);
+  std::vector<double> counts = history_column(history, clock == "bytes" ? "bytes_up" : clock);
   if (clock == "bytes" && !history.between_peers) {
-    const std::vector<double> down = column_of(history, "bytes_down");
+    const std::vector<double> down = history_column(history, "bytes_down");
     for (std::size_t i = 0; i < down.size() && i < counts.size(); ++i) counts[i] += down[i];
   }
   std::partial_sum(counts.begin(), counts.end(), counts.begin());
@@ -75,7 +75,7 @@ double Measure::worst() const {
 }
 
 Measure parse_measure(const std::string& text) {
-  const std::vector<std::string> words = parts_of(text, " \t");
+  const std::vector<std::string> words = split_and_trim(text, " \t");
   Measure measure{text};
   if (words.size() == 3 && words[1] == "to") {
     measure.kind = Measure::Kind::needed;
@@ -100,7 +100,7 @@ Measure parse_measure(const std::string& text) {
 History read_history(const std::filesystem::path& metrics_file) {
   History history;
   std::size_t rounds = 0;
-  for (const std::string& line : parts_of(read_text(metrics_file), "\n")) {
+  for (const std::string& line : split_and_trim(read_text(metrics_file), "\n")) {
     const auto round = nlohmann::json::parse(line, nullptr, false);
     if (!round.is_object())
       throw FileError(metrics_file.string() + ":" + std::to_string(rounds + 1) +
@@ -116,10 +116,10 @@ History read_history(const std::filesystem::path& metrics_file) {
   return history;
 }
 
-double measured(const Measure& measure, const History& history) {
-  const std::vector<double> column = column_of(history, measure.field);
+double measure_value(const Measure& measure, const History& history) {
+  const std::vector<double> column = history_column(history, measure.field);
   if (column.empty()) return history.diverged ? measure.worst() : kNotMeasured;
-  const std::vector<double> clock = clock_of(history, measure.clock);
+  const std::vector<double> clock = clock_per_round(history, measure.clock);
   if (measure.kind == Measure::Kind::needed) return clock_at_target(measure, column, clock);
   if (history.diverged && measure.kind != Measure::Kind::best) return measure.worst();
   std::vector<double> values;
@@ -131,7 +131,7 @@ double measured(const Measure& measure, const History& history) {
   if (measure.kind == Measure::Kind::last) {
     // A loss that is not finite is recorded as null, so its column ends before that of the accuracy.
     const bool ends_early =
-        measure.clock.empty() && column.size() < column_of(history, "test_accuracy").size();
+        measure.clock.empty() && column.size() < history_column(history, "test_accuracy").size();
     return ends_early ? measure.worst() : values.back();
   }
   if (measure.kind == Measure::Kind::best)

@@ -43,6 +43,6 @@ struct History {
 History read_history(const std::filesystem::path& metrics_file);
 
 // Returns the measure's value for a run; NaN if the run has not recorded the field.
-double measured(const Measure& measure, const History& history);
+double measure_value(const Measure& measure, const History& history);
 
 }  // namespace gossamer::experiment

@@ -14,7 +14,7 @@
 namespace gossamer::experiment {
 namespace {
 
-std::vector<ReportTable> tables_of(const Plan& plan, Store& store) {
+std::vector<ReportTable> result_tables(const Plan& plan, Store& store) {
   std::vector<ReportTable> tables;
   for (const Sweep& sweep : plan.sweeps) {
     tables.push_back(sweep_table(sweep, store));
@@ -25,11 +25,11 @@ std::vector<ReportTable> tables_of(const Plan& plan, Store& store) {
 }
 
 std::string titled_markdown(const ReportTable& table) {
-  return in_markdown(table.title) + "\n\n" + as_markdown(table);
+  return escape_markdown(table.title) + "\n\n" + as_markdown(table);
 }
 
 // Returns a picture's points as a table, in the units of its axes.
-ReportTable points_of(const Picture& picture) {
+ReportTable points_table(const Picture& picture) {
   ReportTable table{"", {"series", "x_axis", "y_axis", "x", "y"}, {}};
   for (const Panel& panel : picture.panels) {
     for (const Curve& curve : panel.curves) {
@@ -51,7 +51,7 @@ void add_pictures(const Plan& plan, Store& store, const std::filesystem::path& f
       if (!figure) continue;
       const Picture& drawn = section.figures.emplace_back(std::move(*figure)).picture;
       if (std::ranges::count(plan.experiment.sweeps, picture.name, &Section::name) == 0)
-        write_atomically(stem + ".csv", as_csv(points_of(drawn)));
+        write_atomically(stem + ".csv", as_csv(points_table(drawn)));
       for (const char* ending : {".svg", ".png"}) draw(drawn, stem + ending);
     } catch (const Error& error) {
       log_warning(stem + ".svg was not drawn: " + error.what());
@@ -59,7 +59,7 @@ void add_pictures(const Plan& plan, Store& store, const std::filesystem::path& f
   }
 }
 
-VerdictRow row_of(const Verdict& verdict) {
+VerdictRow verdict_row(const Verdict& verdict) {
   using Kind = Verdict::Kind;
   const bool fails = verdict.kind == Kind::fails || verdict.kind == Kind::fails_as_known;
   const auto tone = verdict.kind == Kind::holds ? VerdictRow::Tone::good
@@ -70,13 +70,13 @@ VerdictRow row_of(const Verdict& verdict) {
 
 }  // namespace
 
-std::vector<Verdict> verdicts_of(const Plan& plan, Store& store) {
+std::vector<Verdict> judge_claims(const Plan& plan, Store& store) {
   std::vector<Verdict> verdicts;
   for (const Claim& claim : claims_of(plan)) verdicts.push_back(judge(claim, store));
   return verdicts;
 }
 
-std::string command_of(const Plan& plan) {
+std::string command_for_plan(const Plan& plan) {
   const Request& request = plan.request;
   const bool is_included =
       std::ranges::any_of(included_experiments(), [&](const std::filesystem::path& file) {
@@ -92,15 +92,15 @@ std::string command_of(const Plan& plan) {
 
 std::string terminal_text(const Plan& plan, const std::vector<Verdict>& verdicts, Store& store) {
   std::vector<std::string> blocks;
-  for (const ReportTable& table : tables_of(plan, store))
-    blocks.push_back(printable(table.title) + '\n' + for_terminal(table));
+  for (const ReportTable& table : result_tables(plan, store))
+    blocks.push_back(printable(table.title) + '\n' + as_terminal_text(table));
   std::map<Verdict::Kind, int> counts;
   for (const Verdict& verdict : verdicts) ++counts[verdict.kind];
   std::vector<std::string> words;
   words.reserve(counts.size());
   for (const auto& [kind, count] : counts) words.push_back(to_text(kind) + ": " + std::to_string(count));
   if (counts[Verdict::Kind::not_run] < std::ssize(verdicts))
-    blocks.push_back(for_terminal(verdict_table(verdicts)) + '\n' + joined(words) + '\n');
+    blocks.push_back(as_terminal_text(verdict_table(verdicts)) + '\n' + joined(words) + '\n');
   return joined(blocks, "\n");
 }
 
@@ -108,12 +108,12 @@ ReportSection write_results(const Plan& plan, Store& store, const std::filesyste
   make_folder(folder);
   const Section& base = plan.experiment.base;
   ReportSection section{base.find("title") != nullptr ? base.text("title") : plan.experiment.name(),
-                        joined({base.text("text"), "Command: " + command_of(plan)}, " ")};
-  const std::vector<Verdict> verdicts = verdicts_of(plan, store);
-  for (const Verdict& verdict : verdicts) section.verdicts.push_back(row_of(verdict));
-  section.tables = tables_of(plan, store);
+                        joined({base.text("text"), "Command: " + command_for_plan(plan)}, " ")};
+  const std::vector<Verdict> verdicts = judge_claims(plan, store);
+  for (const Verdict& verdict : verdicts) section.verdicts.push_back(verdict_row(verdict));
+  section.tables = result_tables(plan, store);
   add_pictures(plan, store, folder, section);
-  std::string all = "Command: " + in_markdown(command_of(plan)) + "\n";
+  std::string all = "Command: " + escape_markdown(command_for_plan(plan)) + "\n";
   for (const Sweep& sweep : plan.sweeps) {
     const std::string table = titled_markdown(sweep_table(sweep, store));
     write_atomically(folder / (sweep.name + ".md"), table);

@@ -10,10 +10,10 @@
 
 namespace gossamer::experiment {
 
-std::vector<Verdict> verdicts_of(const Plan& plan, Store& store);
+std::vector<Verdict> judge_claims(const Plan& plan, Store& store);
 
 // Returns the command that runs this plan, such as "gossamer experiment run NAME --quick".
-std::string command_of(const Plan& plan);
+std::string command_for_plan(const Plan& plan);
 
 // Returns the tables of the sweeps and searches, then the verdicts and their count.
 std::string terminal_text(const Plan& plan, const std::vector<Verdict>& verdicts, Store& store);

@@ -20,7 +20,7 @@ struct PictureSpec {
 };
 
 // Returns a setting's place without its value, such as "file:12: x". check_axes() adds the value.
-std::string line_of(const Section& picture, const std::string& name) {
+std::string setting_location(const Section& picture, const std::string& name) {
   const Setting* setting = picture.find(name);
   return setting == nullptr ? name
                             : setting->place.substr(0, setting->place.size() - setting->value.size() - 3);
@@ -36,30 +36,30 @@ PictureSpec picture_spec_of(const Plan& plan, const Section& picture) {
   }
   const Sweep* sweep = drawing.selection.sweep;
   if (sweep == nullptr) return drawing;
-  if (const auto x = parts_of(picture.text("x")); !x.empty()) drawing.axes.x = x;
+  if (const auto x = split_and_trim(picture.text("x")); !x.empty()) drawing.axes.x = x;
   const Setting* panels = picture.find("panels");
   if (panels != nullptr && sweep->cells.front().on(panels->value) == nullptr)
     panels->refuse("expected an axis of the sweep " + sweep->name);
   drawing.panels = picture.text("panels");
   if (drawing.axes.x.size() > 1 || sweep->cells.front().on(drawing.axes.x.front()) == nullptr) {
-    drawing.axes.y = parts_of(picture.text("y"));
-    check_axes(drawing.axes, line_of(picture, "x"), line_of(picture, "y"));
+    drawing.axes.y = split_and_trim(picture.text("y"));
+    check_axes(drawing.axes, setting_location(picture, "x"), setting_location(picture, "y"));
     return drawing;
   }
   if (panels != nullptr) panels->refuse("not possible if x is an axis of the sweep");
   const Setting* y = picture.find("y");
-  drawing.measure = y == nullptr ? sweep->measures.front() : measure_in(*y, y->value);
-  if (y != nullptr) check_field(*drawing.measure, line_of(picture, "y"));
+  drawing.measure = y == nullptr ? sweep->measures.front() : parse_measure_setting(*y, y->value);
+  if (y != nullptr) check_field(*drawing.measure, setting_location(picture, "y"));
   for (const Cell& cell : sweep->cells) {
     const std::string& value = cell.on(drawing.axes.x.front())->value;
-    const auto number = number_in(value);
+    const auto number = parse_number_or_percent(value);
     if (!number || (drawing.axes.log_x && *number <= 0))
       of.refuse(value + " cannot be drawn on the x axis; expected numbers, above 0 with log = true");
   }
   return drawing;
 }
 
-std::vector<std::filesystem::path> folders_of(const Cell& cell, Store& store) {
+std::vector<std::filesystem::path> finished_run_folders(const Cell& cell, Store& store) {
   std::vector<std::filesystem::path> folders;
   for (const Keys& run : finished_runs(cell, store)) folders.push_back(store.folder_of(run));
   return folders;
@@ -73,39 +73,39 @@ std::string series_name(const Plan& plan, const Selection& selection, std::vecto
              return group.cells.front()->on(coordinate.axis)->value == coordinate.value;
            });
   });
-  return open.empty() ? selection.sweep->title : label_of(open, plan.experiment);
+  return open.empty() ? selection.sweep->title : coordinates_label(open, plan.experiment);
 }
 
-std::optional<Figure> curves(const Plan& plan, const PictureSpec& drawing, const std::string& title,
-                             Store& store) {
+std::optional<Figure> curves_figure(const Plan& plan, const PictureSpec& drawing, const std::string& title,
+                                    Store& store) {
   std::vector<RunSeries> series;
   for (const Group& group : drawing.selection.groups) {
-    auto folders = folders_of(*group.cells.front(), store);
+    auto folders = finished_run_folders(*group.cells.front(), store);
     // A run can diverge before its first round is over.
     std::erase_if(folders,
                   [](const auto& folder) { return read_metrics(RunFolder(folder).metrics()).empty(); });
     if (folders.empty()) continue;
     const Coordinate* panel = group.cells.front()->on(drawing.panels);
     series.push_back({series_name(plan, drawing.selection, group.open, drawing.panels), std::move(folders),
-                      panel == nullptr ? "" : label_of({*panel}, plan.experiment)});
+                      panel == nullptr ? "" : coordinates_label({*panel}, plan.experiment)});
   }
   if (series.empty()) return std::nullopt;
   return figure_of_runs(title, series, drawing.axes);
 }
 
-std::optional<Figure> against_axis(const Plan& plan, const PictureSpec& drawing, const Measure& measure,
-                                   const std::string& title, Store& store) {
+std::optional<Figure> sweep_axis_figure(const Plan& plan, const PictureSpec& drawing, const Measure& measure,
+                                        const std::string& title, Store& store) {
   const std::string& axis = drawing.axes.x.front();
   std::vector<SweepSeries> series;
   for (const Group& group : drawing.selection.groups) {
     const Cell& cell = *group.cells.front();
-    const auto sample = sample_of(cell, measure, store);
+    const auto sample = sample_over_seeds(cell, measure, store);
     if (!sample) continue;
     const std::string name = series_name(plan, drawing.selection, group.open, axis);
     const auto known = std::ranges::find(series, name, &SweepSeries::name);
     SweepSeries& one = known != series.end() ? *known : series.emplace_back(SweepSeries{name, {}});
-    one.points.push_back({number_in(cell.on(axis)->value).value_or(0), sample->values});
-    for (auto& folder : folders_of(cell, store)) one.runs.push_back(std::move(folder));
+    one.points.push_back({parse_number_or_percent(cell.on(axis)->value).value_or(0), sample->values});
+    for (auto& folder : finished_run_folders(cell, store)) one.runs.push_back(std::move(folder));
   }
   if (series.empty()) return std::nullopt;
   for (SweepSeries& one : series) std::ranges::sort(one.points, {}, &SweepPoint::x);
@@ -121,8 +121,8 @@ void check_picture(const Plan& plan, const Section& picture) { picture_spec_of(p
 std::optional<Figure> figure_of(const Plan& plan, const Section& picture, Store& store) {
   const PictureSpec drawing = picture_spec_of(plan, picture);
   const std::string title = picture.find("title") != nullptr ? picture.text("title") : picture.name;
-  return drawing.measure ? against_axis(plan, drawing, *drawing.measure, title, store)
-                         : curves(plan, drawing, title, store);
+  return drawing.measure ? sweep_axis_figure(plan, drawing, *drawing.measure, title, store)
+                         : curves_figure(plan, drawing, title, store);
 }
 
 void check_field(const Measure& measure, const std::string& place) {

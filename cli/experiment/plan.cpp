@@ -62,7 +62,8 @@ class Scope {
     const Setting& setting = settings_.at(name);
     try {
       if (open_.size() > 50 || !open_.insert(name).second) throw ConfigError("its value depends on itself");
-      std::string value = expand(setting.value, [this](const std::string& other) { return variable(other); });
+      std::string value =
+          expand_braces(setting.value, [this](const std::string& other) { return variable(other); });
       open_.erase(name);
       return values_[name] = std::move(value);
     } catch (const PlacedError&) {
@@ -73,7 +74,7 @@ class Scope {
   }
 
   std::vector<std::string> list(const std::string& name) {
-    std::vector<std::string> values = parts_of(text(name));
+    std::vector<std::string> values = split_and_trim(text(name));
     if (values.empty() || std::set(values.begin(), values.end()).size() < values.size())
       settings_.at(name).refuse("expected one or more different values, with commas between them");
     return values;
@@ -108,22 +109,22 @@ class Scope {
 };
 
 std::int64_t seed_count(const Setting& setting, const std::string& text) {
-  const auto count = number_in(text);
+  const auto count = parse_number_or_percent(text);
   if (!count || *count < 1 || *count > kMostSeeds || *count != std::floor(*count))
     setting.refuse("expected an integer from 1 to " + std::to_string(kMostSeeds));
   return static_cast<std::int64_t>(*count);
 }
 
-std::optional<Directions> directions_in(Scope& scope) {
+std::optional<Directions> read_pca_directions(Scope& scope) {
   const Setting* count = scope.find("directions");
   const Setting* noise = scope.find("directions_noise");
   if (count == nullptr && noise != nullptr) noise->refuse("the variable directions is not set");
   if (count == nullptr) return std::nullopt;
   Directions directions{scope.text("directions"), noise == nullptr ? "0" : scope.text("directions_noise")};
-  const double number = number_in(directions.count).value_or(0);
+  const double number = parse_number_or_percent(directions.count).value_or(0);
   if (number < 1 || directions.count.find_first_not_of("0123456789") != std::string::npos)
     count->refuse("expected an integer above 0");
-  const double deviation = number_in(directions.noise).value_or(-1);
+  const double deviation = parse_number_or_percent(directions.noise).value_or(-1);
   if (noise != nullptr && deviation < 0) noise->refuse("expected a number of at least 0");
   if (deviation == 0 && scope.find("privacy.mechanism") != nullptr &&
       adds_noise(scope.text("privacy.mechanism")))
@@ -138,16 +139,16 @@ class SweepPlanner {
   SweepPlanner(const Experiment& experiment, const Section& section, const std::vector<Setting>& changes,
                const Options& defaults)
       : experiment_(experiment), section_(section), fixed_(section.settings), options_(defaults) {
-    for (const Setting& change : changes) apply(change);
+    for (const Setting& change : changes) apply_override(change);
   }
 
   Sweep plan() {
-    Scope scope(experiment_, without_axes());
+    Scope scope(experiment_, settings_without_axes());
     Sweep sweep{section_.name, section_.text("title")};
     if (sweep.title.empty()) sweep.title = sweep.name;
     if (const Setting* measures = scope.find("measures")) {
-      for (const std::string& text : parts_of(scope.text("measures"), ","))
-        sweep.measures.push_back(measure_in(*measures, text));
+      for (const std::string& text : split_and_trim(scope.text("measures"), ","))
+        sweep.measures.push_back(parse_measure_setting(*measures, text));
     }
     const Setting* target = scope.find("data.target");
     const bool has_numbers = target != nullptr && target->value == "number";
@@ -158,7 +159,7 @@ class SweepPlanner {
     for (const Setting& axis : fixed_) {
       if (axis.kind != Setting::Kind::each) continue;
       axes.push_back(axis.name);
-      sweep.cells = multiplied(sweep.cells, axis);
+      sweep.cells = expand_cells_by_axis(sweep.cells, axis);
     }
     if (const Setting* columns = scope.find("columns")) {
       sweep.columns = scope.text("columns");
@@ -168,12 +169,12 @@ class SweepPlanner {
         sweep.columns.clear();
       }
     }
-    for (Cell& cell : sweep.cells) fill(cell, sweep.measures.front());
+    for (Cell& cell : sweep.cells) complete_cell(cell, sweep.measures.front());
     return sweep;
   }
 
  private:
-  void apply(const Setting& change) {
+  void apply_override(const Setting& change) {
     const auto own = std::ranges::find(fixed_, change.name, &Setting::name);
     if (own != fixed_.end() && own->kind == Setting::Kind::each && change.kind != Setting::Kind::search) {
       *own = {change.name, change.value, Setting::Kind::each, change.place};
@@ -184,14 +185,14 @@ class SweepPlanner {
     }
   }
 
-  std::vector<Setting> without_axes() const {
+  std::vector<Setting> settings_without_axes() const {
     std::vector<Setting> settings = fixed_;
     std::erase_if(settings, [](const Setting& setting) { return setting.kind == Setting::Kind::each; });
     return settings;
   }
 
-  std::vector<Cell> multiplied(const std::vector<Cell>& cells, const Setting& axis) const {
-    std::vector<Setting> settings = without_axes();
+  std::vector<Cell> expand_cells_by_axis(const std::vector<Cell>& cells, const Setting& axis) const {
+    std::vector<Setting> settings = settings_without_axes();
     settings.push_back(axis);
     const std::vector<std::string> values = Scope(experiment_, settings).list(axis.name);
     if (cells.size() * values.size() > kMostCells)
@@ -210,7 +211,7 @@ class SweepPlanner {
     return result;
   }
 
-  std::vector<Setting> settings_at(const Cell& cell) const {
+  std::vector<Setting> cell_settings(const Cell& cell) const {
     std::vector<Setting> settings = fixed_;
     for (Setting& setting : settings) {
       if (setting.kind == Setting::Kind::each) setting.value = cell.on(setting.name)->value;
@@ -218,7 +219,7 @@ class SweepPlanner {
     return settings;
   }
 
-  std::string canonical(const Setting& setting, const std::string& value) {
+  std::string canonical_value(const Setting& setting, const std::string& value) {
     try {
       options_.set(setting.name, value);
     } catch (const ConfigError& error) {
@@ -244,7 +245,7 @@ class SweepPlanner {
   }
 
   // Returns a cell's settings. `searched` gets the line of the setting that is searched, if there is one.
-  Keys keys_in(Scope& scope, const Setting*& searched) {
+  Keys run_settings_in_scope(Scope& scope, const Setting*& searched) {
     Keys keys{{"run.seed", "1"}};
     for (const auto& [name, setting] : scope.settings()) {
       if (!setting.is_key()) check_choice(scope, setting);
@@ -254,7 +255,7 @@ class SweepPlanner {
       const std::vector<std::string> values = setting.kind == Setting::Kind::search
                                                   ? scope.list(name)
                                                   : std::vector<std::string>{scope.text(name)};
-      keys[name] = canonical(setting, values.front());
+      keys[name] = canonical_value(setting, values.front());
       if (values.size() == 1) continue;
       if (searched != nullptr)
         setting.refuse("only one setting can be searched; the other is " + searched->name);
@@ -263,25 +264,26 @@ class SweepPlanner {
     return keys;
   }
 
-  void fill(Cell& cell, const Measure& first_measure) {
-    std::vector<Setting> settings = settings_at(cell);
+  void complete_cell(Cell& cell, const Measure& first_measure) {
+    std::vector<Setting> settings = cell_settings(cell);
     Scope scope(experiment_, settings);
     const Setting* searched = nullptr;
-    cell.keys = keys_in(scope, searched);
+    cell.keys = run_settings_in_scope(scope, searched);
     if (const Setting* seeds = scope.find("seeds")) cell.seeds = seed_count(*seeds, scope.text("seeds"));
     if (seeds_) cell.seeds = section_.find("seeds") != nullptr ? std::min(cell.seeds, *seeds_) : *seeds_;
     if (std::stoll(cell.keys.at("run.seed")) > std::numeric_limits<std::int64_t>::max() - kMostSeeds)
       scope.find("run.seed")->refuse("too large to count further seeds from");
-    cell.directions = directions_in(scope);
+    cell.directions = read_pca_directions(scope);
     if (scope.find("download") != nullptr) cell.download = scope.text("download");
     if (scope.find("test_examples") != nullptr) cell.test_examples = scope.text("test_examples");
     if (searched == nullptr) return;
 
     const Setting* by = scope.find("search_by");
-    Search search{searched->name, by == nullptr ? first_measure : measure_in(*by, scope.text("search_by"))};
+    Search search{searched->name,
+                  by == nullptr ? first_measure : parse_measure_setting(*by, scope.text("search_by"))};
     if (const Setting* at = scope.find("search_at")) {
-      for (const std::string& pair : parts_of(scope.text("search_at"), ",")) {
-        const std::vector<std::string> sides = parts_of(pair, "=");
+      for (const std::string& pair : split_and_trim(scope.text("search_at"), ",")) {
+        const std::vector<std::string> sides = split_and_trim(pair, "=");
         if (sides.size() != 2 || scope.find(sides[0]) == nullptr)
           at->refuse("expected NAME=VALUE with a variable or setting that has a value, such as tau=16");
         settings.push_back({sides[0], sides[1], Setting::Kind::plain, at->place});
@@ -289,15 +291,15 @@ class SweepPlanner {
     }
     Scope trial_scope(experiment_, settings);
     const Setting* ignored = nullptr;
-    Keys trial = keys_in(trial_scope, ignored);
+    Keys trial = run_settings_in_scope(trial_scope, ignored);
     Setting share{kHeldOutKey, kHeldOutShare, Setting::Kind::plain, searched->place};
     if (const Setting* given = scope.find("held_out"))
       share = {kHeldOutKey, scope.text("held_out"), Setting::Kind::plain, given->place};
-    trial[kHeldOutKey] = canonical(share, share.value);
-    if (number_in(share.value) == 0.0)
+    trial[kHeldOutKey] = canonical_value(share, share.value);
+    if (parse_number_or_percent(share.value) == 0.0)
       share.refuse("a search needs held-out training examples; expected above 0");
     for (const std::string& value : scope.list(search.key)) {
-      trial[search.key] = canonical(*searched, value);
+      trial[search.key] = canonical_value(*searched, value);
       search.trials.push_back(trial);
     }
     cell.search = std::move(search);
@@ -311,9 +313,9 @@ class SweepPlanner {
 };
 
 // Returns the names in a list, and refuses any that is not that of a section.
-std::vector<std::string> names_among(const Setting& list, const std::vector<Section>& sections) {
+std::vector<std::string> read_section_names(const Setting& list, const std::vector<Section>& sections) {
   const std::vector<std::string> known = names_of(sections);
-  std::vector<std::string> names = parts_of(list.value);
+  std::vector<std::string> names = split_and_trim(list.value);
   for (const std::string& name : names) {
     if (std::ranges::find(known, name) == known.end())
       list.refuse(name + ": " + expected_one_of(name, known));
@@ -328,7 +330,7 @@ const Coordinate* Cell::on(const std::string& axis) const {
   return found == coordinates.end() ? nullptr : &*found;
 }
 
-Measure measure_in(const Setting& setting, const std::string& text) {
+Measure parse_measure_setting(const Setting& setting, const std::string& text) {
   try {
     return parse_measure(text);
   } catch (const ConfigError& error) {
@@ -341,9 +343,9 @@ Plan make_plan(const Experiment& experiment, const Request& request, const Optio
   std::vector<std::string> only;
   for (const Setting& setting : experiment.quick.settings) {
     if (setting.name == "claims") {
-      names_among(setting, experiment.claims);
+      read_section_names(setting, experiment.claims);
     } else if (setting.name == "only") {
-      const std::vector<std::string> names = names_among(setting, experiment.sweeps);
+      const std::vector<std::string> names = read_section_names(setting, experiment.sweeps);
       if (request.quick) only = names;
     } else if (request.quick) {
       changes.push_back(setting);
@@ -356,7 +358,7 @@ Plan make_plan(const Experiment& experiment, const Request& request, const Optio
   if (!request.seeds.empty())
     changes.push_back({"seeds", request.seeds, Setting::Kind::plain, "--seeds " + request.seeds});
   if (!request.only.empty())
-    only = names_among({"only", request.only, Setting::Kind::plain, "--only"}, experiment.sweeps);
+    only = read_section_names({"only", request.only, Setting::Kind::plain, "--only"}, experiment.sweeps);
   for (const Setting& change : changes) {
     const auto has_axis = [&](const Section& sweep) {
       const Setting* own = sweep.find(change.name);
@@ -381,7 +383,7 @@ std::string cell_name(const Sweep& sweep, const Cell& cell) {
   return sweep.name + "(" + joined(pairs) + ")";
 }
 
-std::vector<Keys> runs_of(const Cell& cell, std::size_t trial) {
+std::vector<Keys> runs_per_seed(const Cell& cell, std::size_t trial) {
   Keys keys = cell.keys;
   if (cell.search) keys[cell.search->key] = cell.search->trials.at(trial).at(cell.search->key);
   const std::int64_t first = std::stoll(keys.at("run.seed"));

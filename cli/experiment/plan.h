@@ -80,9 +80,9 @@ Plan make_plan(const Experiment& experiment, const Request& request, const Optio
 std::string cell_name(const Sweep& sweep, const Cell& cell);
 
 // Returns one configuration per seed of a cell. `trial` is the winner of its search, if it has one.
-std::vector<Keys> runs_of(const Cell& cell, std::size_t trial);
+std::vector<Keys> runs_per_seed(const Cell& cell, std::size_t trial);
 
 // Parses the measure `text`. Throws ConfigError with the place of `setting`.
-Measure measure_in(const Setting& setting, const std::string& text);
+Measure parse_measure_setting(const Setting& setting, const std::string& text);
 
 }  // namespace gossamer::experiment

@@ -18,26 +18,27 @@ struct Notation {
   int decimals = 0;
   std::string unit{};
 
-  std::string digits(double value) const {
+  std::string format_value(double value) const {
     std::ostringstream text;
     text << std::fixed << std::setprecision(decimals) << scale * value;
     return text.str();
   }
 };
 
-int decimals_for(int digits, double value) {
+int decimals_for_digits(int digits, double value) {
   if (value == 0 || !std::isfinite(value)) return 0;
   return std::clamp(digits - 1 - static_cast<int>(std::floor(std::log10(std::abs(value)))), 0, 12);
 }
 
 Notation plain_notation(double value, const Measure& measure) {
-  return measure.is_percent() ? Notation{100, 2, "%"} : Notation{1, decimals_for(4, value)};
+  return measure.is_percent() ? Notation{100, 2, "%"} : Notation{1, decimals_for_digits(4, value)};
 }
 
 Notation rounded_notation(double value, const Measure& measure, int more_digits) {
   if (measure.is_percent()) return {100, 2 + more_digits, "%"};
   const std::string& quantity = measure.kind == Measure::Kind::needed ? measure.clock : measure.field;
-  if (quantity == "round") return {1, value == std::floor(value) ? 0 : decimals_for(2 + more_digits, value)};
+  if (quantity == "round")
+    return {1, value == std::floor(value) ? 0 : decimals_for_digits(2 + more_digits, value)};
   Notation notation;
   if (quantity == "time" || quantity.ends_with("_s")) notation.unit = " s";
   if (quantity.starts_with("bytes")) {
@@ -46,12 +47,12 @@ Notation rounded_notation(double value, const Measure& measure, int more_digits)
     for (; notation.scale * value >= 999.5 && unit + 1 < kUnits.size(); ++unit) notation.scale /= 1000;
     notation.unit = kUnits.at(unit);
   }
-  notation.decimals = decimals_for(3 + more_digits, notation.scale * value);
+  notation.decimals = decimals_for_digits(3 + more_digits, notation.scale * value);
   return notation;
 }
 
-std::string written(const Sample& sample, const Measure& measure, const Notation& notation,
-                    bool with_deviation) {
+std::string format_sample(const Sample& sample, const Measure& measure, const Notation& notation,
+                          bool with_deviation) {
   const auto share = [&](std::size_t count) {
     const std::size_t all = sample.values.size();
     return count == all ? std::string() : " in " + std::to_string(count) + " of " + std::to_string(all);
@@ -65,13 +66,14 @@ std::string written(const Sample& sample, const Measure& measure, const Notation
     return (measure.kind == Measure::Kind::needed ? "not reached" : "no value") +
            share(static_cast<std::size_t>(missing));
   }
-  return notation.digits(mean) + (with_deviation ? " ± " + notation.digits(sample.deviation()) : "") +
-         notation.unit + (sample.diverged > 0 ? ", " + diverged : "");
+  return notation.format_value(mean) +
+         (with_deviation ? " ± " + notation.format_value(sample.deviation()) : "") + notation.unit +
+         (sample.diverged > 0 ? ", " + diverged : "");
 }
 
 }  // namespace
 
-std::optional<std::size_t> winner_of(const Cell& cell, Store& store) {
+std::optional<std::size_t> winning_trial(const Cell& cell, Store& store) {
   if (!cell.search) return 0;
   const Search& search = *cell.search;
   // If no trial reaches a target, the accuracy decides.
@@ -90,9 +92,9 @@ std::optional<std::size_t> winner_of(const Cell& cell, Store& store) {
 }
 
 std::vector<Keys> finished_runs(const Cell& cell, Store& store) {
-  const auto winner = winner_of(cell, store);
+  const auto winner = winning_trial(cell, store);
   if (!winner) return {};
-  std::vector<Keys> runs = runs_of(cell, *winner);
+  std::vector<Keys> runs = runs_per_seed(cell, *winner);
   if (std::ranges::any_of(runs, [&](const Keys& run) { return !store.outcome_of(run); })) runs.clear();
   return runs;
 }
@@ -109,7 +111,7 @@ double Sample::deviation() const {
   return std::sqrt(squares / static_cast<double>(values.size() - 1));
 }
 
-std::optional<Sample> sample_of(const Cell& cell, const Measure& measure, Store& store) {
+std::optional<Sample> sample_over_seeds(const Cell& cell, const Measure& measure, Store& store) {
   Sample sample;
   for (const Keys& run : finished_runs(cell, store)) {
     sample.values.push_back(store.value_of(run, measure));
@@ -120,15 +122,15 @@ std::optional<Sample> sample_of(const Cell& cell, const Measure& measure, Store&
 }
 
 std::string to_text(const Sample& sample, const Measure& measure) {
-  return written(sample, measure, plain_notation(sample.mean(), measure), sample.values.size() > 1);
+  return format_sample(sample, measure, plain_notation(sample.mean(), measure), sample.values.size() > 1);
 }
 
-std::string rounded(const Sample& sample, const Measure& measure, int more_digits) {
-  return written(sample, measure, rounded_notation(sample.mean(), measure, more_digits),
-                 sample.deviation() > 0);
+std::string rounded_text(const Sample& sample, const Measure& measure, int more_digits) {
+  return format_sample(sample, measure, rounded_notation(sample.mean(), measure, more_digits),
+                       sample.deviation() > 0);
 }
 
-std::string heading_of(const Measure& measure) {
+std::string measure_heading(const Measure& measure) {
   std::string text = measure.text;
   if (measure.kind == Measure::Kind::needed) {
     // Rounded, because 100 * 0.57 is not 57 in binary.

@@ -11,7 +11,7 @@ namespace gossamer::experiment {
 
 // Returns the trial that has won the cell's search, the first of equals; 0 without a search, and nothing
 // while a trial is missing. Throws ConfigError if the trials have not recorded the search's measure.
-std::optional<std::size_t> winner_of(const Cell& cell, Store& store);
+std::optional<std::size_t> winning_trial(const Cell& cell, Store& store);
 
 // Returns one configuration per seed of the cell; empty unless all its runs have ended.
 std::vector<Keys> finished_runs(const Cell& cell, Store& store);
@@ -27,15 +27,15 @@ struct Sample {
 };
 
 // Returns a measure's values for a cell, or nothing unless the runs of all seeds have ended.
-std::optional<Sample> sample_of(const Cell& cell, const Measure& measure, Store& store);
+std::optional<Sample> sample_over_seeds(const Cell& cell, const Measure& measure, Store& store);
 
 // Formats a sample for verdicts.csv: "59.20 ± 0.41%", "241857222", "diverged in 2 of 3".
 std::string to_text(const Sample& sample, const Measure& measure);
 
 // Formats a sample for readers, with three digits (two for rounds) and a unit: "242 MB", "12.1 s".
-std::string rounded(const Sample& sample, const Measure& measure, int more_digits = 0);
+std::string rounded_text(const Sample& sample, const Measure& measure, int more_digits = 0);
 
 // Returns a heading such as "final test accuracy" or "rounds to 97%".
-std::string heading_of(const Measure& measure);
+std::string measure_heading(const Measure& measure);
 
 }  // namespace gossamer::experiment

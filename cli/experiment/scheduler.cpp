@@ -23,9 +23,9 @@ constexpr std::chrono::milliseconds kOtherRunsPoll{500};  // between polls of ot
 constexpr std::chrono::seconds kTimeToStop{2};
 constexpr std::int64_t kCheckpoints = 10;  // per run
 
-struct Running {
-  Running(Job started, std::shared_ptr<const Descriptor> held, std::vector<std::string> arguments,
-          std::filesystem::path log)
+struct RunningJob {
+  RunningJob(Job started, std::shared_ptr<const Descriptor> held, std::vector<std::string> arguments,
+             std::filesystem::path log)
       : job(std::move(started)), lock(std::move(held)), child(std::move(arguments), std::move(log)) {}
 
   Job job;
@@ -43,7 +43,7 @@ class Scheduler {
     for (Clock::time_point next_poll;; std::this_thread::sleep_for(kPause)) {
       // Check for a stop before judging a run that has ended, since Ctrl-C ends the runs too.
       const auto ended =
-          std::ranges::find_if(running_, [](Running& one) { return one.child.exit_code().has_value(); });
+          std::ranges::find_if(running_, [](RunningJob& one) { return one.child.exit_code().has_value(); });
       if (stop_requested()) return stop_all_runs();
       if (ended != running_.end()) {
         require_outcome(*ended);
@@ -53,7 +53,7 @@ class Scheduler {
       }
       next_poll = Clock::now() + kOtherRunsPoll;
       const Backlog backlog = backlog_of(plan_, store_);
-      show(backlog);
+      show_progress(backlog);
       if (backlog.missing.empty() && running_.empty()) break;
       for (const Job& job : backlog.missing) {
         if (job.is_ready && std::ssize(running_) < workers_.jobs) try_to_start(job, backlog.missing.size());
@@ -67,7 +67,7 @@ class Scheduler {
   void try_to_start(const Job& job, std::size_t missing) {
     const std::filesystem::path& folder = store_.folder_of(job.keys);
     if (std::ranges::any_of(running_,
-                            [&](const Running& one) { return store_.folder_of(one.job.keys) == folder; }))
+                            [&](const RunningJob& one) { return store_.folder_of(one.job.keys) == folder; }))
       return;
     // Lock the folder of the run's log, since the run itself locks its own folder.
     const std::filesystem::path claim = store_.root() / "logs" / folder.filename();
@@ -88,7 +88,7 @@ class Scheduler {
     running_.emplace_back(job, std::move(lock), std::move(arguments), claim / "output.txt");
   }
 
-  void require_outcome(Running& ended) {
+  void require_outcome(RunningJob& ended) {
     if (store_.outcome_of(ended.job.keys)) return;
     clear_progress_line();
     const int code = ended.child.exit_code().value_or(0);
@@ -108,9 +108,9 @@ class Scheduler {
     clear_progress_line();
     for (const auto end = Clock::now() + kTimeToStop; !running_.empty() && Clock::now() < end;) {
       std::this_thread::sleep_for(kPause);
-      running_.remove_if([](Running& one) { return one.child.exit_code().has_value(); });
+      running_.remove_if([](RunningJob& one) { return one.child.exit_code().has_value(); });
     }
-    for (Running& one : running_) one.child.stop();
+    for (RunningJob& one : running_) one.child.stop();
     return false;
   }
 
@@ -133,7 +133,7 @@ class Scheduler {
     for (const Job& job : backlog.missing) {
       const Total& total = totals.at(totals.contains(job.sweep) ? job.sweep : nullptr);
       double seconds = total.seconds / total.runs;
-      for (const Running& one : running_) {
+      for (const RunningJob& one : running_) {
         if (one.job.keys == job.keys)
           seconds -= std::chrono::duration<double>(Clock::now() - one.start).count();
       }
@@ -143,7 +143,7 @@ class Scheduler {
     return std::max(longest, sum / (workers_.jobs * workers_.ranks));
   }
 
-  void show(const Backlog& backlog) {
+  void show_progress(const Backlog& backlog) {
     const bool is_live = workers_.style == ProgressStyle::live;
     const bool has_changed = std::exchange(shown_, backlog.finished.size()) != backlog.finished.size();
     if (workers_.style == ProgressStyle::quiet || backlog.missing.empty() || (!is_live && !has_changed))
@@ -163,7 +163,7 @@ class Scheduler {
   const Plan& plan_;
   Store& store_;
   const Workers& workers_;
-  std::list<Running> running_;
+  std::list<RunningJob> running_;
   std::optional<std::size_t> shown_;
 };
 
@@ -181,13 +181,13 @@ Backlog backlog_of(const Plan& plan, Store& store) {
             .push_back({keys, cell_name(sweep, cell) + detail, &sweep, is_ready});
       };
       // Get the winner before listing the trials, since other processes may finish trials meanwhile.
-      const auto winner = winner_of(cell, store);
+      const auto winner = winning_trial(cell, store);
       if (cell.search) {
         const std::string& key = cell.search->key;
         for (const Keys& trial : cell.search->trials)
           add(trial, ", trial of " + key + " = " + trial.at(key), true);
       }
-      for (const Keys& run : runs_of(cell, winner.value_or(0)))
+      for (const Keys& run : runs_per_seed(cell, winner.value_or(0)))
         add(run, ", seed " + run.at("run.seed"), winner.has_value());
     }
   }

@@ -10,9 +10,9 @@
 namespace gossamer::experiment {
 namespace {
 
-using Wanted = std::map<std::string, std::vector<std::string>>;  // values by axis
+using WantedAxisValues = std::map<std::string, std::vector<std::string>>;  // values by axis
 
-std::vector<std::string> values_on(const Sweep& sweep, const std::string& axis) {
+std::vector<std::string> axis_values(const Sweep& sweep, const std::string& axis) {
   std::vector<std::string> values;
   for (const Cell& cell : sweep.cells) {
     const std::string& value = cell.on(axis)->value;
@@ -23,10 +23,10 @@ std::vector<std::string> values_on(const Sweep& sweep, const std::string& axis) 
 
 // Adds a word such as "tau=16|64", "tau=*" or "eamsgd". Returns false if flags have removed its value.
 bool add_word(const Plan& plan, const Sweep& sweep, const Setting& setting, const std::string& word,
-              Wanted& wanted) {
+              WantedAxisValues& wanted) {
   const std::size_t equals = word.find('=');
   const bool names_axis = equals != std::string::npos;
-  const std::vector<std::string> values = parts_of(names_axis ? word.substr(equals + 1) : word, "|");
+  const std::vector<std::string> values = split_and_trim(names_axis ? word.substr(equals + 1) : word, "|");
   if (values.empty()) setting.refuse(word + ": a value is missing");
   std::vector<std::string> axes;
   std::vector<std::string> fitting;
@@ -34,7 +34,7 @@ bool add_word(const Plan& plan, const Sweep& sweep, const Setting& setting, cons
   for (const Coordinate& coordinate : sweep.cells.front().coordinates) {
     axes.push_back(coordinate.axis);
     if (names_axis && trimmed(std::string_view(word).substr(0, equals)) != coordinate.axis) continue;
-    const std::vector<std::string> own = values_on(sweep, coordinate.axis);
+    const std::vector<std::string> own = axis_values(sweep, coordinate.axis);
     known.insert(known.end(), own.begin(), own.end());
     if (names_axis || std::ranges::find_first_of(own, values) != own.end())
       fitting.push_back(coordinate.axis);
@@ -54,7 +54,7 @@ bool add_word(const Plan& plan, const Sweep& sweep, const Setting& setting, cons
   return true;
 }
 
-void add_cell(Selection& selection, const Cell& cell, const Wanted& wanted) {
+void add_cell(Selection& selection, const Cell& cell, const WantedAxisValues& wanted) {
   std::vector<Coordinate> open;
   for (const Coordinate& coordinate : cell.coordinates) {
     const auto named = wanted.find(coordinate.axis);
@@ -78,7 +78,7 @@ void add_cell(Selection& selection, const Cell& cell, const Wanted& wanted) {
 Selection select_cells(const Plan& plan, const Setting& setting, std::string_view text) {
   text = trimmed(text);
   const std::size_t open = std::min(text.find('('), text.size());
-  const std::vector<std::string> head = parts_of(text.substr(0, open), " \t");
+  const std::vector<std::string> head = split_and_trim(text.substr(0, open), " \t");
   const bool picks = head.size() == 2 && (head[0] == "best" || head[0] == "worst");
   if ((head.size() != 1 && !picks) || (open < text.size() && !text.ends_with(')')))
     setting.refuse(std::string(text) +
@@ -91,9 +91,9 @@ Selection select_cells(const Plan& plan, const Setting& setting, std::string_vie
   const auto sweep = std::ranges::find(plan.sweeps, head.back(), &Sweep::name);
   if (sweep == plan.sweeps.end()) return selection;
   selection.sweep = &*sweep;
-  Wanted wanted;
+  WantedAxisValues wanted;
   if (open < text.size()) {
-    for (const std::string& word : parts_of(text.substr(open + 1, text.size() - open - 2), ",")) {
+    for (const std::string& word : split_and_trim(text.substr(open + 1, text.size() - open - 2), ",")) {
       if (!add_word(plan, *sweep, setting, word, wanted)) return selection;
     }
   }
@@ -101,11 +101,11 @@ Selection select_cells(const Plan& plan, const Setting& setting, std::string_vie
   return selection;
 }
 
-std::string label_of(const std::vector<Coordinate>& coordinates, const Experiment& experiment) {
+std::string coordinates_label(const std::vector<Coordinate>& coordinates, const Experiment& experiment) {
   std::vector<std::string> words;
   for (const Coordinate& coordinate : coordinates) {
     const bool has_sections = std::ranges::count(experiment.choices, coordinate.axis, &Section::kind) > 0;
-    words.push_back(has_sections && !number_in(coordinate.label)
+    words.push_back(has_sections && !parse_number_or_percent(coordinate.label)
                         ? coordinate.label
                         : coordinate.axis + " = " + coordinate.label);
   }

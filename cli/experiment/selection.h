@@ -28,6 +28,6 @@ struct Selection {
 Selection select_cells(const Plan& plan, const Setting& setting, std::string_view text);
 
 // Returns a label such as "EAMSGD, tau = 4": a value with a section by its label, others with their axis.
-std::string label_of(const std::vector<Coordinate>& coordinates, const Experiment& experiment);
+std::string coordinates_label(const std::vector<Coordinate>& coordinates, const Experiment& experiment);
 
 }  // namespace gossamer::experiment

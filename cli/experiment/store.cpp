@@ -34,7 +34,7 @@ std::string hexadecimal(std::uint64_t number) {
   return text.str();
 }
 
-std::string content_of(const fs::path& path) {
+std::string hash_file_content(const fs::path& path) {
   constexpr std::uint64_t kPiece = 1U << 20U;
   const InputFile file(path);
   std::vector<std::byte> piece;
@@ -60,7 +60,7 @@ bool is_experiment_file(const fs::path& path, const fs::path& root) {
          fs::exists(path / "verdicts.csv", ignored) || fs::exists(path / "index.html", ignored);
 }
 
-std::set<fs::path> files_in(const fs::path& folder, const fs::path& root) {
+std::set<fs::path> list_input_files(const fs::path& folder, const fs::path& root) {
   std::set<fs::path> files;
   std::error_code error;
   std::error_code ignored;
@@ -89,11 +89,11 @@ Options Store::options_of(const Keys& keys) const {
 const std::string& Store::fingerprint(const fs::path& path) {
   if (const auto known = fingerprints_.find(path); known != fingerprints_.end()) return known->second;
   std::error_code ignored;
-  if (fs::is_regular_file(path, ignored)) return fingerprints_[path] = content_of(path);
+  if (fs::is_regular_file(path, ignored)) return fingerprints_[path] = hash_file_content(path);
   if (!fs::is_directory(path, ignored)) return fingerprints_[path] = path.string();
   std::string listing;
-  for (const fs::path& file : files_in(path, root_))
-    listing += file.lexically_relative(path).string() + ' ' + content_of(file) + '\n';
+  for (const fs::path& file : list_input_files(path, root_))
+    listing += file.lexically_relative(path).string() + ' ' + hash_file_content(file) + '\n';
   return fingerprints_[path] = hexadecimal(checksum_of(listing));
 }
 
@@ -137,7 +137,7 @@ std::optional<Outcome> Store::outcome_of(const Keys& keys) {
   return outcomes_[folder.path()] = Outcome{summary.wall_s, diverged};
 }
 
-std::string Store::resolved(const Keys& keys, const std::string& key) {
+std::string Store::resolved_setting(const Keys& keys, const std::string& key) {
   const fs::path config = RunFolder(folder_of(keys)).config();
   if (std::error_code ignored; fs::exists(config, ignored)) {
     for (const IniEntry& entry : parse_ini(read_text(config), config.string())) {
@@ -152,11 +152,11 @@ double Store::value_of(const Keys& keys, const Measure& measure) {
   if (const auto known = values_.find(asked); known != values_.end()) return known->second;
   History history = read_history(RunFolder(asked.first).metrics());
   history.diverged = outcomes_.at(asked.first).diverged;
-  history.between_peers = kind_of_topology(resolved(keys, "topology.name")) != TopologyKind::server;
-  return values_[asked] = measured(measure, history);
+  history.between_peers = kind_of_topology(resolved_setting(keys, "topology.name")) != TopologyKind::server;
+  return values_[asked] = measure_value(measure, history);
 }
 
 // Checkpoints lack the models of clients that pull the central model in the middle of their training.
-bool Store::must_start_over(const Keys& keys) { return resolved(keys, "sync.pull") == "on_request"; }
+bool Store::must_start_over(const Keys& keys) { return resolved_setting(keys, "sync.pull") == "on_request"; }
 
 }  // namespace gossamer::experiment

@@ -34,7 +34,7 @@ class Store {
 
  private:
   const std::string& fingerprint(const std::filesystem::path& path);
-  std::string resolved(const Keys& keys, const std::string& key);
+  std::string resolved_setting(const Keys& keys, const std::string& key);
 
   std::filesystem::path root_;
   Options defaults_;

@@ -16,31 +16,32 @@ namespace {
 using Row = std::vector<std::string>;
 
 // Returns the values that head the table's columns. Numbers ascend, whatever the order of their runs.
-std::vector<Coordinate> columns_of(const Sweep& sweep) {
+std::vector<Coordinate> column_coordinates(const Sweep& sweep) {
   if (sweep.columns.empty()) return {Coordinate{}};
   std::vector<Coordinate> columns;
   for (const Cell& cell : sweep.cells) {
     const Coordinate& column = *cell.on(sweep.columns);
     if (std::ranges::count(columns, column.value, &Coordinate::value) == 0) columns.push_back(column);
   }
-  const auto number = [](const Coordinate& column) { return number_in(column.value); };
+  const auto number = [](const Coordinate& column) { return parse_number_or_percent(column.value); };
   if (std::ranges::all_of(columns, [&](const Coordinate& column) { return number(column).has_value(); }))
     std::ranges::sort(columns, {}, number);
   return columns;
 }
 
 // Returns a table with `fields` under each value of sweep.columns, and a row per value of the other axes.
-ReportTable grid_of(const Sweep& sweep, std::string title, const Row& fields,
-                    const std::function<std::string(const Cell&, std::size_t field)>& text) {
+ReportTable grid_table(const Sweep& sweep, std::string title, const Row& fields,
+                       const std::function<std::string(const Cell&, std::size_t field)>& text) {
   ReportTable table{std::move(title), {}, {}};
   for (const Coordinate& coordinate : sweep.cells.front().coordinates) {
     if (coordinate.axis != sweep.columns) table.head.push_back(coordinate.axis);
   }
   const std::size_t first = table.head.size();
-  const std::vector<Coordinate> columns = columns_of(sweep);
+  const std::vector<Coordinate> columns = column_coordinates(sweep);
   for (const Coordinate& column : columns) {
     for (const std::string& field : fields) {
-      std::string name = number_in(column.label) ? column.axis + " = " + column.label : column.label;
+      std::string name =
+          parse_number_or_percent(column.label) ? column.axis + " = " + column.label : column.label;
       if (name.empty() || fields.size() > 1) name.append(name.empty() ? "" : ": ").append(field);
       table.head.push_back(std::move(name));
     }
@@ -70,7 +71,7 @@ ReportTable grid_of(const Sweep& sweep, std::string title, const Row& fields,
 
 Row headings_of(const std::vector<Measure>& measures) {
   Row texts;
-  for (const Measure& measure : measures) texts.push_back(heading_of(measure));
+  for (const Measure& measure : measures) texts.push_back(measure_heading(measure));
   return texts;
 }
 
@@ -86,7 +87,7 @@ Row searched_keys(const Sweep& sweep) {
 std::string chosen_value(const Search& search, std::size_t winner) {
   std::vector<double> numbers;
   for (const Keys& trial : search.trials) {
-    if (const auto number = number_in(trial.at(search.key))) numbers.push_back(*number);
+    if (const auto number = parse_number_or_percent(trial.at(search.key))) numbers.push_back(*number);
   }
   const std::string& value = search.trials[winner].at(search.key);
   if (numbers.size() < search.trials.size()) return value;
@@ -94,7 +95,7 @@ std::string chosen_value(const Search& search, std::size_t winner) {
   return value + (numbers[winner] == low ? " (lowest)" : numbers[winner] == high ? " (highest)" : "");
 }
 
-std::size_t letters_in(const std::string& text) {
+std::size_t count_utf8_characters(const std::string& text) {
   return static_cast<std::size_t>(
       std::ranges::count_if(text, [](unsigned char byte) { return (byte & 0xC0U) != 0x80U; }));
 }
@@ -124,22 +125,22 @@ ReportTable sweep_table(const Sweep& sweep, Store& store) {
   const std::string seeds = (fewest->seeds < most->seeds ? std::to_string(fewest->seeds) + " to " : "") +
                             std::to_string(most->seeds) + (most->seeds > 1 ? " seeds" : " seed");
   const bool head_names_them = sweep.columns.empty() || fields.size() > 1;
-  return grid_of(sweep, sweep.title + (head_names_them ? "" : ": " + joined(fields)) + "; " + seeds, fields,
-                 [&](const Cell& cell, std::size_t field) -> std::string {
-                   const auto sample = sample_of(cell, sweep.measures[field], store);
-                   return sample ? rounded(*sample, sweep.measures[field]) : "not run";
-                 });
+  return grid_table(sweep, sweep.title + (head_names_them ? "" : ": " + joined(fields)) + "; " + seeds,
+                    fields, [&](const Cell& cell, std::size_t field) -> std::string {
+                      const auto sample = sample_over_seeds(cell, sweep.measures[field], store);
+                      return sample ? rounded_text(*sample, sweep.measures[field]) : "not run";
+                    });
 }
 
 ReportTable search_table(const Sweep& sweep, Store& store) {
   const Row keys = searched_keys(sweep);
   if (keys.empty()) return {};
-  return grid_of(sweep, sweep.title + ": " + joined(keys) + ", chosen on held-out training examples", keys,
-                 [&](const Cell& cell, std::size_t field) -> std::string {
-                   if (!cell.search || cell.search->key != keys[field]) return "";
-                   const auto winner = winner_of(cell, store);
-                   return winner ? chosen_value(*cell.search, *winner) : "not run";
-                 });
+  return grid_table(sweep, sweep.title + ": " + joined(keys) + ", chosen on held-out training examples", keys,
+                    [&](const Cell& cell, std::size_t field) -> std::string {
+                      if (!cell.search || cell.search->key != keys[field]) return "";
+                      const auto winner = winning_trial(cell, store);
+                      return winner ? chosen_value(*cell.search, *winner) : "not run";
+                    });
 }
 
 ReportTable run_table(const Sweep& sweep, Store& store) {
@@ -165,21 +166,23 @@ ReportTable run_table(const Sweep& sweep, Store& store) {
   return table;
 }
 
-std::string for_terminal(const ReportTable& table) {
+std::string as_terminal_text(const ReportTable& table) {
   const std::vector<Row> rows = all_rows(table, [](const std::string& text) { return printable(text); });
   std::vector<std::size_t> widths(table.head.size());
   for (const Row& row : rows) {
-    for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], letters_in(row[i]));
+    for (std::size_t i = 0; i < row.size(); ++i)
+      widths[i] = std::max(widths[i], count_utf8_characters(row[i]));
   }
   std::string text;
   for (const Row& row : rows) {
     for (std::size_t i = 0; i < row.size(); ++i)
-      text += row[i] + (i + 1 < row.size() ? std::string(widths[i] + 2 - letters_in(row[i]), ' ') : "\n");
+      text += row[i] +
+              (i + 1 < row.size() ? std::string(widths[i] + 2 - count_utf8_characters(row[i]), ' ') : "\n");
   }
   return text;
 }
 
-std::string in_markdown(const std::string& text) {
+std::string escape_markdown(const std::string& text) {
   std::string escaped;
   for (const char c : printable(text)) {
     if (std::string_view("\\|<*`[&").find(c) != std::string_view::npos) escaped += '\\';
@@ -189,7 +192,7 @@ std::string in_markdown(const std::string& text) {
 }
 
 std::string as_markdown(const ReportTable& table) {
-  std::vector<Row> rows = all_rows(table, in_markdown);
+  std::vector<Row> rows = all_rows(table, escape_markdown);
   rows.insert(rows.begin() + 1, Row(table.head.size(), "---"));
   std::string text;
   for (const Row& row : rows) {

@@ -22,11 +22,11 @@ ReportTable search_table(const Sweep& sweep, Store& store);
 ReportTable run_table(const Sweep& sweep, Store& store);
 
 // These three format a table without its title.
-std::string for_terminal(const ReportTable& table);
+std::string as_terminal_text(const ReportTable& table);
 std::string as_markdown(const ReportTable& table);
 std::string as_csv(const ReportTable& table);
 
 // Escapes plain text, so that Markdown shows it unchanged.
-std::string in_markdown(const std::string& text);
+std::string escape_markdown(const std::string& text);
 
 }  // namespace gossamer::experiment

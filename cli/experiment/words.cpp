@@ -9,7 +9,7 @@
 
 namespace gossamer::experiment {
 
-std::vector<std::string> parts_of(std::string_view text, std::string_view separators) {
+std::vector<std::string> split_and_trim(std::string_view text, std::string_view separators) {
   std::vector<std::string> parts;
   while (!text.empty()) {
     const std::size_t end = std::min(text.find_first_of(separators), text.size());
@@ -19,7 +19,7 @@ std::vector<std::string> parts_of(std::string_view text, std::string_view separa
   return parts;
 }
 
-std::optional<double> number_in(std::string_view text) {
+std::optional<double> parse_number_or_percent(std::string_view text) {
   text = trimmed(text);
   const bool percent = text.ends_with('%');
   if (percent) text.remove_suffix(1);

@@ -8,10 +8,10 @@
 namespace gossamer::experiment {
 
 // Splits a text at any of the separators, trims the parts, and drops empty ones.
-std::vector<std::string> parts_of(std::string_view text, std::string_view separators = ", \t");
+std::vector<std::string> split_and_trim(std::string_view text, std::string_view separators = ", \t");
 
 // Parses a finite number or a percentage: "5%" is 0.05.
-std::optional<double> number_in(std::string_view text);
+std::optional<double> parse_number_or_percent(std::string_view text);
 
 // Returns a message such as "expected one of a, b (nearest: a)".
 std::string expected_one_of(std::string_view word, const std::vector<std::string>& known);

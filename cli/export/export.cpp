@@ -73,7 +73,7 @@ TrainedNetwork trained_network_of(const SavedModel& saved) {
 }
 
 // Returns the test sets. They are empty if the user has named no data and none can be found.
-TestSets tests_if_any(const CommandLine& line, const SavedModel& saved) {
+TestSets optional_test_sets(const CommandLine& line, const SavedModel& saved) {
   if (line.extra.contains("input") || !line.options.text("data.path").empty() ||
       !line.options.text("data.test_path").empty())
     return test_sets_for(line, saved);
@@ -109,10 +109,10 @@ NamedRanges measured_ranges(const CommandLine& line, const SavedModel& saved, co
   CommandLine configured = line;
   configured.all_extra.erase("input");
   const bool reads_data = configured.extra.erase("input") > 0 && file == line.extra.end();
-  const TestSets own = reads_data ? tests_if_any(configured, saved) : TestSets{};
+  const TestSets own = reads_data ? optional_test_sets(configured, saved) : TestSets{};
   const auto sets = file != line.extra.end()
-                        ? std::vector{unlabelled_set_for(saved, file->second)}
-                        : training_sets_for(saved, reads_data ? own : tests, kMostClients);
+                        ? std::vector{load_unlabelled_set(saved, file->second)}
+                        : load_training_sets(saved, reads_data ? own : tests, kMostClients);
   if (sets.empty())
     throw ConfigError(
         "--int8: " + saved.file +
@@ -135,8 +135,8 @@ NamedRanges measured_ranges(const CommandLine& line, const SavedModel& saved, co
   return ranges;
 }
 
-IntegerNetwork in_integers(const CommandLine& line, const SavedModel& saved, const TestSets& tests,
-                           TrainedNetwork& trained) {
+IntegerNetwork to_integer_network(const CommandLine& line, const SavedModel& saved, const TestSets& tests,
+                                  TrainedNetwork& trained) {
   NamedRanges ranges = saved.description.ranges;
   if (!needs_ranges(trained.network)) {
     if (line.extra.contains("calibration"))
@@ -227,13 +227,13 @@ int export_command(const CommandLine& line) {
   TrainedNetwork trained = trained_network_of(saved);
   check_finite_values(trained, saved.file);
   std::error_code ignored;
-  ExportFigures before = figures_of(trained, std::filesystem::file_size(saved.file, ignored));
+  ExportFigures before = export_figures(trained, std::filesystem::file_size(saved.file, ignored));
   fold_batch_norms(trained);
   check_finite_values(trained, saved.file);
   remove_dead_channels(trained);
-  const TestSets tests = tests_if_any(line, saved);
+  const TestSets tests = optional_test_sets(line, saved);
   const IntegerNetwork integers =
-      line.extra.contains("int8") ? in_integers(line, saved, tests, trained) : IntegerNetwork{};
+      line.extra.contains("int8") ? to_integer_network(line, saved, tests, trained) : IntegerNetwork{};
 
   const OnnxGraph graph =
       onnx_model(exported_data(saved.description, form.projection), trained, integers, form);
@@ -243,7 +243,7 @@ int export_command(const CommandLine& line) {
   if (!line.dry_run) write_atomically(line.extra.at("out"), bytes);
   if (line.verbosity < 0) return 0;
 
-  ExportFigures after = figures_of(trained, bytes.size());
+  ExportFigures after = export_figures(trained, bytes.size());
   if (!tests.sets.empty()) {
     add_test_metrics(*saved.model, tests, before);
     add_test_metrics(*model_as_exported(line.options, saved, trained, integers), tests, after);

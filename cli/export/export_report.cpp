@@ -25,7 +25,7 @@ std::string lines_of_ports(const char* title, const std::vector<OnnxPort>& ports
 
 }  // namespace
 
-ExportFigures figures_of(const TrainedNetwork& trained, std::uintmax_t bytes) {
+ExportFigures export_figures(const TrainedNetwork& trained, std::uintmax_t bytes) {
   return {{"bytes", std::to_string(bytes)},
           {"parameters", std::to_string(trained.parameters())},
           {"nonzero_parameters", std::to_string(trained.nonzero_parameters())},

@@ -13,7 +13,7 @@ namespace gossamer {
 // One column of the table that gossamer export prints, as pairs of name and value.
 using ExportFigures = std::vector<std::pair<std::string, std::string>>;
 
-ExportFigures figures_of(const TrainedNetwork& trained, std::uintmax_t bytes);
+ExportFigures export_figures(const TrainedNetwork& trained, std::uintmax_t bytes);
 // Adds the model's metrics on all these sets together to `figures`, if the sets have examples.
 void add_test_metrics(Model& model, const TestSets& tests, ExportFigures& figures);
 

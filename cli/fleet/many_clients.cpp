@@ -44,14 +44,14 @@ class ErrorPipe {
   ErrorPipe& operator=(const ErrorPipe&) = delete;
 
   // Sends an error to the parent. Returns false if the pipe has not taken it.
-  bool tell(std::string reason) const {
+  bool send_error(std::string reason) const {
     reason.resize(std::min<std::size_t>(reason.size(), PIPE_BUF - 1));  // so that the write is atomic
     reason += '\0';
     return write(ends_[1], reason.data(), reason.size()) == std::ssize(reason);
   }
 
   // Reads the pipe, and prints the errors that have not been printed yet.
-  void print_new() {
+  void print_new_errors() {
     std::array<char, PIPE_BUF> bytes{};
     for (ssize_t count = 0; (count = read(ends_[0], bytes.data(), bytes.size())) > 0;)
       unread_.append(bytes.data(), static_cast<std::size_t>(count));
@@ -70,7 +70,7 @@ class ErrorPipe {
 int exit_code_of(int status) { return WIFEXITED(status) ? WEXITSTATUS(status) : 3; }
 
 // Waits until all children have ended, and returns the largest of their exit codes.
-int wait_for(std::map<pid_t, std::int64_t> running, std::int64_t first, ErrorPipe& reasons) {
+int wait_for_children(std::map<pid_t, std::int64_t> running, std::int64_t first, ErrorPipe& reasons) {
   StopSignal stop;
   bool told = false;
   int worst = 0, least = 255;
@@ -80,7 +80,7 @@ int wait_for(std::map<pid_t, std::int64_t> running, std::int64_t first, ErrorPip
   while (!running.empty()) {
     int status = 0;
     const pid_t ended = waitpid(-1, &status, WNOHANG);
-    reasons.print_new();
+    reasons.print_new_errors();
     if (const auto client = running.find(ended); client != running.end()) {
       if (const int code = exit_code_of(status); code != 0) {
         worst = std::max(worst, code);
@@ -156,11 +156,11 @@ int run_clients(const CommandLine& line, std::int64_t count,
       end_process(run_within_memory(run_one, own));
     } catch (const std::exception& error) {
       const FailedExit failure = failed_exit_of(error);
-      if (!reasons.tell(failure.line)) throw;
+      if (!reasons.send_error(failure.line)) throw;
       end_process(failure.exit_code);
     }
   }
-  return wait_for(std::move(running), first, reasons);
+  return wait_for_children(std::move(running), first, reasons);
 }
 
 }  // namespace gossamer

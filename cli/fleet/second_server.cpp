@@ -21,7 +21,7 @@ int second_server_command(const CommandLine& line) {
     return 0;
   }
   StopSignal stop;
-  serve_as_second(line.options, folder, [&] { return stop.requested(); });
+  serve_as_second_server(line.options, folder, [&] { return stop.requested(); });
   return 0;
 }
 

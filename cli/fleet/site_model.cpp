@@ -25,7 +25,7 @@ std::filesystem::path default_site_file(const Options& options, ClientId client)
 }
 
 // Returns the first unused name among model-1.safetensors, model-2.safetensors and so on.
-std::filesystem::path next_numbered(const std::filesystem::path& file) {
+std::filesystem::path next_numbered_file(const std::filesystem::path& file) {
   for (int number = 1;; ++number) {
     auto path = file.parent_path() / (file.stem().string() + '-' + std::to_string(number) + ".safetensors");
     if (!std::filesystem::exists(path) &&
@@ -35,7 +35,8 @@ std::filesystem::path next_numbered(const std::filesystem::path& file) {
 }
 
 // Warns if the final model does worse on the site's tests than the initial one. A server may lack the data.
-void compare_with_start(const Federation& site, Model& model, const FinalModel& last, ClientId client) {
+void warn_if_worse_than_initial(const Federation& site, Model& model, const FinalModel& last,
+                                ClientId client) {
   Options options = site.options;
   options.set("model.initial", site.initial_of_site);
   if (!evaluates_at_clients(options) || !options.text("model.personal").empty() ||
@@ -93,7 +94,7 @@ void keep_final_model(const Federation& federation, Model& model, const ModelInb
     save_client_model(federation, model, received.value(), client, personal, path);
     // Keep a numbered copy, since the next run replaces that file.
     if (options.flag("site.stay") && (is_asked_for || options.changed("run.out"))) {
-      path = next_numbered(path);
+      path = next_numbered_file(path);
       save_client_model(federation, model, received.value(), client, personal, path);
     }
   } catch (const RunError& error) {
@@ -103,7 +104,7 @@ void keep_final_model(const Federation& federation, Model& model, const ModelInb
     return;
   }
   log_info("the final model is in " + path.string());
-  compare_with_start(federation, model, received.value(), client);
+  warn_if_worse_than_initial(federation, model, received.value(), client);
   announce_lacks(for_release(federation, describe_model(federation, client), {}), path);
   if (!options.text("model.personal").empty() && !personal)
     log_warning(path.string() +

@@ -51,7 +51,7 @@ void check_site_module(const Options& adopted) {
 
 std::unique_ptr<Federation> set_up_for_run(CommandLine line, const RunDescription& run) {
   const bool names_data = !line.options.text("data.path").empty() && !line.options.given("data.dataset");
-  line.options = adopt(line.options, run);
+  line.options = adopt_run_settings(line.options, run);
   if (names_data && line.options.text("data.dataset") == "digits")
     throw ConfigError("data.path = " + line.options.text("data.path") +
                       " here, data.dataset = digits at the server, which reads no file; give the server "

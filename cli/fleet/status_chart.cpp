@@ -14,14 +14,14 @@ struct ChartAxis {
   double step;
   int first, last;
 
-  static ChartAxis around(double low, double high, double least_step) {
+  static ChartAxis covering_range(double low, double high, double least_step) {
     const double rough = std::max({high / 6 - low / 6, least_step, 1e-3 * std::abs(high)});
     const double power = std::pow(10, std::floor(std::log10(rough)));
     const double step = power * (rough > 5 * power ? 10 : rough > 2 * power ? 5 : rough > power ? 2 : 1);
     const auto last = static_cast<int>(std::ceil(high / step - 1e-9));
     return {step, std::min(static_cast<int>(std::floor(low / step)), last - 1), last};
   }
-  double share(double value) const { return (value / step - first) / (last - first); }
+  double relative_position(double value) const { return (value / step - first) / (last - first); }
 };
 
 }  // namespace
@@ -36,10 +36,11 @@ std::string status_chart(const std::vector<StatusCurve>& curves, bool in_percent
     }
   }
   if (low > high) return "";
-  const ChartAxis across = ChartAxis::around(0, rounds, 1), up = ChartAxis::around(low, high, 1e-6);
+  const ChartAxis across = ChartAxis::covering_range(0, rounds, 1),
+                  up = ChartAxis::covering_range(low, high, 1e-6);
   constexpr double kLeft = 60, kRight = 530, kTop = 10, kBottom = 220;
-  const auto x_of = [&](double round) { return kLeft + (kRight - kLeft) * across.share(round); };
-  const auto y_of = [&](double value) { return kBottom - (kBottom - kTop) * up.share(value); };
+  const auto x_of = [&](double round) { return kLeft + (kRight - kLeft) * across.relative_position(round); };
+  const auto y_of = [&](double value) { return kBottom - (kBottom - kTop) * up.relative_position(value); };
 
   std::ostringstream svg, caption;
   for (int tick = across.first; tick <= across.last; ++tick) {

@@ -26,7 +26,7 @@ constexpr const char* kStyle =
     "polyline{fill:none;stroke-width:2}text{font-size:13px;fill:#555}.x{text-anchor:middle}.y{text-anchor:"
     "end}";
 
-std::string escaped(const std::string& text) {
+std::string escape_html(const std::string& text) {
   std::string html;
   for (const char c : text) {
     switch (c) {
@@ -49,48 +49,48 @@ std::string escaped(const std::string& text) {
   return html;
 }
 
-std::string figure(const std::string& name, const std::string& value) {
+std::string statistic_html(const std::string& name, const std::string& value) {
   return "<div><b>" + value + "</b>" + name + "</div>\n";
 }
 
-std::string time_shares(const TimeSpent& seconds) {
+std::string time_shares_html(const TimeSpent& seconds) {
   if (seconds.total() <= 0) return "";
   std::string html =
-      "<div class=\"figures\">\n" + figure("in rounds, of which", readable_seconds(seconds.total()));
+      "<div class=\"figures\">\n" + statistic_html("in rounds, of which", readable_seconds(seconds.total()));
   for (const ActivityName& activity : kActivities)
-    html += figure(activity.label, std::to_string(percent_of(seconds, activity.seconds)) + '%');
+    html += statistic_html(activity.label, std::to_string(percent_of(seconds, activity.seconds)) + '%');
   return html + "</div>\n";
 }
 
-std::string charts_of(const StatusBoard::Status& status) {
+std::string charts_html(const StatusBoard::Status& status) {
   const bool has_classes = !status.measures.are_of_numbers();
   const FollowedMetric& metric = status.metric;
   const Metric* const measure = metric.measure();
   const bool is_drawn =
       measure != nullptr && (measure->name == "accuracy" || measure->name == "r2" || measure->name == "loss");
   const std::string label = measure != nullptr ? "test " + std::string(measure->label) : metric.name;
-  return (is_drawn ? "" : status_chart({{escaped(label), status.followed}}, false)) +
+  return (is_drawn ? "" : status_chart({{escape_html(label), status.followed}}, false)) +
          status_chart({{has_classes ? "test accuracy" : "test R^2", status.accuracy}}, has_classes) +
          status_chart({{"test loss", status.test_loss}, {"training loss", status.train_loss}}, false);
 }
 
 // Rounds a number that a client has stated, and caps it, since it may be of any size.
-std::int64_t whole_number(double stated) { return std::llround(std::min(stated, 1e15)); }
+std::int64_t round_and_cap(double stated) { return std::llround(std::min(stated, 1e15)); }
 
-std::string state_of(const StatusBoard::Client& client) {
+std::string client_state_name(const StatusBoard::Client& client) {
   constexpr std::array kStates{"connected", "slow", "dropped", "away"};
   return client.is_here ? kStates.at(static_cast<std::size_t>(client.state)) : "offline";
 }
 
 // Returns HTML that lists the ids of the slow, away, dropped and offline clients.
-std::string unusual_clients(const StatusBoard::Status& status) {
+std::string unusual_clients_html(const StatusBoard::Status& status) {
   std::string html;
   if (!status.straggler.empty())
-    html += "<p><b>Steady straggler:</b> " + escaped(status.straggler) + "</p>\n";
+    html += "<p><b>Steady straggler:</b> " + escape_html(status.straggler) + "</p>\n";
   for (const std::string state : {"slow", "away", "dropped", "offline"}) {
     std::vector<std::string> ids;
     for (const auto& [id, client] : status.clients) {
-      if (state_of(client) == state) ids.push_back(std::to_string(id));
+      if (client_state_name(client) == state) ids.push_back(std::to_string(id));
     }
     if (!ids.empty())
       html += "<p><b>" + std::to_string(ids.size()) + ' ' + state + ":</b> " + joined(ids) + "</p>\n";
@@ -99,23 +99,23 @@ std::string unusual_clients(const StatusBoard::Status& status) {
 }
 
 std::string client_row(ClientId id, const StatusBoard::Client& client) {
-  const auto if_known = [](double value) { return value > 0 ? std::to_string(whole_number(value)) : ""; };
+  const auto if_known = [](double value) { return value > 0 ? std::to_string(round_and_cap(value)) : ""; };
   const auto memory = static_cast<double>(client.capabilities.memory_bytes);
-  std::string row = "<tr class=\"" + state_of(client) + "\">";
+  std::string row = "<tr class=\"" + client_state_name(client) + "\">";
   for (const std::string& cell :
-       {std::to_string(id), state_of(client), if_known(client.capabilities.examples),
+       {std::to_string(id), client_state_name(client), if_known(client.capabilities.examples),
         if_known(client.capabilities.processors), memory > 0 ? readable_bytes(memory) : "",
         if_known(client.samples_per_s), std::to_string(client.updates), std::to_string(client.late),
         std::to_string(client.dropouts), std::to_string(client.refused), std::to_string(client.last_round),
         readable_bytes(static_cast<double>(client.bytes_up)), client.last_word})
-    row += "<td>" + escaped(cell) + "</td>";
+    row += "<td>" + escape_html(cell) + "</td>";
   return row + "</tr>\n";
 }
 
 // Returns whether the page has a list of clients. Simulated clients and peers are not listed.
 bool lists_clients(const StatusBoard::Status& status) { return !status.clients.empty() || !status.last; }
 
-std::int64_t count_here(const StatusBoard::Status& status) {
+std::int64_t count_connected_clients(const StatusBoard::Status& status) {
   return std::ranges::count_if(status.clients, [](const auto& entry) { return entry.second.is_here; });
 }
 
@@ -123,29 +123,31 @@ std::int64_t count_here(const StatusBoard::Status& status) {
 
 std::string status_html(const std::string& run, const StatusBoard::Status& status) {
   std::string page = "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\"><title>" +
-                     escaped(run) + "</title><meta http-equiv=\"refresh\" content=\"5\"><style>" + kStyle +
-                     "</style></head><body>\n<h1>" + escaped(run) + "</h1>\n<div class=\"figures\">\n";
+                     escape_html(run) + "</title><meta http-equiv=\"refresh\" content=\"5\"><style>" +
+                     kStyle + "</style></head><body>\n<h1>" + escape_html(run) +
+                     "</h1>\n<div class=\"figures\">\n";
   const Round round = status.last ? status.last->round : 0;
-  page += figure("round", std::to_string(round) + " / " + std::to_string(status.rounds));
+  page += statistic_html("round", std::to_string(round) + " / " + std::to_string(status.rounds));
   for (const Metric& metric : all_metrics()) {
     const std::string text = to_text(metric, status.measures);
     if (!text.empty())
-      page += figure("test " + std::string(metric.label), text.substr(metric.label.size() + 1));
+      page += statistic_html("test " + std::string(metric.label), text.substr(metric.label.size() + 1));
   }
   if (status.epsilon) {
     char epsilon[32];
     std::snprintf(epsilon, sizeof epsilon, "%.3g", *status.epsilon);
-    page += figure("epsilon spent", epsilon);
+    page += statistic_html("epsilon spent", epsilon);
   }
   if (lists_clients(status))
-    page += figure("clients connected",
-                   std::to_string(count_here(status)) + " / " + std::to_string(status.population));
-  page += figure("received", readable_bytes(static_cast<double>(status.bytes_up)));
-  page += figure("sent", readable_bytes(static_cast<double>(status.bytes_down)));
-  if (status.dropped_frames > 0) page += figure("frames dropped", std::to_string(status.dropped_frames));
-  page += "</div>\n" + time_shares(status.seconds) + charts_of(status);
+    page += statistic_html("clients connected", std::to_string(count_connected_clients(status)) + " / " +
+                                                    std::to_string(status.population));
+  page += statistic_html("received", readable_bytes(static_cast<double>(status.bytes_up)));
+  page += statistic_html("sent", readable_bytes(static_cast<double>(status.bytes_down)));
+  if (status.dropped_frames > 0)
+    page += statistic_html("frames dropped", std::to_string(status.dropped_frames));
+  page += "</div>\n" + time_shares_html(status.seconds) + charts_html(status);
   if (!lists_clients(status)) return page + "</body></html>\n";
-  page += unusual_clients(status) +
+  page += unusual_clients_html(status) +
           "<table>\n<tr><th>Client</th><th>State</th><th>Examples</th><th>Cores</th><th>Memory</th>"
           "<th>Samples/s</th><th>Updates</th><th>Late</th><th>Dropped</th><th>Refused</th><th>Last round</th>"
           "<th>Received</th><th>Last message</th></tr>\n";
@@ -157,7 +159,7 @@ std::string status_json(const std::string& run, const StatusBoard::Status& statu
   nlohmann::ordered_json json{{"run", run},
                               {"rounds", status.rounds},
                               {"population", status.population},
-                              {"here", count_here(status)},
+                              {"here", count_connected_clients(status)},
                               {"bytes_up", status.bytes_up},
                               {"bytes_down", status.bytes_down},
                               {"dropped_frames", status.dropped_frames},
@@ -172,15 +174,15 @@ std::string status_json(const std::string& run, const StatusBoard::Status& statu
   for (const auto& [id, client] : status.clients) {
     json["clients"].push_back({{"client", id},
                                {"here", client.is_here},
-                               {"state", state_of(client)},
+                               {"state", client_state_name(client)},
                                {"updates", client.updates},
                                {"late", client.late},
                                {"dropouts", client.dropouts},
                                {"refused", client.refused},
-                               {"examples", whole_number(client.capabilities.examples)},
-                               {"processors", whole_number(client.capabilities.processors)},
+                               {"examples", round_and_cap(client.capabilities.examples)},
+                               {"processors", round_and_cap(client.capabilities.processors)},
                                {"memory_bytes", client.capabilities.memory_bytes},
-                               {"samples_per_s", whole_number(client.samples_per_s)},
+                               {"samples_per_s", round_and_cap(client.samples_per_s)},
                                {"last_round", client.last_round},
                                {"bytes_up", client.bytes_up},
                                {"last_word", client.last_word}});
@@ -196,7 +198,8 @@ std::string status_metrics(const StatusBoard::Status& status) {
     text += "# TYPE gossamer_" + name + ' ' + type + "\ngossamer_" + name + number;
   };
   add("round", "gauge", static_cast<double>(status.last ? status.last->round : 0));
-  if (lists_clients(status)) add("clients_here", "gauge", static_cast<double>(count_here(status)));
+  if (lists_clients(status))
+    add("clients_here", "gauge", static_cast<double>(count_connected_clients(status)));
   add("received_bytes_total", "counter", static_cast<double>(status.bytes_up));
   add("sent_bytes_total", "counter", static_cast<double>(status.bytes_down));
   std::int64_t updates = 0, refused = 0;

@@ -15,7 +15,7 @@
 namespace gossamer {
 namespace {
 
-std::string value_in_run(const RunDescription& run, const char* key) {
+std::string run_setting(const RunDescription& run, const char* key) {
   const auto found = run.keys.find(key);
   return found == run.keys.end() ? std::string() : found->second;
 }
@@ -24,7 +24,7 @@ bool is_column_name(const std::string& text) {
   return text.find_first_not_of("0123456789") != std::string::npos;
 }
 
-std::string some_columns(std::vector<std::string> names) {
+std::string shortened_column_list(std::vector<std::string> names) {
   constexpr std::size_t kMostNamed = 10;
   if (names.size() > kMostNamed) {
     names.resize(kMostNamed);
@@ -35,11 +35,11 @@ std::string some_columns(std::vector<std::string> names) {
 
 // Returns a warning about the columns' meaning; empty if their names or the site's settings make it clear.
 std::string doubt_about_layout(const DataSource& table, const Options& given, const RunDescription& run) {
-  const std::string label = value_in_run(run, "data.label");
+  const std::string label = run_setting(run, "data.label");
   if (!table.form.has_header) {
     const bool run_has_names =
         (label.empty() || is_column_name(label)) &&
-        std::ranges::any_of(columns_in(value_in_run(run, "data.columns")), is_column_name);
+        std::ranges::any_of(parse_column_names(run_setting(run, "data.columns")), is_column_name);
     return run_has_names && !given.changed("data.columns")
                ? "the table has no header, so its columns are taken in the order of data.columns (add one)"
                : "";
@@ -57,7 +57,7 @@ std::string doubt_about_layout(const DataSource& table, const Options& given, co
 }
 
 bool has_other_fill_values(const Federation& site, const RunDescription& run) {
-  const std::string theirs = value_in_run(run, "data.fill");
+  const std::string theirs = run_setting(run, "data.fill");
   if (theirs.empty()) return site.is_fill_given && !site.options.changed("data.measured_fill");
   Options of_run = site.options;
   of_run.set("data.fill", theirs);
@@ -96,15 +96,15 @@ std::vector<Doubt> doubts_about_table(const Federation& site, const Options& giv
   if (std::string text = doubt_about_layout(table, given, run); !text.empty())
     doubts.push_back({std::move(text)});
   if (const auto& names = table.misfits.unusable; !names.empty())
-    doubts.push_back({"no row has a usable value of " + some_columns(names) +
+    doubts.push_back({"no row has a usable value of " + shortened_column_list(names) +
                           " (compare names and categories with data.columns)",
                       true});
   if (const auto& names = table.misfits.unlisted; !names.empty())
-    doubts.push_back({"some categories of " + some_columns(names) + " are not in data.columns"});
+    doubts.push_back({"some categories of " + shortened_column_list(names) + " are not in data.columns"});
   if (table.misfits.has_doubtful_commas)
     doubts.push_back({"commas that may stand between thousands are taken for decimal points"});
   if (const auto names = columns_off_the_scale(site); !names.empty())
-    doubts.push_back({"the values of " + some_columns(names) +
+    doubts.push_back({"the values of " + shortened_column_list(names) +
                       " do not fit data.mean and data.deviation (compare the units)"});
   return doubts;
 }

@@ -27,13 +27,13 @@ constexpr std::string_view kScriptEnd = R"(  mapfile -t COMPREPLY < <(compgen -W
 complete -o default -F _gossamer gossamer
 )";
 
-std::string values_of(const OptionSpec& spec) {
+std::string value_completions(const OptionSpec& spec) {
   std::vector<std::string> values = spec.choices;
   if (spec.kind == OptionKind::flag) values.insert(values.begin(), {"true", "false"});
   return joined(values, " ");
 }
 
-std::string flags_of(const CommandSpec& spec) {
+std::string flag_completions(const CommandSpec& spec) {
   std::string words = "--help --quiet --verbose";
   if (spec.takes_config) words += " --dry-run";
   for (const CommandFlag& flag : spec.flags) words += " --" + flag.name;
@@ -46,12 +46,12 @@ std::string bash_completion(const std::vector<CommandSpec>& specs, const OptionS
   std::string names, commands, keys, values;
   for (const CommandSpec& spec : specs) {
     names += spec.name + ' ';
-    commands += "      " + spec.name + ") words='" + flags_of(spec) + "'" +
+    commands += "      " + spec.name + ") words='" + flag_completions(spec) + "'" +
                 (spec.takes_config ? "$keys" : "") + " ;;\n";
   }
   for (const OptionSpec& spec : schema.specs()) {
     keys += " --" + spec.key;
-    if (const std::string accepted = values_of(spec); !accepted.empty())
+    if (const std::string accepted = value_completions(spec); !accepted.empty())
       values += "    --" + spec.key + ") words='" + accepted + "' ;;\n";
   }
   return std::string(kScriptBegin) + "  local keys='" + keys + "'\n  case $before in\n" + values +

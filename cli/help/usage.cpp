@@ -43,15 +43,15 @@ std::string help_lines(std::span<const CommonFlag> flags, std::size_t width = 25
   return text;
 }
 
-std::string with_default(const OptionSpec& setting) {
+std::string flag_with_default(const OptionSpec& setting) {
   return "--" + setting.key + " " + setting.default_value;
 }
 
-std::string common_settings(const OptionSchema& schema) {
+std::string common_settings_help(const OptionSchema& schema) {
   std::string text = "\ncommon settings, with their defaults:\n";
   for (const CommonFlag& common : kCommonSettings) {
     if (const OptionSpec* setting = schema.find(common.words))
-      text += help_line(with_default(*setting), 36, common.help);
+      text += help_line(flag_with_default(*setting), 36, common.help);
   }
   return text;
 }
@@ -104,11 +104,12 @@ std::string usage(const std::vector<CommandSpec>& specs) {
 std::string command_usage(const CommandSpec& spec, const OptionSchema& schema) {
   std::string text = synopsis(spec) + "\n    " + spec.help + "\n\n$ " + spec.example + '\n';
   if (spec.name == "simulate" || spec.name == "train" || spec.name == "server")
-    text += common_settings(schema);
+    text += common_settings_help(schema);
   text += flags_help(spec);
   if (!spec.takes_config) return text;
   text += "\nall settings, with their defaults (in a configuration file: [section], then name = value):\n";
-  for (const OptionSpec& setting : schema.specs()) text += help_line(with_default(setting), 47, setting.help);
+  for (const OptionSpec& setting : schema.specs())
+    text += help_line(flag_with_default(setting), 47, setting.help);
   return text;
 }
 

@@ -11,7 +11,7 @@
 namespace gossamer {
 namespace {
 
-std::string part_line(const std::string& name, bool is_built_in) {
+std::string build_feature_line(const std::string& name, bool is_built_in) {
   return (is_built_in ? "built with " : "built without ") + name + '\n';
 }
 
@@ -27,11 +27,13 @@ std::string mpi_name() {
 }  // namespace
 
 std::string version_text() {
-  return "gossamer " GOSSAMER_VERSION "\n" + part_line("libtorch " TORCH_VERSION, true) +
-         part_line(mpi_name(), GOSSAMER_BUILT_MPI) + part_line("ZeroMQ", GOSSAMER_BUILT_ZMQ) +
-         part_line("CUDA kernels", GOSSAMER_BUILT_CUDA) + part_line("ONNX", GOSSAMER_BUILT_ONNX) +
-         part_line("stb", has_stb()) + part_line("Chart.js", can_write_pages()) +
-         part_line("benchmarks", GOSSAMER_BUILT_BENCHMARKS);
+  return "gossamer " GOSSAMER_VERSION "\n" + build_feature_line("libtorch " TORCH_VERSION, true) +
+         build_feature_line(mpi_name(), GOSSAMER_BUILT_MPI) +
+         build_feature_line("ZeroMQ", GOSSAMER_BUILT_ZMQ) +
+         build_feature_line("CUDA kernels", GOSSAMER_BUILT_CUDA) +
+         build_feature_line("ONNX", GOSSAMER_BUILT_ONNX) + build_feature_line("stb", has_stb()) +
+         build_feature_line("Chart.js", can_write_pages()) +
+         build_feature_line("benchmarks", GOSSAMER_BUILT_BENCHMARKS);
 }
 
 }  // namespace gossamer

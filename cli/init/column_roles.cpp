@@ -23,7 +23,7 @@ constexpr double kNearlyUnique = 1.1;  // rows per value
 constexpr double kWellRepeated = 5;
 
 // Returns the heading's words in lower case, so that PassengerId and passenger_id give the same two.
-std::vector<std::string> words_of(const ColumnProfile& column) {
+std::vector<std::string> heading_words(const ColumnProfile& column) {
   std::vector<std::string> words;
   unsigned char before = ' ';
   const auto in_word = [](unsigned char c) { return std::isalnum(c) != 0 || c >= 0x80; };
@@ -39,17 +39,17 @@ std::vector<std::string> words_of(const ColumnProfile& column) {
 
 bool is_among(std::string_view word, Names names) { return std::ranges::find(names, word) != names.end(); }
 
-bool is_called(const ColumnProfile& column, Names names) {
-  return is_among(joined(words_of(column), "_"), names);
+bool has_heading_among(const ColumnProfile& column, Names names) {
+  return is_among(joined(heading_words(column), "_"), names);
 }
 
 bool has_word(const ColumnProfile& column, Names names) {
-  return std::ranges::any_of(words_of(column),
+  return std::ranges::any_of(heading_words(column),
                              [&](const std::string& word) { return is_among(word, names); });
 }
 
 bool ends_with_word(const ColumnProfile& column, Names names) {
-  const std::vector<std::string> words = words_of(column);
+  const std::vector<std::string> words = heading_words(column);
   return !words.empty() && is_among(words.back(), names);
 }
 
@@ -58,7 +58,7 @@ bool has_repeated_values(const ColumnProfile& column) {
 }
 
 bool is_site_name(const ColumnProfile& column) {
-  std::vector<std::string> words = words_of(column);
+  std::vector<std::string> words = heading_words(column);
   if (words.size() == 2 && is_among(words[1], {"id", "name", "code", "no", "number"})) words.pop_back();
   return words.size() == 1 && is_among(words[0], {"site", "hospital", "clinic", "center", "centre", "client",
                                                   "institution", "facility", "silo"});
@@ -69,7 +69,7 @@ bool is_code(const ColumnProfile& column) {
   return column.are_whole && ends_with_word(column, {"id", "zip", "zipcode", "postcode", "code"});
 }
 
-bool counts_rows(const ColumnProfile& column) {
+bool is_row_number(const ColumnProfile& column) {
   constexpr std::int64_t kFewestRows = 20;
   if (column.words > 0 || !column.are_whole || column.numbers < kFewestRows) return false;
   // Row numbers mostly rise by 1, though each site's file may restart, or are a shuffled range.
@@ -109,7 +109,7 @@ std::string why_unusable(const TableProfile& table, std::size_t i) {
   const ColumnProfile& column = table.columns[i];
   if (column.present() == 0) return "empty";
   const bool unnamed = column.heading.empty() ? i == 0 : column.name.starts_with("unnamed: ");
-  if ((table.has_header && unnamed) || counts_rows(column)) return "row numbers";
+  if ((table.has_header && unnamed) || is_row_number(column)) return "row numbers";
   if (is_identifier(column, i == 0 && !table.has_header)) return "an identifier";
   if (has_dates(column)) return "dates or times";
   if (!column.with_signs.empty()) return "numbers with signs";
@@ -126,17 +126,19 @@ bool is_price(const ColumnProfile& column) {
 // Returns whether a column has numbers that the reader cannot parse. Only its name tells "USD 120" from text.
 bool is_unreadable(const ColumnProfile& column) {
   return has_unreadable_numbers(column) ||
-         ((is_price(column) || is_called(column, {"y", "outcome"})) && column.is_text() &&
+         ((is_price(column) || has_heading_among(column, {"y", "outcome"})) && column.is_text() &&
           !has_dates(column) && column.values.size() > kFewValues && !has_repeated_values(column));
 }
 
 // Returns what has_classes() would, had the column been saved with plain numbers.
-bool means_classes(const ColumnProfile& column) {
+bool holds_classes(const ColumnProfile& column) {
   return has_classes(column) &&
          (!is_unreadable(column) || (column.values.size() <= kFewValues && has_repeated_values(column)));
 }
 
-bool is_called_label(const ColumnProfile& column) { return is_called(column, {"label", "target", "class"}); }
+bool is_called_label(const ColumnProfile& column) {
+  return has_heading_among(column, {"label", "target", "class"});
+}
 
 class RoleFinder {
  public:
@@ -149,16 +151,16 @@ class RoleFinder {
   ColumnRoles find(bool files_are_sites) {
     for (std::size_t i = 0; i < table_.columns.size(); ++i) {
       if (column(i).words > 0 || is_code(column(i))) found_.roles[i] = Role::categories;
-      if (std::string reason = why_unusable(table_, i); !reason.empty()) leave_out(i, std::move(reason));
+      if (std::string reason = why_unusable(table_, i); !reason.empty()) exclude_column(i, std::move(reason));
     }
-    for (const std::size_t i : listed("data.categorical")) found_.roles[i] = Role::categories;
-    for (const std::size_t i : listed("data.drop")) leave_out(i, "data.drop");
-    const std::vector<std::size_t> label = listed("data.label");
+    for (const std::size_t i : listed_columns("data.categorical")) found_.roles[i] = Role::categories;
+    for (const std::size_t i : listed_columns("data.drop")) exclude_column(i, "data.drop");
+    const std::vector<std::size_t> label = listed_columns("data.label");
     if (!label.empty()) found_.roles[label[0]] = Role::label;
     choose_site(files_are_sites);
     found_.label = label.empty() ? guess_label() : label[0];
     found_.roles[found_.label] = Role::label;
-    if (table_.has_header && !given_.text("data.columns").empty()) keep_listed();
+    if (table_.has_header && !given_.text("data.columns").empty()) keep_listed_columns();
     if (features().empty())
       throw FileError(file_ + ": no column beside the label " + column(found_.label).name +
                       " can be a feature; expected numbers or categories");
@@ -179,12 +181,12 @@ class RoleFinder {
     return all;
   }
 
-  void leave_out(std::size_t i, std::string reason) {
+  void exclude_column(std::size_t i, std::string reason) {
     found_.roles[i] = Role::left_out;
     found_.reasons[i] = std::move(reason);
   }
 
-  std::size_t position(const std::string& key, const std::string& name) const {
+  std::size_t column_index(const std::string& key, const std::string& name) const {
     const auto found = std::ranges::find(table_.columns, plain_column_name(name), &ColumnProfile::name);
     if (found != table_.columns.end()) return static_cast<std::size_t>(found - table_.columns.begin());
     std::vector<std::string> names;
@@ -193,23 +195,24 @@ class RoleFinder {
       names.push_back(column(i).name);
     }
     throw ConfigError(key + " = " + name + ": " + file_ + " has no such column; expected " +
-                      (table_.has_header ? "one of " + first_few(names) + ", or " : "") +
+                      (table_.has_header ? "one of " + shortened_list(names) + ", or " : "") +
                       "a number from 1 to " + std::to_string(names.size()));
   }
 
   // Returns the columns that the user has named in the setting `key`.
-  std::vector<std::size_t> listed(const std::string& key) const {
+  std::vector<std::size_t> listed_columns(const std::string& key) const {
     const std::string& text = given_.text(key);
     if (text.empty()) return {};
-    if (key == "data.label" || key == "data.client_column") return {position(key, text)};
+    if (key == "data.label" || key == "data.client_column") return {column_index(key, text)};
     std::vector<std::size_t> columns;
-    for (const std::string& entry : split(text)) columns.push_back(position(key, parse_column(entry).name));
+    for (const std::string& entry : split(text))
+      columns.push_back(column_index(key, parse_column(entry).name));
     return columns;
   }
 
-  void keep_listed() {
-    const std::vector<std::size_t> kept = listed("data.columns");
-    for (const std::size_t i : features()) leave_out(i, "not in data.columns");
+  void keep_listed_columns() {
+    const std::vector<std::size_t> kept = listed_columns("data.columns");
+    for (const std::size_t i : features()) exclude_column(i, "not in data.columns");
     for (const std::size_t i : kept) {
       if (found_.roles[i] == Role::left_out)
         found_.roles[i] = column(i).is_text() ? Role::categories : Role::number;
@@ -218,13 +221,13 @@ class RoleFinder {
 
   void choose_site(bool files_are_sites) {
     if (given_.given("data.client_column")) {
-      for (const std::size_t i : listed("data.client_column")) found_.site = i;
+      for (const std::size_t i : listed_columns("data.client_column")) found_.site = i;
     } else {
-      const std::vector<std::size_t> wanted = listed("data.categorical");
+      const std::vector<std::size_t> wanted = listed_columns("data.categorical");
       for (const std::size_t i : features()) {
         if (!is_site_name(column(i)) || !column(i).are_whole || std::ranges::count(wanted, i) > 0) continue;
         if (files_are_sites || column(i).distinct().size() == 1) {
-          leave_out(i, "the site's name");
+          exclude_column(i, "the site's name");
         } else if (!found_.site && has_repeated_values(column(i))) {
           found_.site = i;
         }
@@ -233,8 +236,8 @@ class RoleFinder {
     if (found_.site) found_.roles[*found_.site] = Role::site;
   }
 
-  std::size_t chosen(std::size_t i, const char* reason) {
-    if (!is_feature(i) && !is_called_label(column(i)) && !means_classes(column(i)))
+  std::size_t accept_label(std::size_t i, const char* reason) {
+    if (!is_feature(i) && !is_called_label(column(i)) && !holds_classes(column(i)))
       throw FileError(file_ + ": column " + column(i).name + " seems to be the label, but has values like " +
                       shown(column(i).first_word) +
                       "; save it with plain numbers and empty fields, or name the label with --data.label");
@@ -255,29 +258,31 @@ class RoleFinder {
     const Names usual{"diagnosis", "survived", "churn",     "churned", "exited", "attrition",
                       "fraud",     "response", "mortality", "died",    "death",  "readmitted"};
     // Beside an x, y is a coordinate, unless it ends the table.
-    const bool y_is_label = is_called(column(candidates.back()), {"y"}) ||
-                            !last_with([](const auto& c) { return is_called(c, {"x"}); });
-    if (const auto i = last_with([&](const auto& c) { return is_called(c, plain); })) return i;
-    if (const auto i = last_with([&](const auto& c) { return y_is_label && is_called(c, {"y"}); })) return i;
-    if (const auto i = last_with([&](const auto& c) { return has_word(c, plain) && means_classes(c); }))
+    const bool y_is_label = has_heading_among(column(candidates.back()), {"y"}) ||
+                            !last_with([](const auto& c) { return has_heading_among(c, {"x"}); });
+    if (const auto i = last_with([&](const auto& c) { return has_heading_among(c, plain); })) return i;
+    if (const auto i = last_with([&](const auto& c) { return y_is_label && has_heading_among(c, {"y"}); }))
       return i;
-    if (is_called(column(candidates.back()), {"class"})) return candidates.back();
-    if (const auto i = last_with([&](const auto& c) { return has_word(c, usual) && means_classes(c); }))
+    if (const auto i = last_with([&](const auto& c) { return has_word(c, plain) && holds_classes(c); }))
       return i;
-    return last_with([](const auto& c) { return is_called(c, {"class", "species"}); });
+    if (has_heading_among(column(candidates.back()), {"class"})) return candidates.back();
+    if (const auto i = last_with([&](const auto& c) { return has_word(c, usual) && holds_classes(c); }))
+      return i;
+    return last_with([](const auto& c) { return has_heading_among(c, {"class", "species"}); });
   }
 
   // Returns whether the first column seems to be the label, as is common in tables of measurements.
   bool begins_with_label(const std::vector<std::size_t>& candidates) const {
     const ColumnProfile &first = column(candidates.front()), &last = column(candidates.back());
-    if (!means_classes(first) || is_called(first, {"sex", "gender"}) || candidates.size() < 3) return false;
+    if (!holds_classes(first) || has_heading_among(first, {"sex", "gender"}) || candidates.size() < 3)
+      return false;
     const auto others = [&](const auto& fits) {
       return std::count_if(candidates.begin() + 1, candidates.end(),
                            [&](std::size_t i) { return fits(column(i)); });
     };
     // If only the last of the other columns has integers, it is more likely the target.
     if (last.are_whole && others([](const auto& c) { return c.are_whole; }) == 1) return false;
-    return others(means_classes) == 0 || (!table_.has_header && first.is_text() && last.values.size() > 2 &&
+    return others(holds_classes) == 0 || (!table_.has_header && first.is_text() && last.values.size() > 2 &&
                                           others([](const auto& c) { return c.is_text(); }) == 0);
   }
 
@@ -293,19 +298,20 @@ class RoleFinder {
       if (competes && column(i).distinct().size() > 1) varying.push_back(i);
     }
     if (varying.empty())
-      throw FileError(file_ + ": " + counted(table_.rows, "row") +
+      throw FileError(file_ + ": " + count_with_noun(table_.rows, "row") +
                       " without a column of numbers or categories that vary; expected features and a label");
-    if (const auto i = label_by_name(named)) return chosen(*i, "by its name");
+    if (const auto i = label_by_name(named)) return accept_label(*i, "by its name");
     // Without a header even a constant last column counts, since one site may have seen a single class.
     const std::size_t last = table_.has_header ? varying.back() : named.back();
     for (std::size_t at = varying.size(); at-- > 0;) {
       const ColumnProfile& candidate = column(varying[at]);
       // mpg is a label only as the first column's whole name; otherwise it is the unit of a feature.
-      const bool fits = is_price(candidate) || (at == 0 && is_called(candidate, {"mpg"}));
-      if (fits && !means_classes(column(last))) return chosen(varying[at], "by its name");
+      const bool fits = is_price(candidate) || (at == 0 && has_heading_among(candidate, {"mpg"}));
+      if (fits && !holds_classes(column(last))) return accept_label(varying[at], "by its name");
     }
-    if (begins_with_label(varying)) return chosen(varying.front(), "the only column that looks like classes");
-    return chosen(last, "the last usable column");
+    if (begins_with_label(varying))
+      return accept_label(varying.front(), "the only column that looks like classes");
+    return accept_label(last, "the last usable column");
   }
 
   const TableProfile& table_;
@@ -333,7 +339,7 @@ bool has_classes(const ColumnProfile& column) {
   if (values <= 2) return true;
   constexpr double kRowsPerClass = 3;
   if (!column.are_whole || column.rows_per_value() < kRowsPerClass) return false;
-  return values <= kFewValues || (is_called(column, {"label", "class"}) && column.has_all_values());
+  return values <= kFewValues || (has_heading_among(column, {"label", "class"}) && column.has_all_values());
 }
 
 ColumnRoles assign_roles(const TableProfile& table, const Options& given, bool files_are_sites,

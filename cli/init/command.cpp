@@ -32,7 +32,7 @@ bool needs_no_quotes(unsigned char c) {
 }
 
 // Returns a name for the run: that of the folder, or of the file without its extensions.
-std::string name_after(const fs::path& place) {
+std::string run_name_from_path(const fs::path& place) {
   fs::path path = fs::absolute(place).lexically_normal();
   if (!path.has_filename()) path = path.parent_path();
   if (fs::is_regular_file(path)) path = (path.extension() == ".gz" ? path.stem() : path).stem();
@@ -43,7 +43,7 @@ std::string name_after(const fs::path& place) {
   return name.empty() ? "data" : name;
 }
 
-std::string for_shell(const std::string& path) {
+std::string quote_for_shell(const std::string& path) {
   std::string word = printable(path.starts_with('-') ? "./" + path : path);
   if (std::ranges::all_of(word, [](unsigned char c) { return needs_no_quotes(c) || c == '/'; })) return word;
   std::string quoted = "'";
@@ -67,7 +67,7 @@ void check_given(const CommandLine& line, const std::string& place) {
 }
 
 // Resolves the draft, and withdraws guesses until it is valid. Rethrows an error that no guess has caused.
-Options settled(Draft& draft, const Options& loaded) {
+Options resolve_draft(Draft& draft, const Options& loaded) {
   for (;;) {
     Options options = loaded;
     draft.apply_preferred(options);
@@ -75,7 +75,7 @@ Options settled(Draft& draft, const Options& loaded) {
       resolve(options);
       return options;
     } catch (const ConfigError& error) {
-      const std::optional<std::string> key = draft.withdraw_named_in(error.what());
+      const std::optional<std::string> key = draft.withdraw_guess_in_error(error.what());
       if (!key) throw;
       log_debug("the guess for " + *key + " is withdrawn: " + error.what());
     }
@@ -84,25 +84,26 @@ Options settled(Draft& draft, const Options& loaded) {
 
 void name_run(Draft& draft, const std::string& place) {
   const std::string path = draft.options().text("data.path");
-  draft.guess("run.name", name_after(fs::is_directory(path) ? path : place));
+  draft.guess("run.name", run_name_from_path(fs::is_directory(path) ? path : place));
 }
 
-Options from_data(Draft& draft, const std::string& place) {
+Options configure_from_data(Draft& draft, const std::string& place) {
   choose_data(draft);
   Options loaded = draft.options();
   name_run(draft, place);
   // The data is read as a run reads it, so a file that a run would refuse is refused now.
   const std::unique_ptr<FederatedData> data = make_dataset(loaded);
   choose_training(draft, loaded, *data);
-  Options options = settled(draft, loaded);
+  Options options = resolve_draft(draft, loaded);
   try_model(options, *data, /*has_examples=*/true);
   return options;
 }
 
-// Like from_data(), but if integer targets do not fit the module as classes, retries them as quantities.
-Options with_fitting_target(Draft& draft, const std::string& place) {
+// Like configure_from_data(), but if integer targets do not fit the module as classes, retries them as
+// quantities.
+Options configure_with_target_retry(Draft& draft, const std::string& place) {
   try {
-    return from_data(draft, place);
+    return configure_from_data(draft, place);
   } catch (const Error&) {
     const Options tried = draft.options();
     if (draft.given().given("data.target") || tried.text("data.target") != "classes" ||
@@ -114,14 +115,14 @@ Options with_fitting_target(Draft& draft, const std::string& place) {
     draft = Draft(std::move(given));
     try {
       choose_kind(draft, place);
-      return from_data(draft, place);
+      return configure_from_data(draft, place);
     } catch (const Error&) {
       std::rethrow_exception(as_classes);
     }
   }
 }
 
-Options from_public_facts(Draft& draft, const CommandLine& line) {
+Options configure_from_public_facts(Draft& draft, const CommandLine& line) {
   const double epsilon =
       number_of_flag(line, "private", 0.01, 1000.0, "an epsilon from 0.01 to 1000, such as 4");
   const std::int64_t rows = line.extra.contains("rows") ? count_of_flag(line, "rows", 1, 1'000'000'000) : 0;
@@ -133,8 +134,8 @@ Options from_public_facts(Draft& draft, const CommandLine& line) {
   loaded.set("server.evaluate", "never");
   const std::unique_ptr<FederatedData> absent = make_dataset(loaded, DataUser::server);
   loaded.set("server.evaluate", evaluate);
-  choose_private_rate(draft, settled(draft, loaded));
-  Options options = settled(draft, loaded);
+  choose_private_rate(draft, resolve_draft(draft, loaded));
+  Options options = resolve_draft(draft, loaded);
   try_model(options, *absent, /*has_examples=*/false);
   note_guarantee(draft, options);
   return options;
@@ -145,14 +146,14 @@ void note_training(Draft& draft, const Options& options) {
   const bool is_judged = !never_evaluates(options);
   const bool weighs = options.changed("client.class_weights");
   draft.note("training", (file.empty() ? options.text("model.name") : file) + ", " +
-                             counted(options.integer("run.rounds"), "round") + " with " +
+                             count_with_noun(options.integer("run.rounds"), "round") + " with " +
                              options.text("client.optimizer") +
                              (is_judged ? ", judged by " + options.text("run.metric") : "") +
                              (weighs ? ", with class weights" : ""));
 }
 
 void print_commands(const Options& options, const std::string& file) {
-  const std::string config = for_shell(file);
+  const std::string config = quote_for_shell(file);
   std::cout << "\nWrote " << config << ". To train on this machine:\n\n    gossamer simulate " << config
             << '\n';
   const bool is_private = is_private_run(options);
@@ -167,12 +168,13 @@ void print_commands(const Options& options, const std::string& file) {
   if (!is_private && (!options.flag("data.own") || !evaluates_at_clients(options))) return;
   const std::string& test = options.text("data.test_path");
   const std::int64_t sites = options.integer("data.clients");
-  std::cout << "\nTo train across " << counted(sites, "site")
+  std::cout << "\nTo train across " << count_with_noun(sites, "site")
             << " that keep their data, on the server at ADDRESS:\n\n"
             << "    gossamer keygen keys --clients " << sites << "\n    gossamer server " << config
             << " --server.listen tcp://ADDRESS:5555 --security.key_file keys/secret/server.key"
                " --security.clients keys/clients\n\nand at each site K, from 0 to "
-            << sites - 1 << ", with " << config << (is_private && !test.empty() ? ", " + for_shell(test) : "")
+            << sites - 1 << ", with " << config
+            << (is_private && !test.empty() ? ", " + quote_for_shell(test) : "")
             << ", keys/server.pub and keys/secret/K.key:\n\n    gossamer client " << config
             << (is_private ? " --client.state_dir state" : "")
             << " --client.id K --data.path DATA --server.connect tcp://ADDRESS:5555"
@@ -206,8 +208,8 @@ int init_command(const CommandLine& line) {
   take_keys_of_initial_model(given, DataUser::all_clients);
   init::Draft draft(std::move(given));
   init::choose_kind(draft, place);
-  const Options options = line.extra.contains("private") ? init::from_public_facts(draft, line)
-                                                         : init::with_fitting_target(draft, place);
+  const Options options = line.extra.contains("private") ? init::configure_from_public_facts(draft, line)
+                                                         : init::configure_with_target_retry(draft, place);
   init::note_training(draft, options);
 
   const std::string text =

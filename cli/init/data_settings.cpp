@@ -71,7 +71,7 @@ std::optional<std::string> published_dataset_at(const fs::path& place) {
   return std::nullopt;
 }
 
-std::string kind_at(const fs::path& place) {
+std::string detect_dataset_kind(const fs::path& place) {
   if (std::optional<std::string> kind = published_dataset_at(place)) return std::move(*kind);
   if (std::optional<std::string> kind = dataset_at(place)) return std::move(*kind);
   refuse_several_kinds(place);
@@ -108,7 +108,7 @@ bool has_quantities(const ArrayFile& labels) {
 }
 
 // Chooses the meaning of 255 in masks: pixels without a class, or the lightest of a few shades.
-void choose_for_255(Draft& draft, const std::vector<float>& values) {
+void choose_for_label_255(Draft& draft, const std::vector<float>& values) {
   constexpr float kWhite = 255;
   constexpr std::size_t kMostShades = 8;
   const auto is_byte = [](float value) {
@@ -153,7 +153,7 @@ void choose_array_target(Draft& draft, const ArrayFile& labels) {
   std::vector<std::int64_t> extents;
   const std::vector<float> values = are_several ? read_ordered(labels, extents) : std::vector<float>();
   if (are_several && draft.given().text("data.target") != "number" && has_users_module(draft.given()))
-    choose_for_255(draft, values);
+    choose_for_label_255(draft, values);
   if (!draft.given().given("data.target")) {
     if (are_several) {
       if (const std::string kind = kind_of_targets(draft, values, extents); kind != "class")
@@ -316,7 +316,7 @@ void choose_for_tokens(Draft& draft, const fs::path& place) {
               "Tokens per example.");
   const std::string type = draft.options().text("data.tokens.type");
   draft.note("data", "tokens" + (type == "auto" ? "" : " of type " + type) + " in " +
-                         counted(std::ssize(files), "file"));
+                         count_with_noun(std::ssize(files), "file"));
   choose_for_sites(draft, false, /*is_large=*/true);
 }
 
@@ -349,11 +349,11 @@ void choose_kind(Draft& draft, const fs::path& place) {
   const Options& given = draft.given();
   const bool is_chosen =
       given.given("data.dataset") || (is_added(given, "data.dataset") && !dataset_at(whole));
-  const std::string kind = is_chosen ? given.text("data.dataset") : kind_at(whole);
+  const std::string kind = is_chosen ? given.text("data.dataset") : detect_dataset_kind(whole);
   if (kind == "digits")
     throw ConfigError("data.dataset = digits: these are synthetic, and have no files; leave the setting out");
   draft.guess("data.dataset", kind);
-  draft.settle("data.path", whole.string());
+  draft.override_setting("data.path", whole.string());
 }
 
 void choose_data(Draft& draft) {

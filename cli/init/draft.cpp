@@ -39,7 +39,7 @@ void Draft::guess(const std::string& key, std::string value, std::string comment
   put_unless_given({key, std::move(value), std::move(comment)});
 }
 
-void Draft::settle(const std::string& key, std::string value, std::string comment) {
+void Draft::override_setting(const std::string& key, std::string value, std::string comment) {
   put({key, std::move(value), std::move(comment)});
 }
 
@@ -51,7 +51,7 @@ void Draft::prefer(const std::string& key, std::string value, std::string commen
   put_unless_given({key, std::move(value), std::move(comment), State::preferred, std::move(fallback)});
 }
 
-void Draft::leave_to_run(Options::Guess guess, std::string comment) {
+void Draft::add_run_time_guess(Options::Guess guess, std::string comment) {
   // Keep the guessed momentum even if the user gives one, since the guessed rate is relative to it.
   if (given_.given(guess.key) && guess.key != "client.momentum") return;
   const std::string name =
@@ -59,9 +59,9 @@ void Draft::leave_to_run(Options::Guess guess, std::string comment) {
   put({"guess." + name, std::move(guess.value), std::move(comment)});
 }
 
-std::optional<std::string> Draft::withdraw_named_in(std::string_view error) {
+std::optional<std::string> Draft::withdraw_guess_in_error(std::string_view error) {
   const auto mention = [&](const Setting& setting) {
-    return setting.state == State::preferred ? mention_of(setting.key, error) : std::string_view::npos;
+    return setting.state == State::preferred ? find_setting_name(setting.key, error) : std::string_view::npos;
   };
   const auto first = std::ranges::min_element(settings_, {}, mention);
   if (first == settings_.end() || mention(*first) == std::string_view::npos) return std::nullopt;
@@ -127,7 +127,7 @@ void Draft::note(const std::string& topic, const std::string& finding) {
   findings_ += padded(topic, kTopicWidth) + printable(finding) + '\n';
 }
 
-std::string first_few(std::vector<std::string> words) {
+std::string shortened_list(std::vector<std::string> words) {
   constexpr std::size_t kMostListed = 12;
   if (words.size() <= kMostListed + 2) return joined(words);
   const std::size_t more = words.size() - kMostListed;
@@ -135,7 +135,7 @@ std::string first_few(std::vector<std::string> words) {
   return joined(words) + " and " + std::to_string(more) + " more";
 }
 
-std::string counted(std::int64_t count, const std::string& noun) {
+std::string count_with_noun(std::int64_t count, const std::string& noun) {
   return std::to_string(count) + ' ' + noun + (count == 1 ? "" : "s");
 }
 

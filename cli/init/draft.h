@@ -20,19 +20,19 @@ class Draft {
   // Sets a setting unless the user has given it. `comment` may hold text from the data.
   void guess(const std::string& key, std::string value, std::string comment = "");
   // Sets a setting even if the user has given it. `value` must take the user's value into account.
-  void settle(const std::string& key, std::string value, std::string comment = "");
+  void override_setting(const std::string& key, std::string value, std::string comment = "");
   // Adds a setting as a line that is commented out.
   void suggest(const std::string& key, std::string value, std::string comment);
   // Like guess(), but if the user's settings conflict with it, it becomes `fallback` or else the default.
   void prefer(const std::string& key, std::string value, std::string comment = "", std::string fallback = "");
   // Adds a guess that each run applies only if its flags allow (Options::Guess), unless the user has set it.
-  void leave_to_run(Options::Guess guess, std::string comment = "");
+  void add_run_time_guess(Options::Guess guess, std::string comment = "");
   // Withdraws the first setting of prefer() that an error names, and returns its name; nothing if none.
-  std::optional<std::string> withdraw_named_in(std::string_view error);
+  std::optional<std::string> withdraw_guess_in_error(std::string_view error);
 
   // Returns the user's settings plus all that this draft has set.
   Options options() const;
-  // Applies the settings of prefer() or their fallbacks, and those of leave_to_run().
+  // Applies the settings of prefer() or their fallbacks, and those of add_run_time_guess().
   void apply_preferred(Options& options) const;
   // Returns the configuration as INI text, with `heading` as its first comment.
   std::string text(const std::string& heading) const;
@@ -57,8 +57,8 @@ class Draft {
 };
 
 // Returns a shortened list, such as "a, b, c and 7 more".
-std::string first_few(std::vector<std::string> words);
+std::string shortened_list(std::vector<std::string> words);
 // Returns a count with its noun, such as "1 row" or "2 rows".
-std::string counted(std::int64_t count, const std::string& noun);
+std::string count_with_noun(std::int64_t count, const std::string& noun);
 
 }  // namespace gossamer::init

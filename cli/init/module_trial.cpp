@@ -42,7 +42,7 @@ bool has_heavy_tails(const at::Tensor& values) {
   return (squares.square().mean() / squares.mean().square()).item<double>() > kHeavy;
 }
 
-void take_gradient(Model& model, const FederatedData& data, bool has_examples) {
+void compute_trial_gradient(Model& model, const FederatedData& data, bool has_examples) {
   constexpr std::int64_t kExamples = 4;
   const ExampleShape& shape = data.shape();
   at::Tensor features = model.trial_features(kExamples);
@@ -104,11 +104,11 @@ void try_model(Options& options, const FederatedData& data, bool has_examples) {
   check_example_gradients(options, *model);
   if (!has_users_module(options)) return;
   try {
-    take_gradient(*model, data, has_examples && data.examples(0) > 0);
+    compute_trial_gradient(*model, data, has_examples && data.examples(0) > 0);
   } catch (const Error&) {
     throw;
   } catch (const std::exception& error) {
-    throw ConfigError(chosen_model_of(options) + "fails on a batch of the data: " + torch_reason(error));
+    throw ConfigError(model_message_prefix(options) + "fails on a batch of the data: " + torch_reason(error));
   }
 }
 

@@ -20,7 +20,7 @@
 namespace gossamer::init {
 namespace {
 
-std::string with_digits(double value, int digits) {
+std::string format_with_precision(double value, int digits) {
   std::ostringstream text;
   text.precision(digits);
   text << value;
@@ -84,7 +84,7 @@ void choose_public_scale(Draft& draft, const PublicColumns& columns) {
       throw ConfigError(key + " = " + draft.given().text(key) +
                         ": the ranges in data.columns set it too; give one of them");
   }
-  draft.settle("data.columns", joined(columns.columns, ","));
+  draft.override_setting("data.columns", joined(columns.columns, ","));
   draft.guess("data.mean", joined(columns.mean, ","),
               "Per number the middle of its range, and per category an equal share.");
   draft.guess("data.deviation", joined(columns.deviation, ","), "A quarter of each range.");
@@ -97,14 +97,16 @@ void choose_noise(Draft& draft, double epsilon, std::int64_t rows) {
   draft.guess("privacy.mechanism", "gaussian");
   draft.guess("privacy.placement", "example",
               "Each site adds noise that protects each row from the server and everybody else.");
-  draft.settle("privacy.target_epsilon", shortest(epsilon), "For one run. Smaller is more private.");
+  draft.override_setting("privacy.target_epsilon", shortest(epsilon),
+                         "For one run. Smaller is more private.");
   draft.guess("privacy.clip_norm", "1");
   draft.guess("privacy.sampling_rate", "0.2");
   const Options drafted = draft.options();
   const double trained = drafted.text("data.test_path").empty() ? 1 - test_fraction(drafted) : 1;
-  draft.guess("privacy.lot_size",
-              with_digits(drafted.real("privacy.sampling_rate") * trained * static_cast<double>(rows), 3),
-              "The rate times the training rows of a site with " + counted(rows, "row") + '.');
+  draft.guess(
+      "privacy.lot_size",
+      format_with_precision(drafted.real("privacy.sampling_rate") * trained * static_cast<double>(rows), 3),
+      "The rate times the training rows of a site with " + count_with_noun(rows, "row") + '.');
 }
 
 }  // namespace
@@ -126,7 +128,7 @@ void choose_private(Draft& draft, double epsilon, std::int64_t rows) {
     draft.guess("model.name", "logistic", "Every weight gets noise, so few weights learn best.");
   draft.guess("run.rounds", "40");
   if (!given.given("cohort.size")) draft.prefer("cohort.fraction", "1", "Every site trains in every round.");
-  draft.leave_to_run({"", "client.local_epochs", "1"}, "The length of a round.");
+  draft.add_run_time_guess({"", "client.local_epochs", "1"}, "The length of a round.");
   choose_noise(draft, epsilon, rows);
 }
 
@@ -135,8 +137,9 @@ void choose_private_rate(Draft& draft, const Options& resolved) {
       resolved.text("client.optimizer") == "sgd" && !draft.given().changed("algorithm.name");
   if (!is_plain && !draft.given().given("client.lr"))
     log_warning("client.lr is fitted to the noise only for fedavg with SGD; give your own");
-  draft.leave_to_run(
-      {"sgd", "client.lr", with_digits(fitted_step_length(resolved) / resolved.real("privacy.clip_norm"), 2)},
+  draft.add_run_time_guess(
+      {"sgd", "client.lr",
+       format_with_precision(fitted_step_length(resolved) / resolved.real("privacy.clip_norm"), 2)},
       "Fits the noise. For another epsilon or number of rounds or sites, run gossamer init again.");
 }
 

@@ -34,7 +34,7 @@ CsvFiles choose_files(Draft& draft, const std::filesystem::path& place) {
       std::ranges::find_if(files.train, [](const auto& file) { return is_named(file, "train"); });
   if (train == files.train.end() || *train == place) return files;
   files.train = std::vector<std::filesystem::path>(1, *train);
-  draft.settle("data.path", files.train[0].string());
+  draft.override_setting("data.path", files.train[0].string());
   return files;
 }
 
@@ -50,7 +50,7 @@ void choose_test_file(Draft& draft, const CsvFiles& files, const ColumnProfile& 
 }
 
 // Returns how settings name column i: by its name if that is unique, else by its number.
-std::string key_for(const TableProfile& table, std::size_t i) {
+std::string column_name_or_number(const TableProfile& table, std::size_t i) {
   const std::string& name = table.columns[i].name;
   const bool unique = !name.empty() && std::ranges::count(table.columns, name, &ColumnProfile::name) == 1;
   return unique ? name : std::to_string(i + 1);
@@ -88,14 +88,15 @@ void choose_classes(Draft& draft, const ColumnProfile& label, bool has_all_sites
     if (value.count == 1 && !value.number) single.push_back(shown(text));
   }
   if (!single.empty())
-    log_warning("column " + label.name +
-                " has classes with a single row, which may be misspelt or a total: " + first_few(single));
+    log_warning(
+        "column " + label.name +
+        " has classes with a single row, which may be misspelt or a total: " + shortened_list(single));
 }
 
 void choose_label(Draft& draft, const TableProfile& table, const ColumnRoles& found, bool has_all_sites) {
   const ColumnProfile& label = table.columns[found.label];
   const Options& given = draft.given();
-  draft.guess("data.label", key_for(table, found.label),
+  draft.guess("data.label", column_name_or_number(table, found.label),
               "The column to predict. For another, run gossamer init with --data.label.");
   draft.note("label", "column " + label.name +
                           (found.label_reason.empty()
@@ -121,7 +122,7 @@ void choose_label(Draft& draft, const TableProfile& table, const ColumnRoles& fo
           (label.are_whole && label.has_all_values() ? " (--data.target class if these are classes)" : ""));
 }
 
-std::string listed_column(const ColumnProfile& column, Role role) {
+std::string column_list_entry(const ColumnProfile& column, Role role) {
   FeatureColumn feature{column.name};
   if (role != Role::categories || !column.has_all_values()) return column_text(feature);
   for (const auto& [text, value] : column.values)
@@ -151,7 +152,7 @@ void choose_features(Draft& draft, const TableProfile& table, const ColumnRoles&
     const ColumnProfile& column = table.columns[i];
     const Role role = found.roles[i];
     if (role == Role::left_out) {
-      dropped.push_back(key_for(table, i));
+      dropped.push_back(column_name_or_number(table, i));
       reasons.push_back((column.heading.empty() ? "column " + dropped.back() : column.name) + " (" +
                         found.reasons[i] + ')');
       if (has_unreadable_numbers(column) && found.reasons[i] != "data.drop")
@@ -159,7 +160,7 @@ void choose_features(Draft& draft, const TableProfile& table, const ColumnRoles&
                     "; to use it, save it with plain numbers and empty fields");
     }
     if (role != Role::number && role != Role::categories) continue;
-    columns.push_back(listed_column(column, role));
+    columns.push_back(column_list_entry(column, role));
     (role == Role::number ? numbers : categories).push_back(column.name);
     if (const std::int64_t missing = table.rows - column.present(); missing > 0)
       incomplete.push_back(column.name + " (" + std::to_string(missing) + ')');
@@ -167,13 +168,13 @@ void choose_features(Draft& draft, const TableProfile& table, const ColumnRoles&
   std::string comment = "The features";
   if (!categories.empty())
     comment += has_all_sites ? ", with their categories" : "; list the categories of all sites";
-  if (table.has_header && !reasons.empty()) comment += ". Left out: " + first_few(reasons);
+  if (table.has_header && !reasons.empty()) comment += ". Left out: " + shortened_list(reasons);
   draft.guess("data.columns", joined(columns, ","), comment + '.');
-  if (!table.has_header && !dropped.empty()) draft.settle("data.drop", joined(dropped, ","));
+  if (!table.has_header && !dropped.empty()) draft.override_setting("data.drop", joined(dropped, ","));
   draft.guess("data.missing", "mean", "A missing value is replaced by the mean of its feature.");
 
   const auto note = [&](const char* topic, const std::vector<std::string>& words) {
-    if (!words.empty()) draft.note(topic, (table.has_header ? "" : "column ") + first_few(words));
+    if (!words.empty()) draft.note(topic, (table.has_header ? "" : "column ") + shortened_list(words));
   };
   note("numbers", numbers);
   note("categories", categories);
@@ -189,14 +190,16 @@ void choose_for_tables(Draft& draft, const std::filesystem::path& place) {
   const bool files_are_sites = files.train.size() > 1;
   const TableProfile table = profile_tables(files.train);
   const ColumnRoles found = assign_roles(table, draft.given(), files_are_sites, place.string());
-  draft.note("data", counted(std::ssize(files.train), "table") +
-                         (table.has_header ? "" : " without a header") + ", " + counted(table.rows, "row") +
-                         ", " + counted(std::ssize(table.columns), "column"));
+  draft.note("data", count_with_noun(std::ssize(files.train), "table") +
+                         (table.has_header ? "" : " without a header") + ", " +
+                         count_with_noun(table.rows, "row") + ", " +
+                         count_with_noun(std::ssize(table.columns), "column"));
   choose_test_file(draft, files, table.columns[found.label]);
 
   if (found.site) {
     const ColumnProfile& column = table.columns[*found.site];
-    draft.guess("data.client_column", key_for(table, *found.site), "Each value of this column is a site.");
+    draft.guess("data.client_column", column_name_or_number(table, *found.site),
+                "Each value of this column is a site.");
     if (!draft.given().given("data.client_column"))
       draft.note("site",
                  "column " + column.name + " (by its name; --data.client_column \"\" makes it a feature)");

@@ -57,7 +57,7 @@ void describe_shape(Draft& draft, const Options& loaded, const FederatedData& da
                              (data.source().held_out ? ", about " : ", ") + std::to_string(tests) +
                              " of them to test on, each of " + joined(extents, " x ") + " values");
   const bool natural = loaded.text("data.partition") == "natural";
-  draft.note("clients", !sites.empty() ? first_few(sites)
+  draft.note("clients", !sites.empty() ? shortened_list(sites)
                         : natural
                             ? std::to_string(sizes.clients) + ", as the data has them"
                             : std::to_string(sizes.clients) + " (--data.clients N gives another number)");
@@ -92,7 +92,7 @@ void choose_metric(Draft& draft, const Options& loaded, const FederatedData& dat
   for (std::size_t i = 0; i < counts.size(); ++i)
     classes.push_back((i < names.size() ? names[i] : std::to_string(i)) + " (" + std::to_string(counts[i]) +
                       ')');
-  draft.note("classes", first_few(classes));
+  draft.note("classes", shortened_list(classes));
 
   std::erase(counts, 0);
   const std::int64_t all = std::accumulate(counts.begin(), counts.end(), std::int64_t{0});
@@ -109,13 +109,14 @@ void choose_metric(Draft& draft, const Options& loaded, const FederatedData& dat
 }
 
 // Returns a batch size, a power of two, that gives a client about `steps` steps per epoch.
-std::int64_t batch_for(const Sizes& sizes, std::int64_t steps, std::int64_t least, std::int64_t most) {
+std::int64_t batch_size_for_steps(const Sizes& sizes, std::int64_t steps, std::int64_t least,
+                                  std::int64_t most) {
   return static_cast<std::int64_t>(
       std::bit_floor(static_cast<std::uint64_t>(std::clamp(sizes.per_client() / steps, least, most))));
 }
 
 // Returns the number of rounds that process about `budget` examples.
-std::string rounds_for(const Sizes& sizes, std::int64_t budget, std::int64_t most) {
+std::string rounds_for_budget(const Sizes& sizes, std::int64_t budget, std::int64_t most) {
   constexpr std::int64_t kFewest = 10;
   return std::to_string(std::clamp(budget / sizes.per_round() / kFewest * kFewest, kFewest, most));
 }
@@ -137,7 +138,7 @@ struct Recipe {
 void write_recipe(Draft& draft, const Recipe& recipe, const Sizes& sizes) {
   const auto write = [&](const char* condition, const char* name, const std::string& value,
                          const char* comment = "") {
-    if (!value.empty()) draft.leave_to_run({condition, std::string("client.") + name, value}, comment);
+    if (!value.empty()) draft.add_run_time_guess({condition, std::string("client.") + name, value}, comment);
   };
   const Options& given = draft.given();
   const std::int64_t batch =
@@ -163,18 +164,18 @@ void write_recipe(Draft& draft, const Recipe& recipe, const Sizes& sizes) {
 }
 
 // Chooses an mlp: with weight decay it is as good as a linear model on small tables, and better on others.
-Recipe train_on_vectors(Draft& draft, const ExampleShape& shape, const Sizes& sizes) {
+Recipe choose_vector_training(Draft& draft, const ExampleShape& shape, const Sizes& sizes) {
   constexpr std::int64_t kSmall = 2000, kLarge = 20'000;
   choose_model(draft, "mlp");
-  draft.prefer("run.rounds", rounds_for(sizes, 1'500'000, 100));
+  draft.prefer("run.rounds", rounds_for_budget(sizes, 1'500'000, 100));
   const std::int64_t most = sizes.examples < kLarge ? 32 : 128;
   if (has_users_module(draft.given()))
-    return {batch_for(sizes, 10, kBatchOfNorms, most), "adamw", shape.has_numbers() ? "0.01" : "0.02", "0.9",
-            "0.003"};
+    return {batch_size_for_steps(sizes, 10, kBatchOfNorms, most), "adamw",
+            shape.has_numbers() ? "0.01" : "0.02", "0.9", "0.003"};
   draft.prefer("model.mlp.hidden", sizes.examples < kLarge ? "64" : "128,64", "Units of each hidden layer.");
   const bool weighs = draft.options().given("client.class_weights");
   const char* const of_small = shape.has_numbers() ? "0.05" : "0.005";
-  return {.batch_size = batch_for(sizes, 10, weighs ? 32 : 4, most),
+  return {.batch_size = batch_size_for_steps(sizes, 10, weighs ? 32 : 4, most),
           .sgd_rate = shape.has_numbers() ? "0.03" : "0.2",
           .adam_rate = "0.003",
           .penalty = sizes.examples < kSmall   ? of_small
@@ -182,8 +183,8 @@ Recipe train_on_vectors(Draft& draft, const ExampleShape& shape, const Sizes& si
                                                : "0.0001"};
 }
 
-Recipe train_on_pictures(Draft& draft, const ExampleShape& shape, const Sizes& sizes,
-                         const ModuleTraits& module) {
+Recipe choose_picture_training(Draft& draft, const ExampleShape& shape, const Sizes& sizes,
+                               const ModuleTraits& module) {
   // On pixels from 0 to 1 the first rounds learn next to nothing.
   if (shape.kind == FeatureKind::pixels && !draft.options().given("data.standardize")) {
     draft.guess("data.mean", "0.5", "Centres the pixels.");
@@ -198,18 +199,19 @@ Recipe train_on_pictures(Draft& draft, const ExampleShape& shape, const Sizes& s
   // With few images an epoch has few steps, so a deep network needs more rounds.
   constexpr std::int64_t kFewestSteps = 500;
   const std::int64_t for_steps = is_built_in ? 0 : kFewestSteps / (1 + sizes.per_client() / kBatchOfNorms);
-  draft.prefer("run.rounds",
-               rounds_for(sizes, 600'000, module.is_trained ? 20 : std::max<std::int64_t>(50, for_steps)));
+  draft.prefer(
+      "run.rounds",
+      rounds_for_budget(sizes, 600'000, module.is_trained ? 20 : std::max<std::int64_t>(50, for_steps)));
   // Narrow layers have large weights, and Adam's steps do not grow with them.
   const char* const adam_rate = module.is_tiny                           ? "0.01"
                                 : is_built_in || module.is_convolutional ? "0.003"
                                                                          : "0.001";
-  return {batch_for(sizes, 20, is_built_in ? 4 : kBatchOfNorms, 32), is_built_in ? "" : "adamw", "0.02",
-          "0.9", adam_rate};
+  return {batch_size_for_steps(sizes, 20, is_built_in ? 4 : kBatchOfNorms, 32), is_built_in ? "" : "adamw",
+          "0.02", "0.9", adam_rate};
 }
 
 // Shrinks the test split of a corpus, of which a fifth is far too much. Returns the number of test examples.
-std::int64_t fit_to_corpus(Draft& draft, const FederatedData& data, const Sizes& sizes) {
+std::int64_t shrink_corpus_test_split(Draft& draft, const FederatedData& data, const Sizes& sizes) {
   constexpr std::int64_t kTestTokens = 200'000;
   const Options& given = draft.given();
   const std::int64_t tests = data.test()->size(), enough = 1 + kTestTokens / data.shape().labels;
@@ -221,12 +223,12 @@ std::int64_t fit_to_corpus(Draft& draft, const FederatedData& data, const Sizes&
 }
 
 // Chooses AdamW: a module that takes input_ids is most likely a transformer, which learns little by SGD.
-Recipe train_on_token_arrays(Draft& draft, const Sizes& sizes) {
-  draft.prefer("run.rounds", rounds_for(sizes, 100'000, 50));
-  return {batch_for(sizes, 10, 4, 32), "adamw", "0.02", "0.9", "0.001", "", "cosine", "1"};
+Recipe choose_token_training(Draft& draft, const Sizes& sizes) {
+  draft.prefer("run.rounds", rounds_for_budget(sizes, 100'000, 50));
+  return {batch_size_for_steps(sizes, 10, 4, 32), "adamw", "0.02", "0.9", "0.001", "", "cosine", "1"};
 }
 
-Recipe train_on_text(Draft& draft) {
+Recipe choose_text_training(Draft& draft) {
   choose_model(draft, "char_lstm");
   draft.prefer("run.rounds", "100");
   draft.prefer("run.eval_every", "10");
@@ -250,12 +252,13 @@ void fit_to_trained_weights(Draft& draft, Recipe& recipe, bool has_convolutions)
 void choose_training(Draft& draft, const Options& loaded, const FederatedData& data) {
   Sizes sizes{0, data.clients(), std::min(data.clients(), kLargestFullCohort)};
   for (ClientId client = 0; client < sizes.clients; ++client) sizes.examples += data.examples(client);
-  const std::int64_t tests =
-      loaded.text("data.dataset") == "tokens" ? fit_to_corpus(draft, data, sizes) : data.test()->size();
+  const std::int64_t tests = loaded.text("data.dataset") == "tokens"
+                                 ? shrink_corpus_test_split(draft, data, sizes)
+                                 : data.test()->size();
   describe_shape(draft, loaded, data, sizes, tests);
   constexpr std::int64_t kFewTests = 20;
   if (data.test()->size() < kFewTests)
-    log_warning("only " + counted(data.test()->size(), "example") +
+    log_warning("only " + count_with_noun(data.test()->size(), "example") +
                 " to test on, so the metrics depend on chance; run.seeds = 5 shows how much");
   const ModuleTraits module = traits_of_module(loaded, data.shape());
   if (module.is_scored) choose_metric(draft, loaded, data);
@@ -264,9 +267,9 @@ void choose_training(Draft& draft, const Options& loaded, const FederatedData& d
 
   if (!draft.given().given("cohort.size") && !draft.given().given("cohort.fraction")) {
     if (sizes.cohort == sizes.clients) {
-      draft.leave_to_run({"", "cohort.fraction", "1"}, "Every client trains in every round.");
+      draft.add_run_time_guess({"", "cohort.fraction", "1"}, "Every client trains in every round.");
     } else {
-      draft.leave_to_run({"", "cohort.size", std::to_string(sizes.cohort)}, "Clients per round.");
+      draft.add_run_time_guess({"", "cohort.size", std::to_string(sizes.cohort)}, "Clients per round.");
     }
   }
   const ExampleShape& shape = data.shape();
@@ -276,14 +279,14 @@ void choose_training(Draft& draft, const Options& loaded, const FederatedData& d
       extents.size() > 1 && std::min(extents.back(), extents[extents.size() - 2]) >= kSmallestPicture;
   Recipe recipe;
   if (shape.kind == FeatureKind::tokens) {
-    recipe = train_on_text(draft);
+    recipe = choose_text_training(draft);
   } else if (has_users_module(draft.given()) &&
              std::ranges::count(shape.arrays, "input_ids", &InputArray::name) > 0) {
-    recipe = train_on_token_arrays(draft, sizes);
+    recipe = choose_token_training(draft, sizes);
   } else if (are_pictures) {
-    recipe = train_on_pictures(draft, shape, sizes, module);
+    recipe = choose_picture_training(draft, shape, sizes, module);
   } else {
-    recipe = train_on_vectors(draft, shape, sizes);
+    recipe = choose_vector_training(draft, shape, sizes);
   }
   if (module.is_trained) fit_to_trained_weights(draft, recipe, are_pictures && module.is_convolutional);
   write_recipe(draft, recipe, sizes);

@@ -39,7 +39,8 @@ class PredictionTable {
     if (numbers && has_all_classes_)
       throw ConfigError("--probabilities: the model predicts a number, not a class");
     text_ = numbers ? "number" : "class,probability";
-    for (std::size_t label = 0; label < classes(); ++label) text_ += ',' + field("p_" + name_of(label));
+    for (std::size_t label = 0; label < classes(); ++label)
+      text_ += ',' + escaped_field("p_" + class_name(label));
     text_ += files_.empty() ? "\n" : ",file\n";
   }
 
@@ -60,7 +61,7 @@ class PredictionTable {
       for (const float output : outputs) sum += share(output);
       char probability[32];
       std::snprintf(probability, sizeof probability, ",%.*f", decimals_, 1 / sum);
-      text_ += field(name_of(static_cast<std::size_t>(best - outputs.begin()))) + probability;
+      text_ += escaped_field(class_name(static_cast<std::size_t>(best - outputs.begin()))) + probability;
       for (const float output : outputs.first(classes()))
         text_ += ',' + shortest_float(static_cast<float>(share(output) / sum));
     }
@@ -78,16 +79,16 @@ class PredictionTable {
  private:
   // Returns the number of classes that have a probability column.
   std::size_t classes() const { return has_all_classes_ ? static_cast<std::size_t>(data_.shape.classes) : 0; }
-  std::string name_of(std::size_t label) const {
+  std::string class_name(std::size_t label) const {
     return label < data_.shape.class_names.size() ? data_.shape.class_names[label] : std::to_string(label);
   }
-  std::string field(const std::string& name) {
+  std::string escaped_field(const std::string& name) {
     if (looks_like_formula(name) && !std::exchange(has_warned_, true))
       log_warning(name + " would be a formula in a spreadsheet, so such names get an apostrophe before them");
     return csv_field(is_for_terminal_ ? printable(name) : name);
   }
   void end_line() {
-    if (!files_.empty()) text_ += ',' + field(files_[lines_]);
+    if (!files_.empty()) text_ += ',' + escaped_field(files_[lines_]);
     text_ += '\n';
     ++lines_;
   }
@@ -102,8 +103,8 @@ class PredictionTable {
 };
 
 template <class Table>
-void predict_into(Table& table, const SavedModel& saved, const NewExamples& found, const std::string& input,
-                  at::Device device) {
+void fill_predictions(Table& table, const SavedModel& saved, const NewExamples& found,
+                      const std::string& input, at::Device device) {
   const auto examples = prepared(found.examples, saved.description.data.preparation);
   const auto share_of = [&](std::size_t count) {
     return input + ": " + std::to_string(count) + " of " + std::to_string(examples->size()) +
@@ -156,13 +157,13 @@ int predict_command(const CommandLine& line) {
   const bool is_array = out != line.extra.end() && out->second.ends_with(".npy");
   if (is_array || saved.description.data.shape.has_label_array()) {
     ArrayPredictions predictions(saved.description.data, line.extra.contains("probabilities"));
-    predict_into(predictions, saved, found, input, evaluation_device(line.options));
+    fill_predictions(predictions, saved, found, input, evaluation_device(line.options));
     const bool is_for_terminal = out == line.extra.end() && ::isatty(STDOUT_FILENO) != 0;
     for (std::string& file : found.files) file = csv_field(is_for_terminal ? printable(file) : file);
     text = is_array ? predictions.array() : predictions.table(found.files);
   } else {
     PredictionTable table(line, saved, std::move(found.files));
-    predict_into(table, saved, found, input, evaluation_device(line.options));
+    fill_predictions(table, saved, found, input, evaluation_device(line.options));
     text = table.text();
   }
   if (out != line.extra.end()) {

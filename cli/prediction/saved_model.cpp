@@ -19,7 +19,7 @@ namespace gossamer {
 namespace {
 
 // Returns the file that has the code of a saved TorchScript module.
-std::string module_of(const Options& given, const SavedModel& saved) {
+std::string module_code_file(const Options& given, const SavedModel& saved) {
   if (!saved.is_safetensors) return saved.file;
   const auto beside = std::filesystem::path(saved.file).replace_extension(".pt");
   if (std::error_code ignored; std::filesystem::exists(beside, ignored)) return beside.string();
@@ -28,9 +28,9 @@ std::string module_of(const Options& given, const SavedModel& saved) {
                   beside.filename().string() + ", which has both, or model.file");
 }
 
-std::unique_ptr<Model> build_described(const Options& given, const SavedModel& saved) {
+std::unique_ptr<Model> build_saved_model(const Options& given, const SavedModel& saved) {
   return make_described_model(given, saved.description, saved.file,
-                              saved.description.is_torchscript ? module_of(given, saved) : "");
+                              saved.description.is_torchscript ? module_code_file(given, saved) : "");
 }
 
 // Describes a state_dict by the .safetensors file beside it. Returns false unless that has the same weights.
@@ -41,7 +41,7 @@ bool describe_by_neighbour(const Options& given, SavedModel& saved) {
   if (!description) return false;
   saved.description = std::move(*description);
   try {
-    saved.model = build_described(given, saved);
+    saved.model = build_saved_model(given, saved);
     if (weights_sha256(*saved.model->layout(), saved.model->values()) == saved.description.weights_sha256)
       return true;
   } catch (const FileError&) {
@@ -57,7 +57,7 @@ bool names_no_data(const Options& options) {
          options.text("data.test_path").empty();
 }
 
-std::unique_ptr<Federation> federation_of(const CommandLine& line) {
+std::unique_ptr<Federation> load_federation(const CommandLine& line) {
   CommandLine own = line;
   own.options.set("model.initial", "");
   return std::make_unique<Federation>(own, names_no_data(own.options) && needs_no_data(own.options)
@@ -88,7 +88,7 @@ void announce_remeasured_scale(const Options& given, const SavedModel& saved) {
 }
 
 void describe_by_configuration(const CommandLine& line, SavedModel& saved) {
-  saved.federation = federation_of(line);
+  saved.federation = load_federation(line);
   saved.description = describe_model(*saved.federation);
   if (saved.description.lacks_scale) refuse_without_scale(saved);
   announce_remeasured_scale(line.options, saved);
@@ -106,7 +106,7 @@ CommandLine with_keys_of_arrays(CommandLine line, const SavedModel& saved) {
   for (const auto& [key, value] : saved.description.keys) {
     if (Options::is_app_key(key) || !line.options.given(key)) line.options.set(key, value);
   }
-  if (saved.description.is_torchscript) line.options.set("model.file", module_of(line.options, saved));
+  if (saved.description.is_torchscript) line.options.set("model.file", module_code_file(line.options, saved));
   return line;
 }
 
@@ -127,7 +127,7 @@ void complete_description(const CommandLine& line, SavedModel& saved) {
     if (description.lacks_scale) refuse_without_scale(saved);
     return;
   }
-  saved.federation = federation_of(with_keys_of_arrays(line, saved));
+  saved.federation = load_federation(with_keys_of_arrays(line, saved));
   const DataDescription found = describe_model(*saved.federation).data;
   if (found.shape.features != data.shape.features ||
       (found.shape.names != data.shape.names && !data.shape.names.empty()))
@@ -163,7 +163,7 @@ SavedModel open_saved_model(const CommandLine& line, const std::string& file) {
   saved.is_safetensors = facts.is_safetensors;
   if (facts.description) {
     saved.description = std::move(*facts.description);
-    saved.model = build_described(line.options, saved);
+    saved.model = build_saved_model(line.options, saved);
   }
   saved.is_described = saved.model || (!facts.is_safetensors && describe_by_neighbour(line.options, saved));
   if (saved.is_described) {
@@ -187,7 +187,7 @@ SavedModel describe_saved_model(const CommandLine& line, const std::string& file
 
 Options options_of_saved_model(const Options& given, const SavedModel& saved) {
   return options_of_described_model(given, saved.description, saved.file,
-                                    saved.description.is_torchscript ? module_of(given, saved) : "");
+                                    saved.description.is_torchscript ? module_code_file(given, saved) : "");
 }
 
 void check_form_of_input(const SavedModel& saved, const std::string& input) {

@@ -45,15 +45,16 @@ void warn_of_another_split(Options given, const SavedModel& saved, const Federat
                 ", so it may be tested on its training examples; use " + config);
 }
 
-std::string dataset_of(const SavedModel& saved) {
+std::string saved_dataset_name(const SavedModel& saved) {
   const auto found = saved.description.keys.find("data.dataset");
   return found == saved.description.keys.end() ? "" : found->second;
 }
 
 // Returns the test files: those of --input, or else a data path that comes without other data.* settings.
-std::vector<std::string> inputs_of(const CommandLine& line, const SavedModel& saved) {
+std::vector<std::string> test_input_files(const CommandLine& line, const SavedModel& saved) {
   if (const auto inputs = line.all_extra.find("input"); inputs != line.all_extra.end()) return inputs->second;
-  if (!saved.is_described || (dataset_of(saved) != "csv" && dataset_of(saved) != "pictures")) return {};
+  if (!saved.is_described || (saved_dataset_name(saved) != "csv" && saved_dataset_name(saved) != "pictures"))
+    return {};
   std::vector<std::string> paths;
   for (const OptionSpec& spec : line.options.schema().specs()) {
     if (!spec.key.starts_with("data.") || !line.options.given(spec.key)) continue;
@@ -64,8 +65,8 @@ std::vector<std::string> inputs_of(const CommandLine& line, const SavedModel& sa
 }
 
 // Returns the examples of `owner` (-1: of all) that are complete after applying the model's fill values.
-TestSet test_set_of(const SavedModel& saved, std::string name, const LabelledExamples& raw,
-                    std::int32_t owner = -1) {
+TestSet prepare_test_set(const SavedModel& saved, std::string name, const LabelledExamples& raw,
+                         std::int32_t owner = -1) {
   const Preparation& preparation = saved.description.data.preparation;
   const ExampleShape& shape = raw.set->shape();
   if (shape.kind == FeatureKind::tokens) return {std::move(name), raw.set, {}};
@@ -91,12 +92,12 @@ void add_input(const SavedModel& saved, const std::string& input, bool by_site, 
   const DataDescription& data = saved.description.data;
   if (data.shape.has_label_array() || data.shape.arrays.size() > 1)
     throw ConfigError("--input = " + input + ": the model's examples are arrays; give them as data.path");
-  if (dataset_of(saved) == "tokens")
+  if (saved_dataset_name(saved) == "tokens")
     throw ConfigError("--input = " + input +
                       ": give a file of tokens as data.test_path, with the run's configuration");
   check_form_of_input(saved, input);
   LabelledExamples raw;
-  if (dataset_of(saved) == "pictures") {
+  if (saved_dataset_name(saved) == "pictures") {
     ExampleShape shape = data.shape;
     shape.kind = FeatureKind::pixels;
     raw.set = read_labelled_pictures(shape, input);
@@ -104,21 +105,22 @@ void add_input(const SavedModel& saved, const std::string& input, bool by_site, 
              !input.ends_with(".npy") && !input.ends_with(".npz")) {
     raw = read_test_rows(data, input);
   } else {
-    throw ConfigError("--input = " + input + ": expected a table, or images for a model of data.dataset = " +
-                      "pictures; give other data as data.path, with data.dataset = " + dataset_of(saved));
+    throw ConfigError(
+        "--input = " + input + ": expected a table, or images for a model of data.dataset = " +
+        "pictures; give other data as data.path, with data.dataset = " + saved_dataset_name(saved));
   }
   if (!by_site || raw.owners.empty()) {
-    sets.push_back(test_set_of(saved, input, raw));
+    sets.push_back(prepare_test_set(saved, input, raw));
     return;
   }
   for (std::size_t owner = 0; owner < raw.owner_names.size(); ++owner)
-    sets.push_back(test_set_of(saved, raw.owner_names[owner], raw, static_cast<std::int32_t>(owner)));
+    sets.push_back(prepare_test_set(saved, raw.owner_names[owner], raw, static_cast<std::int32_t>(owner)));
 }
 
 // Returns the configuration changed to read its files' raw values, in the model's columns and classes.
 Options options_for_raw_values(Options options, const SavedModel& saved) {
   const DataDescription& data = saved.description.data;
-  const std::string kind = dataset_of(saved);
+  const std::string kind = saved_dataset_name(saved);
   if (!options.given("data.dataset") ||
       (options.text("data.dataset") == kind && (kind == "npy" || kind == "tokens"))) {
     for (const auto& [key, value] : saved.description.keys) {
@@ -190,7 +192,7 @@ std::vector<std::optional<ClientId>> tested_sites(const CommandLine& line, const
 
 TestSets test_sets_for(const CommandLine& line, const SavedModel& saved) {
   TestSets tests;
-  for (const std::string& input : inputs_of(line, saved))
+  for (const std::string& input : test_input_files(line, saved))
     add_input(saved, input, line.extra.contains("by_site"), tests.sets);
   if (!tests.sets.empty()) return tests;
 
@@ -215,14 +217,14 @@ TestSets test_sets_for(const CommandLine& line, const SavedModel& saved) {
     LabelledExamples examples;
     examples.set = site ? data.test_of(*site) : data.test();
     tests.sets.push_back(saved.federation ? TestSet{name, examples.set, data.preparation(site).target}
-                                          : test_set_of(saved, name, examples));
+                                          : prepare_test_set(saved, name, examples));
   }
   return tests;
 }
 
-std::vector<std::shared_ptr<const ExampleSet>> training_sets_for(const SavedModel& saved,
-                                                                 const TestSets& tests,
-                                                                 std::int64_t most_clients) {
+std::vector<std::shared_ptr<const ExampleSet>> load_training_sets(const SavedModel& saved,
+                                                                  const TestSets& tests,
+                                                                  std::int64_t most_clients) {
   if (saved.federation ? !saved.federation->has_data : !tests.data) return {};
   const FederatedData& data = saved.federation ? *saved.federation->data : *tests.data;
   std::vector<std::shared_ptr<const ExampleSet>> sets;
@@ -230,17 +232,17 @@ std::vector<std::shared_ptr<const ExampleSet>> training_sets_for(const SavedMode
   for (std::int64_t i = 0; i < count; ++i) {
     LabelledExamples examples;
     examples.set = data.client(static_cast<ClientId>(i * data.clients() / count));
-    if (!saved.federation) examples.set = test_set_of(saved, "the training data", examples).examples;
+    if (!saved.federation) examples.set = prepare_test_set(saved, "the training data", examples).examples;
     if (examples.set->size() > 0) sets.push_back(examples.set);
   }
   return sets;
 }
 
-std::shared_ptr<const ExampleSet> unlabelled_set_for(const SavedModel& saved, const std::string& file) {
+std::shared_ptr<const ExampleSet> load_unlabelled_set(const SavedModel& saved, const std::string& file) {
   check_form_of_input(saved, file);
   LabelledExamples examples;
   examples.set = read_new_examples(saved.description.data, file).examples;
-  return test_set_of(saved, file, examples).examples;
+  return prepare_test_set(saved, file, examples).examples;
 }
 
 }  // namespace gossamer

@@ -27,11 +27,11 @@ TestSets test_sets_for(const CommandLine& line, const SavedModel& saved);
 
 // Returns the preprocessed training examples of at most `most_clients` evenly spaced clients; empty if
 // `tests` came without a configuration. `tests` must outlive the result. Throws like test_sets_for().
-std::vector<std::shared_ptr<const ExampleSet>> training_sets_for(const SavedModel& saved,
-                                                                 const TestSets& tests,
-                                                                 std::int64_t most_clients);
+std::vector<std::shared_ptr<const ExampleSet>> load_training_sets(const SavedModel& saved,
+                                                                  const TestSets& tests,
+                                                                  std::int64_t most_clients);
 
 // Returns the preprocessed examples of an unlabelled file, without incomplete ones. Throws like the above.
-std::shared_ptr<const ExampleSet> unlabelled_set_for(const SavedModel& saved, const std::string& file);
+std::shared_ptr<const ExampleSet> load_unlabelled_set(const SavedModel& saved, const std::string& file);
 
 }  // namespace gossamer

@@ -22,7 +22,7 @@ int print_plan(const Federation& federation, std::uint64_t state_budget) {
   if (is_pipelined(options)) return print_pipeline_plan(federation);
   const DeviceModel devices(options);
   if (is_split_learning(options)) {
-    std::cout << options.to_ini() << plan_of_split(federation);
+    std::cout << options.to_ini() << split_plan_text(federation);
     return 0;
   }
   const ParameterLayout& layout = *federation.initial->layout;

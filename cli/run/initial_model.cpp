@@ -24,20 +24,21 @@ bool names_data(const Options& options) {
                       {"data.dataset", "data.path", "data.test_path", "data.columns", "data.features"});
 }
 
-void take_unless_given(Options& options, const std::string& key, const std::string& value) {
+void set_unless_given(Options& options, const std::string& key, const std::string& value) {
   if (!options.given(key)) options.set(key, value);
 }
 
-void take_described_keys(const ModelDescription& description, std::string_view section, Options& options) {
+void adopt_described_settings(const ModelDescription& description, std::string_view section,
+                              Options& options) {
   for (const auto& [key, value] : description.keys) {
     check_key_of_model_file(options.schema(), key);
     if (Options::is_app_key(key) && !options.app().contains(key)) options.set(key, value);
-    if (key.starts_with(section)) take_unless_given(options, key, value);
+    if (key.starts_with(section)) set_unless_given(options, key, value);
   }
 }
 
 // Adopts the file's feature scale unless one is given, since its weights fit only examples scaled so.
-void take_described_scale(const ModelDescription& description, Options& options) {
+void adopt_described_scale(const ModelDescription& description, Options& options) {
   if (gives_any_of(options, {"data.standardize", "data.standardize_target", "data.mean", "data.deviation"}))
     return;
   if (description.lacks_scale)
@@ -47,16 +48,16 @@ void take_described_scale(const ModelDescription& description, Options& options)
     const bool scales_target = !data.preparation.target.is_identity();
     if (scales_target) options.set("data.standardize_target", "true");
     options.set("data.standardize", "shared");
-    take_unless_given(options, "data.shared_scale", scale_text(as_shared_scale(data, scales_target)));
+    set_unless_given(options, "data.shared_scale", scale_text(as_shared_scale(data, scales_target)));
   } else if (!data.preparation.scales.empty()) {
     set_mean_and_deviation(data, options);
   }
 }
 
 // Adopts the file's description of the data, for a server whose sites have files of their own.
-void take_described_examples(const DataDescription& data, Options& options) {
-  take_unless_given(options, "data.own", "true");
-  take_unless_given(options, "server.evaluate", "never");
+void adopt_described_data(const DataDescription& data, Options& options) {
+  set_unless_given(options, "data.own", "true");
+  set_unless_given(options, "server.evaluate", "never");
   const bool is_table = options.text("data.dataset") == "csv";
   if (is_table && !data.shape.names.empty()) {
     options.set("data.columns", joined(data.shape.names, ","));
@@ -64,19 +65,19 @@ void take_described_examples(const DataDescription& data, Options& options) {
     options.set("data.features", features_setting(data.shape));
   }
   if (data.shape.has_label_array())
-    take_unless_given(options, "data.target_shape", listed_extents(data.shape.label_extents));
-  if (is_table) take_unless_given(options, "data.label", data.label);
+    set_unless_given(options, "data.target_shape", listed_extents(data.shape.label_extents));
+  if (is_table) set_unless_given(options, "data.label", data.label);
   if (is_table && !data.merges.empty()) {
-    take_unless_given(options, "data.merge_classes", data.merges);
+    set_unless_given(options, "data.merge_classes", data.merges);
   } else if (!data.shape.has_numbers()) {
     const std::vector<std::string>& names = data.shape.class_names;
-    take_unless_given(options, "data.classes",
-                      names.empty() ? std::to_string(data.shape.classes) : joined(names, ","));
+    set_unless_given(options, "data.classes",
+                     names.empty() ? std::to_string(data.shape.classes) : joined(names, ","));
   }
   if (options.given("data.missing") || data.missing == MissingRule::refuse) return;
   options.set("data.missing", data.missing == MissingRule::mean ? "mean" : "drop");
   if (!data.preparation.fill.empty())
-    take_unless_given(options, "data.fill", fill_text(data.preparation.fill));
+    set_unless_given(options, "data.fill", fill_text(data.preparation.fill));
 }
 
 // Checks that the file has the frozen values of model.file, from which every process takes them.
@@ -116,14 +117,14 @@ void take_keys_of_initial_model(Options& options, DataUser user) {
   if (!description) return;
   try {
     if (!options.given("model.name") && description->is_torchscript != options.text("model.file").empty())
-      take_described_keys(*description, "model.", options);
+      adopt_described_settings(*description, "model.", options);
     if (!lacks_data) return;
-    take_described_keys(*description, "data.", options);
-    take_described_scale(*description, options);
+    adopt_described_settings(*description, "data.", options);
+    adopt_described_scale(*description, options);
     // The other data sets are found by their names.
     if (const std::string& kind = options.text("data.dataset");
         kind == "csv" || kind == "npy" || kind == "pictures")
-      take_described_examples(description->data, options);
+      adopt_described_data(description->data, options);
   } catch (const ConfigError& error) {
     throw ConfigError("model.initial = " + options.text("model.initial") + ": " + error.what());
   }

@@ -26,7 +26,7 @@ HeldWarnings& held_warnings() {
 }
 
 template <bool kIsFirstRank>
-bool note_warning(LogLevel level, const std::string& message) {
+bool hold_warning(LogLevel level, const std::string& message) {
   const std::scoped_lock lock(held_warnings().mutex);
   if (level == LogLevel::warning) held_warnings().lines += printable(message) + '\n';
   return kIsFirstRank || level == LogLevel::error || level == LogLevel::debug;
@@ -41,7 +41,7 @@ std::string take_held_warnings() {
 }  // namespace
 
 void log_once_per_job(const MpiSession& session, const std::function<void()>& work) {
-  filter_log(session.rank() == 0 ? note_warning<true> : note_warning<false>);
+  filter_log(session.rank() == 0 ? hold_warning<true> : hold_warning<false>);
   try {
     work();
   } catch (...) {

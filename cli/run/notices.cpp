@@ -29,7 +29,7 @@ void check_grid(const Options& options, const PrivacyPlan& plan, std::size_t par
   }
 }
 
-std::string from_and_to(double first, double last) {
+std::string from_to_text(double first, double last) {
   std::array<char, 64> text{};
   std::snprintf(text.data(), text.size(), "from %.3g to %.3g", first, last);
   return text.data();
@@ -41,7 +41,7 @@ void check_example_gradients(const Options& options, Model& model) {
   const PrivacyPlan plan = privacy_plan(options);
   if (plan.placement != Placement::example) return;
   check_grid(options, plan, model.layout()->parameter_count());
-  const std::string chosen = chosen_model_of(options);
+  const std::string chosen = model_message_prefix(options);
   try {
     const auto gradients = make_clipped_gradients(model);
     if (gradients->one_by_one())
@@ -98,8 +98,8 @@ void warn_of_overfitting(const Options& options, const RunFolder& folder, bool h
   // Require an absolute rise too, since one more wrong example can double a small loss.
   if (now < 1.5 * least || now < least + 0.1 || last.train_loss > 0.5 * best.train_loss) return;
   log_warning("the model has overfitted: since round " + std::to_string(best.round) + " the test loss rose " +
-              from_and_to(least, now) + ", while the training loss fell " +
-              from_and_to(best.train_loss, last.train_loss) + "; " +
+              from_to_text(least, now) + ", while the training loss fell " +
+              from_to_text(best.train_loss, last.train_loss) + "; " +
               (options.text("run.metric") == "loss"
                    ? "use best_model.safetensors"
                    : "run.metric = loss keeps that round as the best model") +

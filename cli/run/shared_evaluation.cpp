@@ -58,11 +58,11 @@ Evaluation SharedEvaluation::evaluate(std::span<const float> values) {
     const int ranks = send_requests(values, each * (batches - 1));
     std::int64_t own = 1;
     for (std::int64_t batch = ranks; batch < batches; batch += ranks, ++own) {
-      collect(parts, {});
+      collect_answers(parts, {});
       parts[batch] = measure(batch);
     }
     for (std::int64_t batch = batches; --batch > 0;) {
-      if (!parts.contains(batch)) collect(parts, each / 8);
+      if (!parts.contains(batch)) collect_answers(parts, each / 8);
       if (parts.contains(batch)) continue;
       parts[batch] = measure(batch);
       ++own;
@@ -96,7 +96,7 @@ int SharedEvaluation::send_requests(std::span<const float> values, Clock::durati
   return ranks;
 }
 
-void SharedEvaluation::collect(Parts& parts, Clock::duration patience) {
+void SharedEvaluation::collect_answers(Parts& parts, Clock::duration patience) {
   const Clock::time_point deadline = Clock::now() + patience;
   while (const auto message = transport_->receive(deadline)) {
     const Frame& frame = message.value().frame;
@@ -118,13 +118,13 @@ void SharedEvaluation::help() {
   const Frame request = std::exchange(request_, std::nullopt).value_or(Frame{});
   if (request.header.type != FrameType::model || request.header.run_id != data_checksum_) return;
   try {
-    answer(request);
+    answer_request(request);
   } catch (const std::exception& error) {  // rank 0 will hit the same error, and end the run cleanly
     log_debug("the evaluation is left to rank 0: " + torch_reason(error));
   }
 }
 
-void SharedEvaluation::answer(const Frame& request) {
+void SharedEvaluation::answer_request(const Frame& request) {
   // MPI's payloads are aligned.
   const std::span values(reinterpret_cast<const float*>(request.payload.bytes.data()),
                          request.payload.size() / sizeof(float));

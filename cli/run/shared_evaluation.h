@@ -27,8 +27,8 @@ class SharedEvaluation {
   using Parts = std::map<std::int64_t, Evaluation>;
 
   int send_requests(std::span<const float> values, Clock::duration alone);
-  void collect(Parts& parts, Clock::duration patience);
-  void answer(const Frame& request);
+  void collect_answers(Parts& parts, Clock::duration patience);
+  void answer_request(const Frame& request);
   bool has_request();
 
   Evaluator evaluator_;

@@ -63,7 +63,8 @@ void warn_of_lost_start(Options options, const std::shared_ptr<const ExampleSet>
     const std::optional<double> before = first.*metric.value, after = last.*metric.value;
     if (!before || !after || *before <= 0 || !is_clear_fall(*before, *after, first.examples)) continue;
     return log_warning("the run ends below the weights that it began with: " + to_text(metric, last) +
-                       " against " + to_text(metric, first) + "; " + with_value(options, "client.lr") +
+                       " against " + to_text(metric, first) + "; " +
+                       setting_with_value(options, "client.lr") +
                        " may be too high for trained weights, so try a tenth of it");
   }
 }

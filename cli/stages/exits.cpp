@@ -37,8 +37,8 @@ double number_flag(const CommandLine& line, const std::string& name, double fall
 }
 
 // Runs the examples one at a time, as a device gets them. `link` is null if the edge server is real.
-void try_examples(DevicePredictor& device, const ExampleSet& examples, const DeviceModel* link,
-                  std::vector<TimedTrial>& trials) {
+void run_exit_trials(DevicePredictor& device, const ExampleSet& examples, const DeviceModel* link,
+                     std::vector<TimedTrial>& trials) {
   using Clock = std::chrono::steady_clock;
   const auto features = static_cast<std::size_t>(examples.shape().feature_count());
   std::vector<std::int64_t> tokens(examples.shape().kind == FeatureKind::tokens ? features : 0);
@@ -59,7 +59,7 @@ void try_examples(DevicePredictor& device, const ExampleSet& examples, const Dev
       return std::chrono::duration<double>(last - before).count();
     };
     TimedTrial& one = trials.emplace_back();
-    const StageInput cut{1, device.cut_of({1, floats, tokens})};
+    const StageInput cut{1, device.cut_activations({1, floats, tokens})};
     one.lower = lap();
     const std::span<const float> early = device.exit_logits(cut);
     one.trial.entropy = entropy_of(early);
@@ -116,7 +116,7 @@ int exits_command(const CommandLine& line) {
   const DeviceModel link(line.options);
   std::vector<TimedTrial> trials, reported;
   for (const TestSet& set : tests.sets)
-    try_examples(device, *set.examples, is_real ? nullptr : &link, trials);
+    run_exit_trials(device, *set.examples, is_real ? nullptr : &link, trials);
   if (trials.size() < 2) throw FileError(tests.sets.front().name + ": expected at least two test examples");
 
   // Hold out a random one of each pair, since files may alternate their classes.

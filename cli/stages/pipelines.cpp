@@ -20,7 +20,7 @@ namespace {
 
 // Calls `run` as the leader of pipelines. A parameter server has the whole model, and evaluates it itself.
 template <class Run>
-void lead_run(Federation& federation, const Run& run) {
+void run_as_leader(Federation& federation, const Run& run) {
   std::optional<Evaluator> evaluator;
   if (PipelinePlan(federation.options).has_server) {
     federation.make_whole_model();
@@ -64,12 +64,12 @@ void outline_pipelines(Federation& federation) {
 int print_pipeline_plan(const Federation& federation) {
   const Options& options = federation.options;
   std::cout << options.to_ini()
-            << plan_of_pipelines(options, outline_model(options, federation.data->shape()));
+            << pipeline_plan_text(options, outline_model(options, federation.data->shape()));
   return 0;
 }
 
 void simulate_stages(Federation& federation) {
-  lead_run(federation, [&](PipelineHost& host) { return simulate_pipelines(federation, host); });
+  run_as_leader(federation, [&](PipelineHost& host) { return simulate_pipelines(federation, host); });
 }
 
 #ifdef GOSSAMER_HAVE_MPI
@@ -77,10 +77,10 @@ void train_stages(Federation& federation, MpiSession& session) {
   release_large_blocks(kLargeBlockMebibytes);
   const Options& options = federation.options;
   check_pipeline_ranks(options, session.world_size());
-  const std::uint64_t most = most_pipeline_bytes(options, outline_model(options, federation.data->shape()));
+  const std::uint64_t most = max_pipeline_payload(options, outline_model(options, federation.data->shape()));
   const auto transport = at_a_distance(options, make_mpi_transport(session, most));
   const auto run = [&](PipelineHost& host) { return train_pipelines(federation, host, *transport); };
-  if (session.rank() == 0) return lead_run(federation, run);
+  if (session.rank() == 0) return run_as_leader(federation, run);
   run(*make_program_stages(federation));
 }
 #endif
@@ -91,7 +91,7 @@ void serve_stages(Federation& federation) {
     join_pipelines(federation, *make_program_stages(federation), shard);
     return;
   }
-  lead_run(federation, [&](PipelineHost& host) { return serve_pipelines(federation, host); });
+  run_as_leader(federation, [&](PipelineHost& host) { return serve_pipelines(federation, host); });
 }
 
 void run_stage(Federation& federation) {

@@ -52,7 +52,7 @@ class ClientSource final : public BatchSource {
   }
 
   LabelledInput next(std::int64_t examples) override {
-    while (!features_.defined() || features_.size(0) < examples) draw();
+    while (!features_.defined() || features_.size(0) < examples) append_next_part();
     const std::int64_t labels = examples * examples_->shape().labels;
     const LabelledInput batch{stage_input_of(features_.narrow(0, 0, examples)),
                               elements_of<std::int64_t>(labels_.narrow(0, 0, labels))};
@@ -63,7 +63,7 @@ class ClientSource final : public BatchSource {
 
  private:
   // Appends the batch's next part to the unused rows, which it copies since each part overwrites the last.
-  void draw() {
+  void append_next_part() {
     const bool has_rest = features_.defined() && features_.size(0) > 0;
     const at::Tensor features = has_rest ? features_.clone() : at::Tensor();
     const at::Tensor labels = has_rest ? labels_.clone() : at::Tensor();

@@ -37,7 +37,7 @@ SplitPlan split_plan_of(const Federation& federation) {
 }
 
 // Returns a stage with these blocks. Its weights come with each round's model, not from model.initial.
-std::unique_ptr<ModelStage> stage_of_split(const Federation& federation, BlockRange blocks) {
+std::unique_ptr<ModelStage> make_split_stage(const Federation& federation, BlockRange blocks) {
   Options options = federation.options;
   options.set("model.initial", "");
   const ExampleShape& shape = federation.data->shape();
@@ -91,7 +91,7 @@ std::string cheapest_cut(const Options& options, const ModelOutline& model, cons
 }
 
 // Replaces split.cut = auto by the chosen layer, which the run keeps if it resumes on other links.
-void settle_cut(Options& options, const FederatedData& data) {
+void resolve_auto_cut(Options& options, const FederatedData& data) {
   const ModelOutline model = outline_model(options, data.shape());
   if (!is_cut_open(options, model)) {
     refuse_if(options.changed("split.objective"), options, "split.objective",
@@ -106,7 +106,7 @@ void settle_cut(Options& options, const FederatedData& data) {
 }  // namespace
 
 void set_up_split(Federation& federation) {
-  settle_cut(federation.options, *federation.data);
+  resolve_auto_cut(federation.options, *federation.data);
   const Options& options = federation.options;
   const SplitPlan plan = split_plan_of(federation);
   check_training_data(options, plan.shape);
@@ -130,7 +130,7 @@ std::shared_ptr<SplitEdge> become_edge(Federation& federation) {
   if (plan.exit) add_exit(federation, plan);
   Model& model = *federation.model;
   auto edge = std::make_shared<SplitEdge>(federation.options, plan, model.layout(), [&federation, plan] {
-    return stage_of_split(federation, plan.upper);
+    return make_split_stage(federation, plan.upper);
   });
   federation.listener = [edge](std::unique_ptr<Transport> transport) {
     return make_edge_transport(std::move(transport), edge);
@@ -149,8 +149,8 @@ std::shared_ptr<SplitEdge> become_edge(Federation& federation) {
 std::unique_ptr<SplitDevice> make_split_device(const Federation& federation) {
   SplitPlan plan = split_plan_of(federation);
   DeviceStages stages;
-  stages.lower = stage_of_split(federation, plan.lower);
-  if (plan.head) stages.head = stage_of_split(federation, *plan.head);
+  stages.lower = make_split_stage(federation, plan.lower);
+  if (plan.head) stages.head = make_split_stage(federation, *plan.head);
   if (plan.exit) stages.exit = make_exit_stage(federation.options, plan);
   const std::int64_t smallest = smallest_micro_batch(outline_model(federation.options, plan.shape));
   const auto make_source = [&federation, smallest](ClientId client) {
@@ -181,7 +181,7 @@ void simulate_split(Federation& federation) {
   federation.report(simulate(federation, std::move(folder), clients));
 }
 
-std::string plan_of_split(const Federation& federation) {
+std::string split_plan_text(const Federation& federation) {
   const ModelOutline model = outline_model(federation.options, federation.data->shape());
   const SplitPlan plan = split_plan_of(federation);
   std::size_t floats = 0;

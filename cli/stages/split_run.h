@@ -30,6 +30,6 @@ void simulate_split(Federation& federation);
 void train_split(Federation& federation, MpiSession& session);
 
 // Returns the end of --dry-run's output: the costs of a device beside those of the whole model.
-std::string plan_of_split(const Federation& federation);
+std::string split_plan_text(const Federation& federation);
 
 }  // namespace gossamer

@@ -18,7 +18,9 @@ struct CellList {
   std::uint32_t kept = 0, bytes = 0;
 
   bool lists_kept(std::size_t cells) const noexcept { return kept <= cells - kept; }
-  std::size_t listed(std::size_t cells) const noexcept { return std::min<std::size_t>(kept, cells - kept); }
+  std::size_t listed_count(std::size_t cells) const noexcept {
+    return std::min<std::size_t>(kept, cells - kept);
+  }
 };
 
 std::size_t mask_rows(const TensorSpec& tensor) {
@@ -31,7 +33,7 @@ std::size_t count_flags(std::span<const std::uint8_t> flags) {
 
 // Calls visit(the cell's number, its offset in the tensor) for each crossing of a kept row and column.
 template <class Visit>
-void each_cell(const Mask::Flags& rows, const Mask::Flags& columns, Visit visit) {
+void for_each_cell(const Mask::Flags& rows, const Mask::Flags& columns, Visit visit) {
   std::uint32_t cell = 0;
   for (std::size_t row = 0; row < rows.size(); ++row) {
     for (std::size_t column = 0; rows[row] != 0 && column < columns.size(); ++column) {
@@ -50,7 +52,7 @@ void append_cells(ByteBuffer& bytes, const KeptLines& lines, std::span<const std
   const std::size_t cells = lines.kept_rows * lines.kept_columns;
   CellList list{static_cast<std::uint32_t>(lines.kept_values)};
   std::vector<std::uint32_t> listed;
-  each_cell(lines.rows, lines.columns, [&](std::uint32_t cell, std::size_t place) {
+  for_each_cell(lines.rows, lines.columns, [&](std::uint32_t cell, std::size_t place) {
     if ((flags[place] != 0) == list.lists_kept(cells)) listed.push_back(cell);
   });
   const std::size_t head = bytes.size(), body = head + sizeof list;
@@ -70,27 +72,28 @@ class MaskReader {
   bool is_at_end() const noexcept { return rest_.empty(); }
   // Reads one tensor's mask into `flags`, which must be all 1. Returns false if the bytes are invalid.
   bool read(const TensorSpec& tensor, std::span<std::uint8_t> flags) {
-    const auto form = take(1);
+    const auto form = consume_bytes(1);
     if (!form) return false;
     if (form->front() == static_cast<std::byte>(MaskForm::whole)) return true;
     if (form->front() != static_cast<std::byte>(MaskForm::lines) || !tensor.travels()) return false;
-    const auto rows = take_flags(mask_rows(tensor)), columns = take_flags(tensor.size / mask_rows(tensor));
+    const auto rows = read_flags(mask_rows(tensor)), columns = read_flags(tensor.size / mask_rows(tensor));
     if (!rows || !columns) return false;
-    const auto cells = take_cells(count_flags(*rows) * count_flags(*columns));
+    const auto cells = read_cells(count_flags(*rows) * count_flags(*columns));
     if (!cells) return false;
     std::ranges::fill(flags, 0);
-    each_cell(*rows, *columns, [&](std::uint32_t cell, std::size_t place) { flags[place] = (*cells)[cell]; });
+    for_each_cell(*rows, *columns,
+                  [&](std::uint32_t cell, std::size_t place) { flags[place] = (*cells)[cell]; });
     return true;
   }
 
  private:
-  std::optional<std::span<const std::byte>> take(std::size_t size) {
+  std::optional<std::span<const std::byte>> consume_bytes(std::size_t size) {
     if (size > rest_.size()) return std::nullopt;
     return std::exchange(rest_, rest_.subspan(size)).first(size);
   }
 
-  std::optional<Mask::Flags> take_flags(std::size_t count) {
-    const auto bytes = take((count + 7) / 8);
+  std::optional<Mask::Flags> read_flags(std::size_t count) {
+    const auto bytes = consume_bytes((count + 7) / 8);
     if (!bytes) return std::nullopt;
     Mask::Flags flags(count);
     for (std::size_t i = 0; i < count; ++i)
@@ -98,18 +101,18 @@ class MaskReader {
     return flags;
   }
 
-  std::optional<Mask::Flags> take_cells(std::size_t count) {
+  std::optional<Mask::Flags> read_cells(std::size_t count) {
     CellList list;
-    const auto head = take(sizeof list);
+    const auto head = consume_bytes(sizeof list);
     if (!head) return std::nullopt;
     std::memcpy(static_cast<void*>(&list), head->data(), sizeof list);
-    const auto bytes = take(list.bytes);
+    const auto bytes = consume_bytes(list.bytes);
     if (!bytes || list.kept == 0 || list.kept > count) return std::nullopt;
     Mask::Flags cells(count, list.lists_kept(count) ? 0 : 1);
-    if (list.listed(count) == 0) return bytes->empty() ? std::optional(std::move(cells)) : std::nullopt;
-    const IndexCode code(count, list.listed(count));
+    if (list.listed_count(count) == 0) return bytes->empty() ? std::optional(std::move(cells)) : std::nullopt;
+    const IndexCode code(count, list.listed_count(count));
     IndexCode::Reader reader(code, *bytes);
-    for (std::size_t left = list.listed(count); left > 0; --left) {
+    for (std::size_t left = list.listed_count(count); left > 0; --left) {
       const auto cell = reader.next();
       if (!cell) return std::nullopt;
       cells[*cell] ^= 1U;

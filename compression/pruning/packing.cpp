@@ -65,7 +65,7 @@ SharedFloats Packing::unpacked(std::span<const float> packed) const {
   return SharedFloats::of(std::move(values));
 }
 
-Compressed Packing::followed_by(const Compressed& model, std::span<const std::byte> mask) const {
+Compressed Packing::append_trailer(const Compressed& model, std::span<const std::byte> mask) const {
   const MaskTrailer trailer{mask.size(), id_};
   ByteBuffer payload(model.payload.size() + mask.size() + sizeof trailer);
   std::byte* const behind_model = std::ranges::copy(model.payload.bytes, payload.data()).out;

@@ -26,11 +26,11 @@ class Packing {
 
   SharedFloats unpacked(std::span<const float> packed) const;
   // These append the mask's id to a packed model; with_mask() also the mask, for receivers that lack it.
-  Compressed with_mask(const Compressed& model) const { return followed_by(model, bytes_); }
-  Compressed with_id(const Compressed& model) const { return followed_by(model, {}); }
+  Compressed with_mask(const Compressed& model) const { return append_trailer(model, bytes_); }
+  Compressed with_id(const Compressed& model) const { return append_trailer(model, {}); }
 
  private:
-  Compressed followed_by(const Compressed& model, std::span<const std::byte> mask) const;
+  Compressed append_trailer(const Compressed& model, std::span<const std::byte> mask) const;
 
   std::shared_ptr<const Mask> mask_;
   std::shared_ptr<const ParameterLayout> layout_;

@@ -34,10 +34,10 @@ ModelOutline outline_of_stages(const gossamer_stages& model) {
   ModelOutline outline{"the list of stages", {count_per_example(model.inputs, "inputs")}, {}};
   std::set<std::string> names;
   bool is_trained = false;
-  for (const gossamer_stage& stage : array_of(model.stages, model.stage_count, "stages")) {
+  for (const gossamer_stage& stage : checked_span(model.stages, model.stage_count, "stages")) {
     BlockOutline block{
         std::to_string(outline.blocks.size()), {}, {count_per_example(stage.outputs, "outputs")}};
-    for (const gossamer_tensor& tensor : array_of(stage.tensors, stage.tensor_count, "tensors")) {
+    for (const gossamer_tensor& tensor : checked_span(stage.tensors, stage.tensor_count, "tensors")) {
       const TensorSpec spec = declared_tensor(tensor);
       const auto refuse_unless = [&](bool holds, const char* expected) {
         if (!holds) throw CallError(GOSSAMER_ERROR_TENSOR, "tensor " + spec.name + ": expected " + expected);
@@ -151,7 +151,7 @@ class CalledStage final : public ModelStage {
         index_(index),
         shape_(shape_of_stage(host.outline(), {index, index + 1})),
         layout_(std::make_shared<const ParameterLayout>(host.outline().tensors({index, index + 1}))) {
-    gossamer_stage_call open = call_for(GOSSAMER_STAGE_OPEN);
+    gossamer_stage_call open = make_stage_call(GOSSAMER_STAGE_OPEN);
     open.seed = Rng(seed, Purpose::model_init, index).bits64();
     open = host_.call(open);
     if (layout_->size() > 0) values_ = {not_null(open.values, "values"), layout_->size()};
@@ -175,7 +175,7 @@ class CalledStage final : public ModelStage {
     Pass pass{input.examples};
     if (batch.stash_version)
       pass.weights = stash_.copy(*batch.stash_version, values_.first(gradient_.size()));
-    gossamer_stage_call call = call_for(GOSSAMER_STAGE_FORWARD, batch.id);
+    gossamer_stage_call call = make_stage_call(GOSSAMER_STAGE_FORWARD, batch.id);
     call.seed = Rng(rng_.bits64(), Purpose::dropout, index_).bits64();
     const std::span<const float> output = call_with_input(call, input);
     passes_.emplace(batch.id, std::move(pass));
@@ -183,7 +183,7 @@ class CalledStage final : public ModelStage {
   }
 
   float loss(std::uint64_t id, std::span<const std::int64_t> labels, float share) override {
-    gossamer_stage_call call = call_for(GOSSAMER_STAGE_LOSS, id);
+    gossamer_stage_call call = make_stage_call(GOSSAMER_STAGE_LOSS, id);
     call.examples = passes_.at(id).examples;
     require_size(labels.size(), call.examples * model_.labels);
     call.labels = const_cast<std::int64_t*>(labels.data());
@@ -196,7 +196,7 @@ class CalledStage final : public ModelStage {
     passes_.erase(id);
     require_size(of_output.size(), shape_.is_last ? 0 : pass.examples * shape_.output.front());
     result_.resize(shape_.is_first ? 0 : static_cast<std::size_t>(pass.examples * shape_.input.front()));
-    gossamer_stage_call call = call_for(GOSSAMER_STAGE_BACKWARD, id);
+    gossamer_stage_call call = make_stage_call(GOSSAMER_STAGE_BACKWARD, id);
     call.examples = pass.examples;
     call.input = shape_.is_last ? nullptr : of_output.data();
     call.output = shape_.is_first ? nullptr : result_.data();
@@ -207,7 +207,7 @@ class CalledStage final : public ModelStage {
 
   void abandon() override { passes_.clear(); }
   std::span<const float> evaluate(const StageInput& input) override {
-    return call_with_input(call_for(GOSSAMER_STAGE_PREDICT), input);
+    return call_with_input(make_stage_call(GOSSAMER_STAGE_PREDICT), input);
   }
 
  private:
@@ -220,7 +220,7 @@ class CalledStage final : public ModelStage {
     if (std::cmp_not_equal(size, expected)) throw std::invalid_argument("a micro-batch of another size");
   }
 
-  gossamer_stage_call call_for(gossamer_stage_task task, std::uint64_t id = 0) const {
+  gossamer_stage_call make_stage_call(gossamer_stage_task task, std::uint64_t id = 0) const {
     gossamer_stage_call call{};
     call.task = task;
     call.pipeline = pipeline_;
@@ -262,7 +262,7 @@ CalledStages::CalledStages(const gossamer_stages& model, const Options& options)
   count_per_example(model.labels, "labels");
   if (model.pipelines == 0 || model.test_examples < 0)
     throw wrong_call("expected the examples of at least one pipeline, and 0 or more test examples");
-  for (const std::int64_t examples : array_of(model.examples, model.pipelines, "examples"))
+  for (const std::int64_t examples : checked_span(model.examples, model.pipelines, "examples"))
     count_per_example(examples, "examples");
 }
 
@@ -323,7 +323,7 @@ std::shared_ptr<const Parameters> CalledStages::first_values() {
     ModelStage& stage = *own_.emplace_back(make_stage(kNoPipeline, {index, index + 1}));
     TensorMap(*stage.layout(), whole).to_whole(stage.values(), values);
   }
-  return parameters_of(whole, std::move(values));
+  return make_parameters(whole, std::move(values));
 }
 
 Evaluation CalledStages::evaluate_whole(const Parameters& model) {

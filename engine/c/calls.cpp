@@ -21,8 +21,8 @@ namespace {
 thread_local std::array<char, 2048> last_error_line{}, last_subject{};
 thread_local FailureCode last_code{};
 
-gossamer_status remember(gossamer_status status, std::string_view line,
-                         const Failure& failure = {}) noexcept {
+gossamer_status store_last_error(gossamer_status status, std::string_view line,
+                                 const Failure& failure = {}) noexcept {
   std::size_t size = std::min(line.size(), last_error_line.size() - 1);
   const auto continues_character = [](char byte) {
     return (static_cast<unsigned char>(byte) & 0xC0U) == 0x80U;
@@ -42,23 +42,23 @@ gossamer_status status_of_exception() noexcept {
     try {
       throw;
     } catch (const CallError& error) {
-      return remember(error.status(), printable(error.what()), failure_of(error));
+      return store_last_error(error.status(), printable(error.what()), failure_of(error));
     } catch (const LoopError& error) {
       constexpr std::array<gossamer_status, 3> kOfCause{GOSSAMER_ERROR_CALL, GOSSAMER_ERROR_TENSOR,
                                                         GOSSAMER_ERROR_VALUE};
-      return remember(kOfCause.at(static_cast<std::size_t>(error.cause)), printable(error.what()),
-                      failure_of(error));
+      return store_last_error(kOfCause.at(static_cast<std::size_t>(error.cause)), printable(error.what()),
+                              failure_of(error));
     } catch (const Error& error) {
-      return remember(error.exit_code(), printable(error.what()), failure_of(error));
+      return store_last_error(error.exit_code(), printable(error.what()), failure_of(error));
     } catch (const std::bad_alloc&) {
       throw;
     } catch (const std::exception& error) {
-      return remember(GOSSAMER_ERROR_INTERNAL, "internal error: " + printable(error.what()));
+      return store_last_error(GOSSAMER_ERROR_INTERNAL, "internal error: " + printable(error.what()));
     }
   } catch (const std::bad_alloc&) {
-    return remember(GOSSAMER_ERROR_MEMORY, "out of memory");
+    return store_last_error(GOSSAMER_ERROR_MEMORY, "out of memory");
   } catch (...) {
-    return remember(GOSSAMER_ERROR_INTERNAL, "internal error");
+    return store_last_error(GOSSAMER_ERROR_INTERNAL, "internal error");
   }
 }
 
@@ -69,10 +69,10 @@ std::pair<std::string, std::string> key_and_value_of(const char* setting) {
   return {text.substr(0, sign), text.substr(sign + 1)};
 }
 
-Options options_of(const char* const* settings, std::size_t count) {
+Options parse_c_settings(const char* const* settings, std::size_t count) {
   take_over_log();
   Options options(full_schema());
-  for (const char* const setting : array_of(settings, count, "settings")) {
+  for (const char* const setting : checked_span(settings, count, "settings")) {
     const auto [key, value] = key_and_value_of(setting);
     if (key == "config") {
       for (const std::string& warning : read_config_file(value, options)) log_warning(warning);

@@ -34,7 +34,7 @@ Pointee* not_null(Pointee* pointer, const char* name) {
 
 // Returns a C array as a span. Throws CallError if it is null but not empty.
 template <class Element>
-std::span<const Element> array_of(const Element* first, std::size_t count, const char* name) {
+std::span<const Element> checked_span(const Element* first, std::size_t count, const char* name) {
   return {count > 0 ? not_null(first, name) : first, count};
 }
 
@@ -62,7 +62,7 @@ void close_in_process(Handle* handle) noexcept {
 gossamer_status status_of_exception() noexcept;
 
 template <class Call>
-gossamer_status status_of(Call call) noexcept {
+gossamer_status run_to_status(Call call) noexcept {
   try {
     call();
     return GOSSAMER_OK;
@@ -76,6 +76,6 @@ void take_over_log();
 
 // These two parse settings of the form "NAME=VALUE", and throw ConfigError.
 std::pair<std::string, std::string> key_and_value_of(const char* setting);
-Options options_of(const char* const* settings, std::size_t count);
+Options parse_c_settings(const char* const* settings, std::size_t count);
 
 }  // namespace gossamer

@@ -113,7 +113,7 @@ class ClientRole final : public LoopRole {
  public:
   ClientRole(const Options& given, bool evaluates)
       : options_(given), evaluates_(evaluates), site_(checked_for_joining(given, evaluates)) {
-    ask();
+    request_description();
   }
 
   ~ClientRole() override {
@@ -126,7 +126,8 @@ class ClientRole final : public LoopRole {
 
   LoopRequest next(Clock::time_point deadline) override {
     if (!member_)
-      return is_closing_ ? LoopRequest{.task = GOSSAMER_FINISHED, .text = kStopped} : describe(deadline);
+      return is_closing_ ? LoopRequest{.task = GOSSAMER_FINISHED, .text = kStopped}
+                         : await_description(deadline);
     if (skip_due_) {
       std::this_thread::sleep_until(std::min(deadline, *skip_due_));
       if (Clock::now() < *skip_due_) return {};
@@ -140,9 +141,9 @@ class ClientRole final : public LoopRole {
       member_.reset();  // send no goodbye to a server that is gone
       throw;
     }
-    if (!work_) return member_->session.end() ? finish() : LoopRequest{};
-    if (has_questions_) return question();
-    LoopRequest request = request_for(options_, *work_);
+    if (!work_) return member_->session.end() ? finish_session() : LoopRequest{};
+    if (has_questions_) return question_request();
+    LoopRequest request = make_loop_request(options_, *work_);
     request.narrow = std::exchange(work_->narrow, {});
     work_->settings = {};
     work_->model = {};  // so that the update can reuse the model's memory
@@ -174,7 +175,7 @@ class ClientRole final : public LoopRole {
     ClientSession& session = member_->session;
     // Cancelled work must not change the client's state.
     if (answer.state && !session.called_off(*work_))
-      keep(*answer.state, std::holds_alternative<Update>(answer.content));
+      save_loop_state(*answer.state, std::holds_alternative<Update>(answer.content));
     if (auto* update = std::get_if<Update>(&answer.content)) {
       has_skipped_ = false;
       if (attackers_ && attackers_->clients().contains(work_->client))
@@ -183,11 +184,11 @@ class ClientRole final : public LoopRole {
     } else if (auto* bytes = std::get_if<SharedBytes>(&answer.content)) {
       session.reply(*work_, CompressedUpdate{{}, {0, std::move(*bytes)}});
     } else if (const auto* skipping = std::get_if<Skip>(&answer.content)) {
-      skip(*skipping);
+      submit_skip(*skipping);
     } else if (const auto* evaluation = std::get_if<Evaluation>(&answer.content)) {
       session.reply(*work_, evaluation_answer(*evaluation));
     } else {
-      fail(std::get<Fault>(answer.content).reason);
+      submit_failure(std::get<Fault>(answer.content).reason);
     }
   }
 
@@ -198,7 +199,7 @@ class ClientRole final : public LoopRole {
     if (member_) member_->session.stop(kStopped);
   }
 
-  bool allows_several() const override { return false; }
+  bool allows_several_requests() const override { return false; }
   void use_questions() override { has_questions_ = true; }
   std::optional<std::vector<std::string>> permitted_questions() const override {
     return site_.policy().questions;
@@ -209,12 +210,12 @@ class ClientRole final : public LoopRole {
 
  private:
   // Asks for the run's description on a thread, since the caller's timeouts may be shorter than one attempt.
-  void ask() {
+  void request_description() {
     asking_ = std::async(std::launch::async,
                          [this] { return site_.next_run([this] { return is_closing_.load(); }); });
   }
 
-  LoopRequest describe(Clock::time_point deadline) {
+  LoopRequest await_description(Clock::time_point deadline) {
     if (asking_.wait_until(deadline) != std::future_status::ready) return {};
     std::optional<RunDescription> run = asking_.get();
     if (!run) throw RunError("server.connect = " + options_.text("server.connect") + ": " + kNoDescription);
@@ -225,7 +226,7 @@ class ClientRole final : public LoopRole {
       site_.report_failed_setup(run_, error);
       if (!site_.stays()) throw;
       site_.fail(error);
-      ask();
+      request_description();
       return {};
     }
     return {.task = GOSSAMER_DECLARE, .client = options_.integer("client.id")};
@@ -233,18 +234,18 @@ class ClientRole final : public LoopRole {
 
   void adopt_run() {
     site_.check_description(run_);
-    options_ = adopt(site_.given(), run_);
+    options_ = adopt_run_settings(site_.given(), run_);
     if (strategy_has(options_, kQuestionsPart) != has_questions_)
       throw ConfigError("server.connect = " + options_.text("server.connect") +
                         (has_questions_ ? ": that server trains a model; use join()"
                                         : ": that server asks questions, and has no model; use answer()"));
     options_ = resolved_for_joining(options_, run_, evaluates_);
-    site_.admit(options_, run_, {columns_named_in(options_)});
+    site_.admit(options_, run_, {configured_columns(options_)});
     announce_preparation(options_);
     if (options_.text("attack.name") != "none") attackers_.emplace(options_, make_update_attack(options_));
   }
 
-  LoopRequest question() {
+  LoopRequest question_request() {
     if (work_->terms.task != WorkTerms::kQuestion) throw RunError("the server asks this site to train");
     const auto [text, sites] = read_question(work_->content);
     if (text.empty() || sites >= site_.policy().least_cohort)
@@ -255,7 +256,7 @@ class ClientRole final : public LoopRole {
     return {};
   }
 
-  void keep(const std::string& state, bool has_update) {
+  void save_loop_state(const std::string& state, bool has_update) {
     if (state == loop_state(*work_->state)) return;
     set_loop_state(*work_->state, state);
     StateKeeper& states = member_->host.states();
@@ -263,7 +264,7 @@ class ClientRole final : public LoopRole {
     if (!has_update) states.after_training(work_->client, work_->round, true);
   }
 
-  void skip(const Skip& skipping) {
+  void submit_skip(const Skip& skipping) {
     if (work_->terms.task != WorkTerms::kTrain) {
       member_->session.reply(*work_, skipped());
       return;
@@ -278,7 +279,7 @@ class ClientRole final : public LoopRole {
     }
   }
 
-  void fail(const std::string& reason) {
+  void submit_failure(const std::string& reason) {
     const Fault fault{FaultKind::failed, with_client_and_round(work_->client, work_->round, reason)};
     if (work_->terms.task == WorkTerms::kTrain) {
       member_->session.submit(*work_, fault);
@@ -287,7 +288,7 @@ class ClientRole final : public LoopRole {
     }
   }
 
-  LoopRequest finish() {
+  LoopRequest finish_session() {
     // Disconnect now: the server waits for it, and the loop may never close its handle. The session is over.
     member_->transport.reset();
     const ClientSession& session = member_->session;

@@ -21,7 +21,7 @@ using Json = nlohmann::ordered_json;
 // Sets *json to the result of `make`. Each `make` has its own type, and so its own thread-local text.
 template <class Make>
 gossamer_status return_json(const char** json, Make make) noexcept {
-  return status_of([&] {
+  return run_to_status([&] {
     thread_local std::string text;
     *not_null(json, "json") = nullptr;
     take_over_log();
@@ -83,13 +83,13 @@ Json list_with_uses() {
 gossamer_status gossamer_command(const char* name, const char* const* words, size_t word_count,
                                  const char* const* settings, size_t count, const char** output) {
   using namespace gossamer;
-  return status_of([&] {
+  return run_to_status([&] {
     thread_local std::string text;
     text.clear();
     *not_null(output, "output") = text.c_str();
     const auto print = [&](const std::string& line) { *output = text.append(line).append("\n").c_str(); };
-    SiteCommand command{{}, options_of(settings, count), print};
-    for (const char* const word : array_of(words, word_count, "words"))
+    SiteCommand command{{}, parse_c_settings(settings, count), print};
+    for (const char* const word : checked_span(words, word_count, "words"))
       command.words.emplace_back(not_null(word, "a word"));
     run_site_command(not_null(name, "name"), command, {});
   });
@@ -97,7 +97,7 @@ gossamer_status gossamer_command(const char* name, const char* const* words, siz
 
 gossamer_status gossamer_account(const char* const* settings, size_t count, const char** json) {
   using namespace gossamer;
-  return return_json(json, [&] { return account_as_json(array_of(settings, count, "settings")); });
+  return return_json(json, [&] { return account_as_json(checked_span(settings, count, "settings")); });
 }
 
 gossamer_status gossamer_keygen(const char* folder, int64_t clients, const char** json) {

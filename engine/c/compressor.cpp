@@ -40,7 +40,8 @@ class StandaloneCompressor {
     if (needs_loss_ && !std::isfinite(loss))
       throw wrong_call("compression.up = esgd: needs the training loss, which is missing");
     Rng rng(seed_, Purpose::compression, 0, static_cast<std::uint64_t>(round));
-    encoded_ = method_->compress(SharedFloats::of(values_of(layout_, tensors)), state_, {round, loss}, rng);
+    encoded_ = method_->compress(SharedFloats::of(flatten_loop_tensors(layout_, tensors)), state_,
+                                 {round, loss}, rng);
     return encoded_.payload.bytes;
   }
 
@@ -70,29 +71,30 @@ struct gossamer_compressor : gossamer::StandaloneCompressor {  // NOLINT(readabi
   using StandaloneCompressor::StandaloneCompressor;
 };
 
-using gossamer::array_of;
+using gossamer::checked_span;
 using gossamer::not_null;
-using gossamer::status_of;
+using gossamer::run_to_status;
 
 gossamer_status gossamer_compressor_open(const char* const* settings, size_t count,
                                          const gossamer_tensor* tensors, size_t tensor_count,
                                          gossamer_compressor** compressor) {
-  return status_of([&] {
+  return run_to_status([&] {
     *not_null(compressor, "compressor") = nullptr;
-    const gossamer::Options options = gossamer::options_of(settings, count);
+    const gossamer::Options options = gossamer::parse_c_settings(settings, count);
     gossamer::check_compressor_keys(options);
     *compressor =
-        std::make_unique<gossamer_compressor>(options, array_of(tensors, tensor_count, "tensors")).release();
+        std::make_unique<gossamer_compressor>(options, checked_span(tensors, tensor_count, "tensors"))
+            .release();
   });
 }
 
 gossamer_status gossamer_encode(gossamer_compressor* compressor, const gossamer_tensor* tensors, size_t count,
                                 int64_t round, double loss, const void** bytes, size_t* size) {
-  return status_of([&] {
+  return run_to_status([&] {
     *not_null(bytes, "bytes") = nullptr;
     *not_null(size, "size") = 0;
     const auto encoded =
-        not_null(compressor, "compressor")->encode(array_of(tensors, count, "tensors"), round, loss);
+        not_null(compressor, "compressor")->encode(checked_span(tensors, count, "tensors"), round, loss);
     *bytes = encoded.data();
     *size = encoded.size();
   });
@@ -100,15 +102,15 @@ gossamer_status gossamer_encode(gossamer_compressor* compressor, const gossamer_
 
 gossamer_status gossamer_decode(gossamer_compressor* compressor, const void* bytes, size_t size,
                                 const gossamer_tensor* tensors, size_t count) {
-  return status_of([&] {
+  return run_to_status([&] {
     not_null(compressor, "compressor")
-        ->decode(array_of(static_cast<const std::byte*>(bytes), size, "bytes"),
-                 array_of(tensors, count, "tensors"));
+        ->decode(checked_span(static_cast<const std::byte*>(bytes), size, "bytes"),
+                 checked_span(tensors, count, "tensors"));
   });
 }
 
 gossamer_status gossamer_compressor_state(gossamer_compressor* compressor, float** state, size_t* count) {
-  return status_of([&] {
+  return run_to_status([&] {
     const std::span<float> floats = not_null(compressor, "compressor")->state();
     *not_null(state, "state") = floats.data();
     *not_null(count, "count") = floats.size();

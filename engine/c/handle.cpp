@@ -19,7 +19,7 @@ bool needs_answer(gossamer_task task) {
          task >= GOSSAMER_PLAN;
 }
 
-CallError fault_of_request(std::uint64_t id, const char* what) {
+CallError request_error(std::uint64_t id, const char* what) {
   return wrong_call("request " + std::to_string(id) + what);
 }
 
@@ -46,13 +46,13 @@ auto LoopHandle::keep_fatal_error(Step step) {
 }
 
 void LoopHandle::batch(Batching batching) {
-  if (!role_->allows_several()) throw wrong_call("only a simulation has batches");
+  if (!role_->allows_several_requests()) throw wrong_call("only a simulation has batches");
   if (!role_->tensors().empty()) throw wrong_call("the model is declared; call gossamer_batch() before");
   role_->batch(batching);
 }
 
 void LoopHandle::use_questions() {
-  if (role_->allows_several()) throw wrong_call("a simulation has no questions");
+  if (role_->allows_several_requests()) throw wrong_call("a simulation has no questions");
   if (shown_.id > 0) throw wrong_call("call gossamer_questions() before gossamer_next()");
   role_->use_questions();
 }
@@ -65,7 +65,7 @@ const gossamer_request& LoopHandle::next(std::int32_t timeout_ms) {
     LoopRequest request;
     do request = role_->next(LoopRole::Clock::now() + wait);
     while (timeout_ms < 0 && request.task == GOSSAMER_IDLE);
-    show(std::move(request));
+    fill_c_request(std::move(request));
   });
   return shown_;
 }
@@ -74,19 +74,19 @@ void LoopHandle::release_last_request() {
   const auto last = held_.find(shown_.id);
   if (last == held_.end()) return;
   if (const gossamer_task task = last->second.request.task; needs_answer(task)) {
-    if (task != GOSSAMER_DECLARE && role_->allows_several()) return;
+    if (task != GOSSAMER_DECLARE && role_->allows_several_requests()) return;
     if (!called_off(shown_.id))
-      throw fault_of_request(shown_.id, " is open; call gossamer_answer() or gossamer_fail()");
+      throw request_error(shown_.id, " is open; call gossamer_answer() or gossamer_fail()");
   }
   held_.erase(last);
 }
 
-void LoopHandle::show(LoopRequest request) {
+void LoopHandle::fill_c_request(LoopRequest request) {
   if (request.task == GOSSAMER_RECORDED) zero_updates_.end_round();
   knows_run_ = knows_run_ || request.task == GOSSAMER_DECLARE;
   const bool shows_model = request.task == GOSSAMER_DECLARE || request.has_model();
   if (shows_model && views_.empty()) {
-    views_ = views_with_extras_ = views_of(role_->tensors());
+    views_ = views_with_extras_ = c_tensor_views(role_->tensors());
     std::erase_if(views_,
                   [](const auto& view) { return std::string_view(view.name).starts_with(kExtraPrefix); });
   }
@@ -125,38 +125,38 @@ void LoopHandle::show(LoopRequest request) {
 void LoopHandle::load(std::uint64_t id, LoopTensors tensors) {
   require_known(id);
   const auto found = held_.find(id);
-  if (found == held_.end()) throw fault_of_request(id, " is over, and has no model to load");
+  if (found == held_.end()) throw request_error(id, " is over, and has no model to load");
   const LoopRequest& request = found->second.request;
   if (!request.has_model())
-    throw fault_of_request(id, request.task == GOSSAMER_FINISHED
-                                   ? " has no model to load; a server sends it after a whole run, by its "
-                                     "model.send"
-                                   : " has no model to load");
+    throw request_error(id, request.task == GOSSAMER_FINISHED
+                                ? " has no model to load; a server sends it after a whole run, by its "
+                                  "model.send"
+                                : " has no model to load");
   // The run has taken back the model that it lent to a cancelled request.
   if (is_stopped_ && !request.model.owner && !request.narrow.owner && called_off(id))
-    throw fault_of_request(id, " is cancelled, and has no model to load");
+    throw request_error(id, " is cancelled, and has no model to load");
   load_request(role_->tensors(), request, tensors);
   found->second.is_loaded = true;
 }
 
 void LoopHandle::answer(std::uint64_t id, const gossamer_result* given) {
   Held& held = open_request(id);
-  if (held.request.call != nullptr) throw fault_of_request(id, " is a strategy's; call gossamer_decide()");
+  if (held.request.call != nullptr) throw request_error(id, " is a strategy's; call gossamer_decide()");
   const gossamer_result result = complete_result(given);
   keep_fatal_error([&] {
-    if ((is_stopped_ || role_->allows_several()) && called_off(id)) return;
+    if ((is_stopped_ || role_->allows_several_requests()) && called_off(id)) return;
     if (held.request.task == GOSSAMER_DECLARE) {
-      role_->declare(array_of(result.tensors, result.tensor_count, "result.tensors"), result.examples);
+      role_->declare(checked_span(result.tensors, result.tensor_count, "result.tensors"), result.examples);
       return warn_of_rounding(role_->tensors());
     }
     if (!held.is_loaded && held.request.model_checksum == 0)
-      throw fault_of_request(id, ": its model was not loaded; call gossamer_load() first");
+      throw request_error(id, ": its model was not loaded; call gossamer_load() first");
     const gossamer_lots& made = result.lots != nullptr ? *result.lots : held.lots;
     if (held.request.lots) {
       if (called_off(id)) return;  // the loop may have stopped early
       check_steps(*held.request.lots, made);
     }
-    LoopAnswer answer = answer_of(*role_, held.request, result);
+    LoopAnswer answer = answer_from_result(*role_, held.request, result);
     if (const auto* update = std::get_if<Update>(&answer.content); update != nullptr && held.request.lots)
       check_covered(made, role_->tensors(), update->values);
     // Zero updates can be right: EASGD's first update is zero, and in FedProto only the extras count.
@@ -164,7 +164,7 @@ void LoopHandle::answer(std::uint64_t id, const gossamer_result* given) {
         (held.request.round == 1 && strategy_has(role_->options(), "update")) || views_.empty();
     if (std::holds_alternative<Update>(answer.content) && !may_be_zero) {
       zero_updates_.add(held.request, answer.has_change);
-      if (!role_->allows_several()) zero_updates_.end_round();
+      if (!role_->allows_several_requests()) zero_updates_.end_round();
     }
     role_->answer(held.request, std::move(answer));
   });
@@ -174,7 +174,7 @@ void LoopHandle::answer(std::uint64_t id, const gossamer_result* given) {
 void LoopHandle::copy_vector(std::uint64_t id, std::int64_t index, std::span<float> values) {
   const LoopRequest& request = strategy_request(id);
   if (!request.has_model() || index < GOSSAMER_MODEL || std::cmp_greater_equal(index, request.call->updates))
-    throw fault_of_request(id, " has no vector of this index");
+    throw request_error(id, " has no vector of this index");
   if (values.size() != request.model.size())
     throw wrong_call("count = " + std::to_string(values.size()) + "; expected " +
                      std::to_string(request.model.size()));
@@ -197,7 +197,7 @@ void LoopHandle::decide(std::uint64_t id, const gossamer_decision& decision) {
 
 void LoopHandle::reply(std::uint64_t id, std::span<const std::byte> answer) {
   const LoopRequest& request = open_request(id).request;
-  if (request.task != GOSSAMER_QUESTION) throw fault_of_request(id, " is no question");
+  if (request.task != GOSSAMER_QUESTION) throw request_error(id, " is no question");
   if (answer.size() > kMostQuestionBytes)
     throw wrong_call("the answer has " + std::to_string(answer.size()) + " bytes; expected at most 1 GiB");
   keep_fatal_error(
@@ -207,7 +207,7 @@ void LoopHandle::reply(std::uint64_t id, std::span<const std::byte> answer) {
 
 const LoopRequest& LoopHandle::strategy_request(std::uint64_t id) {
   const LoopRequest& request = open_request(id).request;
-  if (request.call == nullptr) throw fault_of_request(id, " is not a strategy's");
+  if (request.call == nullptr) throw request_error(id, " is not a strategy's");
   return request;
 }
 
@@ -224,7 +224,7 @@ void LoopHandle::fail(std::uint64_t id, const std::string& reason) {
 void LoopHandle::skip(std::uint64_t id, LoopAnswer answer) {
   const LoopRequest& request = open_request(id).request;
   if (request.task == GOSSAMER_DECLARE || request.client < 0)
-    throw fault_of_request(id, ": only a client can skip its training or evaluation");
+    throw request_error(id, ": only a client can skip its training or evaluation");
   if (auto& error = std::get<Skip>(answer.content).error; error && request.task == GOSSAMER_EVALUATE)
     log_warning(with_client_and_round(request.client, request.round, *std::exchange(error, {})) +
                 "; it misses this evaluation");
@@ -245,7 +245,7 @@ void LoopHandle::stop() {
 }
 
 const std::string& LoopHandle::next_state(ClientId& client) {
-  if (!role_->allows_several() || shown_.task != GOSSAMER_FINISHED)
+  if (!role_->allows_several_requests() || shown_.task != GOSSAMER_FINISHED)
     throw wrong_call("only a simulation has its clients' states, after GOSSAMER_FINISHED");
   const std::int64_t clients = role_->options().integer("data.clients");
   state_.clear();
@@ -285,14 +285,14 @@ const char* LoopHandle::setting(const std::string& key) {
 
 void LoopHandle::require_known(std::uint64_t id) const {
   if (end_) std::rethrow_exception(end_);
-  if (id == 0 || id > shown_.id) throw fault_of_request(id, ": expected an id from gossamer_next()");
+  if (id == 0 || id > shown_.id) throw request_error(id, ": expected an id from gossamer_next()");
 }
 
 LoopHandle::Held& LoopHandle::open_request(std::uint64_t id) {
   require_known(id);
   const auto found = held_.find(id);
   if (found == held_.end() || !needs_answer(found->second.request.task))
-    throw fault_of_request(id, " has its answer, or needs none");
+    throw request_error(id, " has its answer, or needs none");
   return found->second;
 }
 

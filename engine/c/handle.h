@@ -46,7 +46,7 @@ class LoopHandle {
   template <class Step>
   auto keep_fatal_error(Step step);
   void release_last_request();
-  void show(LoopRequest request);
+  void fill_c_request(LoopRequest request);
   void require_known(std::uint64_t id) const;
   Held& open_request(std::uint64_t id);
   const LoopRequest& strategy_request(std::uint64_t id);

@@ -18,7 +18,7 @@ class HostingRole final : public LoopRole {
  public:
   HostingRole(Options given, bool evaluates, HostedRun hosted)
       : options_(std::move(given)), evaluates_(evaluates), hosted_(std::move(hosted)) {
-    queue_.tell({.task = GOSSAMER_DECLARE});
+    queue_.push_notice({.task = GOSSAMER_DECLARE});
   }
 
   ~HostingRole() override {
@@ -41,7 +41,7 @@ class HostingRole final : public LoopRole {
     if (evaluates_) setup.evaluate = [this](const Parameters& model) { return evaluate_in_loop(model); };
     setup.stop_requested = [this] { return is_stopping_.load(); };
     setup.recorded = [this](const RoundMetrics& metrics) {
-      queue_.tell({.task = GOSSAMER_RECORDED, .round = metrics.round, .text = to_json(metrics)});
+      queue_.push_notice({.task = GOSSAMER_RECORDED, .round = metrics.round, .text = to_json(metrics)});
     };
     if (strategy_) {
       setup.strategy = &*strategy_;
@@ -68,7 +68,7 @@ class HostingRole final : public LoopRole {
   void stop() override {
     is_stopping_ = true;
     if (!layout_) {
-      queue_.tell({.task = GOSSAMER_FINISHED, .text = "signal"});
+      queue_.push_notice({.task = GOSSAMER_FINISHED, .text = "signal"});
     } else if (hosted_.stop_calls_off && !strategy_) {  // a checkpoint needs the strategy's answers
       queue_.call_off();
     } else {
@@ -76,7 +76,7 @@ class HostingRole final : public LoopRole {
     }
   }
 
-  bool allows_several() const override { return hosted_.allows_several; }
+  bool allows_several_requests() const override { return hosted_.allows_several; }
   void batch(Batching batching) override { queue_.set_batching(batching); }
   std::string state_of(ClientId client) const override { return hosted_.state_of(client); }
   void use_strategy(std::uint32_t parts, LoopTensors extras) override {
@@ -114,7 +114,7 @@ class HostingRole final : public LoopRole {
         finished.folder = result->folder.string();
       }
       queue_.call_off();
-      queue_.tell(std::move(finished));
+      queue_.push_notice(std::move(finished));
     } catch (...) {
       queue_.call_off();
       queue_.fail(std::current_exception());

@@ -27,7 +27,8 @@ LoopClients::LoopClients(const RunSetup& setup, LoopWork& loop, ClientStates sta
     : SimulatedClients(setup.options, std::move(states)),
       loop_(loop),
       journey_(setup.options, setup.initial->layout, {.model_memory = ModelMemory::shared}),
-      ahead_(std::max(loop.least_open(), open_requests(setup.options, setup.initial->layout->size()))) {
+      ahead_(
+          std::max(loop.min_open_requests(), open_requests(setup.options, setup.initial->layout->size()))) {
   journey_.handle(WorkTerms::kEvaluate, {"an evaluation"});
   share_with(setup.options, journey_);
 }

@@ -41,7 +41,7 @@ std::span<const float> decided_values(const gossamer_decision& decision, const P
   if (decision.value_count != layout.size())
     throw wrong_call("decision.value_count = " + std::to_string(decision.value_count) + "; expected " +
                      std::to_string(layout.size()));
-  const auto values = array_of(decision.values, decision.value_count, "decision.values");
+  const auto values = checked_span(decision.values, decision.value_count, "decision.values");
   for (const TensorSpec& tensor : layout.tensors()) {
     if (tensor.offset < used && !all_finite(std::as_bytes(values.subspan(tensor.offset, tensor.size))))
       throw CallError(GOSSAMER_ERROR_VALUE,
@@ -50,7 +50,7 @@ std::span<const float> decided_values(const gossamer_decision& decision, const P
   return values.first(used);
 }
 
-std::string described_replies(std::span<const Strategy::Reply> replies) {
+std::string replies_as_json(std::span<const Strategy::Reply> replies) {
   nlohmann::json all = nlohmann::json::array();
   for (const auto& [update, weight] : replies) {
     nlohmann::json metrics = nlohmann::json::object();
@@ -78,8 +78,8 @@ std::string private_record(const RoundMetrics& metrics) {
 
 }  // namespace
 
-Strategy::Plan plan_of(std::span<const gossamer_order> orders, std::span<const ClientId> clients,
-                       std::uint64_t most_bytes) {
+Strategy::Plan plan_from_orders(std::span<const gossamer_order> orders, std::span<const ClientId> clients,
+                                std::uint64_t most_bytes) {
   Strategy::Plan plan;
   std::map<std::pair<const void*, std::size_t>, SharedBytes> copies;
   for (const gossamer_order& order : orders) {
@@ -91,7 +91,7 @@ Strategy::Plan plan_of(std::span<const gossamer_order> orders, std::span<const C
       throw wrong_call("the settings of " + client + " have " + std::to_string(order.settings_size) +
                        " bytes; expected at most " + std::to_string(most_bytes));
     const auto bytes =
-        array_of(static_cast<const std::byte*>(order.settings), order.settings_size, "settings");
+        checked_span(static_cast<const std::byte*>(order.settings), order.settings_size, "settings");
     const auto [copy, is_new] = copies.try_emplace({order.settings, order.settings_size});
     if (is_new) copy->second = SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end()));
     if (!plan.emplace(order.client, copy->second).second) throw wrong_call(client + " comes twice");
@@ -127,11 +127,11 @@ void LoopStrategy::set_run(const Options& options, const ParameterLayout& layout
 Strategy::Plan LoopStrategy::ask_plan(gossamer_task task, Round round, std::span<const ClientId> clients) {
   Plan made;
   const auto take = [&](const gossamer_decision& decision) {
-    made = plan_of(array_of(decision.orders, decision.order_count, "decision.orders"), clients,
-                   most_settings_bytes_);
+    made = plan_from_orders(checked_span(decision.orders, decision.order_count, "decision.orders"), clients,
+                            most_settings_bytes_);
   };
   const nlohmann::json offered = std::vector(clients.begin(), clients.end());
-  ask({.task = task, .round = round, .text = offered.dump()}, {.take = take});
+  call_strategy({.task = task, .round = round, .text = offered.dump()}, {.take = take});
   return made;
 }
 
@@ -147,11 +147,11 @@ FloatBuffer LoopStrategy::aggregate(Round round, const Parameters& model, std::s
     std::ranges::fill(
         std::span(result).subspan(model.layout->parameter_count(), model.layout->frozen().size()), 0.0F);
   };
-  ask({.task = GOSSAMER_AGGREGATE,
-       .round = round,
-       .model = {nullptr, model.values},
-       .text = described_replies(replies)},
-      {replies.size(), read_update, take});
+  call_strategy({.task = GOSSAMER_AGGREGATE,
+                 .round = round,
+                 .model = {nullptr, model.values},
+                 .text = replies_as_json(replies)},
+                {replies.size(), read_update, take});
   return result;
 }
 
@@ -166,22 +166,23 @@ void LoopStrategy::update(Round round, const Parameters& model, std::span<float>
     std::ranges::copy(decided_values(decision, *model.layout, model.layout->parameter_count()),
                       update.begin());
   };
-  ask({.task = GOSSAMER_UPDATE, .round = round, .model = {nullptr, model.values}, .text = known.dump()},
+  call_strategy(
+      {.task = GOSSAMER_UPDATE, .round = round, .model = {nullptr, model.values}, .text = known.dump()},
       {1, read_update, take});
 }
 
 void LoopStrategy::after_round(const RoundMetrics& metrics, const Parameters& model) {
   const auto take = [&](const gossamer_decision& decision) {
     const auto state =
-        array_of(static_cast<const char*>(decision.state), decision.state_size, "decision.state");
+        checked_span(static_cast<const char*>(decision.state), decision.state_size, "decision.state");
     state_.assign(state.begin(), state.end());
     has_ended_run_ = decision.ends_run != 0;
   };
-  ask({.task = GOSSAMER_AFTER_ROUND,
-       .round = metrics.round,
-       .model = {nullptr, model.values},
-       .text = is_private_ ? private_record(metrics) : to_json(metrics)},
-      {.take = take});
+  call_strategy({.task = GOSSAMER_AFTER_ROUND,
+                 .round = metrics.round,
+                 .model = {nullptr, model.values},
+                 .text = is_private_ ? private_record(metrics) : to_json(metrics)},
+                {.take = take});
 }
 
 void LoopStrategy::save(CheckpointWriter& writer) const {
@@ -192,10 +193,10 @@ void LoopStrategy::save(CheckpointWriter& writer) const {
 void LoopStrategy::restore(const CheckpointReader& reader) {
   state_ = reader.text(kStateSection);
   has_ended_run_ = reader.pod<std::uint8_t>(kEndSection) != 0;
-  queue_.tell({.task = GOSSAMER_RESTORED, .state = state_});
+  queue_.push_notice({.task = GOSSAMER_RESTORED, .state = state_});
 }
 
-void LoopStrategy::ask(LoopRequest request, const StrategyCall& call) {
+void LoopStrategy::call_strategy(LoopRequest request, const StrategyCall& call) {
   const std::string failed = "the strategy has failed in round " + std::to_string(request.round) + ": ";
   request.call = &call;
   const LoopAnswer answer = queue_.wait(queue_.ask(std::move(request)));

@@ -9,8 +9,8 @@
 namespace gossamer {
 
 // Turns orders into a plan, and copies shared settings once. `clients` must be sorted. Throws CallError.
-Strategy::Plan plan_of(std::span<const gossamer_order> orders, std::span<const ClientId> clients,
-                       std::uint64_t most_bytes);
+Strategy::Plan plan_from_orders(std::span<const gossamer_order> orders, std::span<const ClientId> clients,
+                                std::uint64_t most_bytes);
 
 // A strategy whose decisions are the loop's answers. Made on the loop's thread, and then used by the run's.
 class LoopStrategy final : public Strategy {
@@ -41,7 +41,7 @@ class LoopStrategy final : public Strategy {
 
  private:
   Plan ask_plan(gossamer_task task, Round round, std::span<const ClientId> clients);
-  void ask(LoopRequest request, const StrategyCall& call);
+  void call_strategy(LoopRequest request, const StrategyCall& call);
 
   RequestQueue& queue_;
   Parts parts_;

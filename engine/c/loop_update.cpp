@@ -11,7 +11,7 @@ namespace gossamer {
 namespace {
 
 // Returns the buffer that begins with the model if nobody else holds it, and otherwise null.
-FloatBuffer* own_buffer(const SharedFloats& model) {
+FloatBuffer* unshared_buffer(const SharedFloats& model) {
   FloatBuffer* const buffer = reusable_buffer(model.owner);
   return buffer != nullptr && buffer->data() == model.values.data() ? buffer : nullptr;
 }
@@ -42,7 +42,7 @@ FloatBuffer aligned_floats(std::span<const std::byte> bytes) {
 
 void load_request(RunTensors run, const LoopRequest& request, LoopTensors loop) {
   if (request.narrow.size() == 0) return load_model(run, request.model.values, loop);
-  const auto memory = memory_of(run, loop);
+  const auto memory = loop_tensor_memory(run, loop);
   for_each_narrow_tensor(run, request.narrow.bytes, [&](std::size_t i, std::span<const std::byte> bytes) {
     if (narrow_type(run[i]) != run[i].type) return from_floats(run[i].type, aligned_floats(bytes), memory[i]);
     std::memcpy(memory[i].data(), bytes.data(), bytes.size());
@@ -51,8 +51,8 @@ void load_request(RunTensors run, const LoopRequest& request, LoopTensors loop) 
 
 LoopUpdate::LoopUpdate(RunTensors run, LoopRequest& request, LoopTensors loop, bool may_be_narrow)
     : run_(run), request_(request), may_be_narrow_(may_be_narrow) {
-  bool is_safe = may_be_narrow || own_buffer(request.model) != nullptr;
-  if (is_safe) trained_ = memory_of(run, loop);
+  bool is_safe = may_be_narrow || unshared_buffer(request.model) != nullptr;
+  if (is_safe) trained_ = loop_tensor_memory(run, loop);
   for (std::size_t i = 0; is_safe && i < run.size(); ++i)
     is_safe = are_all(Magnitude::moderate, run[i].type, trained_[i]);
   if (is_safe) return;
@@ -62,7 +62,7 @@ LoopUpdate::LoopUpdate(RunTensors run, LoopRequest& request, LoopTensors loop, b
     wide.resize(form.floats());
     form.read_model(request.narrow, 0, wide);
   }
-  difference_ = difference_to(run, wide.empty() ? request.model.values : wide, loop);
+  difference_ = loop_minus_model(run, wide.empty() ? request.model.values : wide, loop);
 }
 
 bool LoopUpdate::write(Update& update) {
@@ -75,7 +75,7 @@ bool LoopUpdate::write(Update& update) {
 }
 
 void LoopUpdate::subtract_in_place() {
-  difference_ = std::move(*own_buffer(request_.model));
+  difference_ = std::move(*unshared_buffer(request_.model));
   difference_.resize(request_.model.size());
   request_.model = {};
   for (std::size_t i = 0; i < run_.size(); ++i) {

@@ -40,7 +40,7 @@ RequestQueue::Ticket LoopWork::ask(Assignment work, const ClientStates& states) 
     return kNoExamples;
   ClientState state{states.copy_training(work.client), {}};
   work.state = &state;
-  LoopRequest request = request_for(options_, work);
+  LoopRequest request = make_loop_request(options_, work);
   request.examples = examples(work.client);
   return queue_.ask(std::move(request));
 }

@@ -35,7 +35,7 @@ class LoopWork {
   void attack(const Assignment& work, LoopAnswer& answer, const ClientStates& states);
   bool attack_needs_model() const { return attackers_ && attackers_->attack().estimates(); }
   void call_off(RequestQueue::Ticket ticket) { queue_.call_off(ticket); }
-  std::size_t least_open() const { return queue_.least_open(); }
+  std::size_t min_open_requests() const { return queue_.min_open_requests(); }
   // Returns whether every training from the first round on was skipped or has failed.
   bool has_nobody_trained() const noexcept { return has_first_round_ && !has_update_; }
 

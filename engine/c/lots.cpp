@@ -18,7 +18,7 @@ namespace {
 constexpr std::int64_t kNoLot = -1;
 
 // Returns a new noise source for each draw, so that no copy of the lots and no fork repeats secret noise.
-std::unique_ptr<NoiseSource> source_of_draw(const gossamer_lots& lots) {
+std::unique_ptr<NoiseSource> fresh_noise_source(const gossamer_lots& lots) {
   if (lots.is_seeded == 0) return make_secure_noise_source();
   return make_insecure_noise_source(lots.id, static_cast<std::uint64_t>(lots.steps_done),
                                     lots.drawn == kNoLot ? 0 : 1);
@@ -33,7 +33,7 @@ std::size_t draw_lot(gossamer_lots& lots, std::size_t examples, std::int64_t* in
   if (std::cmp_greater(examples, SiteReport::kMostExamples))
     throw wrong_call("examples = " + std::to_string(examples) + "; expected 0 to 2^32 - 1");
   if (examples > 0) not_null(indices, "indices");
-  const auto source = source_of_draw(lots);
+  const auto source = fresh_noise_source(lots);
   lots.drawn = 0;
   poisson_sample(
       static_cast<std::int64_t>(examples), lots.sampling_rate,
@@ -72,7 +72,7 @@ void add_noise_to_lot(gossamer_lots& lots, std::span<float> sum) {
                      std::to_string(lots.values) + "; give zeros for parameters without a gradient");
   if (lots.drawn == 0) std::ranges::fill(sum, 0.0F);
   check_clipped(lots, sum);
-  add_gaussian_noise(sum, deviation_of_lots(lots, sum.size()), *source_of_draw(lots));
+  add_gaussian_noise(sum, deviation_of_lots(lots, sum.size()), *fresh_noise_source(lots));
   const auto share = static_cast<float>(1 / lots.lot_size);
   for (float& value : sum) value *= share;
   lots.values = std::ssize(sum);
@@ -82,7 +82,7 @@ void add_noise_to_lot(gossamer_lots& lots, std::span<float> sum) {
 
 }  // namespace
 
-std::optional<gossamer_lots> lots_for(const Options& options, const Assignment& work) {
+std::optional<gossamer_lots> planned_lots(const Options& options, const Assignment& work) {
   if (!has_example_noise(options)) return std::nullopt;
   const PrivacyPlan plan = privacy_plan(options);
   const auto counted = static_cast<std::int64_t>(plan.steps);
@@ -134,7 +134,7 @@ void check_covered(const gossamer_lots& made, RunTensors run, std::span<const fl
 
 gossamer_status gossamer_draw_lot(gossamer_lots* lots, size_t examples, int64_t* indices, size_t* count) {
   using gossamer::not_null;
-  return gossamer::status_of([&] {
+  return gossamer::run_to_status([&] {
     *not_null(count, "count") = 0;
     *count = gossamer::draw_lot(*not_null(lots, "lots"), examples, indices);
   });
@@ -142,7 +142,7 @@ gossamer_status gossamer_draw_lot(gossamer_lots* lots, size_t examples, int64_t*
 
 gossamer_status gossamer_add_noise(gossamer_lots* lots, float* sum, size_t count) {
   using gossamer::not_null;
-  return gossamer::status_of([&] {
+  return gossamer::run_to_status([&] {
     gossamer::add_noise_to_lot(*not_null(lots, "lots"), {not_null(sum, "sum"), count});
   });
 }

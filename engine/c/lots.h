@@ -9,7 +9,7 @@
 namespace gossamer {
 
 // Returns the steps that the privacy ledgers counted for `work`; nothing unless privacy.placement = example.
-std::optional<gossamer_lots> lots_for(const Options& options, const Assignment& work);
+std::optional<gossamer_lots> planned_lots(const Options& options, const Assignment& work);
 
 // Throws ConfigError unless `made` equals `granted` with all its steps done.
 void check_steps(const gossamer_lots& granted, const gossamer_lots& made);

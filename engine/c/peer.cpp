@@ -28,7 +28,7 @@ std::string checked_terms(std::string terms) {
   return terms;
 }
 
-std::string lines_of(const char* terms) { return terms == nullptr ? "" : terms + std::string("\n"); }
+std::string terms_as_lines(const char* terms) { return terms == nullptr ? "" : terms + std::string("\n"); }
 
 LoopReplica::Model model_of_loop(LoopTensors tensors) {
   LoopReplica::Model model{tensors_by_name(tensors), frozen_checksum(tensors)};  // refuses repeated names
@@ -54,7 +54,7 @@ MeetingThread::Settings rendezvous_settings(const std::string& key, const Option
 }
 
 // Returns the keys for hosting the rendezvous, or nothing if this peer lacks the server's secret key.
-std::optional<ZmqServerKeys> keys_of_host(const Options& options) {
+std::optional<ZmqServerKeys> rendezvous_host_keys(const Options& options) {
   if (!has_key_folder(options) || options.text("security.clients").empty()) return std::nullopt;
   const auto secret = std::filesystem::path(options.text("security.key_file")) / "server.key";
   if (!std::filesystem::exists(secret)) return std::nullopt;
@@ -69,7 +69,7 @@ struct Bucketing {
 
 PeerSums::Settings settings_of_peer(const Options& options, std::string terms,
                                     std::optional<Bucketing> bucketing) {
-  const auto keys = keys_of_host(options);
+  const auto keys = rendezvous_host_keys(options);
   PeerSums::Settings settings{std::move(terms), rendezvous_settings("server.connect", options, keys),
                               keys || options.text("security.key_file").empty(), client_keys(options),
                               peer_keys(options)};
@@ -88,33 +88,34 @@ void check_size(std::size_t size, std::size_t expected, const std::string& name)
 class LoopPeer {
  public:
   LoopPeer(Options given, LoopTensors tensors, const char* terms, std::optional<Bucketing> bucketing = {})
-      : options_(options_of_peer(std::move(given), bucketing.has_value())),
+      : options_(resolve_peer_options(std::move(given), bucketing.has_value())),
         buckets_(options_, has_local_steps(options_), model_of_loop(tensors),
                  bucketing ? std::optional(bucketing->bytes) : std::nullopt),
         thread_(options_, buckets_.layouts(),
-                settings_of_peer(options_,
-                                 checked_terms(terms_of_keys(options_) + buckets_.terms() + lines_of(terms)),
-                                 bucketing)) {
+                settings_of_peer(
+                    options_,
+                    checked_terms(settings_as_terms(options_) + buckets_.terms() + terms_as_lines(terms)),
+                    bucketing)) {
     announce_uncompressed(options_, ParameterLayout(tensors_by_name(tensors)), /*has_own_loop=*/true);
   }
 
   const gossamer_news& wait(std::int32_t timeout_ms) {
     if (phase_ == Phase::opened) phase_ = Phase::waiting;
-    expect(Phase::waiting, "gossamer_peer_wait");
+    require_phase(Phase::waiting, "gossamer_peer_wait");
     const auto limit = timeout_ms < 0 ? std::chrono::years(100) : std::chrono::milliseconds(timeout_ms);
     news_ = {};
     last_ = thread_.next(PeerSums::Clock::now() + limit);
     std::visit(Overloaded{
                    [](std::monostate) {},
-                   [&](PeerThread::Joined) { announce(GOSSAMER_PEER_JOINED, Phase::resting); },
-                   [&](PeerThread::Asked) { announce(GOSSAMER_PEER_ASKED, Phase::asked); },
-                   [&](PeerThread::Left) { announce(GOSSAMER_PEER_LEFT, Phase::left); },
+                   [&](PeerThread::Joined) { set_event_and_phase(GOSSAMER_PEER_JOINED, Phase::resting); },
+                   [&](PeerThread::Asked) { set_event_and_phase(GOSSAMER_PEER_ASKED, Phase::asked); },
+                   [&](PeerThread::Left) { set_event_and_phase(GOSSAMER_PEER_LEFT, Phase::left); },
                    [&](const ElasticAllReduce::Adopted& adopted) {
                      phase_ = Phase::left;  // stays so if the state is invalid and the next line throws
                      const auto bytes = buckets_.loop_bytes_in(adopted.state);
                      news_.state = bytes.data();
                      news_.state_size = bytes.size();
-                     announce(GOSSAMER_PEER_ADOPTED, Phase::loading);
+                     set_event_and_phase(GOSSAMER_PEER_ADOPTED, Phase::loading);
                    },
                    [&](const ElasticAllReduce::Counted& counted) {
                      summary_ = buckets_.summary(counted.sums);
@@ -124,7 +125,7 @@ class LoopPeer {
                      news_.state = summary_.bytes.data();
                      news_.state_size = summary_.bytes.size();
                      news_.members = counted.members;
-                     announce(GOSSAMER_PEER_SUMMED, Phase::loading);
+                     set_event_and_phase(GOSSAMER_PEER_SUMMED, Phase::loading);
                    },
                },
                last_);
@@ -132,20 +133,20 @@ class LoopPeer {
   }
 
   void start(const gossamer_step& step) {
-    expect(Phase::resting, "gossamer_peer_start");
+    require_phase(Phase::resting, "gossamer_peer_start");
     if (!buckets_.is_whole()) throw wrong_call("the peer has buckets; expected gossamer_peer_add()");
     check_size(step.size, offsetof(gossamer_step, is_void), "gossamer_step");
     const LoopBuckets::Share share = checked_share(step.weight, step.loss);
     std::string terms;
     if (!has_local_steps(options_))
-      terms = checked_terms(lines_of(step.terms) + "the checksum of the parameters = " +
+      terms = checked_terms(terms_as_lines(step.terms) + "the checksum of the parameters = " +
                             std::to_string(buckets_.checksum_of_parameters(step.model)));
     thread_.add(buckets_.add(0, step.model, step.gradients, share));
     end_step({}, step.size >= sizeof step && step.is_void != 0, std::move(terms));
   }
 
   void add(const gossamer_bucket& bucket) {
-    if (phase_ != Phase::adding) expect(Phase::resting, "gossamer_peer_add");
+    if (phase_ != Phase::adding) require_phase(Phase::resting, "gossamer_peer_add");
     if (buckets_.is_whole()) throw wrong_call("the peer has no buckets; expected gossamer_peer_start()");
     check_size(bucket.size, sizeof bucket, "gossamer_bucket");
     LoopBuckets::Share share = checked_share(bucket.weight, bucket.loss);
@@ -158,26 +159,26 @@ class LoopPeer {
   }
 
   void end(std::span<const std::byte> bytes, bool is_void, const char* terms) {
-    expect(Phase::adding, "gossamer_peer_end");
-    end_step(bytes, is_void, checked_terms(lines_of(terms)));
+    require_phase(Phase::adding, "gossamer_peer_end");
+    end_step(bytes, is_void, checked_terms(terms_as_lines(terms)));
   }
 
-  void refresh() {
-    expect(Phase::resting, "gossamer_peer_refresh");
+  void drop_state() {
+    require_phase(Phase::resting, "gossamer_peer_refresh");
     thread_.drop_state();
     phase_ = Phase::waiting;
   }
 
   const std::vector<std::int32_t>& bucket_of() const noexcept { return buckets_.bucket_of(); }
 
-  void give(LoopReplica::Data model, std::span<const std::byte> state) {
-    expect(Phase::asked, "gossamer_peer_give");
+  void give_state(LoopReplica::Data model, std::span<const std::byte> state) {
+    require_phase(Phase::asked, "gossamer_peer_give");
     thread_.give(buckets_.pack(model, state));
     phase_ = Phase::waiting;
   }
 
   void load(LoopReplica::Data model, LoopReplica::Data gradients) {
-    expect(Phase::loading, "gossamer_peer_load");
+    require_phase(Phase::loading, "gossamer_peer_load");
     if (const auto* adopted = std::get_if<ElasticAllReduce::Adopted>(&last_)) {
       buckets_.adopt(adopted->state, model);
     } else {
@@ -189,7 +190,7 @@ class LoopPeer {
   std::span<const float> save() { return moments_ = buckets_.moments(); }
 
   void restore(std::span<const float> moments) {
-    expect(Phase::opened, "gossamer_peer_restore");
+    require_phase(Phase::opened, "gossamer_peer_restore");
     buckets_.restore(moments);
   }
 
@@ -207,7 +208,7 @@ class LoopPeer {
  private:
   enum class Phase : std::uint8_t { opened, waiting, asked, loading, resting, adding, left };
 
-  void expect(Phase phase, const std::string& call) const {
+  void require_phase(Phase phase, const std::string& call) const {
     constexpr std::array kNext{"wait", "wait", "give", "load", "start", "end", "close"};
     if (phase_ == phase) return;
     throw wrong_call(call + "() is out of order; expected gossamer_peer_" +
@@ -231,7 +232,7 @@ class LoopPeer {
     phase_ = Phase::waiting;
   }
 
-  void announce(gossamer_event event, Phase next) {
+  void set_event_and_phase(gossamer_event event, Phase next) {
     news_.event = event;
     phase_ = next;
   }
@@ -257,7 +258,7 @@ struct gossamer_meeting : gossamer::ProcessBound<gossamer::MeetingThread> {
 };
 // NOLINTEND(readability-identifier-naming)
 
-using gossamer::array_of;
+using gossamer::checked_span;
 using gossamer::LoopPeer;
 using gossamer::not_null;
 
@@ -265,17 +266,17 @@ namespace {
 
 template <class Call>
 gossamer_status with_peer(gossamer_peer* peer, Call call) noexcept {
-  return gossamer::status_of([&] { call(gossamer::object_in_process(peer, "peer")); });
+  return gossamer::run_to_status([&] { call(gossamer::object_in_process(peer, "peer")); });
 }
 
 }  // namespace
 
 gossamer_status gossamer_peer_open(const char* const* settings, size_t count, const gossamer_tensor* tensors,
                                    size_t tensor_count, const char* terms, gossamer_peer** peer) {
-  return gossamer::status_of([&] {
+  return gossamer::run_to_status([&] {
     *not_null(peer, "peer") = nullptr;
-    *peer = std::make_unique<gossamer_peer>(gossamer::options_of(settings, count),
-                                            array_of(tensors, tensor_count, "tensors"), terms)
+    *peer = std::make_unique<gossamer_peer>(gossamer::parse_c_settings(settings, count),
+                                            checked_span(tensors, tensor_count, "tensors"), terms)
                 .release();
   });
 }
@@ -284,12 +285,12 @@ gossamer_status gossamer_peer_open_buckets(const char* const* settings, size_t c
                                            const gossamer_tensor* tensors, size_t tensor_count,
                                            const char* terms, size_t bucket_bytes, int64_t all_reduces,
                                            gossamer_peer** peer) {
-  return gossamer::status_of([&] {
+  return gossamer::run_to_status([&] {
     *not_null(peer, "peer") = nullptr;
     if (all_reduces < 0 || all_reduces >= std::int64_t{1} << 61U)
       throw gossamer::wrong_call("all_reduces = " + std::to_string(all_reduces) + "; expected a count");
-    *peer = std::make_unique<gossamer_peer>(gossamer::options_of(settings, count),
-                                            array_of(tensors, tensor_count, "tensors"), terms,
+    *peer = std::make_unique<gossamer_peer>(gossamer::parse_c_settings(settings, count),
+                                            checked_span(tensors, tensor_count, "tensors"), terms,
                                             gossamer::Bucketing{bucket_bytes, all_reduces})
                 .release();
   });
@@ -306,12 +307,12 @@ gossamer_status gossamer_peer_add(gossamer_peer* peer, const gossamer_bucket* bu
 gossamer_status gossamer_peer_end(gossamer_peer* peer, const void* bytes, size_t size, int32_t is_void,
                                   const char* terms) {
   return with_peer(peer, [&](LoopPeer& own) {
-    own.end(array_of(static_cast<const std::byte*>(bytes), size, "bytes"), is_void != 0, terms);
+    own.end(checked_span(static_cast<const std::byte*>(bytes), size, "bytes"), is_void != 0, terms);
   });
 }
 
 gossamer_status gossamer_peer_refresh(gossamer_peer* peer) {
-  return with_peer(peer, [](LoopPeer& own) { own.refresh(); });
+  return with_peer(peer, [](LoopPeer& own) { own.drop_state(); });
 }
 
 gossamer_status gossamer_peer_wait(gossamer_peer* peer, int32_t timeout_ms, const gossamer_news** news) {
@@ -327,7 +328,7 @@ gossamer_status gossamer_peer_start(gossamer_peer* peer, const gossamer_step* st
 
 gossamer_status gossamer_peer_give(gossamer_peer* peer, void* const* model, const void* state, size_t size) {
   return with_peer(peer, [&](LoopPeer& own) {
-    own.give(model, array_of(static_cast<const std::byte*>(state), size, "state"));
+    own.give_state(model, checked_span(static_cast<const std::byte*>(state), size, "state"));
   });
 }
 
@@ -344,7 +345,7 @@ gossamer_status gossamer_peer_save(gossamer_peer* peer, const float** state, siz
 }
 
 gossamer_status gossamer_peer_restore(gossamer_peer* peer, const float* state, size_t count) {
-  return with_peer(peer, [&](LoopPeer& own) { own.restore(array_of(state, count, "state")); });
+  return with_peer(peer, [&](LoopPeer& own) { own.restore(checked_span(state, count, "state")); });
 }
 
 gossamer_status gossamer_peer_setting(gossamer_peer* peer, const char* key, const char** value) {
@@ -359,9 +360,10 @@ gossamer_status gossamer_peer_leave(gossamer_peer* peer) {
 void gossamer_peer_close(gossamer_peer* peer) { gossamer::close_in_process(peer); }
 
 gossamer_status gossamer_meeting_open(const char* const* settings, size_t count, gossamer_meeting** meeting) {
-  return gossamer::status_of([&] {
+  return gossamer::run_to_status([&] {
     *not_null(meeting, "meeting") = nullptr;
-    const gossamer::Options options = gossamer::options_of_rendezvous(gossamer::options_of(settings, count));
+    const gossamer::Options options =
+        gossamer::resolve_rendezvous_options(gossamer::parse_c_settings(settings, count));
     *meeting = std::make_unique<gossamer_meeting>(
                    gossamer::rendezvous_settings("server.listen", options, gossamer::server_keys(options)))
                    .release();

@@ -23,7 +23,7 @@ std::string numeric_host(const sockaddr* address, socklen_t size) {
 }
 
 // Returns the address of the local interface that reaches `target`. Connecting a UDP socket sends nothing.
-std::string own_host_towards(const addrinfo& target) {
+std::string local_address_for_target(const addrinfo& target) {
   const int descriptor = socket(target.ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   if (descriptor < 0) return "";
   sockaddr_storage storage{};
@@ -44,9 +44,9 @@ HostAndPort host_and_port(const std::string& address) {
   return valid ? *parts : HostAndPort{};
 }
 
-// Makes the address in `key` numeric, and returns own_host_towards() it. libzmq cannot bind to host names,
-// and ipc:// is refused because a second process that binds it takes the path from the first.
-std::string settle_address(Options& options, const std::string& key) {
+// Makes the address in `key` numeric, and returns local_address_for_target() it. libzmq cannot bind to host
+// names, and ipc:// is refused because a second process that binds it takes the path from the first.
+std::string resolve_address(Options& options, const std::string& key) {
   const std::string chosen = key + " = " + options.text(key) + ": ";
   const auto [name, port, has_brackets] = host_and_port(options.text(key));
   if (name.empty()) refuse(chosen + "expected tcp://HOST:PORT, such as tcp://127.0.0.1:5555");
@@ -65,7 +65,7 @@ std::string settle_address(Options& options, const std::string& key) {
            "beyond loopback it needs security.key_file and security.clients (gossamer keygen makes " +
            "them) or security.insecure = true");
   options.set(key, "tcp://" + host + ':' + port);
-  return own_host_towards(*found);
+  return local_address_for_target(*found);
 }
 
 // Sets a long default timeout: processes that are started by hand or load data first come minutes apart.
@@ -73,15 +73,16 @@ void set_long_timeout(Options& options) { options.set_default("client.server_tim
 
 }  // namespace
 
-Options options_of_peer(Options given, bool has_buckets) {
+Options resolve_peer_options(Options given, bool has_buckets) {
   set_long_timeout(given);
-  settle_data_parallel(given);
+  resolve_data_parallel(given);
   check_feature(given, has_buckets ? "data_parallel_buckets" : "data_parallel_whole");
   const std::int64_t peers = given.integer("data.clients");
   if (const std::int64_t id = given.integer("client.id"); id < 0 || id >= peers)
-    throw Coded(ConfigError(with_value(given, "client.id") + ": expected 0 to " + std::to_string(peers - 1)),
-                {id < 0 ? FailureCode::unset : FailureCode::setting, "client.id"});
-  const std::string own_host = settle_address(given, "server.connect");
+    throw Coded(
+        ConfigError(setting_with_value(given, "client.id") + ": expected 0 to " + std::to_string(peers - 1)),
+        {id < 0 ? FailureCode::unset : FailureCode::setting, "client.id"});
+  const std::string own_host = resolve_address(given, "server.connect");
   check_reachable("server.connect", given.text("server.connect"), "all peers");
   if (own_host.empty() && !given.given("client.listen"))
     refuse("server.connect = " + given.text("server.connect") + ": this machine has no route to it");
@@ -90,14 +91,14 @@ Options options_of_peer(Options given, bool has_buckets) {
   return given;
 }
 
-Options options_of_rendezvous(Options given) {
+Options resolve_rendezvous_options(Options given) {
   check_feature(given, "rendezvous");
   set_long_timeout(given);
-  settle_address(given, "server.listen");
+  resolve_address(given, "server.listen");
   return given;
 }
 
-std::string terms_of_keys(const Options& options) {
+std::string settings_as_terms(const Options& options) {
   std::string terms;
   for (const OptionSpec& spec : options.schema().specs()) {
     if (!spec.is_in_any(Mode::data_parallel)) continue;

@@ -8,12 +8,12 @@
 namespace gossamer {
 
 // These two refuse settings that would be ignored, fill in defaults, and make addresses numeric.
-Options options_of_peer(Options given, bool has_buckets);
-Options options_of_rendezvous(Options given);
+Options resolve_peer_options(Options given, bool has_buckets);
+Options resolve_rendezvous_options(Options given);
 
 // Returns whether peers all-reduce the changes of their models, and not gradients.
 inline bool has_local_steps(const Options& options) { return options.text("algorithm.name") != "sync_sgd"; }
 // Returns the settings that must be equal at all peers, as terms (peers/elastic/membership.h).
-std::string terms_of_keys(const Options& options);
+std::string settings_as_terms(const Options& options);
 
 }  // namespace gossamer

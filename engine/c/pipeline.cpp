@@ -30,7 +30,7 @@ void check_keys_of_called_stages(const Options& options) {
   }
 }
 
-void fix_key(Options& options, const std::string& key, const std::string& value) {
+void pin_setting(Options& options, const std::string& key, const std::string& value) {
   if (options.given(key) && options.raw(key) != value)
     throw ConfigError(key + " = " + options.raw(key) + ": the stages and their data make it " + value +
                       "; leave it out" +
@@ -42,13 +42,13 @@ void resolve_for_stages(Options& options, const gossamer_stages& model, const Mo
                         std::int32_t part) {
   const bool simulates = part == GOSSAMER_PIPELINE_SIMULATE;
   check_keys_of_called_stages(options);
-  fix_key(options, "pipeline.stages", std::to_string(model.stage_count));
-  fix_key(options, "pipeline.cuts", joined(outline.possible_cuts(), ","));
-  if (simulates) fix_key(options, "data.clients", std::to_string(model.pipelines));
+  pin_setting(options, "pipeline.stages", std::to_string(model.stage_count));
+  pin_setting(options, "pipeline.cuts", joined(outline.possible_cuts(), ","));
+  if (simulates) pin_setting(options, "data.clients", std::to_string(model.pipelines));
   if (!simulates && model.pipelines != 1)
     throw wrong_call("a process of a run over the network has the data of one pipeline");
   if (part != GOSSAMER_PIPELINE_JOIN && model.test_examples == 0)
-    fix_key(options, "server.evaluate", "never");
+    pin_setting(options, "server.evaluate", "never");
   set_pipeline_defaults(options);
   resolve(options, simulates ? RunsIn::simulation : RunsIn::zmq);
   if (options.integer("client.batch_size") == 1 && smallest_micro_batch(outline) > 1)
@@ -99,7 +99,7 @@ std::string run_called_stages(Options given, std::int32_t part, const gossamer_s
 
 gossamer_status gossamer_pipeline(const char* const* settings, size_t count, int32_t part,
                                   const gossamer_stages* model, const char** folder) {
-  return gossamer::status_of([&] {
+  return gossamer::run_to_status([&] {
     thread_local std::string text;
     *gossamer::not_null(folder, "folder") = "";
     if (gossamer::not_null(model, "model")->size < sizeof *model)
@@ -109,7 +109,7 @@ gossamer_status gossamer_pipeline(const char* const* settings, size_t count, int
       throw gossamer::wrong_call("part = " + std::to_string(part) +
                                  "; expected a GOSSAMER_PIPELINE constant");
     gossamer::take_over_log();
-    text = gossamer::run_called_stages(gossamer::options_of(settings, count), part, *model);
+    text = gossamer::run_called_stages(gossamer::parse_c_settings(settings, count), part, *model);
     *folder = text.c_str();
   });
 }

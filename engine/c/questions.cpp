@@ -13,7 +13,7 @@
 namespace gossamer {
 namespace {
 
-SharedBytes with_count(SharedBytes question, std::int64_t sites) {
+SharedBytes append_site_count(SharedBytes question, std::int64_t sites) {
   if (question.size() == 0) return question;
   return in_memory(concatenated({std::move(question), {nullptr, std::as_bytes(std::span(&sites, 1))}}));
 }
@@ -34,8 +34,8 @@ class QuestionPhase final : public RoundPhase {
     Strategy::Plan questions;
     Poll poll{.task = WorkTerms::kQuestion, .number = ++polls_};
     const StrategyCall call{.take = [&](const gossamer_decision& decision) {
-      questions = plan_of(array_of(decision.orders, decision.order_count, "decision.orders"), present,
-                          kMostQuestionBytes);
+      questions = plan_from_orders(checked_span(decision.orders, decision.order_count, "decision.orders"),
+                                   present, kMostQuestionBytes);
       poll.patience_s = decision.timeout_s;
     }};
     const LoopAnswer answer = queue_.wait(queue_.ask(next_request(present, call)));
@@ -46,7 +46,7 @@ class QuestionPhase final : public RoundPhase {
     std::map<const std::byte*, SharedBytes> sent;  // sites with the same question share one copy
     for (const auto& [client, bytes] : questions) {
       const auto [copy, is_new] = sent.try_emplace(bytes.bytes.data());
-      if (is_new) copy->second = with_count(bytes, std::ssize(questions));
+      if (is_new) copy->second = append_site_count(bytes, std::ssize(questions));
       poll.questions.push_back({{0, copy->second}, std::vector{client}});
     }
     is_over_ = questions.empty();

@@ -20,13 +20,13 @@ RequestQueue::RequestQueue() : descriptor_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLO
 
 RequestQueue::~RequestQueue() { ::close(descriptor_); }
 
-void RequestQueue::tell(LoopRequest request) {
+void RequestQueue::push_notice(LoopRequest request) {
   std::unique_lock lock(mutex_);
   notices_.push_back(std::move(request));
-  announce(std::move(lock));
+  signal_readiness(std::move(lock));
 }
 
-void RequestQueue::tell_folder(std::string folder) {
+void RequestQueue::attach_run_folder(std::string folder) {
   const std::scoped_lock lock(mutex_);
   folder_ = std::move(folder);
 }
@@ -42,19 +42,19 @@ RequestQueue::Ticket RequestQueue::ask(LoopRequest request) {
     const auto batch =
         unfilled_.try_emplace({request.round, request.learning_rate, request.model_checksum}).first;
     batch->second.push_back(std::move(request));
-    if (batch->second.size() == batching_->size) release(batch, std::move(lock));
+    if (batch->second.size() == batching_->size) release_batch(batch, std::move(lock));
     return ticket;
   }
   questions_.push_back(std::move(request));
-  announce(std::move(lock));
+  signal_readiness(std::move(lock));
   return ticket;
 }
 
-void RequestQueue::release(Batches::iterator batch, std::unique_lock<std::mutex> lock) {
+void RequestQueue::release_batch(Batches::iterator batch, std::unique_lock<std::mutex> lock) {
   const Ticket id = batch->second.front().ticket;
   for (LoopRequest& request : batch->second) questions_.emplace_back(std::move(request)).batch = id;
   unfilled_.erase(batch);
-  announce(std::move(lock));
+  signal_readiness(std::move(lock));
 }
 
 void RequestQueue::release_batch_of(Ticket ticket) {
@@ -62,7 +62,7 @@ void RequestQueue::release_batch_of(Ticket ticket) {
   const auto batch = std::ranges::find_if(unfilled_, [&](const auto& entry) {
     return std::ranges::binary_search(entry.second, ticket, {}, &LoopRequest::ticket);
   });
-  if (batch != unfilled_.end()) release(batch, std::move(lock));
+  if (batch != unfilled_.end()) release_batch(batch, std::move(lock));
 }
 
 LoopAnswer RequestQueue::wait(Ticket ticket, const std::function<bool()>& gives_up) {
@@ -88,7 +88,7 @@ void RequestQueue::call_off(Ticket ticket) { withdraw(ticket, std::unique_lock(m
 void RequestQueue::fail(std::exception_ptr failure) {
   std::unique_lock lock(mutex_);
   failure_ = std::move(failure);
-  announce(std::move(lock));
+  signal_readiness(std::move(lock));
 }
 
 LoopRequest RequestQueue::pop(LoopRole::Clock::time_point deadline) {
@@ -99,7 +99,7 @@ LoopRequest RequestQueue::pop(LoopRole::Clock::time_point deadline) {
   LoopRequest request = std::move(first.front());
   first.pop_front();
   if (!folder_.empty()) request.folder = std::exchange(folder_, {});
-  announce(std::move(lock));
+  signal_readiness(std::move(lock));
   return request;
 }
 
@@ -125,7 +125,7 @@ void RequestQueue::call_off() {
   questions_.clear();
   unfilled_.clear();
   answered_.notify_all();
-  announce(std::move(lock));
+  signal_readiness(std::move(lock));
 }
 
 void RequestQueue::wake() {
@@ -139,11 +139,11 @@ void RequestQueue::withdraw(Ticket ticket, std::unique_lock<std::mutex> lock) {
   std::erase_if(questions_, has_ticket);
   for (auto& batch : unfilled_) std::erase_if(batch.second, has_ticket);
   std::erase_if(unfilled_, [](const auto& batch) { return batch.second.empty(); });
-  announce(std::move(lock));
+  signal_readiness(std::move(lock));
 }
 
 // Makes the descriptor reflect the queue. Only a change between empty and filled costs system calls.
-void RequestQueue::announce(std::unique_lock<std::mutex> lock) {
+void RequestQueue::signal_readiness(std::unique_lock<std::mutex> lock) {
   if (has_pending() == is_readable_) return;
   is_readable_ = !is_readable_;
   if (!is_readable_) {

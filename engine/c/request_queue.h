@@ -29,12 +29,12 @@ class RequestQueue {
 
   // Call this before the run's thread starts.
   void set_batching(Batching batching) { batching_ = batching; }
-  std::size_t least_open() const { return batching_ ? std::max(batching_->size, batching_->open) : 0; }
+  std::size_t min_open_requests() const { return batching_ ? std::max(batching_->size, batching_->open) : 0; }
 
   // Called by the run: queues a request that needs no answer, ahead of all requests from ask().
-  void tell(LoopRequest request);
+  void push_notice(LoopRequest request);
   // Attaches the run folder's path to the next request.
-  void tell_folder(std::string folder);
+  void attach_run_folder(std::string folder);
   // Queues a request that needs an answer; its model must own its memory. Follow with wait() or call_off().
   Ticket ask(LoopRequest request);
   // Moves the request to the front, and waits for its answer. The answer is empty if the request is cancelled
@@ -62,8 +62,8 @@ class RequestQueue {
   void release_batch_of(Ticket ticket);
   bool has_pending() const { return !notices_.empty() || !questions_.empty() || failure_; }
   // These take over a held lock of mutex_.
-  void release(Batches::iterator batch, std::unique_lock<std::mutex> lock);
-  void announce(std::unique_lock<std::mutex> lock);
+  void release_batch(Batches::iterator batch, std::unique_lock<std::mutex> lock);
+  void signal_readiness(std::unique_lock<std::mutex> lock);
   void withdraw(Ticket ticket, std::unique_lock<std::mutex> lock);
 
   mutable std::mutex mutex_;

@@ -22,7 +22,7 @@ namespace {
 NamedMetrics metrics_of(const Options& options, const gossamer_result& result, double examples) {
   const MetricReductions reductions(options);
   NamedMetrics all;
-  for (const gossamer_metric& metric : array_of(result.metrics, result.metric_count, "result.metrics")) {
+  for (const gossamer_metric& metric : checked_span(result.metrics, result.metric_count, "result.metrics")) {
     if (metric.name == nullptr) throw wrong_call("a metric's name is null");
     const std::string subject = "metric " + std::string(metric.name);
     if (!std::isfinite(metric.weight) || metric.weight < 0)
@@ -79,7 +79,8 @@ void set_update(const LoopRole& role, LoopRequest& request, const gossamer_resul
   if (!is_private)
     set_named_metrics(update.info.notes, metrics_of(role.options(), result, update.info.weight));
   const UpdateParts parts(role.options(), role.tensors(), result);
-  LoopUpdate trained(role.tensors(), request, array_of(result.tensors, result.tensor_count, "result.tensors"),
+  LoopUpdate trained(role.tensors(), request,
+                     checked_span(result.tensors, result.tensor_count, "result.tensors"),
                      !parts.is_partial() && has_narrow_updates(role.options(), role.tensors()));
   if (!request.lots) update.info.train_loss = training_loss_of(role.options(), result);
   answer.has_change = trained.write(update);
@@ -111,7 +112,7 @@ gossamer_result complete_result(const gossamer_result* given) {
   return result;
 }
 
-LoopAnswer answer_of(const LoopRole& role, LoopRequest& request, const gossamer_result& result) {
+LoopAnswer answer_from_result(const LoopRole& role, LoopRequest& request, const gossamer_result& result) {
   LoopAnswer answer;
   if (result.state != nullptr) {
     if (request.client < 0) throw wrong_call("result.state: only a client has a state; leave it out");

@@ -9,7 +9,7 @@ namespace gossamer {
 gossamer_result complete_result(const gossamer_result* given);
 
 // Converts the result of a loaded GOSSAMER_TRAIN or _EVALUATE. An update may take the request's model memory.
-LoopAnswer answer_of(const LoopRole& role, LoopRequest& request, const gossamer_result& result);
+LoopAnswer answer_from_result(const LoopRole& role, LoopRequest& request, const gossamer_result& result);
 
 // Warns once if the loop has changed no parameter in a whole round, which nothing else would show.
 class ZeroUpdates {

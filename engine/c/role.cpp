@@ -8,7 +8,7 @@
 
 namespace gossamer {
 
-LoopRequest request_for(const Options& options, const Assignment& work) {
+LoopRequest make_loop_request(const Options& options, const Assignment& work) {
   LoopRequest request{GOSSAMER_EVALUATE, work.client, work.round, work.model};
   if (work.state != nullptr) request.state = loop_state(*work.state);
   request.settings = work.settings;
@@ -20,7 +20,7 @@ LoopRequest request_for(const Options& options, const Assignment& work) {
   request.seed = Rng(static_cast<std::uint64_t>(options.integer("run.seed")), Purpose::shuffle,
                      static_cast<std::uint64_t>(work.client), static_cast<std::uint64_t>(work.round))
                      .bits64();
-  request.lots = lots_for(options, work);
+  request.lots = planned_lots(options, work);
   if (request.lots) {
     request.steps = request.lots->steps;
     // Use a secret seed: dropout masks follow an example's place in the lot, which other examples shift.

@@ -56,7 +56,7 @@ struct Batching {
 };
 
 // Returns the GOSSAMER_TRAIN or _EVALUATE request for `work`. It shares `work.model`; `examples` is not set.
-LoopRequest request_for(const Options& options, const Assignment& work);
+LoopRequest make_loop_request(const Options& options, const Assignment& work);
 // Packs an evaluation into the form that Journey::reply() sends.
 CompressedUpdate evaluation_answer(const Evaluation& evaluation);
 
@@ -95,17 +95,17 @@ class LoopRole {
   virtual void stop() = 0;
 
   // Returns whether next() may be called while requests are open.
-  virtual bool allows_several() const = 0;
-  // Implements gossamer_batch(). Called only if allows_several(), and before declare().
+  virtual bool allows_several_requests() const = 0;
+  // Implements gossamer_batch(). Called only if allows_several_requests(), and before declare().
   virtual void batch(Batching) {}
-  // Returns a client's last state. Called only if allows_several(), and after GOSSAMER_FINISHED.
+  // Returns a client's last state. Called only if allows_several_requests(), and after GOSSAMER_FINISHED.
   virtual std::string state_of(ClientId) const { return {}; }
   // Implements gossamer_strategy(). Called before declare().
   virtual void use_strategy(std::uint32_t /*parts*/, LoopTensors /*extras*/) {
     throw wrong_call("only a server or a simulation has a strategy");
   }
   virtual std::optional<std::vector<std::string>> permitted_questions() const { return std::nullopt; }
-  // Implements gossamer_questions(). Called before the first next(), and only if !allows_several().
+  // Implements gossamer_questions(). Called before the first next(), and only if !allows_several_requests().
   virtual void use_questions() = 0;
   virtual std::optional<int> descriptor() const = 0;
   // These two are valid from GOSSAMER_DECLARE on, but a server's tensors only after declare().

@@ -17,7 +17,7 @@ std::unique_ptr<LoopRole> make_server_role(Options given, bool evaluates) {
   hosted.run = [](RunSetup& setup, RequestQueue& queue) {
     ServerWatch watch;
     watch.listening = [&](const std::string& endpoint, const std::filesystem::path& folder) {
-      queue.tell({.task = GOSSAMER_LISTENING, .text = endpoint, .folder = folder.string()});
+      queue.push_notice({.task = GOSSAMER_LISTENING, .text = endpoint, .folder = folder.string()});
     };
     return serve(setup, watch);
   };

@@ -77,7 +77,7 @@ RunResult simulate_with_loop(RunSetup& setup, RequestQueue& queue, std::span<con
   if (setup.options.changed("server.status_listen"))
     log_warning("server.status_listen: not used, since only the gossamer program has that page");
   RunFolder folder = RunFolder::create(setup.options);
-  queue.tell_folder(folder.path().string());
+  queue.attach_run_folder(folder.path().string());
   LoopWork loop(setup.options, queue, examples);
   states = client_states_in(folder, setup.options);
   // A private run's server cannot tell noise from training, but a simulation knows whether a client trained.

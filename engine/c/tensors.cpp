@@ -31,7 +31,7 @@ constexpr std::size_t kCachedFloats = std::size_t{1} << 14U;
 constexpr const char* kInfinityAdvice =
     " (give a constant mask the role frozen, and let an observer see one batch first)";
 
-Coded<CallError> fault_of(gossamer_status status, std::string_view tensor, const std::string& what) {
+Coded<CallError> tensor_error(gossamer_status status, std::string_view tensor, const std::string& what) {
   return {{status, "tensor " + std::string(tensor) + ": " + what},
           {FailureCode::tensor, std::string(tensor)}};
 }
@@ -48,20 +48,21 @@ struct CheckedTensor {
   std::span<std::byte> bytes;
 };
 
-CheckedTensor checked(const gossamer_tensor& tensor) {
+CheckedTensor check_tensor(const gossamer_tensor& tensor) {
   TensorSpec spec = declared_tensor(tensor);
-  if (spec.size > 0 && tensor.data == nullptr) throw fault_of(GOSSAMER_ERROR_CALL, spec.name, "data is null");
+  if (spec.size > 0 && tensor.data == nullptr)
+    throw tensor_error(GOSSAMER_ERROR_CALL, spec.name, "data is null");
   const std::span bytes(static_cast<std::byte*>(tensor.data), spec.size * element_bytes(spec.type));
   return {std::move(spec), bytes};
 }
 
-std::map<std::string, CheckedTensor> by_name(LoopTensors loop, bool with_frozen) {
+std::map<std::string, CheckedTensor> index_tensors_by_name(LoopTensors loop, bool with_frozen) {
   std::map<std::string, CheckedTensor> all;
   for (const gossamer_tensor& tensor : loop) {
     if (!with_frozen && tensor.role == GOSSAMER_FROZEN) continue;
-    CheckedTensor one = checked(tensor);
+    CheckedTensor one = check_tensor(tensor);
     if (!all.emplace(tensor.name, std::move(one)).second)
-      throw fault_of(GOSSAMER_ERROR_TENSOR, tensor.name, "comes twice; expected each name once");
+      throw tensor_error(GOSSAMER_ERROR_TENSOR, tensor.name, "comes twice; expected each name once");
   }
   return all;
 }
@@ -70,14 +71,15 @@ template <class Property>
 void require_equal(const std::string& tensor, const char* property, const Property& here,
                    const Property& there) {
   if (here == there) return;
-  throw fault_of(GOSSAMER_ERROR_TENSOR, tensor,
-                 std::string(property) + " " + text_of(here) + " here, " + text_of(there) + " in the run");
+  throw tensor_error(
+      GOSSAMER_ERROR_TENSOR, tensor,
+      std::string(property) + " " + text_of(here) + " here, " + text_of(there) + " in the run");
 }
 
 // Returns the loop's bytes for each tensor of the run; empty for a frozen one unless `needs_frozen`. Frozen
 // tensors that the run does not list are left to frozen_checksum().
-std::vector<std::span<std::byte>> match(RunTensors run, LoopTensors loop, bool needs_frozen) {
-  std::map<std::string, CheckedTensor> unmatched = by_name(loop, needs_frozen);
+std::vector<std::span<std::byte>> match_loop_tensors(RunTensors run, LoopTensors loop, bool needs_frozen) {
+  std::map<std::string, CheckedTensor> unmatched = index_tensors_by_name(loop, needs_frozen);
   std::vector<std::span<std::byte>> bytes(run.size());
   const TensorSpec* missing = nullptr;
   for (std::size_t i = 0; i < run.size(); ++i) {
@@ -96,9 +98,9 @@ std::vector<std::span<std::byte>> match(RunTensors run, LoopTensors loop, bool n
   std::erase_if(unmatched, [](const auto& one) { return one.second.spec.role == TensorRole::frozen; });
   const std::string wanted = missing == nullptr ? "" : missing->name + " " + text_of(missing->shape);
   if (!unmatched.empty())
-    throw fault_of(GOSSAMER_ERROR_TENSOR, unmatched.begin()->first,
-                   "not in the run's model" +
-                       (missing == nullptr ? "; leave it out, or freeze it" : ", which has " + wanted));
+    throw tensor_error(GOSSAMER_ERROR_TENSOR, unmatched.begin()->first,
+                       "not in the run's model" +
+                           (missing == nullptr ? "; leave it out, or freeze it" : ", which has " + wanted));
   if (missing != nullptr)
     throw Coded(
         CallError(GOSSAMER_ERROR_TENSOR, "tensor " + wanted + ": is in the run's model, and missing here"),
@@ -112,18 +114,18 @@ void require_finite(const TensorSpec& tensor, std::span<const float> values, std
   if (all_finite(std::as_bytes(values))) return;
   const auto bad = std::ranges::find_if(values, [](float value) { return !std::isfinite(value); });
   const std::size_t element = first + static_cast<std::size_t>(bad - values.begin());
-  throw fault_of(GOSSAMER_ERROR_VALUE, tensor.name,
-                 "element " + std::to_string(element) + " is " + (std::isnan(*bad) ? "NaN" : "infinite") +
-                     "; expected finite numbers" + (std::isnan(*bad) ? "" : advice));
+  throw tensor_error(GOSSAMER_ERROR_VALUE, tensor.name,
+                     "element " + std::to_string(element) + " is " + (std::isnan(*bad) ? "NaN" : "infinite") +
+                         "; expected finite numbers" + (std::isnan(*bad) ? "" : advice));
 }
 
 void read_floats(const TensorSpec& tensor, std::span<const std::byte> bytes, std::span<float> values) {
   if (const auto refusal = to_floats(tensor.type, bytes, values))
-    throw fault_of(GOSSAMER_ERROR_VALUE, tensor.name, *refusal);
+    throw tensor_error(GOSSAMER_ERROR_VALUE, tensor.name, *refusal);
 }
 
 FloatBuffer finite_values(const ParameterLayout& layout, LoopTensors loop, const char* advice) {
-  const auto bytes = match(layout.tensors(), loop, false);
+  const auto bytes = match_loop_tensors(layout.tensors(), loop, false);
   FloatBuffer values(layout.size());
   for (std::size_t i = 0; i < bytes.size(); ++i) {
     const TensorSpec& tensor = layout.tensors()[i];
@@ -144,7 +146,7 @@ FloatBuffer frozen_values(RunTensors run, std::span<const std::span<std::byte>> 
   return values;
 }
 
-std::vector<TensorSpec> travelling_tensors(LoopTensors loop, bool has_extras = false) {
+std::vector<TensorSpec> sent_tensors(LoopTensors loop, bool has_extras = false) {
   std::vector<TensorSpec> specs;
   specs.reserve(loop.size());
   for (const gossamer_tensor& tensor : loop) {
@@ -152,10 +154,10 @@ std::vector<TensorSpec> travelling_tensors(LoopTensors loop, bool has_extras = f
     const TensorSpec& spec = specs.emplace_back(declared_tensor(tensor));
     if (spec.name.empty() || printable(spec.name) != spec.name || spec.name == "__metadata__" ||
         is_extra(spec))
-      throw fault_of(GOSSAMER_ERROR_TENSOR, '"' + spec.name + '"',
-                     "a model file cannot have this name; expected printable UTF-8");
+      throw tensor_error(GOSSAMER_ERROR_TENSOR, '"' + spec.name + '"',
+                         "a model file cannot have this name; expected printable UTF-8");
     if (spec.role == TensorRole::parameter && is_integer(spec.type))
-      throw fault_of(
+      throw tensor_error(
           GOSSAMER_ERROR_TENSOR, spec.name,
           "a parameter of type " + text_of(spec.type) + "; expected a floating type, or the role buffer");
   }
@@ -179,7 +181,7 @@ std::string text_of(const std::vector<std::int64_t>& shape) {
   return "[" + text + "]";
 }
 
-std::vector<gossamer_tensor> views_of(RunTensors run) {
+std::vector<gossamer_tensor> c_tensor_views(RunTensors run) {
   std::vector<gossamer_tensor> views;
   views.reserve(run.size());
   for (const TensorSpec& tensor : run) {
@@ -193,7 +195,7 @@ std::vector<gossamer_tensor> views_of(RunTensors run) {
 TensorSpec declared_tensor(const gossamer_tensor& tensor) {
   if (tensor.name == nullptr) throw CallError(GOSSAMER_ERROR_CALL, "a tensor's name is null");
   const auto invalid = [&](const std::string& what) {
-    return fault_of(GOSSAMER_ERROR_CALL, tensor.name, what);
+    return tensor_error(GOSSAMER_ERROR_CALL, tensor.name, what);
   };
   if (tensor.type < 0 || tensor.type >= kTensorTypes)
     throw invalid("type = " + std::to_string(tensor.type) + "; expected GOSSAMER_F32 to GOSSAMER_BOOL");
@@ -216,25 +218,25 @@ TensorSpec declared_tensor(const gossamer_tensor& tensor) {
 }
 
 Parameters declared_model(LoopTensors loop, bool has_extras) {
-  auto layout = std::make_shared<const ParameterLayout>(travelling_tensors(loop, has_extras));
+  auto layout = std::make_shared<const ParameterLayout>(sent_tensors(loop, has_extras));
   FloatBuffer values = finite_values(*layout, loop, kInfinityAdvice);
   return {std::move(layout), std::move(values)};
 }
 
 std::vector<TensorSpec> tensors_by_name(LoopTensors loop) {
-  std::vector<TensorSpec> specs = travelling_tensors(loop);
+  std::vector<TensorSpec> specs = sent_tensors(loop);
   std::ranges::sort(specs, {}, [](const TensorSpec& spec) { return std::tie(spec.role, spec.name); });
   return specs;
 }
 
 ParameterLayout declared_layout(RunTensors run, LoopTensors loop) {
-  return ParameterLayout({run.begin(), run.end()}, frozen_values(run, match(run, loop, true)));
+  return ParameterLayout({run.begin(), run.end()}, frozen_values(run, match_loop_tensors(run, loop, true)));
 }
 
 std::string frozen_checksum(LoopTensors loop) {
   std::string listing;
   std::size_t count = 0;
-  for (const auto& [name, tensor] : by_name(loop, true)) {
+  for (const auto& [name, tensor] : index_tensors_by_name(loop, true)) {
     if (tensor.spec.role != TensorRole::frozen) continue;
     ++count;
     listing += name + ' ' + text_of(tensor.spec.shape) + ' ' + text_of(tensor.spec.type) + ' ' +
@@ -252,23 +254,23 @@ void check_frozen(const Options& run, const std::string& checksum) {
                       " there); load the same weights everywhere");
 }
 
-std::vector<std::span<std::byte>> memory_of(RunTensors run, LoopTensors loop) {
-  return match(run, loop, false);
+std::vector<std::span<std::byte>> loop_tensor_memory(RunTensors run, LoopTensors loop) {
+  return match_loop_tensors(run, loop, false);
 }
 
-FloatBuffer values_of(const ParameterLayout& layout, LoopTensors loop) {
+FloatBuffer flatten_loop_tensors(const ParameterLayout& layout, LoopTensors loop) {
   return finite_values(layout, loop, "");
 }
 
 void load_model(RunTensors run, std::span<const float> model, LoopTensors loop) {
-  const auto bytes = match(run, loop, false);
+  const auto bytes = match_loop_tensors(run, loop, false);
   for (std::size_t i = 0; i < run.size(); ++i) {
     if (is_exchanged(run[i])) from_floats(run[i].type, model.subspan(run[i].offset, run[i].size), bytes[i]);
   }
 }
 
-FloatBuffer difference_to(RunTensors run, std::span<const float> model, LoopTensors loop) {
-  const auto bytes = match(run, loop, false);
+FloatBuffer loop_minus_model(RunTensors run, std::span<const float> model, LoopTensors loop) {
+  const auto bytes = match_loop_tensors(run, loop, false);
   FloatBuffer difference(model.size());
   for (std::size_t i = 0; i < run.size(); ++i) {
     const TensorSpec& tensor = run[i];

@@ -25,7 +25,7 @@ inline bool is_exchanged(const TensorSpec& tensor) {
 std::string text_of(const std::vector<std::int64_t>& shape);
 
 // Returns the run's tensors as gossamer_tensor, without data. Names and shapes point into `run`.
-std::vector<gossamer_tensor> views_of(RunTensors run);
+std::vector<gossamer_tensor> c_tensor_views(RunTensors run);
 
 // Validates all fields but `data`, and converts them to a TensorSpec.
 TensorSpec declared_tensor(const gossamer_tensor& tensor);
@@ -43,12 +43,12 @@ std::string frozen_checksum(LoopTensors loop);
 void check_frozen(const Options& run, const std::string& checksum);
 
 // Returns the loop's memory for each tensor of the run; empty unless the tensor is_exchanged().
-std::vector<std::span<std::byte>> memory_of(RunTensors run, LoopTensors loop);
+std::vector<std::span<std::byte>> loop_tensor_memory(RunTensors run, LoopTensors loop);
 // Returns the loop's tensors as one flat vector. All values must be finite.
-FloatBuffer values_of(const ParameterLayout& layout, LoopTensors loop);
+FloatBuffer flatten_loop_tensors(const ParameterLayout& layout, LoopTensors loop);
 // Copies `model` into the loop's tensors, except the frozen ones. After an error nothing is written.
 void load_model(RunTensors run, std::span<const float> model, LoopTensors loop);
 // Returns the loop's tensors minus the values that load_model() wrote; 0 for tensors that are not exchanged.
-FloatBuffer difference_to(RunTensors run, std::span<const float> model, LoopTensors loop);
+FloatBuffer loop_minus_model(RunTensors run, std::span<const float> model, LoopTensors loop);
 
 }  // namespace gossamer

@@ -37,8 +37,8 @@ Parts matched_parts(RunTensors run, LoopTensors given, bool are_extras) {
                   " in the run");
     if (spec.type != (are_extras ? TensorType::f32 : TensorType::boolean))
       throw fault(are_extras ? "expected float32" : "expected bool");
-    parts.emplace_back(found.mapped(), array_of(static_cast<const std::byte*>(tensor.data),
-                                                spec.size * element_bytes(spec.type), "data"));
+    parts.emplace_back(found.mapped(), checked_span(static_cast<const std::byte*>(tensor.data),
+                                                    spec.size * element_bytes(spec.type), "data"));
   }
   return parts;
 }
@@ -59,7 +59,7 @@ Parts extras_of(RunTensors run, LoopTensors given) {
 }
 
 // Returns the mask of the values to send, or nothing if the loop has given no masks.
-std::optional<Mask> sent_values(const Options& options, RunTensors run, LoopTensors given) {
+std::optional<Mask> mask_of_sent_values(const Options& options, RunTensors run, LoopTensors given) {
   if (given.empty()) return std::nullopt;
   check_feature(options, "partial_update");
   if (strategy_has(options, "aggregate")) check_feature(options, "aggregated_partial_update");
@@ -76,7 +76,7 @@ std::optional<Mask> sent_values(const Options& options, RunTensors run, LoopTens
   return sent;
 }
 
-double own_weight(const Options& options, double weight) {
+double checked_update_weight(const Options& options, double weight) {
   if (weight == 0) return 0;
   check_feature(options, "own_weight");
   // The range is limited, since the aggregation multiplies by the weight in float32.
@@ -89,9 +89,10 @@ double own_weight(const Options& options, double weight) {
 
 UpdateParts::UpdateParts(const Options& options, RunTensors run, const gossamer_result& result)
     : run_(run),
-      weight_(own_weight(options, result.weight)),
-      extras_(extras_of(run, array_of(result.extras, result.extra_count, "result.extras"))),
-      sent_(sent_values(options, run, array_of(result.masks, result.mask_count, "result.masks"))) {}
+      weight_(checked_update_weight(options, result.weight)),
+      extras_(extras_of(run, checked_span(result.extras, result.extra_count, "result.extras"))),
+      sent_(
+          mask_of_sent_values(options, run, checked_span(result.masks, result.mask_count, "result.masks"))) {}
 
 void UpdateParts::add_to(Update& update) const {
   if (weight_ > 0) update.info.weight = weight_;

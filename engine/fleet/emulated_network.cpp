@@ -20,7 +20,7 @@ std::chrono::nanoseconds emulated_latency(const Options& options) {
 }
 
 // Returns the times of a client's turn, computed as EventLoop::pull() does.
-DeviceTimes::Turn turn_of(const DeviceModel& devices, const DeviceTimes::Request& request) {
+DeviceTimes::Turn turn_times(const DeviceModel& devices, const DeviceTimes::Request& request) {
   const auto& [client, round, terms, bytes, sent, examples] = request;
   DeviceTimes::Turn turn;
   turn.has_model =
@@ -55,7 +55,7 @@ std::shared_ptr<DeviceWaits> waits_of_devices(const Options& options, ExamplesOf
   if (!options.flag("devices.emulated")) return nullptr;
   const auto devices = std::make_shared<const DeviceModel>(options);
   return std::make_shared<DeviceWaits>(DeviceTimes{
-      .turn = [devices](const DeviceTimes::Request& request) { return turn_of(*devices, request); },
+      .turn = [devices](const DeviceTimes::Request& request) { return turn_times(*devices, request); },
       .upload = std::bind_front(&DeviceModel::upload_seconds, devices),
       .examples = std::move(examples),
       .answers_first = pulls_on_request(options),

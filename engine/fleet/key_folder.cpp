@@ -9,10 +9,10 @@
 namespace gossamer {
 namespace {
 
-std::filesystem::path secrets_of(const KeyFolder& folder) { return folder.server_secret().parent_path(); }
+std::filesystem::path secrets_folder(const KeyFolder& folder) { return folder.server_secret().parent_path(); }
 
 void keep_out_of_git(const KeyFolder& folder) {
-  const std::filesystem::path ignore = secrets_of(folder) / ".gitignore";
+  const std::filesystem::path ignore = secrets_folder(folder) / ".gitignore";
   if (!std::filesystem::exists(ignore)) write_atomically(ignore, "*\n");
 }
 
@@ -54,7 +54,7 @@ MadeKeys make_keys(const KeyFolder& folder, std::int64_t clients) {
 }
 
 std::string make_site_key(const KeyFolder& folder, ClientId client) {
-  make_folder(secrets_of(folder));
+  make_folder(secrets_folder(folder));
   keep_out_of_git(folder);
   return roster_line(folder, client);
 }
@@ -64,7 +64,7 @@ std::filesystem::path roster_file(const KeyFolder& folder) {
 }
 
 std::filesystem::path signing_key_file(const KeyFolder& folder, ClientId client) {
-  return signing_key_in(secrets_of(folder), client);
+  return signing_key_in(secrets_folder(folder), client);
 }
 
 }  // namespace gossamer

@@ -37,7 +37,7 @@ std::string curve_text(const secure_sum::PublicKey& key) {
 }
 
 // Returns limits without session resumption: the first server repeats its question over a new connection.
-ZmqLimits second_limits(const Options& options, std::uint64_t max_payload) {
+ZmqLimits second_server_limits(const Options& options, std::uint64_t max_payload) {
   ZmqLimits limits = zmq_limits(options, std::max<std::uint64_t>(max_payload, kMaxTextBytes));
   limits.resume_timeout = {};
   return limits;
@@ -76,7 +76,7 @@ class RemoteSecond {
  private:
   void connect_for_payload(std::uint64_t answer_bytes) {
     if (transport_ && answer_bytes <= settings_.limits.max_payload_bytes) return;
-    settings_.limits = second_limits(options_, answer_bytes);
+    settings_.limits = second_server_limits(options_, answer_bytes);
     transport_ = make_zmq_client(settings_);
   }
 
@@ -125,7 +125,7 @@ class RemoteSecond {
 
 // Returns the second server's rules. It enforces privacy.colluding and privacy.lost only if they are given,
 // since clients have checked them for each sum.
-secure_sum::SiteRules rules_of_second(Options options) {
+secure_sum::SiteRules second_server_rules(Options options) {
   options.set("privacy.secure_aggregation", "two_servers");
   secure_sum::SiteRules rules = secure_sum::settings_of(options).value_or(secure_sum::Settings{}).rules(0);
   if (!options.given("privacy.colluding")) rules.colluding = 0;
@@ -133,13 +133,13 @@ secure_sum::SiteRules rules_of_second(Options options) {
   return rules;
 }
 
-ZmqServerSettings second_listener(const Options& options, const std::filesystem::path& folder,
-                                  const secure_sum::Key& secret) {
+ZmqServerSettings second_listener_settings(const Options& options, const std::filesystem::path& folder,
+                                           const secure_sum::Key& secret) {
   ZmqServerSettings settings;
   settings.listen = options.text("server.listen");
   settings.insecure = options.flag("security.insecure");
   settings.limits =
-      second_limits(options, secure_sum::two_server_limits(secure_sum::kMostClients, {}).question);
+      second_server_limits(options, secure_sum::two_server_limits(secure_sum::kMostClients, {}).question);
   if (!options.text("security.server_key").empty()) {
     const std::filesystem::path admitted = folder / "admitted";
     make_folder(admitted);
@@ -166,17 +166,18 @@ std::filesystem::path make_second_key(const std::filesystem::path& folder) {
   return published;
 }
 
-void serve_as_second(const Options& options, const std::filesystem::path& folder,
-                     const std::function<bool()>& stop_requested,
-                     const std::function<void(const std::string&)>& listening) {
+void serve_as_second_server(const Options& options, const std::filesystem::path& folder,
+                            const std::function<bool()>& stop_requested,
+                            const std::function<void(const std::string&)>& listening) {
   make_folder(folder);
   // Lock the folder, or two processes with one key could each answer a question of the same round.
   const auto lock = lock_folder(folder, std::chrono::seconds(1));
   if (!lock) throw ConfigError(folder.string() + ": another second server uses this folder");
   const std::filesystem::path published = make_second_key(folder);
   const secure_sum::Key secret = secure_sum::read_secret_file(folder / "second.key");
-  secure_sum::SecondService service(secret, rules_of_second(options), secure_sum::roster_of(options), folder);
-  const auto transport = make_zmq_server(second_listener(options, folder, secret));
+  secure_sum::SecondService service(secret, second_server_rules(options), secure_sum::roster_of(options),
+                                    folder);
+  const auto transport = make_zmq_server(second_listener_settings(options, folder, secret));
   log_info("second server: listening on " + transport->endpoint() + "; its public key is in " +
            published.string());
   if (listening) listening(transport->endpoint());

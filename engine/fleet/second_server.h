@@ -17,9 +17,9 @@ std::filesystem::path make_second_key(const std::filesystem::path& folder);
 // Runs the second server on server.listen until it is asked to stop. With security.server_key it admits only
 // that first server. `folder` has its key and the state of each run. `listening` gets the address, in which a
 // port * is replaced. Throws ConfigError, FileError, RunError and TransportError.
-void serve_as_second(const Options& options, const std::filesystem::path& folder,
-                     const std::function<bool()>& stop_requested,
-                     const std::function<void(const std::string& endpoint)>& listening = {});
+void serve_as_second_server(const Options& options, const std::filesystem::path& folder,
+                            const std::function<bool()>& stop_requested,
+                            const std::function<void(const std::string& endpoint)>& listening = {});
 
 // Returns a link to the second server at server.second, which must be set.
 SecondLink connect_to_second(const Options& options, std::function<bool()> stop_requested);

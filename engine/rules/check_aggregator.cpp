@@ -16,7 +16,7 @@ struct AggregatorPlace {
   Options options;
 };
 
-std::vector<AggregatorPlace> places_of(const Options& options, const TreePlan* tree) {
+std::vector<AggregatorPlace> aggregator_places(const Options& options, const TreePlan* tree) {
   if (tree == nullptr) return {{"the server", "sync.mode", options}};
   std::vector<AggregatorPlace> places{
       {"the root", "sync.mode", options_of_node(options, *tree, tree->root())}};
@@ -36,7 +36,7 @@ std::string aggregators_of_any_round() {
     const AggregatorTraits traits = aggregators().make_default(name)->traits();
     return !traits.whole_rounds || traits.fewest_updates > 1;
   });
-  return enumerated(names);
+  return join_as_prose(names);
 }
 
 // Checks that `place` suits an aggregator of whole rounds. `chosen` names the aggregator in messages.
@@ -46,8 +46,8 @@ void check_place(const AggregatorPlace& place, const AggregatorTraits& traits, c
     refuse(
         place.mode_key + " = " + mode + ": " + chosen +
         " compares the updates of a round with each other, and here each changes the model by itself; use " +
-        place.mode_key + " = " + enumerated(modes_for_whole_rounds()) +
-        ", or server.aggregator = " + enumerated(aggregators_with(&AggregatorTraits::linear)));
+        place.mode_key + " = " + join_as_prose(modes_for_whole_rounds()) +
+        ", or server.aggregator = " + join_as_prose(aggregators_with_trait(&AggregatorTraits::linear)));
   const std::int64_t updates =
       mode == "buffered" ? place.options.integer("sync.buffer") : cohort_size(place.options);
   if (updates >= traits.fewest_updates) return;
@@ -65,7 +65,7 @@ void check_place(const AggregatorPlace& place, const AggregatorTraits& traits, c
     ways.push_back(key + " = " + std::to_string((updates - 3) / 2));
   ways.push_back("server.aggregator = " + aggregators_of_any_round());
   refuse(chosen + ": needs " + needed + " updates in a round, and " + place.name + " has " +
-         std::to_string(updates) + " here; use " + enumerated(ways));
+         std::to_string(updates) + " here; use " + join_as_prose(ways));
 }
 
 }  // namespace
@@ -80,7 +80,7 @@ void check_aggregator(Options& options, const TreePlan* tree) {
     return;
   }
   const std::string chosen = "server.aggregator = " + options.text("server.aggregator");
-  for (const AggregatorPlace& place : places_of(options, tree)) check_place(place, traits, chosen);
+  for (const AggregatorPlace& place : aggregator_places(options, tree)) check_place(place, traits, chosen);
   options.preset("server.weighting", "uniform", chosen);
   options.set_default("cohort.min_size", std::to_string(traits.fewest_updates));
 }

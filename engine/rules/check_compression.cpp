@@ -23,7 +23,7 @@ namespace {
 // Checks a tree for compression.down that sends model deltas, whose receivers must all hold the same model.
 void check_tree_of_differences(const Options& options, const TreePlan& tree) {
   const std::string chosen =
-      with_value(options, "compression.down") + ": sends differences between models, and ";
+      setting_with_value(options, "compression.down") + ": sends differences between models, and ";
   std::string mode = "bsp";
   for (std::int64_t j = 0; j < tree.aggregators() && mode == "bsp"; ++j)
     mode = tree_sync_mode(options, tree, tree.aggregator(j));
@@ -43,11 +43,11 @@ void check_all_reduce_form(const Options& options, const Topology& topology) {
   const std::string& form = options.text(key);
   const Routes routes =
       topology.all_reduce_routes(0, static_cast<int>(options.integer("data.clients"))).back();
-  refuse_if(
-      (form == "reduce_scatter" && routes.stages.size() <= 1) ||
-          (form == "shared_scaler" && routes.chunks == 1),
-      options, key,
-      with_value(options, "topology.name") + " passes no chunks around; use gather, or topology.name = ring");
+  refuse_if((form == "reduce_scatter" && routes.stages.size() <= 1) ||
+                (form == "shared_scaler" && routes.chunks == 1),
+            options, key,
+            setting_with_value(options, "topology.name") +
+                " passes no chunks around; use gather, or topology.name = ring");
   refuse_if(form == "shared_factors" && !can_share_factors(options), options, key,
             "needs compression.up = powersgd, without compression.momentum_correction; leave it out");
   if (form != "shared_scaler") return;
@@ -68,7 +68,7 @@ void check_resumed_shards(const Options& options) {
   constexpr std::int64_t kSide = 1 << 12;  // large enough for every method
   const ParameterLayout layout({{"weight", {kSide, kSide}, 0, kSide * kSide, TensorRole::parameter}});
   refuse_if(up_compressors().make(options, layout)->state_floats() > layout.size(), options, "server.shards",
-            "the clients have stored the state of " + with_value(options, "compression.up") +
+            "the clients have stored the state of " + setting_with_value(options, "compression.up") +
                 " by shard; resume with server.shards = " + before +
                 ", or begin a new run with this one's model as model.initial");
 }
@@ -80,7 +80,7 @@ void compress_models_for_updates(Options& options) {
   if (!has_update_compressor(options)) return;
   const std::string& down = options.text("compression.down");
   refuse_if(down != "none" && down != method, options, "compression.down",
-            "gossip has one kind of message, and " + with_value(options, "compression.up") +
+            "gossip has one kind of message, and " + setting_with_value(options, "compression.up") +
                 " is given too; leave it out");
   options.set("compression.down", method);
   options.set("compression.up", "none");
@@ -91,7 +91,7 @@ void check_compression(Options& options, const Topology& topology, bool has_know
                        double examples_a_client) {
   static_cast<void>(fewest_qsgd_bits(options));  // refuses an invalid schedule
   check_down_form(options);
-  fit_compression(options, topology, has_known_length, examples_a_client);
+  set_compression_defaults(options, topology, has_known_length, examples_a_client);
   check_resumed_shards(options);
   if (topology.kind() == TopologyKind::all_reduce) check_all_reduce_form(options, topology);
   const auto tree =
@@ -109,7 +109,7 @@ void check_compression(Options& options, const Topology& topology, bool has_know
 void check_pruning(Options& options) {
   const PruningPlan plan = pruning_plan(options);
   refuse_if(plan.prunes() && plan.start_round > plan.end_round, options, "pruning.start_round",
-            "expected at most " + with_value(options, "pruning.end_round"));
+            "expected at most " + setting_with_value(options, "pruning.end_round"));
   const bool is_own_model = !options.text("model.file").empty() ||
                             !options.text("model.file_checksum").empty() ||
                             options.flag("server.tensors_only");

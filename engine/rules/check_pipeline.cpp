@@ -31,18 +31,18 @@ void set_pipeline_defaults(Options& options) {
     options.set("client.optimizer_state", "keep");
 }
 
-void settle_stages(Options& options) {
+void derive_stage_count(Options& options) {
   if (!is_pipelined(options)) return;
   const std::string stages = std::to_string(stage_count(options));
   refuse_if(options.changed("pipeline.stages") && options.raw("pipeline.stages") != stages, options,
             "pipeline.stages",
-            with_value(options, "pipeline.cuts") + " makes " + stages + "; leave one of them out");
+            setting_with_value(options, "pipeline.cuts") + " makes " + stages + "; leave one of them out");
   options.set("pipeline.stages", stages);
 }
 
 void check_pipeline(const Options& options) {
   if (!is_pipelined(options)) return;
-  const std::string chosen = with_value(options, "pipeline.stages");
+  const std::string chosen = setting_with_value(options, "pipeline.stages");
   refuse_if(options.text("pipeline.schedule") == "pipedream" && options.integer("client.batch_size") == 0,
             options, "client.batch_size",
             "pipeline.schedule = pipedream needs several batches in flight; give their size, or use 1f1b");
@@ -56,14 +56,14 @@ void check_pipeline(const Options& options) {
                 std::to_string(nodes));
   refuse_if(keeps_momentum(options) && !sync_policies().make(options)->lockstep(), options,
             "client.optimizer_state",
-            "with " + chosen + " and " + with_value(options, "sync.mode") +
+            "with " + chosen + " and " + setting_with_value(options, "sync.mode") +
                 " stages are at work during a checkpoint; use client.optimizer_state = reset");
   refuse_if(keeps_state(options) && !sync_policies().make(options)->lockstep(), options, "compression.up",
             "keeps a residual, which with " + chosen +
                 " needs sync.mode = bsp; use a method without one, such as fp16 or qsgd");
 }
 
-void settle_split_learning(Options& options) {
+void apply_split_defaults(Options& options) {
   if (!is_split_learning(options)) return;
   refuse_if(options.text("client.class_weights") == "balanced", options, "client.class_weights",
             "with split.cut all devices have the same weights; list them");

@@ -17,7 +17,7 @@ namespace {
 void check_synchronous_tree(const Options& options, const TreePlan& tree) {
   for (std::int64_t j = 0; j < tree.aggregators(); ++j)
     refuse_if(tree_sync_mode(options, tree, tree.aggregator(j)) != "bsp", options, "topology.name",
-              "with " + with_value(options, "privacy.placement") +
+              "with " + setting_with_value(options, "privacy.placement") +
                   " the rounds of a client below it are counted, which needs topology.tree.sync = bsp");
 }
 
@@ -88,7 +88,7 @@ void check_privacy(Options& options, const TreePlan* tree, double examples_a_cli
   if (is_private_run(options)) {
     if (tree != nullptr) check_synchronous_tree(options, *tree);
     // Weight clients equally, since their exact numbers of examples are not sent.
-    options.preset("server.weighting", "uniform", with_value(options, "privacy.placement"));
+    options.preset("server.weighting", "uniform", setting_with_value(options, "privacy.placement"));
     check_held_out(options);
     list_run_limits(options);
   }

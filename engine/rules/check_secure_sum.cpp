@@ -16,7 +16,8 @@ constexpr const char* kSumScheme = "privacy.secure_aggregation";
 
 [[noreturn]] void refuse_under_sum(const Options& options, const std::string& key, const std::string& why,
                                    const std::string& remedy) {
-  refuse(with_value(options, key) + ": with " + with_value(options, kSumScheme) + ' ' + why + "; " + remedy);
+  refuse(setting_with_value(options, key) + ": with " + setting_with_value(options, kSumScheme) + ' ' + why +
+         "; " + remedy);
 }
 
 // Refuses the methods that need a single client's update or report, which secure aggregation hides.
@@ -28,7 +29,7 @@ void check_summed_methods(const Options& options, const AlgorithmTraits& algorit
       !rules_of_algorithm(options).companion.empty())
     refuse_under_sum(options, "devices.dropout",
                      "rounds may be given up, after which the states of " +
-                         with_value(options, "algorithm.name") + " would not fit the server's",
+                         setting_with_value(options, "algorithm.name") + " would not fit the server's",
                      "leave it out");
 }
 
@@ -36,21 +37,22 @@ void check_sum_keys(Options& options, const SumSettings& settings, RunsIn place)
   const bool has_roster = !options.text("security.roster").empty();
   if (has_roster && !options.given("privacy.signed")) options.set("privacy.signed", "true");
   if (has_roster && !options.flag("privacy.signed"))
-    refuse(with_value(options, "security.roster") +
+    refuse(setting_with_value(options, "security.roster") +
            ": the run has privacy.signed = false, so a lying server could invent clients; the server needs "
            "the roster too");
   if (!has_roster && options.flag("privacy.signed"))
     refuse("security.roster is missing: the run has privacy.signed = true; get the roster outside the run");
   if (!has_roster && !options.text("security.signing_key").empty())
-    refuse(with_value(options, "security.signing_key") + ": only used with security.roster; give that too");
+    refuse(setting_with_value(options, "security.signing_key") +
+           ": only used with security.roster; give that too");
   if (has_roster && !options.text("model.personal").empty() && !options.text("model.initial").empty())
-    refuse(with_value(options, "model.initial") +
+    refuse(setting_with_value(options, "model.initial") +
            ": with security.roster and model.personal a lying server could send each client other layers; "
            "leave one of them out");
   if (settings.scheme != secure_sum::Scheme::two_servers) return;
   const bool is_real = place == RunsIn::zmq || !options.text("server.second").empty();
   if (is_real && options.text("security.second_server_key").empty())
-    refuse("security.second_server_key is missing: " + with_value(options, kSumScheme) +
+    refuse("security.second_server_key is missing: " + setting_with_value(options, kSumScheme) +
            " needs the public key of gossamer second-server, from its operator");
 }
 
@@ -88,15 +90,16 @@ void check_summed_cohorts(Options& options, const SumSettings& settings, const T
       first_fault())
     options.set_default("cohort.fraction", "1");
   if (const auto fault = first_fault())
-    refuse(with_value(options, options.integer("cohort.size") > 0 ? "cohort.size" : "cohort.fraction") +
-           ": with " + with_value(options, kSumScheme) + " a cohort has " + fault->reason +
-           "; change its size, privacy.lost, privacy.colluding or privacy.least_cohort");
+    refuse(
+        setting_with_value(options, options.integer("cohort.size") > 0 ? "cohort.size" : "cohort.fraction") +
+        ": with " + setting_with_value(options, kSumScheme) + " a cohort has " + fault->reason +
+        "; change its size, privacy.lost, privacy.colluding or privacy.least_cohort");
   // With fewer clients every round would be aborted.
   options.set_default("cohort.min_size", std::to_string(settings.least_cohort));
   const std::int64_t first = options.integer("server.start_clients");
   if (first > 0 && first < settings.least_cohort)
     refuse_under_sum(options, "server.start_clients",
-                     "a round needs " + with_value(options, "privacy.least_cohort") + " clients",
+                     "a round needs " + setting_with_value(options, "privacy.least_cohort") + " clients",
                      "give at least that");
 }
 

@@ -8,7 +8,7 @@ namespace gossamer {
 void check_attack(const Options& options, const AlgorithmTraits& algorithm, RunsIn place) {
   if (options.text("attack.name") == "none") return;
   refuse_if(options.integer("attack.clients") > options.integer("data.clients"), options, "attack.clients",
-            "expected at most " + with_value(options, "data.clients"));
+            "expected at most " + setting_with_value(options, "data.clients"));
   if (!attack_estimates(options.text("attack.name"))) return;
   const std::string others = "; use attack.name = sign_flip, gaussian or label_flip";
   refuse_if(place == RunsIn::zmq, options, "attack.name",
@@ -29,7 +29,7 @@ void check_energy(const Options& options, RunsIn place) {
            "topology.name = tree cannot be resumed without some of its clients; use parameter_server, or no "
            "budget");
   if (sends_differences(options) && DeviceModel(options).has_budgets())
-    refuse(budget + "with " + with_value(options, "compression.down") +
+    refuse(budget + "with " + setting_with_value(options, "compression.down") +
            " a resumed run sends whole models, and so empties other devices; use fp16, bf16, int8 or none");
 }
 

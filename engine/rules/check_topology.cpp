@@ -14,7 +14,7 @@
 namespace gossamer {
 
 void check_peers(Options& options, const Topology& topology) {
-  const std::string chosen = with_value(options, "topology.name");
+  const std::string chosen = setting_with_value(options, "topology.name");
   const std::int64_t clients = options.integer("data.clients");
   constexpr std::int64_t kMostPeers = 65'536;
   refuse_if(
@@ -22,13 +22,13 @@ void check_peers(Options& options, const Topology& topology) {
       "with " + chosen + " each has a model of its own; expected at most " + std::to_string(kMostPeers));
   refuse_if(options.integer("sync.backup_workers") >= clients, options, "sync.backup_workers",
             "with " + chosen + " they are among the peers; expected less than " +
-                with_value(options, "data.clients"));
+                setting_with_value(options, "data.clients"));
   preset_whole_cohort(options, chosen);
   preset_plain_sum(options, chosen);
   static_cast<void>(topology.all_reduce_routes(0, static_cast<int>(clients)));  // validates the topology
   if (is_added(options, "topology.name")) {
     if (const auto fault = fault_of_routes(topology, static_cast<int>(clients)))
-      refuse(chosen + ", with " + with_value(options, "data.clients") + ": " + *fault);
+      refuse(chosen + ", with " + setting_with_value(options, "data.clients") + ": " + *fault);
   }
   if (topology.kind() != TopologyKind::gossip) return;
   options.preset("server.weighting", "uniform", chosen);
@@ -42,14 +42,14 @@ void check_min_peers(Options& options, const AlgorithmTraits& algorithm, RunsIn 
   const std::int64_t least = options.integer(key);
   if (least == 0) return;
   refuse_if(least > options.integer("data.clients"), options, key,
-            "expected at most " + with_value(options, "data.clients"));
+            "expected at most " + setting_with_value(options, "data.clients"));
   refuse_if(place == RunsIn::simulation || place == RunsIn::mpi, options, key,
             "only the peers of gossamer client can be lost and join again; leave it out");
   // The number of peers may change, and it decides which layers are sent as factors and who has momentum.
   if (algorithm.exchanges_gradients)
-    options.preset("algorithm.sync_sgd.factors", "never", with_value(options, key));
+    options.preset("algorithm.sync_sgd.factors", "never", setting_with_value(options, key));
   refuse_if(options.integer("cohort.min_size") > least, options, "cohort.min_size",
-            "asks for more peers than " + with_value(options, key) + "; leave it out");
+            "asks for more peers than " + setting_with_value(options, key) + "; leave it out");
 }
 
 void check_tree(const Options& options, const TreePlan& plan) {
@@ -71,7 +71,7 @@ bool can_resume(const Options& options) {
 
 void check_shards(const Options& options) {
   const std::int64_t shards = options.integer("server.shards");
-  const std::string chosen = with_value(options, "server.shards");
+  const std::string chosen = setting_with_value(options, "server.shards");
   if (options.integer("server.replicas") > 0) {
     refuse_if(shards < CopyPlan::kLeastShards, options, "server.replicas",
               "the shards beside shard 0 hold each other's replicas, and " + chosen +
@@ -84,7 +84,7 @@ void check_shards(const Options& options) {
   check_elementwise(options);
 }
 
-void settle_data_parallel(Options& options) {
+void resolve_data_parallel(Options& options) {
   options.set_default("algorithm.name", "sync_sgd");
   options.set_default("topology.name", "ring");
   options.set_default("topology.min_peers", "1");
@@ -96,7 +96,7 @@ void settle_data_parallel(Options& options) {
   if (options.integer("topology.min_peers") == 0) options.set("topology.min_peers", std::to_string(peers));
   for (const char* key : {"topology.min_peers", "server.start_clients"})
     refuse_if(options.integer(key) > peers, options, key,
-              "expected at most " + with_value(options, "data.clients"));
+              "expected at most " + setting_with_value(options, "data.clients"));
   if (options.text("algorithm.name") == "sync_sgd") {
     check_feature(options, "data_parallel_gradients");
     options.set("client.local_steps", "1");
@@ -106,7 +106,7 @@ void settle_data_parallel(Options& options) {
     const std::int64_t between =
         options.integer("client.local_steps") / options.integer("algorithm.diloco.fragments");
     refuse_if(between < 1, options, "algorithm.diloco.fragments",
-              "expected at most " + with_value(options, "client.local_steps"));
+              "expected at most " + setting_with_value(options, "client.local_steps"));
     refuse_if(options.integer("algorithm.diloco.overlap_steps") > between, options,
               "algorithm.diloco.overlap_steps",
               "expected at most " + std::to_string(between) + ", the steps between two fragments");

@@ -19,7 +19,7 @@ struct TopologyModes {
   std::string why;
 };
 
-TopologyModes modes_of(TopologyKind kind) {
+TopologyModes topology_sync_modes(TopologyKind kind) {
   switch (kind) {
     case TopologyKind::server:
       return {sync_policies().names(), ""};
@@ -42,7 +42,7 @@ bool has_name(const Names& names, const std::string& name) {
 
 }  // namespace
 
-std::string enumerated(const std::vector<std::string>& names, const std::string& last) {
+std::string join_as_prose(const std::vector<std::string>& names, const std::string& last) {
   std::string text;
   for (std::size_t i = 0; i < names.size(); ++i) {
     if (i > 0) text += i + 1 == names.size() ? ' ' + last + ' ' : ", ";
@@ -51,7 +51,7 @@ std::string enumerated(const std::vector<std::string>& names, const std::string&
   return text;
 }
 
-std::vector<std::string> aggregators_with(bool AggregatorTraits::*trait) {
+std::vector<std::string> aggregators_with_trait(bool AggregatorTraits::*trait) {
   Names names = aggregators().names();
   std::erase_if(
       names, [&](const std::string& name) { return !(aggregators().make_default(name)->traits().*trait); });
@@ -87,7 +87,7 @@ std::optional<std::string> refusal_of_combination(const std::string& topology, c
     Names summing = topologies().names();
     std::erase_if(summing, [](const std::string& name) { return !is_all_reduce(kind_of_topology(name)); });
     return "topology.name = " + topology + ": algorithm.name = " + algorithm +
-           " needs peers that all-reduce their gradients; use topology.name = " + enumerated(summing);
+           " needs peers that all-reduce their gradients; use topology.name = " + join_as_prose(summing);
   }
   if (traits.needs == Needs::neighbours && kind != TopologyKind::gossip)
     return "topology.name = " + topology + ": algorithm.name = " + algorithm +
@@ -106,12 +106,12 @@ std::optional<std::string> refusal_of_combination(const std::string& topology, c
   }
   if (!traits.sync_modes.empty() && !has_name(with_modes_of_their_kinds(traits.sync_modes), mode)) {
     return "sync.mode = " + mode + ": algorithm.name = " + algorithm +
-           " works with sync.mode = " + enumerated(traits.sync_modes) + " only, since " + traits.why;
+           " works with sync.mode = " + join_as_prose(traits.sync_modes) + " only, since " + traits.why;
   }
-  const TopologyModes of_topology = modes_of(kind);
+  const TopologyModes of_topology = topology_sync_modes(kind);
   if (!has_name(with_modes_of_their_kinds(of_topology.modes), mode)) {
     return "sync.mode = " + mode + ": not with topology.name = " + topology + ", where " + of_topology.why +
-           "; use sync.mode = " + enumerated(of_topology.modes) +
+           "; use sync.mode = " + join_as_prose(of_topology.modes) +
            ", or topology.name = " + (mode == "async" ? "gossip or " : "") + "parameter_server";
   }
   return std::nullopt;

@@ -16,7 +16,7 @@ std::optional<std::string> refusal_of_combination(const std::string& topology, c
                                                   RunsIn place = RunsIn::anywhere);
 
 // Joins names as "a, b or c".
-std::string enumerated(const std::vector<std::string>& names, const std::string& last = "or");
+std::string join_as_prose(const std::vector<std::string>& names, const std::string& last = "or");
 
 // Returns the text of docs/combinations.md, made from the table of features and the methods' traits.
 std::string combinations_page();

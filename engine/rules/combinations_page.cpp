@@ -16,7 +16,7 @@ namespace {
 using MethodNames = std::vector<std::string>;
 
 // Formats names as "`a`, `b`", or as "-" if there are none.
-std::string cell_of(const MethodNames& names) {
+std::string names_cell(const MethodNames& names) {
   std::string cell;
   for (const std::string& name : names) cell += (cell.empty() ? "`" : ", `") + name + '`';
   return cell.empty() ? "-" : cell;
@@ -32,14 +32,14 @@ std::string table_of_aggregators() {
       "`privacy.placement = central` |\n|---|---|---|---|---|\n";
   for (const std::string& name : aggregators().names()) {
     const AggregatorTraits traits = aggregators().make_default(name)->traits();
-    table += "| `" + name + "` | " + (traits.whole_rounds ? cell_of(modes_for_whole_rounds()) : "all") +
-             " | " + (traits.linear ? "all" : cell_of(servers)) + " | " +
+    table += "| `" + name + "` | " + (traits.whole_rounds ? names_cell(modes_for_whole_rounds()) : "all") +
+             " | " + (traits.linear ? "all" : names_cell(servers)) + " | " +
              (traits.elementwise ? "yes" : "no") + " | " + (traits.linear ? "yes" : "no") + " |\n";
   }
   return table;
 }
 
-std::string words_of(const Feature& feature) {
+std::string feature_title(const Feature& feature) {
   static const std::map<std::string, std::string> terms{{"foreign_loop", "own loop"},
                                                         {"copies", "replicas"},
                                                         {"all_reduce", "all-reduce"},
@@ -64,7 +64,7 @@ std::string table_of_features() {
     if (feature.example.empty()) continue;
     head += ' ' + std::to_string(++number) + " |";
     rule += ":-:|";
-    rows += "| " + std::to_string(number) + ' ' + words_of(feature) + " |";
+    rows += "| " + std::to_string(number) + ' ' + feature_title(feature) + " |";
     for (const Feature& other : feature_table()) {
       if (&other == &feature) {
         rows += " - |";
@@ -75,7 +75,7 @@ std::string table_of_features() {
     rows += '\n';
     MethodNames settings;
     for (const auto& [key, value] : feature.example) settings.push_back(joined({key, value}, " = "));
-    examples += "| " + words_of(feature) + " | " + cell_of(settings) + " |\n";
+    examples += "| " + feature_title(feature) + " | " + names_cell(settings) + " |\n";
   }
   return head + '\n' + rule + '\n' + rows + examples;
 }
@@ -109,7 +109,7 @@ std::string settings_outside_mode(const OptionSchema& schema, Mode mode, SpecSet
     }
   }
   const MethodNames these = short_names(schema, refused), others = short_names(schema, accepted);
-  return these.size() <= others.size() ? cell_of(these) : "All settings but " + cell_of(others);
+  return these.size() <= others.size() ? names_cell(these) : "All settings but " + names_cell(others);
 }
 
 std::string lists_of_requirements() {
@@ -127,12 +127,12 @@ std::string lists_of_requirements() {
       MethodNames keys = requirement.keys;
       for (std::string& key : keys) key += key.ends_with('.') ? "*" : "";
       const std::string values = '`' + joined(requirement.values, "` or `") + '`';
-      text += "- " +
-              (keys.empty() ? settings_outside_mode(*schema, requirement.unless_in, listed) : cell_of(keys));
+      text += "- " + (keys.empty() ? settings_outside_mode(*schema, requirement.unless_in, listed)
+                                   : names_cell(keys));
       text += requirement.values.empty()
                   ? " must not be changed"
                   : (requirement.is_exclusion ? " must not be " : " must be ") + values;
-      text += ": " + reason_of(requirement, '`' + feature.setting + '`') + ".\n";
+      text += ": " + requirement_reason(requirement, '`' + feature.setting + '`') + ".\n";
     }
   }
   return text;
@@ -176,7 +176,7 @@ std::string combinations_page() {
       std::erase_if(working, [&](const std::string& mode) {
         return refusal_of_combination(topology, mode, algorithm).has_value();
       });
-      page += ' ' + cell_of(working) + " |";
+      page += ' ' + names_cell(working) + " |";
     }
     page += '\n';
   }

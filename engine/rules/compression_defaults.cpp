@@ -63,7 +63,8 @@ double steps_of_run(const Options& options, double examples_a_client) {
 
 // Raises dgc's density if the run is too short for the paper's, and returns whether it is. A value waits 1 /
 // density messages for its turn, so the paper's density needs thousands.
-bool fit_dgc(Options& options, const Topology& topology, bool has_known_length, double examples_a_client) {
+bool set_dgc_density(Options& options, const Topology& topology, bool has_known_length,
+                     double examples_a_client) {
   constexpr double kMostDensity = 0.25, kLeastDensityOfSigns = 0.01;
   const char *const density = "compression.dgc.density", *const warmup = "compression.dgc.warmup_rounds";
   if (!compresses_with(options, UpdateMethod::dgc) && options.text("compression.down") != "dgc") return false;
@@ -89,7 +90,7 @@ bool server_has_momentum(const Options& options) {
 
 // Chooses dgc's momentum correction, which is meant for rare messages of plain gradients. It overshoots on
 // updates of many steps, on top of another momentum, and if values hardly wait.
-void fit_momentum_correction(Options& options, bool is_short, bool has_own_loop) {
+void choose_momentum_correction(Options& options, bool is_short, bool has_own_loop) {
   const char* const key = "compression.momentum_correction";
   if (!compresses_with(options, UpdateMethod::dgc)) return;
   if (is_one_step(options)) keep_stored_value(options, key);
@@ -99,7 +100,7 @@ void fit_momentum_correction(Options& options, bool is_short, bool has_own_loop)
   if (overshoots && !asks_for_momentum_correction(options)) options.set_default(key, "off");
 }
 
-void fit_one_bit(Options& options) {
+void set_one_bit_defaults(Options& options) {
   const char *const block = "compression.one_bit.block", *const scales = "compression.one_bit.scales";
   if (!compresses_with(options, UpdateMethod::one_bit)) return;
   const bool has_gradients = compresses_gradients(options) || is_one_step(options);
@@ -109,13 +110,13 @@ void fit_one_bit(Options& options) {
 }
 
 // Leaves small layers, such as a classifier's last, uncompressed: they are cheap, and suffer most from delay.
-void fit_min_size(Options& options) {
+void set_default_min_size(Options& options) {
   const char* const key = "compression.min_size";
   if (compresses_gradients(options) && !is_pipelined(options) && is_unset(options, key))
     options.set_default(key, "1024");
 }
 
-void fit_all_reduce(Options& options) {
+void set_default_all_reduce(Options& options) {
   const char* const key = "compression.all_reduce";
   if (has_update_compressor(options) && !is_pipelined(options) && is_unset(options, key))
     options.set_default(key, "fitted");
@@ -123,7 +124,7 @@ void fit_all_reduce(Options& options) {
 
 // Chooses CHOCO-SGD's consensus step. Well above the share of a difference that a message carries it
 // diverges, and far below it models drift apart. Only a few steps are offered, so rounding cannot decide.
-void fit_gossip(Options& options) {
+void set_consensus_step(Options& options) {
   const char* const key = "topology.gossip.consensus_step";
   if (!sends_differences(options)) return;
   const bool has_no_step = is_unset(options, key);
@@ -141,14 +142,14 @@ void fit_gossip(Options& options) {
 
 }  // namespace
 
-void fit_compression(Options& options, const Topology& topology, bool has_known_length,
-                     double examples_a_client) {
-  const bool is_short = fit_dgc(options, topology, has_known_length, examples_a_client);
-  fit_momentum_correction(options, is_short, /*has_own_loop=*/!has_known_length);
-  fit_one_bit(options);
-  if (has_known_length) fit_min_size(options);
-  if (topology.kind() == TopologyKind::all_reduce) fit_all_reduce(options);
-  if (topology.kind() == TopologyKind::gossip) fit_gossip(options);
+void set_compression_defaults(Options& options, const Topology& topology, bool has_known_length,
+                              double examples_a_client) {
+  const bool is_short = set_dgc_density(options, topology, has_known_length, examples_a_client);
+  choose_momentum_correction(options, is_short, /*has_own_loop=*/!has_known_length);
+  set_one_bit_defaults(options);
+  if (has_known_length) set_default_min_size(options);
+  if (topology.kind() == TopologyKind::all_reduce) set_default_all_reduce(options);
+  if (topology.kind() == TopologyKind::gossip) set_consensus_step(options);
 }
 
 }  // namespace gossamer

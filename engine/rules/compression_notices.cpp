@@ -29,16 +29,16 @@ void announce_unused_memories(const Options& options) {
   const auto announce = [&](const char* key, const std::string& reason) {
     const std::string& value = options.raw(key);
     if (options.chosen(key) && value != "auto" && value != "off" && value != "false" && value != "0")
-      log_warning(with_value(options, key) + ": not used, since " + reason);
+      log_warning(setting_with_value(options, key) + ": not used, since " + reason);
   };
   if (!has_update_compressor(options)) {
-    const std::string reason =
-        is_gossip_run(options) ? "gossip compresses no updates" : with_value(options, "compression.up");
+    const std::string reason = is_gossip_run(options) ? "gossip compresses no updates"
+                                                      : setting_with_value(options, "compression.up");
     for (const char* key : kMomentumKeys) announce(key, reason);
     if (!sends_differences(options)) announce("compression.error_feedback", reason);
   } else if (corrects_client_momentum(options)) {
     for (const char* key : {"compression.momentum", "compression.nesterov", "compression.local_clip"})
-      announce(key, "dgc corrects " + with_value(options, "client.momentum"));
+      announce(key, "dgc corrects " + setting_with_value(options, "client.momentum"));
   } else if (options.text(kMomentumKeys[0]) != "on" &&
              (compresses_with(options, UpdateMethod::automatic) || !memories_of(method, options).momentum)) {
     for (const char* key : kMomentumKeys) announce(key, "compression.momentum_correction is not on");
@@ -46,7 +46,7 @@ void announce_unused_memories(const Options& options) {
 }
 
 // Returns the form that the compressed all-reduce would take, if the whole model were averaged at once.
-MeanForm form_of_run(const Options& options, const ParameterLayout& layout, const Topology& topology) {
+MeanForm all_reduce_form(const Options& options, const ParameterLayout& layout, const Topology& topology) {
   const auto peers = static_cast<int>(options.integer("data.clients"));
   return possible_form_of_compressed_mean(gradient_compressor_options(options), layout, topology, peers);
 }
@@ -57,10 +57,10 @@ void announce_fitted_dgc(const Options& options, const ParameterLayout& layout) 
   if ((!is_for_updates && options.text("compression.down") != "dgc") || options.given(key)) return;
   const bool is_fitted = options.raw(key) != options.schema().find(key)->default_value;
   std::string line = std::string(is_fitted ? "dgc fits the length of the run: " : "dgc as in its paper: ") +
-                     with_value(options, key) + ", as " + options.text("compression.dgc.values");
+                     setting_with_value(options, key) + ", as " + options.text("compression.dgc.values");
   if (is_for_updates && memories_of("dgc", options).momentum) line += ", with momentum correction";
   if (const auto topology = topologies().make(options); topology->kind() == TopologyKind::all_reduce)
-    line += std::string(", by ") + name_of(form_of_run(options, layout, *topology));
+    line += std::string(", by ") + name_of(all_reduce_form(options, layout, *topology));
   log_info(line);
 }
 
@@ -72,7 +72,8 @@ void announce_short_dgc(const Options& options) {
   if (messages == 0) return;  // with epochs, the number of steps depends on the data
   if (compresses_with(options, UpdateMethod::dgc) && options.chosen(key) && !options.flag("run.resume") &&
       options.real(key) * static_cast<double>(messages) < 1 && options.real(key) < 0.25)
-    log_warning(with_value(options, key) + ": too low for " + with_value(options, "run.rounds") +
+    log_warning(setting_with_value(options, key) + ": too low for " +
+                setting_with_value(options, "run.rounds") +
                 ", so a deep network loses much accuracy; leave it out, and it fits the run");
 }
 
@@ -83,8 +84,8 @@ void announce_dgc_momentum(const Options& options) {
   const bool is_stored_default = options.flag("run.resume") && options.text(key) == "auto";
   if (asks_for_momentum_correction(options) && !is_stored_default && keeps_momentum(options) &&
       options.text("client.optimizer") == "sgd")
-    log_warning(with_value(options, key) + ": comes on top of the kept " +
-                with_value(options, "client.momentum") + ", which overshoots; leave one of them out");
+    log_warning(setting_with_value(options, key) + ": comes on top of the kept " +
+                setting_with_value(options, "client.momentum") + ", which overshoots; leave one of them out");
   if (!compresses_with(options, UpdateMethod::dgc) ||
       options.text("compression.momentum_correction") != "auto" || is_one_step(options) ||
       compresses_gradients(options))
@@ -97,14 +98,15 @@ void announce_dgc_momentum(const Options& options) {
 void announce_compressed_gossip(const Options& options) {
   if (!is_gossip_run(options) || options.text("compression.down") == "none") return;
   if (options.given("compression.up"))
-    log_info("gossip sends models, so its compression is " + with_value(options, "compression.down"));
+    log_info("gossip sends models, so its compression is " + setting_with_value(options, "compression.down"));
   const char* const step = "topology.gossip.consensus_step";
   constexpr double kSlowStep = 0.1, kEnoughMixing = 20;
   if (has_consensus_step(options) && !options.given(step) && options.real(step) <= kSlowStep &&
       options.real(step) * static_cast<double>(options.integer("run.rounds")) < kEnoughMixing)
-    log_warning(with_value(options, "compression.down") + ": allows only " + with_value(options, step) +
+    log_warning(setting_with_value(options, "compression.down") + ": allows only " +
+                setting_with_value(options, step) +
                 ", so the peers' models take hundreds of rounds to agree; for a run as short as " +
-                with_value(options, "run.rounds") + " use one_bit, or dgc without a density");
+                setting_with_value(options, "run.rounds") + " use one_bit, or dgc without a density");
 }
 
 // Warns that companions are sent uncompressed: the server's copy must be the exact mean of client states.
@@ -127,13 +129,13 @@ void announce_costly_all_reduce(const Options& options, const ParameterLayout& l
   if (topology->kind() != TopologyKind::all_reduce || peers < 2 || is_pipelined(options)) return;
   const std::string& rule = options.text("compression.all_reduce");
   const bool always_gathers = rule == "auto" && compresses_gradients(options) && !has_own_loop;
-  const MeanForm form = always_gathers ? MeanForm::gather : form_of_run(options, layout, *topology);
+  const MeanForm form = always_gathers ? MeanForm::gather : all_reduce_form(options, layout, *topology);
   const auto bytes = [&](MeanForm any) {
     return expected_bytes_of_mean(options, layout, *topology, peers, any);
   };
   const std::size_t percent = 100 * bytes(form) / bytes(MeanForm::plain);
   const std::string start =
-      with_value(options, "compression.up") + ": " + std::to_string(peers) + " peers send ";
+      setting_with_value(options, "compression.up") + ": " + std::to_string(peers) + " peers send ";
   const std::string remedy =
       rule == "fitted" ? "; one_bit and int8 suit many peers" : "; use compression.all_reduce = fitted";
   if (form == MeanForm::plain) {
@@ -187,16 +189,17 @@ void announce_uncompressed(const Options& options, const ParameterLayout& layout
 
 void announce_pruning(const Options& options) {
   if (pruning_plan(options).end_round > options.integer("run.rounds"))
-    log_warning(with_value(options, "pruning.end_round") + ": " + with_value(options, "run.rounds") +
-                " ends before " + with_value(options, "pruning.sparsity") + " is reached");
+    log_warning(setting_with_value(options, "pruning.end_round") + ": " +
+                setting_with_value(options, "run.rounds") + " ends before " +
+                setting_with_value(options, "pruning.sparsity") + " is reached");
 }
 
 void announce_unpruned(const Options& options, const RunSummary& summary) {
   const Round end = pruning_plan(options).end_round;
   if (summary.rounds >= end || end > options.integer("run.rounds")) return;
   log_warning("the run has ended after round " + std::to_string(summary.rounds) + ", before " +
-              with_value(options, "pruning.end_round") + "; its model has not reached " +
-              with_value(options, "pruning.sparsity"));
+              setting_with_value(options, "pruning.end_round") + "; its model has not reached " +
+              setting_with_value(options, "pruning.sparsity"));
 }
 
 }  // namespace gossamer

@@ -18,15 +18,16 @@ namespace gossamer {
 
 [[noreturn]] inline void refuse(const std::string& what) { throw ConfigError(what); }
 // Returns "NAME = VALUE" for the setting `key`.
-inline std::string with_value(const Options& options, const std::string& key) {
+inline std::string setting_with_value(const Options& options, const std::string& key) {
   return key + " = " + options.raw(key);
 }
 inline void refuse_if(bool unfit, const Options& options, const std::string& key, const std::string& why) {
-  if (unfit) throw Coded(ConfigError(with_value(options, key) + ": " + why), {FailureCode::setting, key});
+  if (unfit)
+    throw Coded(ConfigError(setting_with_value(options, key) + ": " + why), {FailureCode::setting, key});
 }
 
 // Returns the names of the aggregators that have this trait.
-std::vector<std::string> aggregators_with(bool AggregatorTraits::*trait);
+std::vector<std::string> aggregators_with_trait(bool AggregatorTraits::*trait);
 // Returns the sync modes that aggregate several updates, and do not apply each one singly.
 std::vector<std::string> modes_for_whole_rounds();
 // Returns these built-in sync modes, plus the user-added modes that have the traits of one of them.
@@ -38,12 +39,12 @@ std::string key_of_client_state(const Options& options);
 bool needs_every_update(const Options& options);
 
 // Resolves the settings of data-parallel peers, except their addresses. Replaces resolve().
-void settle_data_parallel(Options& options);
+void resolve_data_parallel(Options& options);
 
 // Applies the settings that split learning implies. Call it before any preset.
-void settle_split_learning(Options& options);
+void apply_split_defaults(Options& options);
 // Derives pipeline.stages from pipeline.cuts.
-void settle_stages(Options& options);
+void derive_stage_count(Options& options);
 void check_pipeline(const Options& options);
 
 void check_tree(const Options& options, const TreePlan& plan);
@@ -68,8 +69,8 @@ void compress_models_for_updates(Options& options);
 void check_compression(Options& options, const Topology& topology, bool has_known_length,
                        double examples_a_client);
 // Sets the defaults of compression.* that depend on the run's length, optimizers and number of peers.
-void fit_compression(Options& options, const Topology& topology, bool has_known_length,
-                     double examples_a_client);
+void set_compression_defaults(Options& options, const Topology& topology, bool has_known_length,
+                              double examples_a_client);
 // Settles the schedule of pruning.method. Call it after check_sync() and check_compression().
 void check_pruning(Options& options);
 // Checks quantization.method, and may set quantization.warmup_rounds.

@@ -39,7 +39,7 @@ FeaturePair judged_pair(const Feature& first, const Feature& second, Options opt
   pair.settings = std::move(settings);
   try {
     if (pair.runs_in == "data_parallel") {
-      settle_data_parallel(options);
+      resolve_data_parallel(options);
     } else if (pair.runs_in == "loop") {
       resolve_for_loop(options, RunsIn::simulation, true);
     } else {
@@ -61,10 +61,10 @@ nlohmann::ordered_json example_as_json(const ExampleSettings& settings) {
 nlohmann::ordered_json feature_as_json(const Feature& feature, const OptionSchema& schema) {
   auto requirements = nlohmann::ordered_json::array();
   for (const Requirement& requirement : feature.requirements) {
-    for (const OptionSpec* spec : settings_of(requirement, schema))
+    for (const OptionSpec* spec : constrained_settings(requirement, schema))
       requirements.push_back({{"key", spec->key},
                               {"accepted", accepted_values(requirement, *spec)},
-                              {"reason", reason_of(requirement, feature.setting)}});
+                              {"reason", requirement_reason(requirement, feature.setting)}});
   }
   return {
       {"name", feature.name}, {"example", example_as_json(feature.example)}, {"requirements", requirements}};

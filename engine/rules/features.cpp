@@ -37,22 +37,23 @@ std::string remedy(const Options& options, const Requirement& requirement, const
     const std::string& nearest = rules_of_algorithm(options).traits.alternative;
     if (std::ranges::count(accepted, nearest) > 0) accepted = {nearest};
   }
-  return "; use " + key + " = " + enumerated(accepted);
+  return "; use " + key + " = " + join_as_prose(accepted);
 }
 
 void check_requirements(const Options& options, const Feature& feature) {
   for (const Requirement& requirement : feature.requirements) {
-    for (const OptionSpec* spec : settings_of(requirement, options.schema())) {
+    for (const OptionSpec* spec : constrained_settings(requirement, options.schema())) {
       const std::string& key = spec->key;
       const std::vector<std::string> accepted = accepted_values(requirement, *spec);
       if (accepted.empty() ? !options.changed(key) : std::ranges::count(accepted, options.raw(key)) > 0)
         continue;
-      const std::string subject = feature.setting.empty() ? "" : with_value(options, feature.setting);
+      const std::string subject = feature.setting.empty() ? "" : setting_with_value(options, feature.setting);
       if (feature.when == Checked::after_presets && is_fixed_by_algorithm(options, key, accepted))
-        refuse(with_value(options, "algorithm.name") + ": goes with " + with_value(options, key) +
-               ", which is refused: " + reason_of(requirement, subject) + "; use algorithm.name = fedavg");
+        refuse(setting_with_value(options, "algorithm.name") + ": goes with " +
+               setting_with_value(options, key) + ", which is refused: " +
+               requirement_reason(requirement, subject) + "; use algorithm.name = fedavg");
       refuse_if(true, options, key,
-                reason_of(requirement, subject) + remedy(options, requirement, key, accepted) +
+                requirement_reason(requirement, subject) + remedy(options, requirement, key, accepted) +
                     (requirement.otherwise.empty() ? "" : ", or use " + requirement.otherwise));
     }
   }
@@ -66,7 +67,8 @@ bool is_neutral(const std::string& value) {
 
 }  // namespace
 
-std::vector<const OptionSpec*> settings_of(const Requirement& requirement, const OptionSchema& schema) {
+std::vector<const OptionSpec*> constrained_settings(const Requirement& requirement,
+                                                    const OptionSchema& schema) {
   std::vector<const OptionSpec*> specs;
   const auto add_all = [&](const auto& is_meant) {
     for (const OptionSpec& spec : schema.specs()) {
@@ -93,7 +95,7 @@ std::vector<std::string> accepted_values(const Requirement& requirement, const O
   return others;
 }
 
-std::string reason_of(const Requirement& requirement, const std::string& subject) {
+std::string requirement_reason(const Requirement& requirement, const std::string& subject) {
   std::string reason = requirement.reason;
   if (const std::size_t at = reason.find("{}"); at != std::string::npos) reason.replace(at, 2, subject);
   return reason;
@@ -111,20 +113,21 @@ void check_feature(const Options& options, std::string_view name) {
   check_requirements(options, *feature);
 }
 
-std::vector<std::string> unused_defaults(const Options& options) {
+std::vector<std::string> unused_setting_warnings(const Options& options) {
   std::vector<std::string> lines, named;
   for (const Feature& feature : feature_table()) {
     if (feature.when == Checked::by_name || !feature.test(options)) continue;
-    const std::string subject = feature.setting.empty() ? "" : with_value(options, feature.setting);
+    const std::string subject = feature.setting.empty() ? "" : setting_with_value(options, feature.setting);
     for (const Requirement& requirement : feature.requirements) {
       if (requirement.keys.empty() || !requirement.values.empty()) continue;
-      for (const OptionSpec* spec : settings_of(requirement, options.schema())) {
+      for (const OptionSpec* spec : constrained_settings(requirement, options.schema())) {
         const std::string& key = spec->key;
         if (!options.chosen(key) || options.changed(key) || is_neutral(options.raw(key)) ||
             std::ranges::count(named, key) > 0)
           continue;
         named.push_back(key);
-        lines.push_back(with_value(options, key) + " has no effect: " + reason_of(requirement, subject));
+        lines.push_back(setting_with_value(options, key) +
+                        " has no effect: " + requirement_reason(requirement, subject));
       }
     }
   }

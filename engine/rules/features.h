@@ -46,17 +46,18 @@ struct Feature {
 const std::vector<Feature>& feature_table();
 
 // Returns the settings to which a requirement applies.
-std::vector<const OptionSpec*> settings_of(const Requirement& requirement, const OptionSchema& schema);
+std::vector<const OptionSpec*> constrained_settings(const Requirement& requirement,
+                                                    const OptionSchema& schema);
 // Returns the values that the requirement accepts for a setting; empty if only the default is accepted.
 std::vector<std::string> accepted_values(const Requirement& requirement, const OptionSpec& spec);
 // Returns the requirement's reason, with `subject` in place of {}.
-std::string reason_of(const Requirement& requirement, const std::string& subject);
+std::string requirement_reason(const Requirement& requirement, const std::string& subject);
 
 // Both throw ConfigError for the first requirement that is not met, with the setting, its value, the reason
 // and the accepted values.
 void check_features(const Options& options, Checked when);
 void check_feature(const Options& options, std::string_view name);
 // Returns a warning for each setting that the user gave at its default value, but a feature makes useless.
-std::vector<std::string> unused_defaults(const Options& options);
+std::vector<std::string> unused_setting_warnings(const Options& options);
 
 }  // namespace gossamer

@@ -18,10 +18,12 @@
 namespace gossamer {
 namespace {
 
-// Thresholds for ratio_of().
+// Thresholds for noise_to_signal().
 constexpr double kWarnedRatio = 5, kLearningRatio = 2.5, kAmpleRatio = 0.2;
 
-double ratio_of(const Forecast& forecast) { return std::hypot(forecast.noise, forecast.first_weights); }
+double noise_to_signal(const Forecast& forecast) {
+  return std::hypot(forecast.noise, forecast.first_weights);
+}
 
 struct ForecastAdvice {
   ExampleSettings settings;
@@ -85,7 +87,7 @@ void tune_step_length(ForecastAdvice& advice, const Options& options, std::size_
   const auto consider = [&](const char* key, const char* value) {
     Options tuned = options;
     tuned.set(key, value);
-    const double ratio = std::max(ratio_of(forecast_of(tuned, weights)), kAmpleRatio);
+    const double ratio = std::max(noise_to_signal(forecast_of(tuned, weights)), kAmpleRatio);
     if (ratio > 0.7 * alone.ratio || ratio > 0.85 * advice.ratio) return;
     advice = alone;
     advice.settings.emplace_back(key, value);
@@ -121,7 +123,7 @@ ForecastAdvice best_change(const PlannedRun& run) {
     } catch (const ConfigError&) {
       continue;
     }
-    change.ratio = ratio_of(forecast_of(options, run.layout.parameter_count()));
+    change.ratio = noise_to_signal(forecast_of(options, run.layout.parameter_count()));
     tune_step_length(change, options, run.layout.parameter_count());
     if (change.ratio < 0.8 * best.ratio) best = change;
   }
@@ -139,7 +141,7 @@ bool has_unknown_lots(const Options& given) {
          given.integer("client.batch_size") > 0;
 }
 
-std::optional<std::string> warning_of_rate(const Options& options, double factor) {
+std::optional<std::string> learning_rate_warning(const Options& options, double factor) {
   if (!(factor >= 5) || std::isinf(factor) || options.changed("model.initial")) return std::nullopt;
   std::ostringstream rate;
   rate.precision(2);
@@ -162,8 +164,8 @@ std::optional<std::string> forecast_warning(const PlannedRun& run) {
   Forecast forecast = forecast_of(options, run.layout.parameter_count());
   if (options.flag("server.tensors_only") || options.changed("model.initial") || has_users_module(options))
     forecast.first_weights = 0;  // the initial weights may be trained, or zero
-  const double ratio = ratio_of(forecast);
-  if (!(ratio > kWarnedRatio)) return warning_of_rate(options, forecast.rate_factor);
+  const double ratio = noise_to_signal(forecast);
+  if (!(ratio > kWarnedRatio)) return learning_rate_warning(options, forecast.rate_factor);
   const std::string finding =
       std::string("this private run is unlikely to learn: its ") +
       (forecast.noise > forecast.first_weights ? "noise is"
@@ -175,8 +177,8 @@ std::optional<std::string> forecast_warning(const PlannedRun& run) {
   std::vector<std::string> settings;
   settings.reserve(best.settings.size());
   for (const auto& [key, value] : best.settings) settings.push_back(joined({key, value}, " = "));
-  return finding + "use " + enumerated(settings, "and") + ", which lowers that to " + ratio_text(best.ratio) +
-         (best.price.empty() ? "" : " but " + best.price);
+  return finding + "use " + join_as_prose(settings, "and") + ", which lowers that to " +
+         ratio_text(best.ratio) + (best.price.empty() ? "" : " but " + best.price);
 }
 
 void announce_forecast(const PlannedRun& run) {

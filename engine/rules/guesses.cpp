@@ -22,7 +22,7 @@ namespace {
 
 using Guess = Options::Guess;
 
-Options with_algorithm(Options options) {
+Options with_algorithm_preset(Options options) {
   set_pipeline_defaults(options);
   rules_of_algorithm(options).preset(options);
   return options;
@@ -43,7 +43,7 @@ bool is_answered(const Options& options, const std::string& key) {
 bool is_chosen_by_algorithm(Options options, const Guess& guess) {
   if (guess.key == "client.lr" && rules_of_algorithm(options).traits.adds_up) return true;
   options.set_default(guess.key, guess.value);
-  options = with_algorithm(std::move(options));
+  options = with_algorithm_preset(std::move(options));
   // A server's clients would forget their momentum after each step.
   if ((guess.key == "client.momentum" || guess.key == "client.optimizer") && is_one_step(options) &&
       !options.given("client.optimizer_state") && !are_peers(options))
@@ -57,7 +57,7 @@ std::string rate_for_momentum(const Options& options, const std::vector<Guess>& 
   const auto guessed = std::ranges::find_if(
       guesses, [](const Guess& guess) { return guess.condition == "sgd" && guess.key == "client.momentum"; });
   const double planned = guessed == guesses.end() ? 0 : std::stod(guessed->value);
-  const double momentum = with_algorithm(options).real("client.momentum");
+  const double momentum = with_algorithm_preset(options).real("client.momentum");
   if (momentum == planned) return options.raw("client.lr");
   std::ostringstream rate;
   rate.precision(3);
@@ -67,8 +67,8 @@ std::string rate_for_momentum(const Options& options, const std::vector<Guess>& 
 }
 
 // Applies the guesses that fit and are not `withdrawn`. `taken` gets the names of their settings.
-void take_guesses(Options& options, const std::vector<Guess>& guesses, const std::set<std::string>& withdrawn,
-                  std::vector<std::string>& taken) {
+void apply_guesses(Options& options, const std::vector<Guess>& guesses,
+                   const std::set<std::string>& withdrawn, std::vector<std::string>& taken) {
   const auto take = [&](const std::string& condition, const std::string& only = "") {
     for (const Guess& guess : guesses) {
       if (guess.condition != condition || (!only.empty() && guess.key != only)) continue;
@@ -82,13 +82,13 @@ void take_guesses(Options& options, const std::vector<Guess>& guesses, const std
     }
   };
   take("", "client.optimizer");
-  const std::string optimizer = with_algorithm(options).text("client.optimizer");
+  const std::string optimizer = with_algorithm_preset(options).text("client.optimizer");
   take(optimizer);
   if (optimizer == "sgd" && std::ranges::count(taken, "client.lr") > 0)
     options.set("client.lr", rate_for_momentum(options, guesses));
   Options by_epochs = options;
   by_epochs.set("client.local_epochs", "1");
-  if (with_algorithm(by_epochs).integer("client.local_steps") > 0) take("steps");
+  if (with_algorithm_preset(by_epochs).integer("client.local_steps") > 0) take("steps");
   take("");
 }
 
@@ -101,12 +101,12 @@ void resolve_with_guesses(Options& options, const std::function<void(Options&)>&
     trial.drop_guesses();
     std::vector<std::string> taken;
     try {
-      take_guesses(trial, options.guesses(), withdrawn, taken);
+      apply_guesses(trial, options.guesses(), withdrawn, taken);
       check(trial);
       options = trial;  // in place, since callers hold references to values
       return;
     } catch (const ConfigError& error) {
-      const auto mention = [&](const std::string& key) { return mention_of(key, error.what()); };
+      const auto mention = [&](const std::string& key) { return find_setting_name(key, error.what()); };
       const auto first = std::ranges::min_element(taken, {}, mention);
       if (first == taken.end() || mention(*first) == std::string_view::npos) throw;
       withdrawn.insert(*first);
@@ -125,17 +125,17 @@ void announce_guesses(const Options& given, const Options& resolved) {
   for (const Guess& guess : given.guesses()) {
     if ((!guess.condition.empty() && guess.condition != optimizer) || is_answered(given, guess.key)) continue;
     if (!is_taken(guess.key))
-      changes.push_back(with_value(resolved, guess.key) + " in place of " + guess.value);
+      changes.push_back(setting_with_value(resolved, guess.key) + " in place of " + guess.value);
     if (guess.key == "client.local_epochs" && resolved.integer("client.local_steps") > 0 &&
         !is_taken("client.local_steps"))
-      log_warning(with_value(resolved, "algorithm.name") + ": a round is not the guessed epoch but " +
-                  with_value(resolved, "client.local_steps") + ", so " + with_value(resolved, "run.rounds") +
-                  " may be too few");
+      log_warning(setting_with_value(resolved, "algorithm.name") + ": a round is not the guessed epoch but " +
+                  setting_with_value(resolved, "client.local_steps") + ", so " +
+                  setting_with_value(resolved, "run.rounds") + " may be too few");
   }
   if (!changes.empty()) log_info("guesses yield to the other settings: " + joined(changes));
 }
 
-std::size_t mention_of(const std::string& key, std::string_view message) {
+std::size_t find_setting_name(const std::string& key, std::string_view message) {
   for (std::size_t at = message.find(key); at != std::string_view::npos; at = message.find(key, at + 1)) {
     const std::size_t end = at + key.size();
     if (end == message.size() ||

@@ -19,6 +19,6 @@ void announce_guesses(const Options& given, const Options& resolved);
 
 // Returns the position of the whole name of a setting in a message, or npos: client.lr is not in
 // client.lr_schedule.
-std::size_t mention_of(const std::string& key, std::string_view message);
+std::size_t find_setting_name(const std::string& key, std::string_view message);
 
 }  // namespace gossamer

@@ -48,7 +48,7 @@ void announce_aggregator(const Options& options) {
     log_warning("server.aggregator = " + name + ": withstands no bad client in rounds of " +
                 std::to_string(at_once) + (at_once == 1 ? " update" : " updates") + "; use larger cohorts");
   if (const auto key = too_sparse_setting(options))
-    log_warning("server.aggregator = " + name + ": with " + with_value(options, *key) +
+    log_warning("server.aggregator = " + name + ": with " + setting_with_value(options, *key) +
                 " most floats of an update are 0, and the others are cut off as extremes, which may stop "
                 "all learning; use server.aggregator = centered_clipping, or " +
                 *key + " = none");
@@ -81,7 +81,7 @@ void announce_cosine(const Options& options) {
   const std::int64_t last =
       options.integer("client.warmup_rounds") + options.integer("client.lr_schedule.cosine.rounds");
   if (last >= options.integer("run.rounds")) return;
-  log_warning(with_value(options, "client.lr_schedule.cosine.rounds") +
+  log_warning(setting_with_value(options, "client.lr_schedule.cosine.rounds") +
               ": the learning rate is 0 after round " + std::to_string(last) + " of " +
               options.raw("run.rounds") + "; give more rounds, or client.lr_schedule.cosine.final above 0");
 }
@@ -92,7 +92,7 @@ void announce_cohort(const Options& options) {
   if (clients < 2 || cohort_size(options) > 1 || options.given("cohort.fraction") ||
       options.changed("cohort.size") || !in_lockstep(options) || !has_parameter_server(options))
     return;
-  log_warning(with_value(options, "cohort.fraction") + ": each round trains only 1 of the " +
+  log_warning(setting_with_value(options, "cohort.fraction") + ": each round trains only 1 of the " +
               std::to_string(clients) + " clients; cohort.fraction = 1 takes all of them");
 }
 
@@ -160,8 +160,8 @@ void announce_reset_optimizers(const Options& options) {
       "client.optimizer_state: not set, so momentum and Adam's moments begin at zero in each round, ";
   if (is_one_step(options) && options.text("client.optimizer") == "sgd" &&
       asks_for_momentum_correction(options))
-    return log_warning(with_value(options, "client.momentum") + ": not used, since " +
-                       with_value(options, "compression.momentum") +
+    return log_warning(setting_with_value(options, "client.momentum") + ": not used, since " +
+                       setting_with_value(options, "compression.momentum") +
                        " takes its place in rounds of one step");
   if (is_one_step(options))
     return log_warning(start + "which has only one step; give " +
@@ -178,26 +178,27 @@ void announce_advice_to_loop(const Options& options) {
        {"client.optimizer", "client.momentum", "client.weight_decay", "client.clip_gradients",
         "client.class_weights", "client.local_steps", "client.micro_batch_size", "model.label_smoothing"}) {
     if (options.changed(key))
-      log_warning(with_value(options, key) + ": has no effect unless the loop reads it from work.options");
+      log_warning(setting_with_value(options, key) +
+                  ": has no effect unless the loop reads it from work.options");
   }
 }
 
 // Warns of given settings that have no effect. Values other than their defaults were refused earlier.
 void announce_unused_defaults(const Options& options) {
-  for (const std::string& line : unused_defaults(options)) log_warning(line);
+  for (const std::string& line : unused_setting_warnings(options)) log_warning(line);
   if (options.changed("cohort.size") && options.chosen("cohort.fraction") &&
       options.real("cohort.fraction") < 1)
-    log_warning(with_value(options, "cohort.fraction") + ": not used, since " +
-                with_value(options, "cohort.size") + " is given too");
+    log_warning(setting_with_value(options, "cohort.fraction") + ": not used, since " +
+                setting_with_value(options, "cohort.size") + " is given too");
   if (has_line_search(options) && options.chosen("client.lr"))
-    log_warning(with_value(options, "client.lr") + ": not used, since " +
-                with_value(options, "algorithm.name") + " finds its own steps");
+    log_warning(setting_with_value(options, "client.lr") + ": not used, since " +
+                setting_with_value(options, "algorithm.name") + " finds its own steps");
 }
 
 void announce_wait(const Options& options) {
   if (options.given("cohort.wait_s") && options.real("cohort.wait_s") > 0 &&
       !options.given("cohort.wait_for") && options.integer("data.clients") > 1 && needs_each_site(options))
-    log_warning(with_value(options, "cohort.wait_s") +
+    log_warning(setting_with_value(options, "cohort.wait_s") +
                 ": the run goes on without a lost site while another is left; to wait for every site, add "
                 "cohort.wait_for = each");
 }
@@ -219,14 +220,15 @@ void announce_choices(const Options& options) {
     log_warning("run.target_accuracy = " + options.raw("run.target_accuracy") +
                 ": not used, since it is not computed with server.evaluate = never");
   if (options.integer("quantization.warmup_rounds") > options.integer("run.rounds"))
-    log_warning(with_value(options, "quantization.warmup_rounds") + ": " + with_value(options, "run.rounds") +
+    log_warning(setting_with_value(options, "quantization.warmup_rounds") + ": " +
+                setting_with_value(options, "run.rounds") +
                 " ends before the ranges for 8 bits are measured");
   if (options.integer("client.warmup_rounds") > options.integer("run.rounds"))
-    log_warning(with_value(options, "client.warmup_rounds") + ": " + with_value(options, "run.rounds") +
-                " ends before client.lr is reached");
+    log_warning(setting_with_value(options, "client.warmup_rounds") + ": " +
+                setting_with_value(options, "run.rounds") + " ends before client.lr is reached");
   if (options.text("algorithm.name") == "sync_sgd" && options.changed("server.weighting") &&
       options.integer("pipeline.stages") == 1)
-    log_warning(with_value(options, "server.weighting") +
+    log_warning(setting_with_value(options, "server.weighting") +
                 ": not used, since sync_sgd weights all examples alike");
   announce_unused_defaults(options);
   announce_reset_optimizers(options);
@@ -283,8 +285,8 @@ void announce_outcome(const Options& options, const RunSummary& summary, std::in
   }
   constexpr std::size_t kMostKeys = 3;
   keys.resize(std::min(keys.size(), kMostKeys));
-  for (std::string& key : keys) key = with_value(options, key);
-  log_warning(finding + "; the likely cause is " + enumerated(keys));
+  for (std::string& key : keys) key = setting_with_value(options, key);
+  log_warning(finding + "; the likely cause is " + join_as_prose(keys));
 }
 
 }  // namespace gossamer

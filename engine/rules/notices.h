@@ -42,7 +42,7 @@ void announce_unpruned(const Options& options, const RunSummary& summary);
 // Returns whether the model has batch norm that is not frozen.
 bool has_running_statistics(const ParameterLayout& layout);
 // Returns the prefix of a message about the model: "model.name = mlp: ", or the model's file in its place.
-std::string chosen_model_of(const Options& options);
+std::string model_message_prefix(const Options& options);
 
 // Warns of the limits of a private run, before any of its budget is spent. `most_examples` is the size of the
 // largest client, and is read only with privacy.placement = example.

@@ -35,7 +35,7 @@ bool has_running_statistics(const ParameterLayout& layout) {
   });
 }
 
-std::string chosen_model_of(const Options& options) {
+std::string model_message_prefix(const Options& options) {
   const char* key = options.text("model.file").empty() ? "model.name" : "model.file";
   if (options.flag("server.tensors_only")) key = "model.initial";
   if (options.text(key).empty()) return "the model: ";  // a user's loop has declared the model
@@ -58,7 +58,7 @@ void announce_privacy(const Options& options, const ParameterLayout& layout, std
     (name == "records" || name.starts_with("loop_") ? log_info : log_warning)(line);
   }
   if (has_running_statistics(layout) && plan.placement != Placement::example)
-    log_warning(chosen_model_of(options) +
+    log_warning(model_message_prefix(options) +
                 "its statistics (batch norm) stay with the clients, and are what they were in the model that "
                 "is evaluated and saved");
   if (plan.insecure_seed) {

@@ -31,7 +31,7 @@ double binomial_tail(std::size_t trials, double p, std::size_t most) {
   return tail;
 }
 
-std::string trust_of(const secure_sum::Settings& settings) {
+std::string trust_assumptions_text(const secure_sum::Settings& settings) {
   const bool has_roster = settings.threat == secure_sum::Threat::lying;
   const std::string server =
       has_roster
@@ -51,7 +51,8 @@ void announce_secure_sum(const Options& options) {
   const std::uint32_t lost = settings->lost_of(clients);
   log_info("secure aggregation (" + options.text("privacy.secure_aggregation") + "): sums of " +
            std::to_string(clients) + " clients, of which " + std::to_string(lost) + " may be lost and " +
-           std::to_string(settings->colluding_of(clients)) + " may collude; " + trust_of(*settings));
+           std::to_string(settings->colluding_of(clients)) + " may collude; " +
+           trust_assumptions_text(*settings));
   if (settings->scheme == secure_sum::Scheme::two_servers &&
       options.text("security.second_server_key").empty())
     log_warning(

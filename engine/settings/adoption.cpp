@@ -44,7 +44,7 @@ bool is_left_open(const Options& given, const OptionSpec& spec, const std::strin
          std::ranges::find(kWorkedOut, spec.key) != kWorkedOut.end();
 }
 
-std::string shown_value(const std::string& value) {
+std::string value_for_message(const std::string& value) {
   constexpr std::size_t kMostBytes = 200;
   if (value.empty()) return "\"\"";
   return value.size() <= kMostBytes ? value : value.substr(0, kMostBytes) + "...";
@@ -57,13 +57,13 @@ class Contradictions {
     const std::string ours = compared_value(options, key);
     if (ours == theirs) return;
     const std::string file = names_file(key, options.raw(key)) ? options.raw(key) + ", " : "";
-    found_.push_back(key + " = " + file + shown_value(ours) + " here, " + shown_value(theirs) +
+    found_.push_back(key + " = " + file + value_for_message(ours) + " here, " + value_for_message(theirs) +
                      " at the server");
     has_privacy_ = has_privacy_ || key.starts_with("privacy.");
     has_file_ = has_file_ || names_file(key, theirs);
   }
 
-  void refuse_any() {
+  void throw_if_any() {
     constexpr std::size_t kMostNamed = 4;
     const std::size_t count = found_.size();
     if (count == 0) return;
@@ -84,11 +84,11 @@ class Contradictions {
   bool has_privacy_ = false, has_file_ = false;
 };
 
-std::string shown_tensor(const TensorSpec& tensor) {
+std::string tensor_for_message(const TensorSpec& tensor) {
   std::vector<std::string> extents;
   extents.reserve(tensor.shape.size());
   for (const std::int64_t extent : tensor.shape) extents.push_back(std::to_string(extent));
-  return shown_value(tensor.name) + " [" + shown_value(joined(extents)) + "] " +
+  return value_for_message(tensor.name) + " [" + value_for_message(joined(extents)) + "] " +
          std::string(name_of(tensor.type)) + (tensor.role == TensorRole::frozen ? " frozen" : "") +
          (tensor.role == TensorRole::buffer ? " buffer" : "") + (tensor.personal ? " personal" : "");
 }
@@ -100,8 +100,8 @@ void check_same_tensors(const std::vector<TensorSpec>& ours, const std::vector<T
                a.type == b.type;
       });
   if (here == ours.end() && there == theirs.end()) return;
-  throw ConfigError("the model has " + (here == ours.end() ? "no more tensors" : shown_tensor(*here)) +
-                    " here, " + (there == theirs.end() ? "no more tensors" : shown_tensor(*there)) +
+  throw ConfigError("the model has " + (here == ours.end() ? "no more tensors" : tensor_for_message(*here)) +
+                    " here, " + (there == theirs.end() ? "no more tensors" : tensor_for_message(*there)) +
                     " at the server; this site's data has another number of classes or features than the "
                     "server's, or its module other tensors");
 }
@@ -110,8 +110,8 @@ void adopt_app_settings(const RunDescription& run, Options& site) {
   for (const auto& [key, value] : site.app()) {
     const auto theirs = run.keys.find(key);
     if (theirs != run.keys.end() && theirs->second == value) continue;
-    throw ConfigError(key + " = " + shown_value(value) + " here, " +
-                      (theirs == run.keys.end() ? "not set" : shown_value(theirs->second)) +
+    throw ConfigError(key + " = " + value_for_message(value) + " here, " +
+                      (theirs == run.keys.end() ? "not set" : value_for_message(theirs->second)) +
                       " at the server; leave it out");
   }
   for (const auto& [key, value] : run.keys) {
@@ -141,8 +141,9 @@ RunDescription describe_run(const Options& options, const ParameterLayout& layou
 }
 
 #ifdef GOSSAMER_HAVE_ZMQ
-std::optional<RunDescription> ask_server(const Options& given, const std::function<bool()>& stop_requested,
-                                         bool skips_ended_run) {
+std::optional<RunDescription> fetch_run_description(const Options& given,
+                                                    const std::function<bool()>& stop_requested,
+                                                    bool skips_ended_run) {
   ZmqClientSettings settings = client_settings(given, zmq_limits(given, kMostDescriptionBytes));
   // Use no session, since the server would wait for its end. A lost request is simply repeated.
   settings.limits.resume_timeout = settings.limits.linger = {};
@@ -153,7 +154,7 @@ std::optional<RunDescription> ask_server(const Options& given, const std::functi
 }
 #endif
 
-Options adopt(const Options& of_site, const RunDescription& run) {
+Options adopt_run_settings(const Options& of_site, const RunDescription& run) {
   Options given = of_site;
   if (const auto topology = run.keys.find("topology.name");
       topology != run.keys.end() && topology->second == "gossip")
@@ -178,7 +179,7 @@ Options adopt(const Options& of_site, const RunDescription& run) {
                         (spec.choices.empty() ? "" : "; this executable lacks it, so run the server's"));
     }
   }
-  contradictions.refuse_any();
+  contradictions.throw_if_any();
   if (given.flag("devices.emulated") && run.keys.contains(kTraceKey) && given.text(kTraceKey).empty())
     throw ConfigError(
         "devices.trace is missing: with devices.emulated = true, give a copy of the server's file");
@@ -198,7 +199,7 @@ void check_agreement(const Options& options, const ParameterLayout& layout, cons
         spec.key != "model.file" && spec.key != kTraceKey)
       not_sent.push_back(spec.key);
   }
-  contradictions.refuse_any();
+  contradictions.throw_if_any();
   check_same_tensors(layout.tensors(), run.tensors);
   if (agreed_digest(options) == run.digest) return;
   throw ConfigError(

@@ -10,8 +10,8 @@
 
 // A server describes its run, and a site adopts the description:
 //
-//   const auto run = ask_server(given, stop_requested);
-//   Options options = adopt(given, *run);
+//   const auto run = fetch_run_description(given, stop_requested);
+//   Options options = adopt_run_settings(given, *run);
 //   resolve(options, RunsIn::zmq);
 //   check_agreement(options, layout, *run);
 //   log_info(accepted_guarantee(options));  // engine/site/site_privacy.h
@@ -23,14 +23,15 @@ RunDescription describe_run(const Options& options, const ParameterLayout& layou
 #ifdef GOSSAMER_HAVE_ZMQ
 // Asks the server for its run's description over a new connection, which is configured by server.connect,
 // security.*, client.id and client.server_timeout_s. See ask_for_description().
-std::optional<RunDescription> ask_server(const Options& given, const std::function<bool()>& stop_requested,
-                                         bool skips_ended_run = false);
+std::optional<RunDescription> fetch_run_description(const Options& given,
+                                                    const std::function<bool()>& stop_requested,
+                                                    bool skips_ended_run = false);
 #endif
 
 // Returns the site's settings merged with the server's by scope (core/settings/key_scope.h), unresolved.
 // Needs no data or module. Throws like check_site_privacy(), and ConfigError for a contradiction such as
 // "client.lr = 0.05 here, 0.1 at the server; leave it out".
-Options adopt(const Options& of_site, const RunDescription& run);
+Options adopt_run_settings(const Options& of_site, const RunDescription& run);
 
 // Throws ConfigError that names the setting or tensor in which a resolved site differs from the server. On
 // success agreed_digest(options) is run.digest. The server checks frozen values itself, in the hello.

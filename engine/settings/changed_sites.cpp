@@ -43,7 +43,7 @@ void follow_change_of_clients(Options& options, RunsIn place) {
   for (const auto& [key, values] : independent) {
     refuse_if(std::ranges::count(values, options.raw(key)) == 0, options, "data.clients",
               "the run in " + resumed_folder(options).string() + " has " + before + ", and its " +
-                  with_value(options, key) +
+                  setting_with_value(options, key) +
                   " rests on that number; begin a new run with its model as model.initial");
   }
   log_info("run.resume: the run goes on with " + now + " sites in place of " + before);

@@ -47,7 +47,7 @@ void check_noiseless_statistics(const Options& options, RunsIn place) {
 // Checks the settings that data.clients bounds. `tree` is null without a tree.
 void check_numbers_of_clients(const Options& options, const TreePlan* tree) {
   const std::int64_t clients = options.integer("data.clients");
-  const std::string all = with_value(options, "data.clients");
+  const std::string all = setting_with_value(options, "data.clients");
   refuse_if(options.integer("cohort.size") > clients, options, "cohort.size", "expected at most " + all);
   refuse_if(!is_pipelined(options) && options.integer("client.id") >= clients, options, "client.id",
             "expected less than " + all);
@@ -135,9 +135,9 @@ void check_given_settings(const Options& options, RunsIn place) {
 
 // Applies the presets, and returns the algorithm's traits, including any state that clients keep.
 AlgorithmTraits apply_presets(Options& options) {
-  settle_split_learning(options);
+  apply_split_defaults(options);
   set_pipeline_defaults(options);
-  settle_stages(options);
+  derive_stage_count(options);
   const AlgorithmRules& algorithm = rules_of_algorithm(options);
   set_client_rate(options);
   algorithm.preset(options);
@@ -146,7 +146,7 @@ AlgorithmTraits apply_presets(Options& options) {
   AlgorithmTraits traits = algorithm.traits;
   traits.client_state = trainer_keeps_state(options);
   options.preset("devices.partial_work", traits.keeps_partial_work ? "keep" : "drop",
-                 with_value(options, "algorithm.name"));
+                 setting_with_value(options, "algorithm.name"));
   set_adaptive_rate(options, 1);
   if (is_gossip_run(options) && !in_lockstep(options))
     options.set_default("topology.gossip.method", "pairwise");
@@ -228,7 +228,7 @@ std::string with_up_for_down(std::string text) {
   return text;
 }
 
-void resolve_plain(Options& options, RunsIn place, double examples_a_client) {
+void resolve_without_guesses(Options& options, RunsIn place, double examples_a_client) {
   check_given_settings(options, place);
   check_features(options, Checked::before_presets);
   const AlgorithmTraits traits = apply_presets(options);
@@ -248,7 +248,8 @@ void resolve_plain(Options& options, RunsIn place, double examples_a_client) {
 }  // namespace
 
 void resolve(Options& options, RunsIn place, double examples_a_client) {
-  resolve_with_guesses(options, [&](Options& plain) { resolve_plain(plain, place, examples_a_client); });
+  resolve_with_guesses(options,
+                       [&](Options& plain) { resolve_without_guesses(plain, place, examples_a_client); });
 }
 
 }  // namespace gossamer

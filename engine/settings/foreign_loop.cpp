@@ -17,7 +17,8 @@ std::optional<ForeignUse> foreign_use(const OptionSchema& schema, const OptionSp
   for (const Feature& feature : feature_table()) {
     if (!feature.name.starts_with("foreign_loop")) continue;
     for (const Requirement& requirement : feature.requirements) {
-      if (!requirement.keys.empty() && std::ranges::count(settings_of(requirement, schema), &spec) > 0)
+      if (!requirement.keys.empty() &&
+          std::ranges::count(constrained_settings(requirement, schema), &spec) > 0)
         return ForeignUse::limited;
     }
   }

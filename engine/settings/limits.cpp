@@ -96,7 +96,7 @@ void check_reachable(const std::string& key, const std::string& listen, const st
                       " are told this address; give that of one network, like tcp://10.0.0.5:*");
 }
 
-void allow_connections(std::int64_t connections) {
+void raise_open_file_limit(std::int64_t connections) {
   constexpr std::int64_t kOthers = 100;  // libraries, the run's own files
   rlimit limit{};
   if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;

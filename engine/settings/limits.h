@@ -31,7 +31,7 @@ void check_reachable(const std::string& key, const std::string& listen, const st
 
 // Raises this process's limit of open files as far as allowed, since each connection needs one. Warns if the
 // limit is still too low for `connections`.
-void allow_connections(std::int64_t connections);
+void raise_open_file_limit(std::int64_t connections);
 
 // Returns the store for the updates that wait at a server of this run. Requires `setup.initial`.
 std::shared_ptr<UpdateStore> make_update_store(const RunSetup& setup);

@@ -30,25 +30,25 @@ struct RecordedRun {
   std::map<double, std::set<std::string>> trained;    // model hashes by round
   std::pair<double, std::string> final_model{-1, ""};
 
-  double client() const { return number_in(joined, "client", -1); }
+  double client() const { return number_field(joined, "client", -1); }
 
   void add(const RecordLine& line, const std::string& hash) {
-    const std::string kind = text_in(line, "kind");
-    const double round = number_in(line, "round");
-    ended = text_in(line, "time").substr(0, 16);
+    const std::string kind = text_field(line, "kind");
+    const double round = number_field(line, "round");
+    ended = text_field(line, "time").substr(0, 16);
     if (began.empty()) began = ended;
     hashes.insert(hash);
     if (kind == "join" || (kind == "refusal" && client() < 0)) joined = line;
-    if (kind == "final model") final_model = {round, text_in(line, "model")};
-    if (kind == "update" && line.contains("model")) trained[round].insert(text_in(line, "model"));
-    if (line.contains("epsilon")) epsilon = number_in(line, "epsilon", INFINITY);
-    const std::string request = text_in(line, "received");
+    if (kind == "final model") final_model = {round, text_field(line, "model")};
+    if (kind == "update" && line.contains("model")) trained[round].insert(text_field(line, "model"));
+    if (line.contains("epsilon")) epsilon = number_field(line, "epsilon", INFINITY);
+    const std::string request = text_field(line, "received");
     if (!request.empty() && request != sha256_of(std::string_view())) received.emplace(round, request);
     if (!line.contains("bytes")) return;
-    const std::string detail = text_in(line, "question", text_in(line, "reason"));
+    const std::string detail = text_field(line, "question", text_field(line, "reason"));
     auto& [frames, bytes] = sent[detail.empty() ? kind : kind + " \"" + detail + '"'];
     ++frames;
-    bytes += number_in(line, "bytes");
+    bytes += number_field(line, "bytes");
   }
 };
 
@@ -79,7 +79,7 @@ class Audit {
   void read(const std::string& file) {
     const std::size_t first = visits_.size();
     const ReadRecord record = read_record(file, true, [&](const RecordLine& line, const std::string& hash) {
-      const std::string run = text_in(line, "run");
+      const std::string run = text_field(line, "run");
       auto visit = std::ranges::find(std::span(visits_).subspan(first), run, &RecordedRun::run);
       if (visit == std::span(visits_).subspan(first).end()) {
         visits_.emplace_back().run = run;
@@ -90,24 +90,24 @@ class Audit {
     if (visits_.size() == first && !record.faults.empty()) throw FileError(file + ": is not a site's record");
     if (visits_.size() == first) empty_.push_back(file);
     const std::string key = record.last ? secure_sum::hex_of(record.last->key) : "";
-    say(file + (visits_.size() == first ? ": is empty" : ": signed by " + key));
+    print_line(file + (visits_.size() == first ? ": is empty" : ": signed by " + key));
     for (RecordedRun& visit : std::span(visits_).subspan(first)) {
       visit.file = file;
       visit.key = key;
       summarise(visit);
     }
-    for (const std::string& fault : record.faults) find(file, fault);
+    for (const std::string& fault : record.faults) add_finding(file, fault);
   }
 
   void compare_sites() {
     std::map<std::pair<std::string, double>, const RecordedRun*> first;  // by run and round
     for (const RecordedRun& visit : visits_) {
-      if (text_in(visit.joined, "sync") != "bsp") continue;
+      if (text_field(visit.joined, "sync") != "bsp") continue;
       for (const auto& [round, models] : visit.trained) {
         const RecordedRun& other = *first.try_emplace({visit.run, round}, &visit).first->second;
         if (other.trained.at(round) == models) continue;
-        find(visit.file,
-             "in round " + count_text(round) + " it has trained another model than " + other.file);
+        add_finding(visit.file,
+                    "in round " + count_text(round) + " it has trained another model than " + other.file);
         break;
       }
     }
@@ -121,14 +121,14 @@ class Audit {
     std::string run;
     std::set<std::tuple<double, double, std::string>> sent;
     read_json_lines(folder / kSentModelsFile, [&](std::size_t, const RecordLine& line, std::string_view) {
-      run = text_in(line, "run", run);
-      sent.emplace(number_in(line, "client"), number_in(line, "round"), text_in(line, "sent"));
+      run = text_field(line, "run", run);
+      sent.emplace(number_field(line, "client"), number_field(line, "round"), text_field(line, "sent"));
     });
     if (run.empty()) throw FileError((folder / kSentModelsFile).string() + ": is damaged, and names no run");
-    for (const std::string& file : empty_) find(file, "is empty");
+    for (const std::string& file : empty_) add_finding(file, "is empty");
     std::map<double, RecordLine> ends;
     read_json_lines(folder / kSignaturesFile, [&](std::size_t, const RecordLine& line, std::string_view) {
-      ends[number_in(line, "client")] = line;
+      ends[number_field(line, "client")] = line;
     });
     std::vector<std::string> compared;
     for (const RecordedRun& visit : visits_) {
@@ -136,26 +136,29 @@ class Audit {
       compared.push_back(count_text(visit.client()));
       const auto end = ends.extract(visit.client());
       if (!end && !visit.received.empty()) {
-        find(folder.string(), "it has no signature of site " + compared.back());
-      } else if (end && text_in(end.mapped(), "key") != visit.key) {
-        find(visit.file, "the server has a signature of this site by another key");
-      } else if (end && !visit.hashes.contains(text_in(end.mapped(), "line"))) {
-        find(visit.file, "its end is cut off or changed: it lacks the last line that the server was shown");
+        add_finding(folder.string(), "it has no signature of site " + compared.back());
+      } else if (end && text_field(end.mapped(), "key") != visit.key) {
+        add_finding(visit.file, "the server has a signature of this site by another key");
+      } else if (end && !visit.hashes.contains(text_field(end.mapped(), "line"))) {
+        add_finding(visit.file,
+                    "its end is cut off or changed: it lacks the last line that the server was shown");
       }
       for (const auto& [round, request] : visit.received) {
         if (sent.contains({visit.client(), round, request})) continue;
-        find(visit.file, "in round " + count_text(round) + " it was sent another model than the run records");
+        add_finding(visit.file,
+                    "in round " + count_text(round) + " it was sent another model than the run records");
         break;
       }
     }
-    say(folder.string() + ": run " + run + ", compared with the records of sites: " + joined(compared));
+    print_line(folder.string() + ": run " + run +
+               ", compared with the records of sites: " + joined(compared));
     for (const auto& [client, end] : ends) {
-      const auto cut = std::ranges::find(visits_, text_in(end, "key"), &RecordedRun::key);
+      const auto cut = std::ranges::find(visits_, text_field(end, "key"), &RecordedRun::key);
       if (cut != visits_.end())
-        find(cut->file, "its end is cut off: it lacks this run, which the site has signed");
-      if (cut == visits_.end()) say("  the record of site " + count_text(client) + " was not given");
+        add_finding(cut->file, "its end is cut off: it lacks this run, which the site has signed");
+      if (cut == visits_.end()) print_line("  the record of site " + count_text(client) + " was not given");
     }
-    if (compared.empty()) find(folder.string(), "none of the records has this run");
+    if (compared.empty()) add_finding(folder.string(), "none of the records has this run");
     return run;
   }
 
@@ -167,7 +170,7 @@ class Audit {
         last_rounds[visit.run] = std::max(last_rounds[visit.run], visit.final_model.first);
     }
     if (last_rounds.empty())
-      return say(file + ": NOT CHECKED, since none of these sites has received a final model");
+      return print_line(file + ": NOT CHECKED, since none of these sites has received a final model");
     const std::string hash = hash_of_model_file(file);
     std::set<std::string> matching;
     std::multimap<std::string, std::string> others;
@@ -176,43 +179,45 @@ class Audit {
       if (visit.final_model.second == hash) matching.insert(visit.run);
       if (visit.final_model.second != hash) others.emplace(visit.run, visit.file);
     }
-    if (matching.empty()) return find(file, "is not the final model that the sites have received");
+    if (matching.empty()) return add_finding(file, "is not the final model that the sites have received");
     const std::string& own = *matching.begin();
     if (const auto other = others.find(own); other != others.end())
-      return find(other->second, "it has received another final model than " + file);
-    say(file + ": is the final model of run " + own);
+      return add_finding(other->second, "it has received another final model than " + file);
+    print_line(file + ": is the final model of run " + own);
   }
 
-  void conclude() const {
-    for (const std::string& finding : findings_) say("FOUND " + finding);
+  void report_findings() const {
+    for (const std::string& finding : findings_) print_line("FOUND " + finding);
     if (!findings_.empty()) throw FileError("the audit has failed: " + findings_.front());
-    say("no fault found");
+    print_line("no fault found");
   }
 
  private:
-  void say(const std::string& line) const { command_.print(printable(line)); }
-  void find(const std::string& file, const std::string& what) { findings_.push_back(file + ": " + what); }
+  void print_line(const std::string& line) const { command_.print(printable(line)); }
+  void add_finding(const std::string& file, const std::string& what) {
+    findings_.push_back(file + ": " + what);
+  }
 
   void summarise(const RecordedRun& visit) const {
     const RecordLine& start = visit.joined;
-    if (start.is_null()) return say("  run " + visit.run + ": its first line is missing");
-    say("  run " + visit.run + " at " + text_in(start, "server") + ", " + visit.began + " to " + visit.ended +
-        " UTC");
-    if (visit.client() < 0) return say("    refused by the rule " + text_in(start, "rule"));
-    say("    as site " + count_text(visit.client()) + "; " + text_in(start, "privacy"));
+    if (start.is_null()) return print_line("  run " + visit.run + ": its first line is missing");
+    print_line("  run " + visit.run + " at " + text_field(start, "server") + ", " + visit.began + " to " +
+               visit.ended + " UTC");
+    if (visit.client() < 0) return print_line("    refused by the rule " + text_field(start, "rule"));
+    print_line("    as site " + count_text(visit.client()) + "; " + text_field(start, "privacy"));
     std::vector<std::string> columns, kinds;
     for (const RecordLine& column : start.value("columns", RecordLine())) {
       if (column.is_string()) columns.push_back(column.get<std::string>());
     }
-    if (!columns.empty()) say("    columns: " + joined(columns));
+    if (!columns.empty()) print_line("    columns: " + joined(columns));
     for (const auto& [kind, sum] : visit.sent)
       kinds.push_back(std::to_string(sum.first) + " x " + kind + " (" + count_text(sum.second) + " bytes)");
-    say("    sent: " + (kinds.empty() ? "nothing" : joined(kinds)));
+    print_line("    sent: " + (kinds.empty() ? "nothing" : joined(kinds)));
     if (!visit.epsilon) return;
-    say("    epsilon of all runs so far: " +
-        (std::isinf(*visit.epsilon)
-             ? "no bound, since not all that was sent has this site's noise for one unit"
-             : in_hundredths(*visit.epsilon) + " at delta " + shortest(number_in(start, "delta"))));
+    print_line("    epsilon of all runs so far: " +
+               (std::isinf(*visit.epsilon)
+                    ? "no bound, since not all that was sent has this site's noise for one unit"
+                    : in_hundredths(*visit.epsilon) + " at delta " + shortest(number_field(start, "delta"))));
   }
 
   const SiteCommand& command_;
@@ -246,7 +251,7 @@ void audit_command(const SiteCommand& command) {
   }
   for (const std::filesystem::path& model : models)
     audit.compare_model(model.string(), folders.size() == 1 ? run : "");
-  audit.conclude();
+  audit.report_findings();
 }
 
 }  // namespace gossamer

@@ -35,9 +35,9 @@ void check_link(const Options& options, const SiteCommand& command) {
   }
 }
 
-TriedSite try_loop(const Options& given, const RunDescription& run) {
-  const Options options = resolved_for_joining(adopt(given, run), run, /*evaluates=*/true);
-  return {options, {columns_named_in(options)}};
+TriedSite try_loop_site(const Options& given, const RunDescription& run) {
+  const Options options = resolved_for_joining(adopt_run_settings(given, run), run, /*evaluates=*/true);
+  return {options, {configured_columns(options)}};
 }
 
 // Prints warnings about the site's table. Fails for grave ones, or for any if the server may not be told.
@@ -55,7 +55,7 @@ void check_doubts(const TriedSite& site, const SiteCommand& command) {
 }
 
 template <class Step>
-auto named_step(const std::string& name, const Step& step) {
+auto run_named_step(const std::string& name, const Step& step) {
   try {
     return step();
   } catch (const Error& error) {
@@ -71,17 +71,17 @@ void check_command(const SiteCommand& command, const TrySite& try_site) {
   SitePolicy::of(given).check_server(given);
   check_link(given, command);
 
-  const auto run = named_step("run", [&] { return ask_server(given, [] { return false; }); });
+  const auto run = run_named_step("run", [&] { return fetch_run_description(given, [] { return false; }); });
   if (!run) throw ConfigError(std::string("run: ") + kNoDescription);
-  named_step("settings", [&] { return adopt(given, *run); });
+  run_named_step("settings", [&] { return adopt_run_settings(given, *run); });
   command.print("settings: ok");
-  Site rules = named_step("policy", [&] { return Site(given, Site::Use::trial); });
-  named_step("policy", [&] { rules.check_description(*run); });
+  Site rules = run_named_step("policy", [&] { return Site(given, Site::Use::trial); });
+  run_named_step("policy", [&] { rules.check_description(*run); });
   const bool is_loop = !try_site || run->tensors_only;
   TriedSite site =
-      named_step("data", [&] { return is_loop ? try_loop(given, *run) : try_site(given, *run); });
+      run_named_step("data", [&] { return is_loop ? try_loop_site(given, *run) : try_site(given, *run); });
   command.print(is_loop ? "data: not tried, since your loop reads it" : "data: ok");
-  named_step("policy", [&] { rules.admit(site.options, *run, site.data); });
+  run_named_step("policy", [&] { rules.admit(site.options, *run, site.data); });
   if (given.changed("site.policy") || given.changed("site.record")) command.print("policy: ok");
   check_doubts(site, command);
 }

@@ -30,11 +30,11 @@ class SiteNoticeListener final : public ForwardingTransport {
         run_id_(std::move(run_id)),
         clients_(clients) {
     if (folder_.empty() || !std::filesystem::exists(folder_ / kSignaturesFile)) return;
-    read_json_lines(folder_ / kSignaturesFile,
-                    [&](std::size_t, const RecordLine& line, std::string_view text) {
-                      if (const double client = number_in(line, "client", -1); client >= 0 && client < 1e15)
-                        signatures_[static_cast<ClientId>(client)] = text;
-                    });
+    read_json_lines(
+        folder_ / kSignaturesFile, [&](std::size_t, const RecordLine& line, std::string_view text) {
+          if (const double client = number_field(line, "client", -1); client >= 0 && client < 1e15)
+            signatures_[static_cast<ClientId>(client)] = text;
+        });
   }
 
   ~SiteNoticeListener() override {
@@ -57,12 +57,12 @@ class SiteNoticeListener final : public ForwardingTransport {
       }
       const Rank from = message.value().from;
       if (message.value().frame.header.type == FrameType::site) {
-        take(message.value());
+        handle_site_frame(message.value());
       } else if (!strays_.contains(from)) {
         unpaired_.erase(from);
         return message;
       } else {
-        limit(message.value());
+        enforce_rate_limit(message.value());
       }
       if (Clock::now() >= deadline) return Fault{FaultKind::timeout, "no frame"};
     }
@@ -75,18 +75,18 @@ class SiteNoticeListener final : public ForwardingTransport {
     strays_.erase(rank);
   }
 
-  void limit(const Message& message) {
+  void enforce_rate_limit(const Message& message) {
     if (flood_.admits_other(message.from, message.frame.payload.size(), message.arrived)) return;
     warnings_.warn(std::string("ended a connection: ") + FloodGuard::kReason);
     disconnect(message.from);
   }
 
-  void take(const Message& message) {
+  void handle_site_frame(const Message& message) {
     // One notice may precede each other frame, which has its own rate limit. Limit any further notices.
-    if (!unpaired_.insert(message.from).second) limit(message);
+    if (!unpaired_.insert(message.from).second) enforce_rate_limit(message);
     const Frame& frame = message.frame;
     const ClientId client = frame.header.client;
-    if (frame.header.sequence != kRecordEnd) return take_notice(frame);
+    if (frame.header.sequence != kRecordEnd) return handle_notice(frame);
     RecordEnd end{};
     if (client >= clients_ || frame.payload.bytes.size() != sizeof end) return;
     std::memcpy(&end, frame.payload.bytes.data(), sizeof end);
@@ -95,13 +95,13 @@ class SiteNoticeListener final : public ForwardingTransport {
         static_cast<void>(
             send(message.from, encode_text(FrameType::refuse, 0, 0, "another run has begun; join again")));
     } else if (end.line.is_valid()) {
-      keep(client, end.line);
+      store_signature(client, end.line);
     } else {
       warnings_.warn("client " + std::to_string(client) + " has sent an invalid signature of its record");
     }
   }
 
-  void take_notice(const Frame& frame) {
+  void handle_notice(const Frame& frame) {
     const FrameHeader& header = frame.header;
     const std::string site = header.client < clients_ ? "client " + std::to_string(header.client) : "a site";
     const std::string text = decode_text(frame).value_or("");
@@ -111,10 +111,10 @@ class SiteNoticeListener final : public ForwardingTransport {
     if (header.sequence == kSetupFailed)
       warnings_.warn(site + " cannot take part: its settings, data or model do not fit the run" +
                      (text.empty() ? "" : " (" + text + ')') + "; its own log has the reason");
-    if (header.sequence == kKeepRunId && !folder_.empty()) keep_run_id();
+    if (header.sequence == kKeepRunId && !folder_.empty()) save_run_id();
   }
 
-  void keep_run_id() {
+  void save_run_id() {
     if (models_) return;
     models_.emplace(folder_ / kSentModelsFile, AppendFile::Start::at_end);
     // An earlier process may have been killed within a line.
@@ -123,8 +123,8 @@ class SiteNoticeListener final : public ForwardingTransport {
     models_->sync();
   }
 
-  void keep(ClientId client, const SignedHash& line) {
-    keep_run_id();
+  void store_signature(ClientId client, const SignedHash& line) {
+    save_run_id();
     std::array<char, 2 * sizeof line.signature + 1> digits{};
     sodium_bin2hex(digits.data(), digits.size(), line.signature.data(), line.signature.size());
     signatures_[client] = RecordLine{
@@ -178,11 +178,11 @@ class SiteNoticeListener final : public ForwardingTransport {
 
 }  // namespace
 
-std::string run_id_of(const std::filesystem::path& folder) {
+std::string read_or_make_run_id(const std::filesystem::path& folder) {
   std::string id;
   if (std::filesystem::exists(folder / kSentModelsFile)) {
     read_json_lines(folder / kSentModelsFile, [&](std::size_t, const RecordLine& line, std::string_view) {
-      id = text_in(line, "run", id);
+      id = text_field(line, "run", id);
     });
   }
   return is_random_id(id) ? id : random_id();

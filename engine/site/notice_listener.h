@@ -10,7 +10,7 @@
 namespace gossamer {
 
 // Returns the id under which sites have recorded the run in this folder, or else a new id. Throws FileError.
-std::string run_id_of(const std::filesystem::path& folder);
+std::string read_or_make_run_id(const std::filesystem::path& folder);
 
 // Wraps `listener` to handle frames of FrameType::site: logs refusals, and stores in the run's folder each
 // recording site's last signature and the hashes of the models that it is sent. At an aggregator, `folder`

@@ -32,7 +32,7 @@ std::shared_ptr<const OptionSchema> policy_schema() {
   return schema;
 }
 
-std::vector<std::string> listed_in(const std::string& text) {
+std::vector<std::string> split_name_list(const std::string& text) {
   std::vector<std::string> names = split(text);
   for (std::string& name : names)
     name.erase(name.find_last_not_of(" \t") + 1).erase(0, name.find_first_not_of(" \t"));
@@ -51,15 +51,16 @@ std::uint64_t planned_updates(const Options& run) {
 
 void check_budget(const SitePolicy& policy, const Options& run, const std::string& id,
                   const Spending& spent) {
-  const RecordLine noise = own_noise(run);
-  if (text_in(noise, "protects") != policy.protects)
+  const RecordLine noise = site_noise_record(run);
+  if (text_field(noise, "protects") != policy.protects)
     throw PolicyRefusal("epsilon",
                         "it needs noise that is added here, with privacy.placement = " + policy.protects);
   if (std::isinf(spent.epsilon(policy.delta, noise, 1)))
     throw PolicyRefusal("epsilon",
                         "the record has updates without such noise, so no limit holds for its data");
   const std::uint64_t planned = planned_updates(run);
-  const double total = spent.epsilon(policy.delta, noise, planned - std::min(planned, spent.updates_in(id)));
+  const double total =
+      spent.epsilon(policy.delta, noise, planned - std::min(planned, spent.updates_in_run(id)));
   if (total > policy.epsilon)
     throw PolicyRefusal("epsilon",
                         "it would raise epsilon from " + in_hundredths(spent.epsilon(policy.delta)) + " to " +
@@ -68,14 +69,14 @@ void check_budget(const SitePolicy& policy, const Options& run, const std::strin
 
 }  // namespace
 
-std::vector<std::string> columns_in(const std::string& list) {
-  std::vector<std::string> names = listed_in(list);
+std::vector<std::string> parse_column_names(const std::string& list) {
+  std::vector<std::string> names = split_name_list(list);
   for (std::string& name : names) name = name.substr(0, name.find('='));
   return names;
 }
 
-std::vector<std::string> columns_named_in(const Options& run) {
-  return columns_in(run.text("data.columns") + ',' + run.text("data.label"));
+std::vector<std::string> configured_columns(const Options& run) {
+  return parse_column_names(run.text("data.columns") + ',' + run.text("data.label"));
 }
 
 SitePolicy SitePolicy::of(const Options& site) {
@@ -94,7 +95,7 @@ SitePolicy SitePolicy::of(const Options& site) {
     }
   }
   const auto list = [&](const char* rule) {
-    return rules.given(rule) ? std::optional(listed_in(rules.text(rule))) : std::nullopt;
+    return rules.given(rule) ? std::optional(split_name_list(rules.text(rule))) : std::nullopt;
   };
   if (rules.given("epsilon") && site.text("site.record").empty())
     throw ConfigError(file + ": its epsilon needs site.record, which has what is spent");

@@ -33,9 +33,9 @@ class PolicyRefusal : public ConfigError {
 using UsedColumns = std::optional<std::vector<std::string>>;
 
 // Returns the column names in a value of data.columns.
-std::vector<std::string> columns_in(const std::string& list);
+std::vector<std::string> parse_column_names(const std::string& list);
 // Returns the columns in data.columns and data.label, for a user's loop that reads its data itself.
-std::vector<std::string> columns_named_in(const Options& run);
+std::vector<std::string> configured_columns(const Options& run);
 
 // The rules of a site's policy file. A rule that is not set allows everything.
 struct SitePolicy {

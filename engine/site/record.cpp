@@ -22,7 +22,7 @@ constexpr std::string_view kSignatureField = R"(,"signature":")";
 constexpr std::size_t kSignatureDigits = 2 * sizeof(secure_sum::Signature);
 
 // Returns the digest to sign. It is tagged, since the same key signs the messages of secure aggregation.
-secure_sum::Digest statement_of(const secure_sum::Digest& hash) { return secure_sum::hash("record", hash); }
+secure_sum::Digest digest_to_sign(const secure_sum::Digest& hash) { return secure_sum::hash("record", hash); }
 
 std::optional<SignedHash> signed_hash_of(std::string_view line, const secure_sum::PublicKey& key) {
   const std::size_t end = line.rfind(kSignatureField);
@@ -39,16 +39,16 @@ std::optional<SignedHash> signed_hash_of(std::string_view line, const secure_sum
 }  // namespace
 
 bool SignedHash::is_valid() const {
-  const secure_sum::Digest statement = statement_of(hash);
+  const secure_sum::Digest statement = digest_to_sign(hash);
   return crypto_sign_verify_detached(signature.data(), statement.data(), statement.size(), key.data()) == 0;
 }
 
-std::string text_in(const RecordLine& line, const char* field, const std::string& fallback) {
+std::string text_field(const RecordLine& line, const char* field, const std::string& fallback) {
   const auto found = line.find(field);
   return found != line.end() && found->is_string() ? found->get<std::string>() : fallback;
 }
 
-double number_in(const RecordLine& line, const char* field, double fallback) {
+double number_field(const RecordLine& line, const char* field, double fallback) {
   const auto found = line.find(field);
   return found != line.end() && found->is_number() ? found->get<double>() : fallback;
 }
@@ -85,14 +85,14 @@ ReadRecord read_record(const std::filesystem::path& file, bool checks_each_signa
   bool follows_fault = false;
   record.whole_bytes =
       read_json_lines(file, [&](std::size_t number, const RecordLine& line, std::string_view text) {
-        if (!key) key = secure_sum::key_of_hex(text_in(line, "key"));
+        if (!key) key = secure_sum::key_of_hex(text_field(line, "key"));
         const auto before =
             std::exchange(record.last, signed_hash_of(text, key.value_or(secure_sum::PublicKey{})));
         const bool is_changed =
             !record.last || line.is_null() || (key && checks_each_signature && !record.last->is_valid());
         const bool is_chained =
             std::exchange(follows_fault, is_changed) ||
-            text_in(line, "previous") == secure_sum::hex_of(before ? before->hash : secure_sum::Digest{});
+            text_field(line, "previous") == secure_sum::hex_of(before ? before->hash : secure_sum::Digest{});
         if ((is_changed || !is_chained) && record.faults.size() < kMostFaults)
           record.faults.push_back(
               "line " + std::to_string(number) +
@@ -159,7 +159,7 @@ void RecordWriter::append(const RecordLine& fields) {
   std::string text = line.dump(-1, ' ', false, RecordLine::error_handler_t::replace);
   text.pop_back();
   SignedHash next{last_.key, secure_sum::key_of_hex(sha256_of(text)).value_or(secure_sum::Digest{})};
-  next.signature = key_.sign(statement_of(next.hash));
+  next.signature = key_.sign(digest_to_sign(next.hash));
   std::array<char, kSignatureDigits + 1> digits{};
   sodium_bin2hex(digits.data(), digits.size(), next.signature.data(), next.signature.size());
   // file_ stays null if the write fails, since the file may then end in half a line.

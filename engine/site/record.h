@@ -26,8 +26,8 @@ struct SignedHash {
 };
 
 // These return a field of an untrusted line, or `fallback` if it is missing or has another type.
-std::string text_in(const RecordLine& line, const char* field, const std::string& fallback = "");
-double number_in(const RecordLine& line, const char* field, double fallback = 0);
+std::string text_field(const RecordLine& line, const char* field, const std::string& fallback = "");
+double number_field(const RecordLine& line, const char* field, double fallback = 0);
 
 // Calls `use` with each line's number, JSON object (null if invalid) and text. Returns the length of the file
 // without a last line that a crash has cut off. Throws FileError.

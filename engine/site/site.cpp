@@ -31,7 +31,7 @@ std::string first_site_setting(const Options& options) {
   return {};
 }
 
-std::filesystem::path key_of_record(const Options& options) {
+std::filesystem::path record_signing_key_file(const Options& options) {
   std::filesystem::path file = options.text("security.key_file");
   if (file.empty() || options.integer("client.id") < 0)
     throw ConfigError(
@@ -53,12 +53,12 @@ void check_site_settings(const Options& options, const RunDescription& run) {
   if (has_aggregator_tree(options) || options.integer("server.shards") > 1)
     throw ConfigError(own +
                       ": needs a single server, which keeps its signatures; this run has a tree or shards");
-  if (id_in(run, kRunIdKey).empty()) throw ConfigError(own + ": this server keeps no signatures");
+  if (run_entry(run, kRunIdKey).empty()) throw ConfigError(own + ": this server keeps no signatures");
 }
 
 }  // namespace
 
-std::string id_in(const RunDescription& run, const char* key) {
+std::string run_entry(const RunDescription& run, const char* key) {
   const auto found = run.keys.find(key);
   return found != run.keys.end() && is_random_id(found->second) ? found->second : std::string();
 }
@@ -74,11 +74,11 @@ Site::Site(Options given, Use use) : given_(std::move(given)), use_(use), policy
   policy_.check_server(given_);
   const std::string& file = given_.text("site.record");
   if (file.empty()) return;
-  const auto follow = [this](const RecordLine& line) { spent_.follow(line); };
+  const auto follow = [this](const RecordLine& line) { spent_.account_line(line); };
   if (use == Use::trial) {
-    read_own_record(file, key_of_record(given_), follow);
+    read_own_record(file, record_signing_key_file(given_), follow);
   } else {
-    record_.emplace(file, key_of_record(given_), follow);
+    record_.emplace(file, record_signing_key_file(given_), follow);
   }
 }
 
@@ -94,11 +94,11 @@ std::optional<RunDescription> Site::next_run(const Stop& stop, bool skips_ended_
   }
   Options asking = given_;
   if (stays()) asking.set("client.server_timeout_s", "1e9");
-  std::optional<RunDescription> run = ask_server(asking, stop, skips_ended_run || stays());
+  std::optional<RunDescription> run = fetch_run_description(asking, stop, skips_ended_run || stays());
   if (const std::string own = first_site_setting(given_); !run && !own.empty() && !stop())
     throw ConfigError(own + ": " + kNoDescription);
-  if (run && start_ != id_in(*run, kStartIdKey)) {
-    start_ = id_in(*run, kStartIdKey);
+  if (run && start_ != run_entry(*run, kStartIdKey)) {
+    start_ = run_entry(*run, kStartIdKey);
     failure_.clear();
     pause_ = {};
   }
@@ -114,13 +114,13 @@ void Site::check_description(const RunDescription& run) {
   policy_ = SitePolicy::of(given_);
   try {
     if (const auto named = run.keys.find("data.columns"); named != run.keys.end())
-      policy_.check_columns(columns_in(named->second));
+      policy_.check_columns(parse_column_names(named->second));
   } catch (const PolicyRefusal& refusal) {
-    refuse(id_in(run, kRunIdKey), refusal);
+    refuse(run_entry(run, kRunIdKey), refusal);
     throw;
   }
   // Check this before resolve(), whose message would advise the site to drop its policy.
-  check_site_settings(adopt(given_, run), run);
+  check_site_settings(adopt_run_settings(given_, run), run);
 }
 
 void Site::report_failed_setup(const RunDescription& run, const Error& error) {
@@ -134,16 +134,16 @@ void Site::report_failed_setup(const RunDescription& run, const Error& error) {
   const OptionSpec* const blamed = given_.schema().find(line.substr(0, line.find_first_of(" :")));
   const std::string key = blamed != nullptr ? blamed->key : "";
   if (record_)
-    record_->append({{"run", id_in(run, kRunIdKey)},
+    record_->append({{"run", run_entry(run, kRunIdKey)},
                      {"kind", "refusal"},
                      {"server", given_.text("server.connect")},
                      {"setting", key}});
-  tell_server(kSetupFailed, key);
+  send_notice(kSetupFailed, key);
 }
 
 void Site::admit(Options& options, const RunDescription& run, const SiteData& data) {
   check_site_settings(options, run);
-  const std::string id = id_in(run, kRunIdKey);
+  const std::string id = run_entry(run, kRunIdKey);
   policy_ = SitePolicy::of(given_);  // reread, since the file may have changed during the wait
   try {
     policy_.check_server(given_);
@@ -158,7 +158,7 @@ void Site::admit(Options& options, const RunDescription& run, const SiteData& da
   id_ = id;
   choose_state_folder(options, run);
   record_joining(options, run, data.columns);
-  report(data.doubts, may_report_doubts(options));
+  report_doubts(data.doubts, may_report_doubts(options));
   warn_of_target();
   if (!options.flag("devices.emulated")) announce_real_devices(options);
 }
@@ -170,7 +170,7 @@ void Site::choose_state_folder(Options& options, const RunDescription& run) {
   const std::filesystem::path by_settings = top / std::to_string(run.digest);
   options.set("client.state_dir", (id_.empty() ? by_settings : top / id_).string());
   if (record_ || id_.empty()) return;
-  tell_server(kKeepRunId, "");
+  send_notice(kKeepRunId, "");
   std::error_code ignored;
   std::filesystem::rename(by_settings, top / id_, ignored);  // moves a folder with version 0.2.0's name
 }
@@ -178,7 +178,7 @@ void Site::choose_state_folder(Options& options, const RunDescription& run) {
 void Site::record_joining(const Options& options, const RunDescription& run, const UsedColumns& columns) {
   if (!record_) return;
   trained_ = {};
-  noise_ = own_noise(options);
+  noise_ = site_noise_record(options);
   delta_ = policy_.epsilon ? policy_.delta : options.real("privacy.delta");
   tensors_ = run.tensors;
   has_narrow_models_ = has_narrow_models(options, tensors_);
@@ -195,14 +195,14 @@ void Site::record_joining(const Options& options, const RunDescription& run, con
                    {"salt", random_id()}});  // so that a hash tells this server nothing of earlier runs
 }
 
-void Site::report(const std::vector<Doubt>& doubts, bool tells_server) {
+void Site::report_doubts(const std::vector<Doubt>& doubts, bool tells_server) {
   if (doubts.empty()) return;
   std::string text;
   for (const Doubt& doubt : doubts) text += (text.empty() ? "" : "; ") + doubt.text;
   log_warning(text + (tells_server ? "; the server is told so" : "; in this run the server is not told"));
   if (!tells_server) return;
   if (record_) record_->append({{"run", id_}, {"kind", "warning"}, {"bytes", text.size()}, {"reason", text}});
-  tell_server(kDoubts, text);
+  send_notice(kDoubts, text);
 }
 
 void Site::warn_of_target() const {
@@ -219,10 +219,10 @@ void Site::refuse(const std::string& id, const PolicyRefusal& refusal) {
                      {"kind", "refusal"},
                      {"server", given_.text("server.connect")},
                      {"rule", refusal.rule()}});
-  tell_server(kRunRefused, refusal.rule());
+  send_notice(kRunRefused, refusal.rule());
 }
 
-void Site::tell_server(std::uint64_t notice, const std::string& text) const {
+void Site::send_notice(std::uint64_t notice, const std::string& text) const {
   ZmqClientSettings settings = client_settings(given_, zmq_limits(given_, kMaxTextBytes));
   settings.limits.resume_timeout = {};
   const std::int64_t client = given_.integer("client.id");

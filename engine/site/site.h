@@ -42,8 +42,8 @@ class Site {
 
   const Options& given() const noexcept { return given_; }
   bool stays() const { return given_.flag("site.stay"); }
-  // Asks for the next run like ask_server(), with site.stay without a time limit. After a failure it first
-  // backs off, each time longer.
+  // Asks for the next run like fetch_run_description(), with site.stay without a time limit. After a failure
+  // it first backs off, each time longer.
   std::optional<RunDescription> next_run(const Stop& stop, bool skips_ended_run = false);
   // Notes why the site could not take part in the run, and logs the error unless it equals failure().
   void fail(const Error& error);
@@ -72,9 +72,9 @@ class Site {
   void refuse(const std::string& id, const PolicyRefusal& refusal);
   void choose_state_folder(Options& options, const RunDescription& run);
   void record_joining(const Options& options, const RunDescription& run, const UsedColumns& columns);
-  void report(const std::vector<Doubt>& doubts, bool tells_server);
+  void report_doubts(const std::vector<Doubt>& doubts, bool tells_server);
   void warn_of_target() const;
-  void tell_server(std::uint64_t notice, const std::string& text) const;
+  void send_notice(std::uint64_t notice, const std::string& text) const;
 
   Options given_;
   Use use_;
@@ -98,6 +98,6 @@ class Site {
 // Returns false for private runs and secure aggregation, whose server must not learn of one site's table.
 bool may_report_doubts(const Options& options);
 // Returns the entry `key` of the description, such as kRunIdKey; empty if there is none.
-std::string id_in(const RunDescription& run, const char* key);
+std::string run_entry(const RunDescription& run, const char* key);
 
 }  // namespace gossamer

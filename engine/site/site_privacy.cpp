@@ -38,7 +38,7 @@ std::string own_key_of_sums(const Options& given) {
   return found == kKeysOfSums.end() ? std::string() : std::string(*found);
 }
 
-std::string accepted_noise(const Options& options) {
+std::string accepted_noise_text(const Options& options) {
   if (!is_private_run(options) || options.real("privacy.noise_multiplier") == 0)
     return std::string("none; this client's ") + (is_split_learning(options) ? "activations and " : "") +
            "updates leave it without noise";
@@ -67,7 +67,7 @@ std::string accepted_noise(const Options& options) {
                   : "");
 }
 
-std::string accepted_sums(const Options& options) {
+std::string accepted_sums_text(const Options& options) {
   const std::string sums = "secure aggregation of at least " + options.raw("privacy.least_cohort") +
                            " clients (" + options.text("privacy.secure_aggregation") + "), ";
   if (options.text("security.roster").empty())
@@ -120,9 +120,10 @@ void check_site_privacy(const Options& given, const Options& adopted) {
 
 std::string accepted_guarantee(const Options& options) {
   const std::string start = "accepted privacy: ";
-  if (!has_secure_aggregation(options)) return start + accepted_noise(options);
+  if (!has_secure_aggregation(options)) return start + accepted_noise_text(options);
   const bool is_private = is_private_run(options);
-  return start + accepted_sums(options) + (is_private ? "; noise: " + accepted_noise(options) : "; no noise");
+  return start + accepted_sums_text(options) +
+         (is_private ? "; noise: " + accepted_noise_text(options) : "; no noise");
 }
 
 }  // namespace gossamer

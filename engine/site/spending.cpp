@@ -9,7 +9,7 @@
 
 namespace gossamer {
 
-RecordLine own_noise(const Options& options) {
+RecordLine site_noise_record(const Options& options) {
   const PrivacyPlan plan = privacy_plan(options);
   const bool is_added_here = plan.placement == Placement::example || plan.placement == Placement::client;
   // With data.split = position, adding one example moves others between the training and test sets.
@@ -27,11 +27,11 @@ RecordLine own_noise(const Options& options) {
   return noise;
 }
 
-void Spending::follow(const RecordLine& line) {
-  if (text_in(line, "kind") == "join") noise_ = line.value("noise", RecordLine());
+void Spending::account_line(const RecordLine& line) {
+  if (text_field(line, "kind") == "join") noise_ = line.value("noise", RecordLine());
   if (!line.contains("epsilon")) return;
   add(total_, cost_of(noise_), 1);
-  ++updates_[text_in(line, "run")];
+  ++updates_[text_field(line, "run")];
 }
 
 double Spending::epsilon(double delta, const RecordLine& noise, std::uint64_t more) const {
@@ -55,7 +55,7 @@ double Spending::tight_epsilon(const PrivacyEvent& event, double delta) const {
   return tight_[key] = accountant->epsilon(delta);
 }
 
-std::uint64_t Spending::updates_in(const std::string& run) const {
+std::uint64_t Spending::updates_in_run(const std::string& run) const {
   const auto found = updates_.find(run);
   return found == updates_.end() ? 0 : found->second;
 }
@@ -64,13 +64,14 @@ const Spending::Cost& Spending::cost_of(const RecordLine& noise) const {
   if (known_ && known_->first == noise) return known_->second;
   Cost& cost = known_.emplace(noise, Cost{}).second;
   for (const NoiseKind kind : {NoiseKind::gaussian, NoiseKind::laplace, NoiseKind::pure}) {
-    const PrivacyEvent step{kind, number_in(noise, "noise_multiplier"), number_in(noise, "sampling_rate")};
-    const double steps = number_in(noise, "steps");
-    if (text_in(noise, "mechanism") != name_of(kind) || step.noise_multiplier < kLeastNoiseMultiplier ||
+    const PrivacyEvent step{kind, number_field(noise, "noise_multiplier"),
+                            number_field(noise, "sampling_rate")};
+    const double steps = number_field(noise, "steps");
+    if (text_field(noise, "mechanism") != name_of(kind) || step.noise_multiplier < kLeastNoiseMultiplier ||
         step.sampling_rate <= 0 || step.sampling_rate > 1 || steps < 1)
       continue;
-    cost.unit = text_in(noise, "protects");
-    if (text_in(noise, "accountant") == "pld" && steps < 1e9)
+    cost.unit = text_field(noise, "protects");
+    if (text_field(noise, "accountant") == "pld" && steps < 1e9)
       cost.alike.emplace(step).steps = static_cast<std::uint64_t>(steps);
     for (const double order : renyi_orders())
       cost.divergences.push_back(steps * renyi_divergence(step, order));

@@ -14,19 +14,19 @@
 namespace gossamer {
 
 // Returns the noise that a site itself adds to each update of this run, as JSON for its record; else null.
-RecordLine own_noise(const Options& options);
+RecordLine site_noise_record(const Options& options);
 
 // Accounts the epsilon of all updates in a record. Uses Renyi differential privacy, which lets a server
 // choose each run's noise from earlier results, or the tighter pld accountant while the noise stays the same.
 class Spending {
  public:
   // Accounts one line of the record. Call it with each line, in order.
-  void follow(const RecordLine& line);
+  void account_line(const RecordLine& line);
 
   // Returns the epsilon after `more` further updates with `noise`. It is infinite if any update has no noise,
   // or protects another unit.
   double epsilon(double delta, const RecordLine& noise = {}, std::uint64_t more = 0) const;
-  std::uint64_t updates_in(const std::string& run) const;
+  std::uint64_t updates_in_run(const std::string& run) const;
 
  private:
   struct Cost {

@@ -11,14 +11,14 @@
 namespace gossamer {
 namespace {
 
-ZmqServerSettings stage_listener(const Options& options, const ModelOutline& model, const char* key,
-                                 std::optional<ZmqServerKeys> keys) {
+ZmqServerSettings stage_listener_settings(const Options& options, const ModelOutline& model, const char* key,
+                                          std::optional<ZmqServerKeys> keys) {
   ZmqServerSettings settings;
   settings.listen = options.text(key);
   settings.insecure = options.flag("security.insecure");
   settings.keys = std::move(keys);
   if (settings.keys) settings.keys->first_server = PipelinePlan(options).leader();
-  settings.limits = zmq_limits(options, most_pipeline_bytes(options, model));
+  settings.limits = zmq_limits(options, max_pipeline_payload(options, model));
   settings.limits.needed.kind = NeededPeers::Kind::client;
   return settings;
 }
@@ -30,8 +30,9 @@ std::optional<RunResult> serve_pipelines(RunSetup& setup, PipelineHost& host) {
   const ModelOutline& model = host.outline();
   const ParameterLayout layout(model.tensors(model.whole()));
   const Node nodes = PipelinePlan(options).nodes();
-  const ZmqServerSettings settings = stage_listener(options, model, "server.listen", server_keys(options));
-  allow_connections(nodes);
+  const ZmqServerSettings settings =
+      stage_listener_settings(options, model, "server.listen", server_keys(options));
+  raise_open_file_limit(nodes);
   const auto listener =
       describing(with_site_notices(at_a_distance(options, make_zmq_server(settings)), {}, "", nodes),
                  describe_run(options, layout, settings.limits.max_payload_bytes));
@@ -48,11 +49,11 @@ bool join_pipelines(RunSetup& setup, StageHost& host, std::int64_t shard) {
   const PipelinePlan plan(options);
   const char* const listen = shard > 0 ? "server.listen" : "client.listen";
   check_reachable(listen, options.text(listen), shard > 0 ? "the stages" : "the other stages");
-  if (shard > 0) allow_connections(plan.nodes());
+  if (shard > 0) raise_open_file_limit(plan.nodes());
   // No braced initializer: if an element of one throws, g++ 12 destroys the members before it twice.
   StageConnection connection;
   connection.inbox =
-      stage_listener(options, model, listen, shard > 0 ? server_keys(options) : peer_keys(options));
+      stage_listener_settings(options, model, listen, shard > 0 ? server_keys(options) : peer_keys(options));
   if (const Node id = shard > 0 ? plan.leader() + shard : options.integer("client.id"); id >= 0)
     connection.id = id;
   connection.patience = patience(options, "client.server_timeout_s");

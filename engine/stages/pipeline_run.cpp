@@ -35,7 +35,7 @@ std::vector<BlockRange> choose_stages(const Options& options, const ModelOutline
   const std::int64_t batch = options.integer("client.batch_size");
   const std::int64_t parts = plan.schedule == Schedule::pipedream ? 1 : plan.micro_batches;
   const std::int64_t examples =
-      cut_batch(batch > 0 ? batch : 256, parts, smallest_micro_batch(model)).front();
+      micro_batch_sizes(batch > 0 ? batch : 256, parts, smallest_micro_batch(model)).front();
   CutCosts costs = VirtualStages(options, model).costs(examples);
   if (machine != nullptr && !do_cuts_matter(options, plan)) {
     if (std::vector<double> seconds = machine->measure(examples); !seconds.empty())
@@ -45,7 +45,7 @@ std::vector<BlockRange> choose_stages(const Options& options, const ModelOutline
 }
 
 // Returns the run's stored pipeline.cuts; empty without a checkpoint, or if they do not give `stages` stages.
-std::string earlier_cuts(const RunFolder& folder, std::int64_t stages) {
+std::string stored_cuts(const RunFolder& folder, std::int64_t stages) {
   if (!latest_checkpoint(folder.checkpoint_dir())) return "";
   const std::vector<IniEntry> entries = parse_ini(read_text(folder.config()), folder.config().string());
   const auto cuts = std::ranges::find(entries, "pipeline.cuts", &IniEntry::key);
@@ -64,16 +64,16 @@ class PipelineLeader {
   }
 
   RunResult run(RunFolder folder) {
-    if (options_.text("pipeline.cuts").empty()) settle_cuts(folder);
+    if (options_.text("pipeline.cuts").empty()) choose_and_store_cuts(folder);
     return group_.plan().has_server ? run_server(std::move(folder)) : run_ring(std::move(folder));
   }
 
  private:
   // Stores the cuts in the run's configuration, since another measurement could choose others.
-  void settle_cuts(const RunFolder& folder) {
+  void choose_and_store_cuts(const RunFolder& folder) {
     const ModelOutline& model = host_.outline();
     const bool resumes = options_.flag("run.resume");
-    std::string cuts = resumes ? earlier_cuts(folder, group_.plan().stages) : "";
+    std::string cuts = resumes ? stored_cuts(folder, group_.plan().stages) : "";
     if (cuts.empty())
       cuts = cut_names(model, choose_stages(options_, model, router_.is_virtual() ? nullptr : &host_));
     log_info("the model is cut as by pipeline.cuts = " + cuts);
@@ -81,7 +81,7 @@ class PipelineLeader {
     if (!resumes) folder.write_config(options_);  // on resumption RunKeeper does, if the checkpoint fits
   }
 
-  void begin(RunKeeper& keeper) {
+  void start_stages(RunKeeper& keeper) {
     if (!group_.is_set_up()) {
       group_.set_up(cut_at(host_.outline(), "pipeline.cuts", options_.text("pipeline.cuts")));
       // Send the weights: stages on other machines lack model.initial, and their module may have others.
@@ -112,7 +112,7 @@ class PipelineLeader {
     };
     driving_.services.remote_sha256 = [&] { return sha256; };
     driving_.drive = [&](RunKeeper& keeper) {
-      begin(keeper);
+      start_stages(keeper);
       std::string stopped_by = model.train(keeper, setup_.stop_requested);
       write_timeline(keeper.folder());
       return stopped_by;
@@ -135,7 +135,7 @@ class PipelineLeader {
       driving_.services.save_clients = [&](CheckpointWriter& writer) { group_.save(writer); };
     driving_.restore_clients = [&](const CheckpointReader& reader) { group_.restore(reader); };
     driving_.drive = [&](RunKeeper& keeper) {
-      begin(keeper);
+      start_stages(keeper);
       std::string stopped_by =
           PipelineServer(options_, group_, *coordinator, keeper).run(setup_.stop_requested);
       // Wait for the open work, so that no message is in flight when the processes end.
@@ -197,10 +197,10 @@ std::optional<RunResult> train_pipelines(RunSetup& setup, PipelineHost& host, Tr
   return std::nullopt;
 }
 
-std::string plan_of_pipelines(const Options& options, const ModelOutline& model) {
+std::string pipeline_plan_text(const Options& options, const ModelOutline& model) {
   const PipelinePlan plan(options);
   const std::vector<BlockRange> stages = choose_stages(options, model, nullptr);
-  const std::vector<double> shares = counted_shares(model);
+  const std::vector<double> shares = forward_cost_shares(model);
   std::string text = "# " + std::to_string(plan.pipelines) + " x " + std::to_string(plan.stages) +
                      " stages, cut behind " + cut_names(model, stages) + ", " +
                      std::to_string(ParameterLayout(model.tensors(model.whole())).size()) +
@@ -212,7 +212,7 @@ std::string plan_of_pipelines(const Options& options, const ModelOutline& model)
     text += "# stage " + std::to_string(stage) + ": " +
             std::to_string(ParameterLayout(model.tensors(stages[stage])).size()) + " floats, " +
             std::to_string(std::lround(100 * share)) + "% of the work, " +
-            std::to_string(floats_in(model.blocks[end - 1].output)) + " outputs per example\n";
+            std::to_string(floats_in_shape(model.blocks[end - 1].output)) + " outputs per example\n";
   }
   return text;
 }

@@ -47,7 +47,7 @@ bool join_pipelines(RunSetup& setup, StageHost& host, std::int64_t shard = 0);
 #endif
 
 // Returns the stages of a simulation as comment lines of a configuration, for --dry-run.
-std::string plan_of_pipelines(const Options& options, const ModelOutline& model);
+std::string pipeline_plan_text(const Options& options, const ModelOutline& model);
 
 // Runs the leader's side, which simulate_pipelines(), train_pipelines() and serve_pipelines() share.
 RunResult lead_pipelines(RunSetup& setup, PipelineHost& host, RunFolder folder,

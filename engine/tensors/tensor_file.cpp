@@ -32,57 +32,59 @@ nlohmann::json object_in_metadata(const std::string& path, const Safetensors& co
   return object;
 }
 
-FileError fault_of_tensor(const std::string& path, const std::string& name, const std::string& why) {
+FileError stored_tensor_error(const std::string& path, const std::string& name, const std::string& why) {
   return FileError(path + ": tensor " + name + " " + why);
 }
 
-void take_stored_roles(const std::string& path, const nlohmann::json& stored,
+void read_stored_roles(const std::string& path, const nlohmann::json& stored,
                        std::map<std::string, TensorRole>& roles) {
   if (!stored.is_object()) throw FileError(path + ": its roles are damaged; expected a JSON object");
   for (auto entry = stored.begin(); entry != stored.end(); ++entry) {
     const auto tensor = roles.find(entry.key());
-    if (tensor == roles.end()) throw fault_of_tensor(path, entry.key(), "has a role, but is not in the file");
+    if (tensor == roles.end())
+      throw stored_tensor_error(path, entry.key(), "has a role, but is not in the file");
     const std::string name = entry->is_string() ? entry->get<std::string>() : "";
     const auto role = std::ranges::find(kStoredRoles, name);
     if (role == kStoredRoles.end())
-      throw fault_of_tensor(path, entry.key(), "has an invalid role; expected parameter, frozen or buffer");
+      throw stored_tensor_error(path, entry.key(),
+                                "has an invalid role; expected parameter, frozen or buffer");
     tensor->second = static_cast<TensorRole>(role - kStoredRoles.begin());
   }
 }
 
-TensorType type_of_stored(const std::string& path, const StoredTensor& tensor) {
+TensorType stored_tensor_type(const std::string& path, const StoredTensor& tensor) {
   if (const auto type = tensor_type_named(tensor.type)) return *type;
-  throw fault_of_tensor(path, tensor.name,
-                        "has the type " + tensor.type + "; expected F32, BF16, F16, F64, BOOL or integers");
+  throw stored_tensor_error(
+      path, tensor.name, "has the type " + tensor.type + "; expected F32, BF16, F16, F64, BOOL or integers");
 }
 
 // Returns the file's tensors sorted by role, and within a role in the file's order.
-std::vector<TensorSpec> specs_of_stored(const std::string& path, const Safetensors& content,
-                                        const nlohmann::json& description) {
+std::vector<TensorSpec> stored_tensor_specs(const std::string& path, const Safetensors& content,
+                                            const nlohmann::json& description) {
   std::map<std::string, TensorRole> roles;
   for (const StoredTensor& tensor : content.tensors) {
     const bool is_statistic = tensor.name.ends_with("running_mean") || tensor.name.ends_with("running_var");
-    roles[tensor.name] =
-        is_statistic || is_integer(type_of_stored(path, tensor)) ? TensorRole::buffer : TensorRole::parameter;
+    roles[tensor.name] = is_statistic || is_integer(stored_tensor_type(path, tensor)) ? TensorRole::buffer
+                                                                                      : TensorRole::parameter;
   }
-  if (description.contains("roles")) take_stored_roles(path, description.at("roles"), roles);
-  take_stored_roles(path, object_in_metadata(path, content, kRolesEntry), roles);
+  if (description.contains("roles")) read_stored_roles(path, description.at("roles"), roles);
+  read_stored_roles(path, object_in_metadata(path, content, kRolesEntry), roles);
   std::vector<TensorSpec> specs;
   specs.reserve(content.tensors.size());
   for (const StoredTensor& tensor : content.tensors) {
     TensorSpec spec{tensor.name, tensor.shape, 0, 0, roles.at(tensor.name)};
-    spec.type = type_of_stored(path, tensor);
+    spec.type = stored_tensor_type(path, tensor);
     if (spec.role == TensorRole::parameter && is_integer(spec.type))
-      throw fault_of_tensor(path, spec.name,
-                            "is a parameter of integers; expected the role buffer or frozen");
+      throw stored_tensor_error(path, spec.name,
+                                "is a parameter of integers; expected the role buffer or frozen");
     specs.push_back(std::move(spec));
   }
   std::ranges::stable_sort(specs, {}, &TensorSpec::role);
   return specs;
 }
 
-FloatBuffer floats_of_stored(const std::string& path, const Safetensors& content,
-                             const ParameterLayout& layout) {
+FloatBuffer read_stored_floats(const std::string& path, const Safetensors& content,
+                               const ParameterLayout& layout) {
   std::map<std::string_view, std::span<const std::byte>> elements;
   for (const StoredTensor& tensor : content.tensors) elements[tensor.name] = tensor.bytes;
   require_memory(path, layout.size() * sizeof(float));
@@ -90,9 +92,10 @@ FloatBuffer floats_of_stored(const std::string& path, const Safetensors& content
   for (const TensorSpec& tensor : layout.tensors()) {
     const std::span<float> own = std::span(values).subspan(tensor.offset, tensor.size);
     if (const auto refusal = to_floats(tensor.type, elements.at(tensor.name), own))
-      throw fault_of_tensor(path, tensor.name, *refusal);
+      throw stored_tensor_error(path, tensor.name, *refusal);
     if (!std::ranges::all_of(own, [](float value) { return std::isfinite(value); }))
-      throw fault_of_tensor(path, tensor.name, "has values that are not finite; leave it out of the file");
+      throw stored_tensor_error(path, tensor.name,
+                                "has values that are not finite; leave it out of the file");
   }
   return values;
 }
@@ -125,11 +128,11 @@ TensorFile read_tensor_file(const std::string& path) {
   const FileMapping file(path);
   const Safetensors content = parse_safetensors(path, file.text());
   const nlohmann::json description = object_in_metadata(path, content, kDescriptionEntry);
-  const ParameterLayout places(specs_of_stored(path, content, description));
+  const ParameterLayout places(stored_tensor_specs(path, content, description));
   if (places.parameter_count() == 0)
     throw FileError(path + ": has no parameters; expected at least one tensor of floats to train");
   check_model_size(places.size());
-  FloatBuffer values = floats_of_stored(path, content, places);
+  FloatBuffer values = read_stored_floats(path, content, places);
   if (const auto sum = description.find("weights_sha256"); sum != description.end()) {
     if (!sum->is_string() || (*sum != "" && *sum != sha256(values)))
       throw FileError(path +

@@ -46,7 +46,7 @@ TensorFileForm with_guarantee(TensorFileForm form, const Options& options, Spent
 }
 
 // Reconciles model.frozen_checksum with the file's: a file of adapters keeps the checksum of its base model.
-void agree_on_frozen(Options& options, TensorFileForm& form) {
+void reconcile_frozen_checksum(Options& options, TensorFileForm& form) {
   constexpr const char* kKey = "model.frozen_checksum";
   constexpr const char* kEntry = "gossamer_frozen";
   const auto stored = form.metadata.find(kEntry);
@@ -103,7 +103,7 @@ void set_up_tensor_server(RunSetup& setup, RunsIn place) {
     form = std::move(file.form);
   }
   if (!setup.extras.empty()) setup.initial = with_extras(*setup.initial, setup.extras);
-  agree_on_frozen(options, form);
+  reconcile_frozen_checksum(options, form);
   announce_privacy(options, *setup.initial->layout);
   announce_forecast({given, options, *setup.initial->layout, settle});
   // List client states after announce_privacy(): the warning waits until the loop returns its first state.
@@ -117,7 +117,7 @@ void set_up_tensor_server(RunSetup& setup, RunsIn place) {
   };
 }
 
-void settle_tensors(const Options& options, const RunFolder& folder, const ParameterLayout& layout) {
+void record_or_check_layout(const Options& options, const RunFolder& folder, const ParameterLayout& layout) {
   namespace fs = std::filesystem;
   const fs::path note = folder.path() / "tensors.checksum", model = RunFolder::described(folder.model());
   const std::string checksum = std::to_string(layout.fingerprint()) + '\n';

@@ -15,6 +15,6 @@ void set_up_tensor_server(RunSetup& setup, RunsIn place = RunsIn::zmq);
 
 // Notes the layout in the folder, or throws ConfigError if a resumed run had another. Checkpoints and
 // journals hold a loop's model as one vector, so other names or roles would swap the tensors' values.
-void settle_tensors(const Options& options, const RunFolder& folder, const ParameterLayout& layout);
+void record_or_check_layout(const Options& options, const RunFolder& folder, const ParameterLayout& layout);
 
 }  // namespace gossamer

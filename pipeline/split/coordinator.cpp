@@ -28,12 +28,12 @@ class SplitCoordinator final : public WrappingCoordinator {
   std::vector<Event> roll_call() const override { return trains_->roll_call(); }
 
   Actions handle(Event event, Seconds now) override {
-    if (auto* const arrived = std::get_if<Arrived>(&event)) join(arrived->update);
+    if (auto* const arrived = std::get_if<Arrived>(&event)) add_edge_update(arrived->update);
     if (const auto* const left = std::get_if<Left>(&event)) edge_->forget(left->client);
     Actions actions = trains_->handle(std::move(event), now);
     for (Action& action : actions) {
       if (auto* const send = std::get_if<SendModel>(&action)) {
-        cut(*send);
+        cut_model_for_devices(*send);
       } else if (const auto* const abandon = std::get_if<Abandon>(&action)) {
         for (const ClientId client : abandon->clients) edge_->forget(client);
       } else if (auto* const commit = std::get_if<Commit>(&action)) {
@@ -47,7 +47,7 @@ class SplitCoordinator final : public WrappingCoordinator {
 
  private:
   // Opens the devices' rounds and sends only their layers. Relies on the model being the newest version.
-  void cut(SendModel& send) {
+  void cut_model_for_devices(SendModel& send) {
     const std::shared_ptr<const Parameters>& model = trains_->model();
     for (const ClientId client : send.clients) edge_->open(client, send.round, {model, model->values});
     FloatBuffer part(layout().size());
@@ -56,7 +56,7 @@ class SplitCoordinator final : public WrappingCoordinator {
   }
 
   // Adds the edge's half to a device's update. On failure drops its values, so the coordinator refuses it.
-  void join(CompressedUpdate& update) {
+  void add_edge_update(CompressedUpdate& update) {
     auto joined = joined_values(update);
     if (!joined && joined.fault().kind != FaultKind::timeout)
       log_warning(children().name_of(update.info.client) + ", round " + std::to_string(update.info.round) +

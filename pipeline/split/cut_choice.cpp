@@ -25,14 +25,15 @@ class RoundForecast {
         counts_joules_(options.text("split.objective") == "energy") {}
 
   // Returns a round's mean cost over successive cohorts, whose clients hold `floats`. No `plan`: no cut.
-  double cost(std::size_t floats, const SplitPlan* plan) {
+  double mean_round_cost(std::size_t floats, const SplitPlan* plan) {
     const std::int64_t cohorts = std::ssize(examples_) / cohort_;
     EnergyMeter meter(devices_);
     double sum = 0;
     for (ClientId first = 0; first < cohorts * cohort_; first += cohort_) {
       Seconds end = 0;
       for (ClientId client = first; client < first + cohort_; ++client)
-        end = std::max(end, arrival(client, kFrameHeaderBytes + floats * sizeof(float), plan, meter));
+        end = std::max(end,
+                       update_arrival_time(client, kFrameHeaderBytes + floats * sizeof(float), plan, meter));
       const Energy energy = meter.close_round(end).energy;
       sum += counts_joules_ ? energy.computing_j + energy.radio_j + energy.waiting_j : end;
     }
@@ -40,14 +41,14 @@ class RoundForecast {
   }
 
  private:
-  Seconds arrival(ClientId client, std::size_t bytes, const SplitPlan* plan, EnergyMeter& meter) {
+  Seconds update_arrival_time(ClientId client, std::size_t bytes, const SplitPlan* plan, EnergyMeter& meter) {
     const std::int64_t examples = examples_[static_cast<std::size_t>(client)];
     const std::int64_t samples = devices_.planned_samples(examples, client, 1);
     const double share = plan != nullptr ? plan->device_share : 1;
     const Seconds here = devices_.download_seconds(bytes, client, 1);
     const Seconds training = share * devices_.training_seconds(examples, client, 1);
     const std::vector<RoundTrip> trips =
-        plan != nullptr ? trips_of(*plan, examples, samples) : std::vector<RoundTrip>();
+        plan != nullptr ? round_trips(*plan, examples, samples) : std::vector<RoundTrip>();
     Seconds leaves = here + training;
     for (const auto& [up, down] : trips)
       leaves += devices_.upload_seconds(up, client, 1) + devices_.download_seconds(down, client, 1);
@@ -61,7 +62,7 @@ class RoundForecast {
     return end;
   }
 
-  std::vector<RoundTrip> trips_of(const SplitPlan& plan, std::int64_t examples, std::int64_t samples) {
+  std::vector<RoundTrip> round_trips(const SplitPlan& plan, std::int64_t examples, std::int64_t samples) {
     using enum CutWire::Coding;
     std::vector<RoundTrip> trips;
     for (std::int64_t done = 0, part = 0; done < samples; done += part) {
@@ -132,11 +133,11 @@ CutChoice choose_split_cut(Options options, const ModelOutline& model, const Exa
   std::size_t floats = 0;
   for (const TensorSpec& tensor : model.tensors(model.whole()))
     floats += tensor.role == TensorRole::frozen ? 0 : tensor.size;
-  CutChoice best{"", 0, forecast.cost(floats, nullptr)};
+  CutChoice best{"", 0, forecast.mean_round_cost(floats, nullptr)};
   for (const std::string& cut : candidate_cuts(model, options.text("split.labels") == "device")) {
     options.set("split.cut", cut);
     const SplitPlan plan(options, model, shape);
-    const double cost = forecast.cost(plan.device_layout->size(), &plan);
+    const double cost = forecast.mean_round_cost(plan.device_layout->size(), &plan);
     if (best.cut.empty() || cost < best.cost) best = {cut, cost, best.cost_without_cut};
   }
   return best;

@@ -17,7 +17,7 @@ namespace {
 struct EdgeCancelled : std::exception {};
 
 // Returns the size of a batch's next part. It avoids a part of one example, which batch norm cannot train on.
-std::int64_t next_part_of(std::int64_t left) {
+std::int64_t next_part_size(std::int64_t left) {
   return left == SplitPlan::kMostExamples + 1 ? left - 2 : std::min(left, SplitPlan::kMostExamples);
 }
 
@@ -119,7 +119,7 @@ Update SplitDevice::train_batches(const Assignment& work, EdgeRound& edge) {
   const auto batches = source->examples() > 0 ? source->begin(work.round, 0) : std::vector<std::int64_t>();
   for (const std::int64_t batch : batches) {
     for (std::int64_t left = batch; left > 0;) {
-      const std::int64_t examples = next_part_of(left);
+      const std::int64_t examples = next_part_size(left);
       const MicroBatch place{.begins_batch_of = left == batch ? batch : 0};
       loss_sum += static_cast<double>(train_part(source->next(examples), place, batch, edge)) *
                   static_cast<double>(examples);

@@ -41,14 +41,14 @@ Network early_exit_network(const std::vector<std::int64_t>& cut, std::int64_t cl
 }
 
 // Returns the device's share of training time. As in pipelines, a backward pass costs two forward passes.
-double share_of_device(const SplitPlan& plan, ModelOutline model) {
+double device_time_share(const SplitPlan& plan, ModelOutline model) {
   const std::size_t blocks = model.blocks.size();
   if (plan.exit) {
     BlockOutline exit = outline_of(*plan.exit, "the exit").blocks.front();
     if (plan.edge_multiplications == 0) exit.multiplications = 0;  // count weights, as for the model
     model.blocks.push_back(std::move(exit));
   }
-  const std::vector<double> shares = counted_shares(model);
+  const std::vector<double> shares = forward_cost_shares(model);
   const auto sum = [&](std::size_t first, std::size_t end) {
     return std::accumulate(shares.data() + first, shares.data() + end, 0.0);
   };
@@ -86,7 +86,7 @@ SplitPlan::SplitPlan(const Options& options, const ModelOutline& model, ExampleS
     exit = early_exit_network(cut, shape.classes);
     device_multiplications += exit->multiplications(exit->blocks.front().operations.back());
   }
-  device_share = share_of_device(*this, model);
+  device_share = device_time_share(*this, model);
   std::vector<TensorSpec> tensors = model.tensors(lower);
   for (const auto& more : {head ? model.tensors(*head) : std::vector<TensorSpec>(), exit_tensors(*this)})
     tensors.insert(tensors.end(), more.begin(), more.end());

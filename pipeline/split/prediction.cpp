@@ -92,7 +92,7 @@ FloatBuffer DevicePredictor::predict(const StageInput& input, double threshold) 
   const std::size_t floats = plan_.cut_floats;
   const auto width = static_cast<std::size_t>(element_count(plan_.logits));
   const auto examples = static_cast<std::size_t>(input.examples);
-  const std::span<const float> cut = cut_of(input);
+  const std::span<const float> cut = cut_activations(input);
   // An example with missing values has no result, as in one process, and must not stop the others.
   FloatBuffer logits(examples * width, std::numeric_limits<float>::quiet_NaN());
   const std::span<const float> early =

@@ -57,7 +57,7 @@ class DevicePredictor {
   const Counts& counts() const noexcept { return counts_; }
 
   // The steps of predict(). Each span is valid until the next call of the same function.
-  std::span<const float> cut_of(const StageInput& input) { return stages_.lower->evaluate(input); }
+  std::span<const float> cut_activations(const StageInput& input) { return stages_.lower->evaluate(input); }
   std::span<const float> exit_logits(const StageInput& cut) { return stages_.exit->evaluate(cut); }
   FloatBuffer model_logits(const StageInput& cut);
 

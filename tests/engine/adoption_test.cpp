@@ -26,7 +26,7 @@ RunDescription described(const GivenKeys& keys) {
 }
 
 Options joined_site(const GivenKeys& site, const RunDescription& run, std::int64_t features = 3) {
-  Options options = adopt(configured(site), run);
+  Options options = adopt_run_settings(configured(site), run);
   resolve(options, RunsIn::zmq);
   check_agreement(options, layout_with(features), run);
   return options;
@@ -127,7 +127,7 @@ TEST(Adoption, NoServerNamesAPathOrAnAddressAtASite) {
     RunDescription run;
     run.keys[spec.key] = path;
     try {
-      if (adopt(given, run).raw(spec.key) == path) adopted.insert(spec.key);
+      if (adopt_run_settings(given, run).raw(spec.key) == path) adopted.insert(spec.key);
     } catch (const ConfigError& error) {
       EXPECT_NE(scope_of(spec), Scope::site) << error.what();
     }
@@ -170,7 +170,7 @@ TEST(SitePrivacy, EveryKeyThatASiteGivesBinds) {
       RunDescription run;
       run.keys = {{"privacy.mechanism", "gaussian"}};
       run.keys[spec.key] = spec.default_value;
-      EXPECT_THAT([&] { adopt(given, run); },
+      EXPECT_THAT([&] { adopt_run_settings(given, run); },
                   ::testing::ThrowsMessage<ConfigError>(HasSubstr(spec.key + " = " + value + " here, ")));
       ++tried;
     }
@@ -191,9 +191,9 @@ TEST(SitePrivacy, KeysThatASiteLeavesOutCannotUndoIt) {
   for (const auto& [key, value] : weaker) {
     RunDescription run = described(with_noise());
     run.keys.at(key) = value;
-    EXPECT_THAT([&] { adopt(configured(site), run); },
+    EXPECT_THAT([&] { adopt_run_settings(configured(site), run); },
                 ::testing::ThrowsMessage<ConfigError>(::testing::StartsWith(key)));
-    EXPECT_NO_THROW(adopt(configured({}), run)) << key;
+    EXPECT_NO_THROW(adopt_run_settings(configured({}), run)) << key;
   }
 }
 
@@ -210,10 +210,10 @@ TEST(SitePrivacy, ResumingIsNoConsentToASplitByPosition) {
   RunDescription run = described(with_noise());
   run.keys.at("data.split") = "position";
   GivenKeys site{{"privacy.clip_norm", "1"}, {"run.resume", "true"}};
-  EXPECT_THAT([&] { adopt(configured(site), run); },
+  EXPECT_THAT([&] { adopt_run_settings(configured(site), run); },
               ::testing::ThrowsMessage<ConfigError>(::testing::StartsWith("data.split")));
   site.emplace_back("data.split", "position");
-  EXPECT_NO_THROW(adopt(configured(site), run));
+  EXPECT_NO_THROW(adopt_run_settings(configured(site), run));
 }
 
 TEST(SitePrivacy, ASitesDemandsOnSecureSumsBind) {

@@ -65,7 +65,7 @@ TEST(CompressionDefaults, DgcKeepsThePapersMethodInLongRunsAndWhatIsGiven) {
   EXPECT_THROW(dgc_of({{"compression.momentum_correction", "on"}, {"compression.dgc.values", "signs"}}),
                ConfigError);
   Options of_unknown_length = testing::configured({{"data.clients", "4"}, {"compression.up", "dgc"}});
-  settle_data_parallel(of_unknown_length);
+  resolve_data_parallel(of_unknown_length);
   EXPECT_EQ(of_unknown_length.raw("compression.dgc.density"), "0.001");
 }
 

@@ -25,7 +25,7 @@ TEST(FeatureTable, NamesExistingSettingsAndValues) {
     EXPECT_TRUE(names.insert(feature.name).second);
     EXPECT_EQ(schema->find(feature.setting) == nullptr, feature.when == Checked::by_name);
     for (const Requirement& requirement : feature.requirements) {
-      const auto specs = settings_of(requirement, *schema);
+      const auto specs = constrained_settings(requirement, *schema);
       EXPECT_FALSE(specs.empty()) << requirement.reason;
       for (const OptionSpec* spec : specs) {
         EXPECT_FALSE(requirement.is_exclusion && accepted_values(requirement, *spec).empty()) << spec->key;

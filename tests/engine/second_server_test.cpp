@@ -32,7 +32,7 @@ class RunningSecond {
   RunningSecond(const testing::GivenKeys& keys, const std::filesystem::path& folder) {
     std::promise<void> listens;
     done_ = std::async(std::launch::async, [this, options = testing::configured(keys), folder, &listens] {
-      serve_as_second(
+      serve_as_second_server(
           options, folder, [this] { return stop_.load(); }, [&](const std::string&) { listens.set_value(); });
     });
     const std::future<void> listening = listens.get_future();

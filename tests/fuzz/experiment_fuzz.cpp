@@ -26,7 +26,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
         parse_experiment({reinterpret_cast<const char*>(data), size}, "f", defaults.schema());
     const Plan plan = make_plan(experiment, {.quick = size % 2 == 1}, defaults);
     for (const Sweep& sweep : plan.sweeps) {
-      if (sweep.cells.empty() || runs_of(sweep.cells.back(), 0).empty()) std::abort();
+      if (sweep.cells.empty() || runs_per_seed(sweep.cells.back(), 0).empty()) std::abort();
     }
     for (const Section& claim : experiment.claims) {
       const Setting& expect = *claim.find("expect");

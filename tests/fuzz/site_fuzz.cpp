@@ -24,7 +24,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   refused_or([&] { g::audit_command({{file, file}, options, print}); });
   refused_or([&] {
     g::Spending spent;
-    g::read_record(file, false, [&](const g::RecordLine& line, const std::string&) { spent.follow(line); });
+    g::read_record(file, false,
+                   [&](const g::RecordLine& line, const std::string&) { spent.account_line(line); });
     static_cast<void>(spent.epsilon(1e-5));
   });
   refused_or([&] { g::admit_command({{file, text}, options, print}); });

@@ -39,10 +39,10 @@ TEST(Schedule, PipedreamsBatchesAreAsStaleAsTheStagesBehindThem) {
 
 TEST(Schedule, CutsBatchesEvenlyWithinTheirLimits) {
   using testing::ElementsAre;
-  EXPECT_THAT(cut_batch(10, 4, 1), ElementsAre(3, 3, 2, 2));
-  EXPECT_THAT(cut_batch(2, 4, 1), ElementsAre(1, 1));
-  EXPECT_THAT(cut_batch(5, 4, 2), ElementsAre(3, 2));
-  EXPECT_THAT(cut_batch(2001, 1, 1), ElementsAre(667, 667, 667));
+  EXPECT_THAT(micro_batch_sizes(10, 4, 1), ElementsAre(3, 3, 2, 2));
+  EXPECT_THAT(micro_batch_sizes(2, 4, 1), ElementsAre(1, 1));
+  EXPECT_THAT(micro_batch_sizes(5, 4, 2), ElementsAre(3, 2));
+  EXPECT_THAT(micro_batch_sizes(2001, 1, 1), ElementsAre(667, 667, 667));
 }
 
 }  // namespace

@@ -6,7 +6,7 @@ namespace gossamer::table {
 namespace {
 
 Condition is_added_by(const char* key, const std::string& function) {
-  return stated(
+  return described_condition(
       key, [key](const Options& options) { return is_added(options, key); }, "from `" + function + "()`");
 }
 
@@ -43,13 +43,13 @@ void add_library_features(FeatureList& t) {
   };
   const std::string asked = "only a single server asks {} when to go on";
   const std::string partial = "{} does not wait for all clients";
-  t.feature("added_rounds", mode && !stated("sync.mode", is_barrier, "one that waits for all"));
+  t.feature("added_rounds", mode && !described_condition("sync.mode", is_barrier, "one that waits for all"));
   t.require("topology.name", "parameter_server", asked);
   t.require_default("server.shards pipeline.stages pipeline.cuts split.cut", asked);
   t.require("server.aggregator", linear_aggregators(), "needs a known number of updates, and " + partial);
   t.exclude("cohort.sampler", "poisson", partial);
   t.require_default("model.personal", partial);
-  t.exclude("algorithm.name", algorithms_that([](const AlgorithmRules& rules) {
+  t.exclude("algorithm.name", algorithms_matching([](const AlgorithmRules& rules) {
               return rules.traits.client_state || rules.traits.needs == AlgorithmTraits::Needs::one_model;
             }),
             partial);

@@ -5,7 +5,7 @@
 namespace gossamer::table {
 
 void add_split_features(FeatureList& t) {
-  const Condition split = stated("split.cut", is_split_learning, "set");
+  const Condition split = described_condition("split.cut", is_split_learning, "set");
   const Condition dense = !is("split.compression", "top_k") && !is("split.gradient_compression", "top_k");
   t.topic = "Split learning";
   t.feature("no_split", !split);
@@ -46,7 +46,7 @@ void add_split_features(FeatureList& t) {
 }
 
 void add_pipeline_features(FeatureList& t) {
-  const Condition pipeline = stated("pipeline.stages", is_pipelined, "above 1");
+  const Condition pipeline = described_condition("pipeline.stages", is_pipelined, "above 1");
   t.topic = "Pipelines";
   t.feature("no_pipeline", !pipeline);
   t.require_default("pipeline.", "only used with pipeline.stages above 1, or pipeline.cuts");

@@ -8,7 +8,7 @@
 
 namespace gossamer::table {
 
-std::vector<std::string> words_in(const std::string& text) {
+std::vector<std::string> split_words(const std::string& text) {
   std::istringstream stream(text);
   return {std::istream_iterator<std::string>(stream), {}};
 }
@@ -21,18 +21,18 @@ Condition operator&&(const Condition& a, const Condition& b) {
   return {a.setting, both, a.text + " and " + b.text};
 }
 
-Condition stated(const std::string& key, FeatureTest test, const std::string& state) {
+Condition described_condition(const std::string& key, FeatureTest test, const std::string& state) {
   return {key, std::move(test), '`' + key + "` is " + state, '`' + key + "` is not " + state};
 }
 Condition is(const char* key, const std::string& values) {
-  const std::vector<std::string> listed = words_in(values);
+  const std::vector<std::string> listed = split_words(values);
   const auto test = [key, listed](const Options& options) {
     return std::ranges::count(listed, options.raw(key)) > 0;
   };
-  return stated(key, test, '`' + joined(listed, "` or `") + '`');
+  return described_condition(key, test, '`' + joined(listed, "` or `") + '`');
 }
 Condition is_set(const char* key) {
-  return stated(
+  return described_condition(
       key, [key](const Options& options) { return options.changed(key); }, "set");
 }
 Condition is_topology(TopologyKind kind) {
@@ -42,20 +42,20 @@ Condition is_topology(TopologyKind kind) {
 }
 
 std::string modes_like(const std::string& modes) {
-  return joined(with_modes_of_their_kinds(words_in(modes)), " ");
+  return joined(with_modes_of_their_kinds(split_words(modes)), " ");
 }
 
-std::string algorithms_that(bool (*fits)(const AlgorithmRules&)) {
+std::string algorithms_matching(bool (*fits)(const AlgorithmRules&)) {
   std::string names;
   for (const AlgorithmRules& rules : algorithm_rules()) names += fits(rules) ? rules.info.name + ' ' : "";
   return names;
 }
-std::string algorithms_of(bool AlgorithmTraits::*trait) {
+std::string algorithms_with_trait(bool AlgorithmTraits::*trait) {
   std::string names;
   for (const AlgorithmRules& rules : algorithm_rules())
     names += rules.traits.*trait ? rules.info.name + ' ' : "";
   return names;
 }
-std::string linear_aggregators() { return joined(aggregators_with(&AggregatorTraits::linear), " "); }
+std::string linear_aggregators() { return joined(aggregators_with_trait(&AggregatorTraits::linear), " "); }
 
 }  // namespace gossamer::table

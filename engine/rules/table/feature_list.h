@@ -21,7 +21,7 @@ Condition operator!(const Condition& a);
 Condition operator&&(const Condition& a, const Condition& b);
 
 // Returns a condition that the manual describes as "`key` is `state`".
-Condition stated(const std::string& key, FeatureTest test, const std::string& state);
+Condition described_condition(const std::string& key, FeatureTest test, const std::string& state);
 Condition is(const char* key, const std::string& values);
 Condition is_set(const char* key);
 Condition is_topology(TopologyKind kind);
@@ -31,9 +31,9 @@ inline Condition known_to_caller(const std::string& text) { return {"", nullptr,
 inline Condition has_noise_mechanism() { return !is("privacy.mechanism", "none"); }
 inline Condition has_synchronous_rounds() { return is("sync.mode", modes_like("bsp")); }
 
-std::vector<std::string> words_in(const std::string& text);
-std::string algorithms_that(bool (*fits)(const AlgorithmRules&));
-std::string algorithms_of(bool AlgorithmTraits::*trait);
+std::vector<std::string> split_words(const std::string& text);
+std::string algorithms_matching(bool (*fits)(const AlgorithmRules&));
+std::string algorithms_with_trait(bool AlgorithmTraits::*trait);
 std::string linear_aggregators();
 
 inline constexpr const char* kServerTopologies = "parameter_server tree";
@@ -48,7 +48,7 @@ struct FeatureList {
     features.push_back({name, condition.setting, condition.test, {}, example, when, topic, condition.text});
   }
   void require(Text keys, Text values, Text reason, Text otherwise = {}) {
-    features.back().requirements.push_back({words_in(keys), words_in(values), reason, otherwise});
+    features.back().requirements.push_back({split_words(keys), split_words(values), reason, otherwise});
   }
   void require_default(Text keys, Text reason, Text otherwise = {}) { require(keys, "", reason, otherwise); }
   void exclude(Text keys, Text values, Text reason, Text otherwise = {}) {
@@ -56,7 +56,7 @@ struct FeatureList {
     features.back().requirements.back().is_exclusion = true;
   }
   // Sets the values that a refusal by the last requirement suggests.
-  void advise(Text values) { features.back().requirements.back().advised = words_in(values); }
+  void advise(Text values) { features.back().requirements.back().advised = split_words(values); }
   // Requires the default for all settings that do not declare `mode`.
   void require_declared(Mode mode, Text reason, Text otherwise = {}) {
     require_default("", reason, otherwise);

@@ -15,7 +15,7 @@ void add_loop_features(FeatureList& t) {
     t.advise("fedavg");
   }
   t.require("algorithm.name",
-            algorithms_that([](const AlgorithmRules& rules) { return rules.plain_training; }),
+            algorithms_matching([](const AlgorithmRules& rules) { return rules.plain_training; }),
             "changes the local steps" + own);
   t.require_default("privacy.setup_noise", "is for the data of gossamer pca" + own);
   t.require_default("topology.min_peers server.peers_timeout_s", "is for peers that may fail" + own);

@@ -49,9 +49,9 @@ void add_privacy_features(FeatureList& t) {
   t.feature("privacy", noise);
   t.require_default("data.shared_fraction", "with {} each example counts for one client");
   t.require("sync.local_steps", "configured", "with {} clients would report gradients without noise");
-  t.exclude("algorithm.name", algorithms_of(&AlgorithmTraits::reports_on_tau),
+  t.exclude("algorithm.name", algorithms_with_trait(&AlgorithmTraits::reports_on_tau),
             "with {} clients would report gradients without noise");
-  t.exclude("algorithm.name", algorithms_of(&AlgorithmTraits::exchanges_gradients),
+  t.exclude("algorithm.name", algorithms_with_trait(&AlgorithmTraits::exchanges_gradients),
             "with {} peers would exchange gradients without noise");
   t.require("cohort.sampler", "uniform poisson turns",
             "needs the clients' losses, which a private run does not release");
@@ -84,7 +84,7 @@ void add_secure_sum_features(FeatureList& t) {
   t.advise("distributed example");
   t.exclude("privacy.clipping", "adaptive",
             "with {} the server cannot read each client's report on its norm");
-  t.exclude("algorithm.name", algorithms_of(&AlgorithmTraits::reports_on_tau),
+  t.exclude("algorithm.name", algorithms_with_trait(&AlgorithmTraits::reports_on_tau),
             "with {} the server cannot read each client's report on its steps");
   t.require("cohort.sampler", "uniform poisson turns", "with {} the server learns no client's loss");
   t.require_default("sync.backup_workers", "with {} all who share keys belong to the sum",

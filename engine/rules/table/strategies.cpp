@@ -6,7 +6,7 @@ namespace {
 
 constexpr const char* kNoiseAndMasks = "privacy.mechanism privacy.secure_aggregation";
 
-Condition strategy_with(const char* part) {
+Condition strategy_has_part(const char* part) {
   const std::string text = std::string("`") + kStrategyKey + "` has `" + part + '`';
   return {kStrategyKey, [part](const Options& options) { return strategy_has(options, part); }, text};
 }
@@ -20,35 +20,35 @@ void add_strategy_features(FeatureList& t) {
   t.require("sync.mode", modes_like("bsp"), "a strategy needs synchronous rounds");
   t.require_default("server.shards", "a strategy needs the whole model in one process");
 
-  t.feature("strategy_plan", strategy_with("plan"));
+  t.feature("strategy_plan", strategy_has_part("plan"));
   t.require(kNoiseAndMasks, "none", "a strategy's plan() could single out a client",
             "settings under app. in place of plan()");
   t.require("topology.name", "parameter_server",
             "a strategy's plan() does not reach clients below aggregators");
 
-  t.feature("strategy_plan_evaluation", strategy_with("plan_evaluation"));
+  t.feature("strategy_plan_evaluation", strategy_has_part("plan_evaluation"));
   t.require(kNoiseAndMasks, "none", "a strategy's plan_evaluation() could single out a client");
   t.require("topology.name", "parameter_server",
             "a strategy's plan_evaluation() does not reach clients below aggregators");
 
   const std::string hidden = "hides the single updates that a strategy's aggregate() needs";
-  t.feature("strategy_aggregate", strategy_with("aggregate"));
+  t.feature("strategy_aggregate", strategy_has_part("aggregate"));
   t.require(kNoiseAndMasks, "none", hidden, "update()");
   t.require("topology.name", "parameter_server", hidden, "update()");
   t.require("server.aggregator", "mean", "a strategy's aggregate() replaces it");
   t.require_default("server.neighbour_mixing", "a strategy's aggregate() replaces it");
 
-  t.feature("strategy_update", strategy_with("update"));
+  t.feature("strategy_update", strategy_has_part("update"));
   t.require("server.optimizer", "sgd", "a strategy's update() replaces it");
   t.require_default("server.lr", "a strategy's update() makes the server's step");
 
-  t.feature("strategy_extra", strategy_with("extra"));
+  t.feature("strategy_extra", strategy_has_part("extra"));
   t.require(kNoiseAndMasks, "none", "lets only the update leave a client, not a strategy's extra");
   t.require("pruning.method", "none", "would prune a strategy's extras");
   t.require_default("topology.tree.rounds topology.tree.sync topology.tree.filter",
                     "would mix a strategy's extras of several rounds");
 
-  t.feature("questions", strategy_with("questions"));
+  t.feature("questions", strategy_has_part("questions"));
   t.require(kNoiseAndMasks, "none", "answers to questions have neither noise nor masks");
   t.require("topology.name", "parameter_server", "questions need one server");
   t.require_default(

@@ -30,7 +30,7 @@ void add_topology_features(FeatureList& t) {
 
   t.feature("late_peers", is_set("sync.backup_workers") && peers);
   t.require("sync.late", "cancel", "with {} a late peer stops and sends what it has");
-  t.exclude("algorithm.name", algorithms_of(&AlgorithmTraits::exchanges_gradients),
+  t.exclude("algorithm.name", algorithms_with_trait(&AlgorithmTraits::exchanges_gradients),
             "all peers make each step together, so with {} none can stop early");
 
   t.feature("all_reduce", is_topology(TopologyKind::all_reduce), {{"topology.name", "ring"}});
@@ -54,15 +54,16 @@ void add_topology_features(FeatureList& t) {
   t.feature("fixed_peers", !elastic);
   t.require_default("server.peers_timeout_s", "only used with topology.min_peers");
 
-  t.feature("no_data_parallel", stated("topology.stuck_timeout_s", is_set("topology.stuck_timeout_s").test,
-                                       "set outside data-parallel training"));
+  t.feature("no_data_parallel",
+            described_condition("topology.stuck_timeout_s", is_set("topology.stuck_timeout_s").test,
+                                "set outside data-parallel training"));
   t.require_default("topology.stuck_timeout_s", "only used in data-parallel training");
 
   t.topic = "Shards";
   t.feature("shards", !one_shard, {{"server.shards", "3"}});
   t.require("topology.name", "parameter_server",
             "{} divides a server's model, but a tree divides the clients, and peers have no server");
-  t.exclude("algorithm.name", algorithms_of(&AlgorithmTraits::reports_on_tau),
+  t.exclude("algorithm.name", algorithms_with_trait(&AlgorithmTraits::reports_on_tau),
             "goes back to an earlier model, which no server keeps with {}", "server.shards = 1");
 
   t.feature("single_server", !is("topology.name", "tree") && one_shard);
@@ -76,7 +77,7 @@ void add_gossip_features(FeatureList& t) {
   const char* const method = "topology.gossip.method";
   const Condition gossip = is_topology(TopologyKind::gossip), gaia = is(method, "gaia");
   const Condition lockstep = has_synchronous_rounds();
-  const std::string learners = algorithms_that(
+  const std::string learners = algorithms_matching(
       [](const AlgorithmRules& rules) { return rules.traits.needs == AlgorithmTraits::Needs::neighbours; });
   const std::string async = "sync.mode = async", bsp = "sync.mode = bsp";
   t.topic = "Gossip";
@@ -138,11 +139,11 @@ void add_round_features(FeatureList& t) {
   t.require_default("cohort.deadline_s", "{} has no synchronous rounds that a deadline could end");
 
   t.feature("adaptive_steps", is("sync.local_steps", "adaptive") && server);
-  t.require("algorithm.name", algorithms_of(&AlgorithmTraits::reports_on_tau),
+  t.require("algorithm.name", algorithms_with_trait(&AlgorithmTraits::reports_on_tau),
             "sends none of the reports that {} needs");
 
   t.feature("pull_on_request", is("sync.pull", "on_request") && server);
-  t.require("algorithm.name", algorithms_of(&AlgorithmTraits::exchanges_on_request),
+  t.require("algorithm.name", algorithms_with_trait(&AlgorithmTraits::exchanges_on_request),
             "trains the model that it is sent, and {} needs exchanges in between");
 
   t.feature("special_sampler", !is("cohort.sampler", "uniform"));

@@ -6,7 +6,7 @@ namespace gossamer::table {
 void add_compression_features(FeatureList& t) {
   const std::string whole = "compression.down = fp16, bf16 or int8 with compression.down_form = model";
   const Condition differences =
-      stated("compression.down", sends_differences, "applied to differences of models");
+      described_condition("compression.down", sends_differences, "applied to differences of models");
   const std::string sends = "{} sends differences between models, and ";
   t.topic = "Compression";
   t.feature("compression", !is("compression.up", "none"), {{"compression.up", "int8"}});
@@ -144,7 +144,7 @@ void add_simulated_features(FeatureList& t) {
   t.require_default("attack.clients", "only used with attack.name");
 
   t.feature("attack", !is(attack, "none"), {{attack, "sign_flip"}});
-  t.exclude("algorithm.name", algorithms_of(&AlgorithmTraits::exchanges_gradients),
+  t.exclude("algorithm.name", algorithms_with_trait(&AlgorithmTraits::exchanges_gradients),
             "peers exchange gradients, and {} changes a round's update");
 
   t.feature("flipped_labels", is(attack, "label_flip"));

@@ -13,7 +13,7 @@ from .evaluation import Evaluate, EvaluateClient
 from .handle import Handle
 from .layout import Array, Layout
 from .log import logger
-from .requests import DECLARE, EVALUATE, FINISHED, TRAIN, Request, Result, count_of
+from .requests import DECLARE, EVALUATE, FINISHED, TRAIN, Request, Result, checked_count
 from .staying import Stay
 from .work import Work
 
@@ -53,7 +53,7 @@ class Client:
         if self._has_begun:
             raise UsageError("this client has left its run; call gossamer.join() again")
         self._has_begun = True
-        return self._works()
+        return self._all_works()
 
     def close(self) -> None:
         """Leaves the run. A loop that ends does this by itself."""
@@ -66,7 +66,7 @@ class Client:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _works(self) -> Generator[Work, None, None]:
+    def _all_works(self) -> Generator[Work, None, None]:
         while True:
             with self._stay.run(), contextlib.closing(self._works_of_run()) as works:
                 for work in works:
@@ -85,7 +85,7 @@ class Client:
             while (request := handle.next()).task != FINISHED:
                 if request.task == DECLARE:
                     self._stay.follow(handle)
-                    self._declare(request)
+                    self._declare_model(request)
                 elif request.task == EVALUATE and self._evaluate is not None:
                     with Work(request, handle) as work:
                         work._evaluate(self._evaluate)
@@ -103,13 +103,13 @@ class Client:
                     elif work.is_answered:
                         has_submitted = True
                         self._personal = work._personal or self._personal
-            self._finish(request)
+            self._finish_run(request)
         if failure and not has_submitted:  # a private client stays after failures, which would hide a broken loop
             raise RunError(f"{failure}; this client has failed in each of its rounds")
         if self._finished is not None and self.model is not None:
             self._finished(self.model)
 
-    def _declare(self, request: Request) -> None:
+    def _declare_model(self, request: Request) -> None:
         shown, examples = self._handle.shown, self._examples or 0
         if self._layout is None:
             zeros = shown.empty()
@@ -134,7 +134,7 @@ class Client:
                 if not self._stay.goes_on:  # a persistent site, perhaps ended by a signal, is awaited back
                     work.fail(reason)
 
-    def _finish(self, request: Request) -> None:
+    def _finish_run(self, request: Request) -> None:
         self.stopped_by, self.model = request.text, None
         handle = self._handle
         if not request.has_model and not (self._personal and not handle.layout.sent):
@@ -192,8 +192,8 @@ def join(address: str | None, model: object = None, *, examples: int | None = No
     if evaluate is not None:
         if evaluate_client is not None:
             raise UsageError("both evaluate and evaluate_client are given; leave one out")
-        evaluate_client = evaluation.of_model(evaluate, model)
-    count = None if examples is None else count_of("examples", examples, 0)
+        evaluate_client = evaluation.model_evaluator(evaluate, model)
+    count = None if examples is None else checked_count("examples", examples, 0)
     settings: Config = [config, None if address is None else {"server.connect": address}]
     return Client(lambda: Handle("join", settings, evaluate_client is not None), model, count, roles, evaluate_client,
                   finished)

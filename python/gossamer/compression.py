@@ -11,7 +11,7 @@ from .config import Config, settings_of
 from .errors import UsageError
 from .layout import Array
 from .library import TensorTable, copied, library, texts
-from .requests import count_of
+from .requests import checked_count
 from .resources import Resource
 
 
@@ -38,7 +38,7 @@ class Compressor:
     def __init__(self, method: str, model: object, config: Config = None, *,
                  roles: Mapping[str, str] | None = None) -> None:
         self._c = library()
-        log.keep()
+        log.start_buffering()
         self._layout = adapters.describe(model, roles)
         self._table = TensorTable(self._layout.sent)
         self._round = 0
@@ -46,7 +46,7 @@ class Compressor:
         self._c.gossamer_compressor_open(settings, len(settings), self._table.at(None), len(self._layout.sent),
                                          ctypes.byref(pointer))
         self._resource = Resource(self, pointer, self._c.gossamer_compressor_close)
-        log.pull()
+        log.forward_lines()
 
     def encode(self, update: object, round: int | None = None, loss: float = math.nan) -> bytes:
         """Compresses an update, and updates the residual.
@@ -66,7 +66,7 @@ class Compressor:
         arrays = adapters.read(update, self._layout)
         payload, size = ctypes.c_void_p(), ctypes.c_size_t()
         with self._resource.locked():
-            number = self._round + 1 if round is None else count_of("round", round)
+            number = self._round + 1 if round is None else checked_count("round", round)
             self._resource.call(self._c.gossamer_encode, self._table.at(arrays), len(arrays), number,
                                 float(loss), ctypes.byref(payload), ctypes.byref(size))
             self._round = number

@@ -19,7 +19,7 @@ Config: TypeAlias = Union[Mapping[str, Any], str, os.PathLike[str], Sequence[obj
 Value = bool | int | float | str
 
 
-def _text_of(key: str, value: object) -> str:
+def _format_value(key: str, value: object) -> str:
     if isinstance(value, (bool, np.bool_)):
         return "true" if value else "false"
     if isinstance(value, os.PathLike):
@@ -27,7 +27,7 @@ def _text_of(key: str, value: object) -> str:
     if isinstance(value, (str, numbers.Real)):
         return str(value)
     if isinstance(value, (list, tuple, np.ndarray)):
-        return ",".join(_text_of(key, item) for item in value)
+        return ",".join(_format_value(key, item) for item in value)
     raise ConfigError(f"{key} = {value!r}; expected a number, a bool, a text, a path or a list of these")
 
 
@@ -47,7 +47,7 @@ def settings_of(config: object, section: str = "") -> list[str]:
         if isinstance(value, Mapping):
             settings += settings_of(value, f"{key}.")
         else:
-            settings.append(f"{key}={_text_of(key, value)}")
+            settings.append(f"{key}={_format_value(key, value)}")
     return settings
 
 
@@ -59,7 +59,7 @@ def catalogue() -> dict[str, Any]:
     return json.loads(text.value or b"")
 
 
-def value_of(kind: str, text: str) -> Value:
+def parse_value(kind: str, text: str) -> Value:
     """Parses a setting's value by its kind. A word in place of a flag or number, such as "auto", stays text."""
     if kind == "flag":
         return {"true": True, "false": False}.get(text, text)
@@ -69,7 +69,7 @@ def value_of(kind: str, text: str) -> Value:
         return text
 
 
-def app_value_of(text: str) -> Value:
+def parse_app_value(text: str) -> Value:
     """Returns the value of one of the user's own settings: a number or flag if it reads as one in JSON."""
     try:
         value = json.loads(text) if text[:1] not in "[{" else None

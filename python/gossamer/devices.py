@@ -49,7 +49,7 @@ def visible_gpus() -> list[str]:
     return [str(index) for index in range(count)]
 
 
-def fault() -> str:
+def device_fault() -> str:
     """Returns why a device in use cannot compute, or "". After a device-side assert it never will in this process."""
     try:
         for kind, module in of_torch().items():

@@ -7,14 +7,14 @@ from .errors import UsageError
 from .handle import Handle
 from .interruption import Interruption
 from .requests import Request, Result
-from .work import Work, reason_of
+from .work import Work, format_exception
 
 # Evaluation callbacks. Both return "loss", "accuracy", "examples" and any other metrics; a client's needs "examples".
 Evaluate: TypeAlias = Callable[[Any], Mapping[str, Any]]
 EvaluateClient: TypeAlias = Callable[[Work], Mapping[str, Any] | None]  # None after skip()
 
 
-def of_model(evaluate: Evaluate, model: Any) -> EvaluateClient:
+def model_evaluator(evaluate: Evaluate, model: Any) -> EvaluateClient:
     """Returns a function that loads the request's model into `model`, or into a new dict, and evaluates it."""
     if not callable(evaluate):
         raise UsageError(f"evaluate has type {type(evaluate).__name__}; expected a function of the model")
@@ -30,7 +30,7 @@ def answer_server(request: Request, handle: Handle, evaluate: EvaluateClient, in
     except Exception as error:
         if not interruption.is_requested:
             error.add_note("gossamer: in the server's evaluation")
-            handle.fail(request.id, reason_of(error))
+            handle.fail(request.id, format_exception(error))
             raise
         # Ctrl-C also ends the workers of a data loader. The checkpoint matters more than this evaluation.
         handle.load(request.id, handle.layout.empty())

@@ -9,7 +9,7 @@ from typing import Any
 
 from . import states
 from .errors import FileError, UsageError
-from .requests import count_of
+from .requests import checked_count
 
 _IN_MEMORY_BYTES = 2 ** 25
 
@@ -38,7 +38,7 @@ class FinalStates:
         return FinalStates, (self._clients, [(client, self._read(client)) for client in self._places])
 
     def of(self, client: int) -> dict[str, Any]:
-        if (index := count_of("client", client, 0)) >= self._clients:
+        if (index := checked_count("client", client, 0)) >= self._clients:
             raise UsageError(f"client = {client}; expected 0 to {self._clients - 1}")
         return states.loads(self._read(index))
 

@@ -22,19 +22,20 @@ _first: weakref.WeakKeyDictionary[Layout, dict[str, int]] = weakref.WeakKeyDicti
 def checksum_of(tensor: Any) -> int:
     if (step := math.prod(tensor.shape) // _MOST_VALUES | 1) > 1:  # an odd step visits all columns
         tensor = (tensor.reshape(-1) if hasattr(tensor, "reshape") else sys.modules["keras"].ops.ravel(tensor))[::step]
-    return zlib.crc32((adapters.host_of(tensor) if hasattr(tensor, "is_cpu") else np.asarray(tensor)).tobytes())
+    return zlib.crc32((adapters.host_array(tensor) if hasattr(tensor, "is_cpu") else np.asarray(tensor)).tobytes())
 
 
 def _checksums(model: object, layout: Layout) -> dict[str, int]:
-    return {name: checksum_of(tensor) for name, tensor in adapters.named(model).items() if name in layout.frozen}
+    return {name: checksum_of(tensor) for name, tensor in adapters.named_tensors(model).items()
+            if name in layout.frozen}
 
 
-def remember(model: object, layout: Layout) -> None:
+def store_checksums(model: object, layout: Layout) -> None:
     if layout.frozen and layout not in _first:
         _first[layout] = _checksums(model, layout)
 
 
-def check(model: object, layout: Layout) -> None:
+def check_unchanged(model: object, layout: Layout) -> None:
     if not (first := _first.get(layout)):
         return
     for name, checksum in _checksums(model, layout).items():

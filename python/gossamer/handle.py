@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import Any
 
 from . import adapters, log
-from .config import Config, Value, app_value_of, catalogue, settings_of, value_of
+from .config import Config, Value, catalogue, parse_app_value, parse_value, settings_of
 from .errors import NumberError, TensorError, UsageError
 from .layout import ROLES, TYPES, Array, Layout, Spec
 from .library import (CDecision, CLots, CMetric, COrder, CRequest, CResult, FixedArrays, TensorTable, copied, decoded,
@@ -25,23 +25,23 @@ _STRATEGY_PARTS = "plan", "aggregate", "update", "plan_evaluation"
 _folder_of = functools.lru_cache(1)(os.fsdecode)
 
 
-def _line_of(reason: str) -> bytes:
+def _encode_reason(reason: str) -> bytes:
     return reason.replace("\0", "\\0").encode(errors="backslashreplace")
 
 
-def _layout_of(request: CRequest) -> Layout:
+def _read_layout(request: CRequest) -> Layout:
     return Layout(Spec(decoded(t.name), TYPES[t.type], ROLES[t.role], tuple(t.shape[:t.rank]))
                   for t in request.tensors[:request.tensor_count])
 
 
-def _table_of(arrays: Mapping[str, Array]) -> tuple[Any, int]:
+def _tensor_table(arrays: Mapping[str, Array]) -> tuple[Any, int]:
     if not arrays:
         return None, 0
     specs = [Spec(name, array.dtype.name, "parameter", array.shape) for name, array in arrays.items()]
     return TensorTable(specs).at(list(arrays.values())), len(specs)
 
 
-def _result_of(result: Result, tensors: Any) -> CResult:
+def _to_c_result(result: Result, tensors: Any) -> CResult:
     arrays, examples, samples, loss, accuracy, metrics, state, _, _, weight, masks, extras, _, lots = result
     named = [CMetric(encoded(name), value) for name, value in metrics.items()]
     missing = (_NO_LOSS if loss is None else 0) | (_NO_ACCURACY if accuracy is None else 0)
@@ -49,7 +49,7 @@ def _result_of(result: Result, tensors: Any) -> CResult:
                 (CMetric * len(named))(*named) if named else None, len(named), state, len(state or b""), missing,
                 weight)
     if masks or extras:
-        (c.masks, c.mask_count), (c.extras, c.extra_count) = _table_of(masks), _table_of(extras)
+        (c.masks, c.mask_count), (c.extras, c.extra_count) = _tensor_table(masks), _tensor_table(extras)
     if lots:
         c.lots = ctypes.pointer(CLots.from_buffer_copy(lots))
     return c
@@ -63,7 +63,7 @@ class Handle:
     def __init__(self, role: str, config: Config, evaluates: bool, examples: Sequence[int] | None = None) -> None:
         """`role` is "join", "serve", or "simulate" with each client's `examples`."""
         self._c = library()
-        log.keep()
+        log.start_buffering()
         settings, pointer = texts(settings_of(config)), ctypes.c_void_p()
         sizes = () if examples is None else ((ctypes.c_int64 * len(examples))(*examples), len(examples))
         getattr(self._c, f"gossamer_{role}")(settings, len(settings), evaluates, *sizes, ctypes.byref(pointer))
@@ -94,14 +94,14 @@ class Handle:
             self._resource.call(take)
             return requests
         finally:
-            log.pull()
+            log.forward_lines()
 
     def _request_of(self, c: CRequest) -> Request:
         task = c.task
         if task == DECLARE:
-            self.shown = _layout_of(c)
+            self.shown = _read_layout(c)
         elif task >= AGGREGATE and not self.with_extras.specs:
-            self.with_extras = _layout_of(c)
+            self.with_extras = _read_layout(c)
         # Every framework accepts a seed of 31 bits.
         return Request(c.id, task, c.client, c.round, c.learning_rate, c.steps, c.seed >> 33,
                        copied(c.state, c.state_size), decoded(c.text), c.last_round, _folder_of(c.folder),
@@ -137,7 +137,7 @@ class Handle:
         self.layout, self._table = layout, TensorTable(layout.sent)
         result = Result(adapters.read(model, layout, with_frozen=True), examples)
         try:
-            c = _result_of(result, TensorTable(layout.specs).at(result.arrays))
+            c = _to_c_result(result, TensorTable(layout.specs).at(result.arrays))
             self._resource.call(self._c.gossamer_answer, request, ctypes.byref(c))
         except TensorError as error:
             if error._code == "tensor" and any(error._subject == spec.name for spec, _ in layout.personal):
@@ -153,9 +153,9 @@ class Handle:
     def load(self, request: int, arrays: Sequence[Array]) -> None:
         """Copies the request's model into host arrays."""
         with self._resource.locked():
-            self._resource.call(self._c.gossamer_load, request, self._tensors_at(arrays, self._table), len(arrays))
+            self._resource.call(self._c.gossamer_load, request, self._c_tensors(arrays, self._table), len(arrays))
 
-    def _tensors_at(self, arrays: Sequence[Array], table: TensorTable | None = None) -> Any:
+    def _c_tensors(self, arrays: Sequence[Array], table: TensorTable | None = None) -> Any:
         """Returns the gossamer_tensor array that points at `arrays`, in `table` or in a new one."""
         if isinstance(arrays, FixedArrays):
             if arrays.table is None:
@@ -170,7 +170,7 @@ class Handle:
             self._resource.call(self._c.gossamer_skip, request, None, result.state, len(result.state or b""))
         else:
             with self._resource.locked():
-                c = _result_of(result, self._tensors_at(result.arrays, self._table))
+                c = _to_c_result(result, self._c_tensors(result.arrays, self._table))
                 self._resource.call(self._c.gossamer_answer, request, ctypes.byref(c))
             self._warn_of_metrics(result)
 
@@ -180,7 +180,7 @@ class Handle:
         made: dict[int, CResult] = {}
         for request, result in results.items():
             try:
-                made[request] = _result_of(result, self._tensors_at(result.arrays))
+                made[request] = _to_c_result(result, self._c_tensors(result.arrays))
             except UsageError as error:
                 errors[request] = error
         left = list(made)
@@ -203,11 +203,11 @@ class Handle:
                 log.warn_once(f"metric {name} = {value} is left out; report a finite number, or None if undefined")
 
     def fail(self, request: int, reason: str) -> None:
-        self._resource.call(self._c.gossamer_fail, request, _line_of(reason))
+        self._resource.call(self._c.gossamer_fail, request, _encode_reason(reason))
 
     def miss(self, request: int, error: str) -> None:
         """Reports an error that costs the client this request only, unless it has too many in a row."""
-        self._resource.call(self._c.gossamer_skip, request, _line_of(error), None, 0)
+        self._resource.call(self._c.gossamer_skip, request, _encode_reason(error), None, 0)
 
     def called_off(self, request: int) -> bool:
         answer = ctypes.c_int32()
@@ -221,9 +221,9 @@ class Handle:
         with self._resource.locked():
             for key in catalogue()["keys"]:
                 self._resource.call(self._c.gossamer_setting, key["key"].encode(), ctypes.byref(text))
-                values[key["key"]] = value_of(key["kind"], os.fsdecode(text.value or b""))
+                values[key["key"]] = parse_value(key["kind"], os.fsdecode(text.value or b""))
             self._resource.call(self._c.gossamer_setting, b"app.", ctypes.byref(text))
-            return values | {key: app_value_of(own) for key, own in json.loads(text.value or b"").items()}
+            return values | {key: parse_app_value(own) for key, own in json.loads(text.value or b"").items()}
 
     def permitted_questions(self) -> list[str] | None:
         """Returns the questions that the site's policy allows, or None for all. Available from DECLARE on."""

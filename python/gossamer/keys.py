@@ -6,7 +6,7 @@ import os
 from typing import NamedTuple
 
 from .library import encoded, library
-from .requests import count_of
+from .requests import checked_count
 
 
 class Keys(NamedTuple):
@@ -31,7 +31,7 @@ def keygen(folder: str | os.PathLike[str], clients: int, signed: bool = False) -
         The settings for the server and for each client.
     """
     text = ctypes.c_char_p()
-    library().gossamer_keygen(encoded(os.fsdecode(folder)), count_of("clients", clients, 0), ctypes.byref(text))
+    library().gossamer_keygen(encoded(os.fsdecode(folder)), checked_count("clients", clients, 0), ctypes.byref(text))
     found = json.loads(text.value or b"")
     if signed:
         for config in [found["server"], *found["clients"]]:

@@ -144,7 +144,7 @@ def _last_error(status: int) -> Exception:
     return error
 
 
-def _check(status: Any, function: object, arguments: object) -> Any:
+def _check_status(status: Any, function: object, arguments: object) -> Any:
     if status:
         raise _last_error(status)
 
@@ -162,7 +162,7 @@ def library() -> ctypes.CDLL:
         raise errors.FileError(f"{path} has interface {major}.{minor}; expected {MAJOR}.{MINOR} or a later {MAJOR}.x")
     for name, arguments in _CHECKED.items():
         function = getattr(loaded, f"gossamer_{name}")
-        function.restype, function.argtypes, function.errcheck = c_int32, arguments, _check
+        function.restype, function.argtypes, function.errcheck = c_int32, arguments, _check_status
     for name, (result, arguments) in _OTHERS.items():
         function = getattr(loaded, f"gossamer_{name}")
         function.restype, function.argtypes = result, arguments

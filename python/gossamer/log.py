@@ -16,12 +16,12 @@ def warn_once(line: str) -> None:
     logger.warning("%s", line)
 
 
-def keep() -> None:
-    """Makes the library buffer its log lines for pull(). A callback from its threads could deadlock at exit."""
+def start_buffering() -> None:
+    """Makes the library buffer its log for forward_lines(). A callback from its threads could deadlock at exit."""
     library().gossamer_keep_log(0 if logger.isEnabledFor(logging.DEBUG) else 1)
 
 
-def pull() -> None:
+def forward_lines() -> None:
     level = ctypes.c_int32()
     while (line := library().gossamer_next_log(ctypes.byref(level))) is not None:
         logger.log(_LEVELS[level.value], "%s", decoded(line))

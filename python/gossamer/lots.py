@@ -20,7 +20,7 @@ def _map_arrays(function: Callable[[Any], Any], tree: Any) -> Any:
     return function(tree)
 
 
-def _array_of(part: Any) -> Array:
+def _sum_as_array(part: Any) -> Array:
     if "float16" in str(getattr(part, "dtype", "")):
         raise TensorError("the lot's sum has 16 bits, so one example can move it by more than privacy.clip_norm; clip "
                           "and add in float32, without autocast")
@@ -38,7 +38,7 @@ class Lots:
 
     def add_noise(self, sums: Any) -> Any:
         arrays: list[Array] = []
-        _map_arrays(lambda leaf: arrays.append(_array_of(leaf)), sums)
+        _map_arrays(lambda leaf: arrays.append(_sum_as_array(leaf)), sums)
         flat = np.concatenate([array.reshape(-1) for array in arrays] or [np.empty(0)], dtype=np.float32)
         library().gossamer_add_noise(ctypes.byref(self.c), flat.ctypes.data, flat.size)
         parts = np.split(flat, np.cumsum([array.size for array in arrays]))

@@ -14,13 +14,13 @@ from .resources import Resource
 
 def _serve(address: str, keys: Sequence[str]) -> None:
     c = library()
-    log.keep()
+    log.start_buffering()
     settings, pointer = texts([*keys, f"server.listen={address}"]), ctypes.c_void_p()
     c.gossamer_meeting_open(settings, len(settings), ctypes.byref(pointer))
     resource = Resource(settings, pointer, c.gossamer_meeting_close)
     log.logger.info("the rendezvous listens at %s", address)
     while resource.is_usable:
-        log.pull()
+        log.forward_lines()
         time.sleep(0.1)
 
 

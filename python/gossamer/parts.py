@@ -10,22 +10,22 @@ from .errors import TensorError, UsageError
 from .layout import Array, Layout
 
 
-def leading(full: Array, shape: Sequence[int]) -> Array:
+def leading_slice(full: Array, shape: Sequence[int]) -> Array:
     """Returns a view of the leading slice."""
     index: Any = (*map(slice, shape), ...)
     view: Array = full[index]
     return view
 
 
-def _padded(part: Array, shape: Sequence[int]) -> Array:
+def _pad_to_shape(part: Array, shape: Sequence[int]) -> Array:
     if part.shape == tuple(shape):
         return part
     full = np.zeros(shape, part.dtype)
-    leading(full, part.shape)[...] = part
+    leading_slice(full, part.shape)[...] = part
     return full
 
 
-def _mask_of(name: str, given: Any, shape: tuple[int, ...]) -> Array:
+def _checked_mask(name: str, given: Any, shape: tuple[int, ...]) -> Array:
     flags = adapters.numpy_of(given, f"mask {name}")
     if flags.dtype != bool and not np.isin(flags, (0, 1)).all():
         raise TensorError(f"mask {name}: expected only True and False, or 1 and 0")
@@ -51,7 +51,7 @@ def read(model: object, layout: Layout, mask: Any) -> tuple[list[Array], dict[st
     given = {ties.get(name, name): flags for name, flags in (mask or {}).items()}
     for name in given.keys() - layout.names:
         raise TensorError(f"mask {name}: the run has no tensor of this name")
-    masks = {spec.name: _padded(_mask_of(spec.name, given.get(spec.name, True), array.shape), spec.shape)
+    masks = {spec.name: _pad_to_shape(_checked_mask(spec.name, given.get(spec.name, True), array.shape), spec.shape)
              for spec, array in zip(layout.sent, arrays)
              if spec.role != "personal" and (spec.name in given or array.shape != spec.shape)}
-    return [_padded(array, spec.shape) for spec, array in zip(layout.sent, arrays)], masks
+    return [_pad_to_shape(array, spec.shape) for spec, array in zip(layout.sent, arrays)], masks

@@ -23,20 +23,20 @@ def _is_key(key: object) -> bool:
     return isinstance(key, str) or (isinstance(key, (int, np.integer)) and abs(int(key)) < 2 ** 64)
 
 
-def _header_of(value: Any, place: str, parts: list[Array]) -> Any:
+def _encode_value(value: Any, place: str, parts: list[Array]) -> Any:
     """Returns a value's JSON header, and appends its arrays to `parts`. An object's only key names its kind."""
     if isinstance(value, (np.bool_, np.number)) and value.dtype.name in _TYPES:
         return value.item()
     if value is None or isinstance(value, (bool, int, float, str)):
         return value
     if isinstance(value, (list, tuple)):
-        return [_header_of(item, f"{place}[{index}]", parts) for index, item in enumerate(value)]
+        return [_encode_value(item, f"{place}[{index}]", parts) for index, item in enumerate(value)]
     if isinstance(value, Mapping) and all(isinstance(key, str) for key in value):
-        return {"dict": {key: _header_of(item, f"{place}[{key!r}]", parts) for key, item in value.items()}}
+        return {"dict": {key: _encode_value(item, f"{place}[{key!r}]", parts) for key, item in value.items()}}
     if isinstance(value, Mapping):
         for key in itertools.filterfalse(_is_key, value):
             raise UsageError(f"{place} has the key {key!r:.80}; expected strings or integers as keys")
-        return {"pairs": [[_header_of(key, place, parts), _header_of(item, f"{place}[{key!r}]", parts)]
+        return {"pairs": [[_encode_value(key, place, parts), _encode_value(item, f"{place}[{key!r}]", parts)]
                           for key, item in value.items()]}
     if isinstance(value, bytes):
         parts.append(np.frombuffer(value, np.uint8))
@@ -55,7 +55,7 @@ def dumps(value: Any, name: str) -> bytes:
     """Encodes a value; `name` is for messages. Tuples come back as lists, and tensors as NumPy arrays."""
     parts: list[Array] = []
     try:
-        header = json.dumps(_header_of(value, name, parts)).encode()
+        header = json.dumps(_encode_value(value, name, parts)).encode()
     except RecursionError:
         raise UsageError(f"{name} contains itself, or is nested too deeply") from None
     if len(header) > _MOST_HEADER_BYTES:
@@ -69,37 +69,37 @@ class _Reader:
     def __init__(self, data: bytes) -> None:
         self.rest = memoryview(data)
 
-    def take(self, size: int) -> memoryview:
+    def consume(self, size: int) -> memoryview:
         if not 0 <= size <= len(self.rest):
             raise ValueError("it ends too early")
         part, self.rest = self.rest[:size], self.rest[size:]
         return part
 
-    def value_of(self, header: Any) -> Any:
+    def decode_value(self, header: Any) -> Any:
         if isinstance(header, list):
-            return [self.value_of(item) for item in header]
+            return [self.decode_value(item) for item in header]
         if not isinstance(header, dict):
             return header
         (kind, content), = header.items()
         if kind == "dict":
-            return {key: self.value_of(item) for key, item in content.items()}
+            return {key: self.decode_value(item) for key, item in content.items()}
         if kind == "pairs" and all(_is_key(key) for key, _ in content):
-            return {key: self.value_of(item) for key, item in content}
+            return {key: self.decode_value(item) for key, item in content}
         if kind == "bytes":
-            return bytes(self.take(content))
+            return bytes(self.consume(content))
         name, shape = content
         if kind != "array" or len(shape) > 32 or not all(isinstance(extent, int) and extent >= 0 for extent in shape):
             raise ValueError("it has an invalid array")
-        return np.frombuffer(self.take(math.prod(shape) * _TYPES[name].itemsize), _TYPES[name]).reshape(shape).copy()
+        return np.frombuffer(self.consume(math.prod(shape) * _TYPES[name].itemsize), _TYPES[name]).reshape(shape).copy()
 
 
 def loads(data: bytes, name: str) -> Any:
     """Decodes untrusted bytes of dumps(). Raises RunError if they are invalid."""
     reader = _Reader(data)
     try:
-        if (length := int.from_bytes(reader.take(_LENGTH_BYTES), "little")) > _MOST_HEADER_BYTES:
+        if (length := int.from_bytes(reader.consume(_LENGTH_BYTES), "little")) > _MOST_HEADER_BYTES:
             raise ValueError("its header is too long")
-        value = reader.value_of(json.loads(bytes(reader.take(length))))
+        value = reader.decode_value(json.loads(bytes(reader.consume(length))))
         if reader.rest:
             raise ValueError("it has bytes beyond its end")
     except (ValueError, TypeError, KeyError, AttributeError, OverflowError, RecursionError):

@@ -60,7 +60,7 @@ def keys_of_peer(address: str, config: Config, rank: int | None, world_size: int
 
 
 @contextlib.contextmanager
-def naming_ranks() -> Iterator[None]:
+def reword_rank_errors() -> Iterator[None]:
     """Rewords the error of missing settings for callers that take `rank` and `world_size`."""
     try:
         yield
@@ -80,9 +80,9 @@ class Peer:
                  bucketing: Bucketing | None = None) -> None:
         """`arrays` has one host array per entry of layout.specs."""
         self._c = library()
-        log.keep()
+        log.start_buffering()
         self._sent, self._declared = len(layout.sent), len(layout.specs)
-        # Frozen tensors come last, so that their pointers are the null ones at the end of _all().
+        # Frozen tensors come last, so that their pointers are the null ones at the end of _pointers().
         specs, hosts = zip(*sorted(zip(layout.specs, arrays), key=lambda pair: pair[0].role == "frozen"))
         settings, pointer = texts(settings_of(config)), ctypes.c_void_p()
         open_peer = self._c.gossamer_peer_open_buckets if bucketing else self._c.gossamer_peer_open
@@ -123,12 +123,12 @@ class Peer:
                         return News(c.event, copied(c.state, c.state_size), c.members,
                                     copied(c.has_gradient, self._sent), copied(c.ranks, self._ranks), bool(c.is_void))
                 finally:
-                    log.pull()
+                    log.forward_lines()
 
     def start(self, model: Addresses, gradients: Addresses, weight: float, loss: float, terms: str,
               is_void: bool = False) -> None:
-        step = CStep(ctypes.sizeof(CStep), self._all(model), self._all(gradients), weight, loss, encoded(terms),
-                     is_void)
+        step = CStep(ctypes.sizeof(CStep), self._pointers(model), self._pointers(gradients), weight, loss,
+                     encoded(terms), is_void)
         self._resource.call(self._c.gossamer_peer_start, ctypes.byref(step))
 
     def buckets(self) -> list[list[int]]:
@@ -145,7 +145,7 @@ class Peer:
     def add(self, bucket: int, addresses: Mapping[int, int | None], owner: object, weight: float, scale: float,
             is_overlapped: bool) -> None:
         """Adds a bucket to the all-reduce. `addresses` go by Layout.sent; `owner` is kept until it has ended."""
-        tensors = self._all(())
+        tensors = self._pointers(())
         for index, address in addresses.items():
             tensors[index] = address
         self._held.append(owner)
@@ -159,12 +159,12 @@ class Peer:
         self._resource.call(self._c.gossamer_peer_refresh)
 
     def give(self, model: Addresses, state: bytes) -> None:
-        self._resource.call(self._c.gossamer_peer_give, self._all(model), state, len(state))
+        self._resource.call(self._c.gossamer_peer_give, self._pointers(model), state, len(state))
 
     def load(self, model: Addresses, gradients: Addresses) -> None:
-        self._resource.call(self._c.gossamer_peer_load, self._all(model), self._all(gradients))
+        self._resource.call(self._c.gossamer_peer_load, self._pointers(model), self._pointers(gradients))
 
-    def _all(self, addresses: Addresses) -> Any:
+    def _pointers(self, addresses: Addresses) -> Any:
         return (ctypes.c_void_p * self._declared)(*addresses)
 
     def save(self) -> Array:

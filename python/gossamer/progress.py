@@ -14,7 +14,7 @@ _ERASE = "\r\x1b[K"
 _PAUSE_S = {"terminal": 0.1, "notebook": 0.25, "log": 10.0}
 
 
-def columns_of(record: Mapping[str, Any]) -> dict[str, Any]:
+def flatten_record(record: Mapping[str, Any]) -> dict[str, Any]:
     """Returns a line of metrics.jsonl without its nulls, and with named metrics as train_NAME and test_NAME."""
     columns = {key: value for key, value in record.items() if value is not None}
     for key in ("site_metrics", "site_test_metrics"):
@@ -26,7 +26,7 @@ def columns_of(record: Mapping[str, Any]) -> dict[str, Any]:
     return columns
 
 
-def measures_of(columns: Collection[str]) -> list[str]:
+def metric_columns(columns: Collection[str]) -> list[str]:
     """Returns the columns that are metrics of the model, test metrics first."""
     return [key for kind in ("test_", "epsilon", "train_") for key in columns
             if key.startswith(kind) and key not in ("test_examples", "test_classes")]
@@ -69,11 +69,11 @@ class Progress:
 
     def __enter__(self) -> "Progress":
         if self._is_enabled and self._place == "terminal":
-            logger.addFilter(self._erase)
+            logger.addFilter(self._erase_line)
         return self
 
     def __exit__(self, *_: object) -> None:
-        logger.removeFilter(self._erase)
+        logger.removeFilter(self._erase_line)
         if self._is_stale:
             self._draw()
         if self._figures and self._place == "terminal":
@@ -83,7 +83,7 @@ class Progress:
         """Updates the display with a line of metrics.jsonl."""
         if not self._is_enabled:
             return
-        self._figures.update(columns_of(record))
+        self._figures.update(flatten_record(record))
         self._is_stale = True
         now = time.monotonic()
         self._start = self._start or (record["round"], now)
@@ -91,24 +91,24 @@ class Progress:
             self._next_draw = now + _PAUSE_S[self._place]
             self._draw()
 
-    def _erase(self, _: object) -> bool:
+    def _erase_line(self, _: object) -> bool:
         """Erases the progress line, to make room for a line of the log."""
         sys.stderr.write(_ERASE)
         self._is_stale = bool(self._figures)
         return True
 
-    def _line(self) -> str:
+    def _format_line(self) -> str:
         now = self._figures["round"]
         parts = [f"round {now}/{self._last_round}"]
         if self._start and self._start[0] < now < self._last_round:
             left = round((time.monotonic() - self._start[1]) / (now - self._start[0]) * (self._last_round - now))
             parts.append(f"{left // 3600}:{left // 60 % 60:02}:{left % 60:02} left")
-        parts += [f"{key} {self._figures[key]:.4g}" for key in measures_of(self._figures)]
+        parts += [f"{key} {self._figures[key]:.4g}" for key in metric_columns(self._figures)]
         return "".join(letter if letter.isprintable() else "?" for letter in "  ".join(parts))
 
     def _draw(self) -> None:
         self._is_stale = False
-        line = self._line()
+        line = self._format_line()
         if self._place == "log":
             print(line, file=sys.stderr, flush=True)
         elif self._place == "terminal":

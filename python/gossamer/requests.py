@@ -55,7 +55,7 @@ class Result(NamedTuple):
     lots: bytes = b""
 
 
-def count_of(name: str, value: Any, least: int = 1) -> int:
+def checked_count(name: str, value: Any, least: int = 1) -> int:
     """Returns a count as an int after a range check, since ctypes would wrap it. A whole float is accepted."""
     number = value.item() if getattr(value, "shape", None) == () and hasattr(value, "item") else value
     try:
@@ -67,7 +67,7 @@ def count_of(name: str, value: Any, least: int = 1) -> int:
     raise UsageError(f"{name} = {value!r}; expected an integer from {least} to 2^32 - 1")
 
 
-def numbers_of(metrics: Mapping[str, Any]) -> dict[str, float]:
+def metrics_as_floats(metrics: Mapping[str, Any]) -> dict[str, float]:
     """Converts metrics, which may be scalars of any framework, to floats. `None` means not measured."""
     if not isinstance(metrics, Mapping):
         raise UsageError(f"the metrics have type {type(metrics).__name__}; expected a dict such as {{'loss': 0.3}}")

@@ -55,7 +55,7 @@ class Resource:
             pointer, self._pointer = self._pointer, ctypes.c_void_p()  # a second thread frees null
             self._free(pointer)
         self._open.discard(self)
-        log.pull()
+        log.forward_lines()
 
     @classmethod
     def close_all(cls) -> None:

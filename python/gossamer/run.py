@@ -13,7 +13,7 @@ from .errors import FileError, UsageError
 from .final_states import FinalStates
 from .layout import Array, Layout, Spec
 from .model_file import read_model
-from .progress import columns_of, measures_of, text_curve
+from .progress import flatten_record, metric_columns, text_curve
 from .states import PERSONAL
 
 if sys.version_info >= (3, 13):  # strict type checkers then accept a bare Run
@@ -37,7 +37,7 @@ class Failure(NamedTuple):
     """The traceback; empty if the function has raised nothing."""
 
 
-def _import_for(module: str, use: str) -> Any:
+def _import_optional(module: str, use: str) -> Any:
     try:
         return importlib.import_module(module)
     except ImportError as error:
@@ -46,11 +46,11 @@ def _import_for(module: str, use: str) -> Any:
                           "no package", name=package) from error
 
 
-def _columns_for(name: str | None) -> list[str]:
+def _column_names(name: str | None) -> list[str]:
     return [f"{prefix}{name}" for prefix in ("", "test_", "train_")]
 
 
-def _version_of(file: Path) -> tuple[int, int] | None:
+def _file_version(file: Path) -> tuple[int, int] | None:
     """Returns a value that changes when the file is rewritten; None if the file is missing."""
     if not file.is_file():
         return None
@@ -93,7 +93,7 @@ class Run(Generic[Model]):
         if not self._files:
             raise FileError(f"{self.folder / 'summary.json'} is missing, and so is metrics.jsonl; expected the folder "
                             "of a run")
-        self._best_version = _version_of(self.folder / _BEST_MODEL)
+        self._best_version = _file_version(self.folder / _BEST_MODEL)
         self._personal: tuple[tuple[Spec, Array], ...] = ()  # personal tensors, which the model files lack
 
     def _with_personal(self, layout: Layout, states: FinalStates | None = None) -> Self:
@@ -115,7 +115,7 @@ class Run(Generic[Model]):
         """Returns a copy of a simulated client's last `work.state`."""
         return {key: value for key, value in self._stored_state(client).items() if key != PERSONAL}
 
-    def _file(self, name: str) -> bytes:
+    def _file_bytes(self, name: str) -> bytes:
         if name not in self._files:
             raise FileError(f"{self.folder / name} is missing; expected the folder of a run that has ended")
         return self._files[name]
@@ -123,12 +123,12 @@ class Run(Generic[Model]):
     @functools.cached_property
     def summary(self) -> dict[str, Any]:
         """The contents of `summary.json`."""
-        return json.loads(self._file("summary.json"))
+        return json.loads(self._file_bytes("summary.json"))
 
     @functools.cached_property
     def records(self) -> list[dict[str, Any]]:
         """The lines of `metrics.jsonl`, one dict per round, including the rounds before a resumption."""
-        return [json.loads(line) for line in self._file("metrics.jsonl").split(b"\n")[:-1]]
+        return [json.loads(line) for line in self._file_bytes("metrics.jsonl").split(b"\n")[:-1]]
 
     @functools.cached_property
     def best_model(self) -> Model:
@@ -144,7 +144,7 @@ class Run(Generic[Model]):
             raise UsageError(f"the run has no best model, since no round has a value of run.metric = "
                              f"{self.summary.get('metric', 'accuracy')}; set run.metric to a metric that it reports")
         file = self.folder / _BEST_MODEL
-        if self._best_version is None or _version_of(file) != self._best_version:
+        if self._best_version is None or _file_version(file) != self._best_version:
             raise FileError(f"{file} is missing, or was replaced after this run; read best_model before the folder is "
                             "used again")
         model: Model = read_model(file, self.model, self._personal)
@@ -158,27 +158,27 @@ class Run(Generic[Model]):
     @functools.cached_property
     def metrics(self) -> Any:
         """The records as a pandas DataFrame by round. Your own metrics are the columns `train_NAME` and `test_NAME`."""
-        frame = _import_for("pandas", "Run.metrics").DataFrame(self._rows)
+        frame = _import_optional("pandas", "Run.metrics").DataFrame(self._rows)
         return frame.set_index("round") if self._rows else frame
 
     @functools.cached_property
     def _rows(self) -> list[dict[str, Any]]:
-        return [columns_of(record) for record in self.records]
+        return [flatten_record(record) for record in self.records]
 
-    def _column(self, name: str | None) -> str:
+    def _find_column(self, name: str | None) -> str:
         known = {key: None for row in self._rows for key, value in row.items() if isinstance(value, (int, float))}
         if name is None:
             followed = self.summary.get("metric") if "summary.json" in self._files else None
-            wanted = [*(_columns_for(followed) if followed not in (None, "accuracy") else []), *measures_of(known)]
+            wanted = [*(_column_names(followed) if followed not in (None, "accuracy") else []), *metric_columns(known)]
         else:
-            wanted = _columns_for(name)
+            wanted = _column_names(name)
         for column in wanted:
             if column in known:
                 return column
         raise UsageError(f"the run has recorded no {name or 'loss, accuracy or metric'}; it has "
                          f"{', '.join(known) or 'no round'}")
 
-    def _points(self, x: str, y: str) -> list[tuple[float, float]]:
+    def _curve_points(self, x: str, y: str) -> list[tuple[float, float]]:
         points, total = [], 0.0
         for row in self._rows:
             total += row.get(x, 0)
@@ -199,8 +199,8 @@ class Run(Generic[Model]):
         Raises:
             UsageError: The run has not recorded the metric.
         """
-        column = self._column(metric)
-        return text_curve(column, self._points("round", column))
+        column = self._find_column(metric)
+        return text_curve(column, self._curve_points("round", column))
 
     def plot(self, metric: str | None = None, *, x: str = "round", ax: Any = None, **style: Any) -> Any:
         """Plots a metric with matplotlib.
@@ -217,12 +217,12 @@ class Run(Generic[Model]):
         Raises:
             UsageError: The run has not recorded one of the columns.
         """
-        x, y = self._column(x), self._column(metric)
+        x, y = self._find_column(x), self._find_column(metric)
         if ax is None:
-            ax = _import_for("matplotlib.pyplot", "Run.plot()").subplots()[1]
+            ax = _import_optional("matplotlib.pyplot", "Run.plot()").subplots()[1]
         # matplotlib reads text between dollar signs as a formula.
         label, x_label, y_label = (text.replace("$", r"\$") for text in (self.folder.name, x, y))
-        ax.plot(*zip(*self._points(x, y)), **{"label": label, **style})
+        ax.plot(*zip(*self._curve_points(x, y)), **{"label": label, **style})
         ax.set(xlabel=x_label, ylabel=y_label)
         ax.legend()
         return ax
@@ -231,7 +231,7 @@ class Run(Generic[Model]):
         if len(self._files) < 2:
             return f"<Run in {self.folder}>"
         newest = {key: value for row in self._rows for key, value in row.items()}
-        parts = [f"{self.summary['rounds']} rounds", *(f"{key} {newest[key]:.4g}" for key in measures_of(newest))]
+        parts = [f"{self.summary['rounds']} rounds", *(f"{key} {newest[key]:.4g}" for key in metric_columns(newest))]
         if self.failures:
             parts.append(f"failures {len(self.failures)}")
         return f"<Run in {self.folder}: {', '.join(parts)}>"
@@ -243,15 +243,15 @@ class NoRun(Run[Any]):
     def __init__(self) -> None:
         self.model, self.failures = None, []
 
-    def _refusal(self) -> UsageError:
+    def _no_results_error(self) -> UsageError:
         return UsageError("this server has a server.id and writes no results; the server without one has them")
 
     @property
     def folder(self) -> Path:  # type: ignore[override]
-        raise self._refusal()
+        raise self._no_results_error()
 
-    def _file(self, name: str) -> bytes:
-        raise self._refusal()
+    def _file_bytes(self, name: str) -> bytes:
+        raise self._no_results_error()
 
     def __repr__(self) -> str:
         return "<Run without results>"

@@ -56,7 +56,7 @@ def serve(model: Model, listen: str | None = None, *, config: Config = None, rol
         RunError: The run has failed.
     """
     layout = adapters.describe(model, roles, has_clients=True)
-    test = None if evaluate is None else evaluation.of_model(evaluate, model)
+    test = None if evaluate is None else evaluation.model_evaluator(evaluate, model)
     settings: Config = [config, None if listen is None else {"server.listen": listen}]
     with Interruption() as interruption, Handle("serve", settings, test is not None) as handle:
         while (request := handle.next()).task != DECLARE:

@@ -13,7 +13,7 @@ from .layout import Array, Layout, narrowed
 _FEWEST_VALUES = 16  # a smaller array may be near the trained one by chance
 
 
-def shifted(layout: Layout, trained: Sequence[Array], loaded: Sequence[Array], start: object) -> list[Array]:
+def rebase_update(layout: Layout, trained: Sequence[Array], loaded: Sequence[Array], start: object) -> list[Array]:
     """Returns the host arrays of loaded + (trained - start), whose update is the change since `start`."""
     if isinstance(start, Mapping):  # a scalar, such as batch norm's counter, comes as a plain number in settings
         start = {name: np.asarray(value) if isinstance(value, (int, float)) else value for name, value in start.items()}
@@ -32,7 +32,7 @@ def shifted(layout: Layout, trained: Sequence[Array], loaded: Sequence[Array], s
             values = np.rint(values).clip(np.iinfo(kind).min, np.iinfo(kind).max)
         values = np.asarray(values, bases[name].dtype, order="C")
         results[index] = narrowed(values) if kind == "bfloat16" else values
-    shared = [np.may_share_memory(adapters.host_of(given[spec.name]), array)
+    shared = [np.may_share_memory(adapters.host_array(given[spec.name]), array)
               for spec, array in zip(layout.sent, trained) if spec.name in given and spec.role == "parameter"]
     if shared and all(shared):
         raise UsageError("start shares its memory with the trained model, so the update would be zero; copy it before "
@@ -40,10 +40,10 @@ def shifted(layout: Layout, trained: Sequence[Array], loaded: Sequence[Array], s
     return results
 
 
-def _arrays_like(value: Any, shape: tuple[int, ...], depth: int = 4) -> Iterator[Array]:
+def _arrays_with_shape(value: Any, shape: tuple[int, ...], depth: int = 4) -> Iterator[Array]:
     if isinstance(value, (Mapping, list, tuple)) and depth:
         for part in value.values() if isinstance(value, Mapping) else value:
-            yield from _arrays_like(part, shape, depth - 1)
+            yield from _arrays_with_shape(part, shape, depth - 1)
     elif isinstance(own := getattr(value, "shape", None), tuple) and shape in (own, own[1:]):
         with contextlib.suppress(Exception):  # a state may hold anything, such as a sparse tensor
             yield from adapters.numpy_of(value).astype(np.float32, copy=False).reshape(-1, *shape)
@@ -55,6 +55,6 @@ def has_nearer_start(layout: Layout, trained: Sequence[Array], loaded: Sequence[
     weights = [spec for spec in layout.sent if spec.role == "parameter" and ends[spec.name].size >= _FEWEST_VALUES]
     for name, _, _, shape in weights[:2] + weights[2:][-2:]:
         far = np.linalg.norm(np.subtract(ends[name], bases[name], dtype=np.float32))
-        if any(0 < np.linalg.norm(ends[name] - other) < far / 2 for other in _arrays_like(known, shape)):
+        if any(0 < np.linalg.norm(ends[name] - other) < far / 2 for other in _arrays_with_shape(known, shape)):
             return True
     return False

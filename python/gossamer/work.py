@@ -19,7 +19,7 @@ from .errors import Error, ForkError, NumberError, RunError, UsageError
 from .layout import Array, Layout, widened
 from .log import logger
 from .lots import Lots
-from .requests import EVALUATE, Request, Result, count_of, numbers_of
+from .requests import EVALUATE, Request, Result, checked_count, metrics_as_floats
 from .run_kind import is_compressor, is_private_run
 
 
@@ -38,7 +38,7 @@ class Source(Protocol):
 _warned_of_start: weakref.WeakSet[Source] = weakref.WeakSet()
 
 
-def reason_of(error: BaseException) -> str:
+def format_exception(error: BaseException) -> str:
     """Returns an exception and its traceback in one line, innermost frame first, since long lines are cut."""
     frames = [f"{os.path.basename(frame.f_code.co_filename)}:{line} in {frame.f_code.co_name}"
               for frame, line in traceback.walk_tb(error.__traceback__)]
@@ -54,7 +54,7 @@ def _is_result_dropped(method: str) -> bool:
     return next((name for name in following if name != "CACHE"), "") == "POP_TOP"
 
 
-def _extras_of(extra: object) -> dict[str, Array]:
+def _extra_arrays(extra: object) -> dict[str, Array]:
     if not isinstance(extra, Mapping) or not all(isinstance(name, str) for name in extra):
         raise UsageError(f"extra has type {type(extra).__name__}; expected a dict of arrays by name")
     return {name: np.array(adapters.numpy_of(values, f"extra {name}"), np.float32, order="C")
@@ -197,10 +197,10 @@ class Work:
                 self._is_loaded = False
                 raise UsageError("a JAX tree or a list is not changed in place; write params = work.load(params)")
             if not sliced:
-                frozen.remember(loaded, self._source.layout)
+                frozen.store_checksums(loaded, self._source.layout)
             return loaded
         except Error as error:
-            raise self._located(error) from None
+            raise self._error_with_context(error) from None
 
     def arrays(self) -> dict[str, Array]:
         """Returns the round's global model as new NumPy arrays by name, in place of `load()`.
@@ -223,7 +223,7 @@ class Work:
         Raises:
             UsageError: `privacy.placement` is not `example`, a lot has got no noise, or the steps are used up.
         """
-        lots, count = self._require_lots("lots()"), count_of("examples", examples, 0)
+        lots, count = self._require_lots("lots()"), checked_count("examples", examples, 0)
         self._require_loaded()
         return (lots.draw(count) for _ in range(self.steps))
 
@@ -277,19 +277,19 @@ class Work:
         try:
             if self._request.task == EVALUATE:
                 raise UsageError("work.submit() in an evaluation; return the metrics instead")
-            weight = numbers_of({"weight": weight}).get("weight")
-            if weight == 0 or (examples is not None and count_of("examples", examples, 0) == 0 and not self._lots):
+            weight = metrics_as_floats({"weight": weight}).get("weight")
+            if weight == 0 or (examples is not None and checked_count("examples", examples, 0) == 0 and not self._lots):
                 return self._answer(Result(state=self._pickled_state(), is_skip=True))
             self._require_loaded()
             layout = self._source.layout
             arrays, masks = parts.read(model, layout.whole, mask)
-            frozen.check(model, layout)
-            sent = self._relative_to(start, arrays[:len(layout.sent)])
+            frozen.check_unchanged(model, layout)
+            sent = self._rebase_update(start, arrays[:len(layout.sent)])
             if layout.personal:
                 self._keep_personal(arrays[len(layout.sent):])
             self._answer(self._update(sent, examples, metrics, samples, weight, extra, masks))
         except Error as error:
-            raise self._located(error) from None
+            raise self._error_with_context(error) from None
 
     def skip(self) -> None:
         """Passes this round without an update, or this evaluation without metrics. The client stays in the run.
@@ -301,7 +301,7 @@ class Work:
         try:
             self._answer(Result(state=self._pickled_state(), is_skip=True))
         except Error as error:
-            raise self._located(error) from None
+            raise self._error_with_context(error) from None
 
     def fail(self, reason: str) -> None:
         """Gives up, which excludes the client from the run. A private client sends zeros with noise, and stays.
@@ -324,7 +324,7 @@ class Work:
         if self.is_answered or os.getpid() != self._process:
             return None
         if not is_private_run(self.config) or self._lots:
-            self.fail(reason_of(error))
+            self.fail(format_exception(error))
             return None
         logger.error("%s has failed; the run is private, so the server is not told", self, exc_info=error)
         self.fail(type(error).__name__)
@@ -337,24 +337,24 @@ class Work:
             return
         try:
             self._require_loaded()
-            named = numbers_of(metrics)
+            named = metrics_as_floats(metrics)
             if self.client >= 0 and "examples" not in named:
                 raise UsageError("a client's evaluation has returned no 'examples'; the server weights by them")
-            self._answer(Result((), count_of("examples", named.pop("examples", 0), 0), 0,
+            self._answer(Result((), checked_count("examples", named.pop("examples", 0), 0), 0,
                                 named.pop("loss", None), named.pop("accuracy", None), named, self._pickled_state()))
         except Error as error:
-            raise self._located(error) from None
+            raise self._error_with_context(error) from None
 
     def _update(self, arrays: Sequence[Array], examples: int | None, metrics: Mapping[str, Any] | None,
                 samples: int | None, weight: float | None, extra: object, masks: Mapping[str, Array]) -> Result:
-        named = {} if metrics is None else numbers_of(metrics)
-        return Result(arrays, 0 if examples is None or self._lots else count_of("examples", examples),
-                      0 if samples is None or self._lots else count_of("samples", samples),
+        named = {} if metrics is None else metrics_as_floats(metrics)
+        return Result(arrays, 0 if examples is None or self._lots else checked_count("examples", examples),
+                      0 if samples is None or self._lots else checked_count("samples", samples),
                       named.pop("loss", None), None, named, self._pickled_state(), weight=weight or 0.0, masks=masks,
-                      extras={} if extra is None else _extras_of(extra),
+                      extras={} if extra is None else _extra_arrays(extra),
                       lots=bytes(self._lots.c) if self._lots else b"")
 
-    def _relative_to(self, start: object, trained: list[Array]) -> list[Array]:
+    def _rebase_update(self, start: object, trained: list[Array]) -> list[Array]:
         layout, config = self._source.layout, self._source.config
         state = self._request.state if "aggregate" in str(config["server.strategy"]) else b""
         compresses = is_compressor(config["compression.up"]) or is_compressor(config["compression.down"])
@@ -363,7 +363,7 @@ class Work:
             return trained
         self._source.load(self._request.id, loaded := layout.empty())
         if start is not None:
-            return starts.shifted(layout, trained, loaded, start)
+            return starts.rebase_update(layout, trained, loaded, start)
         # Decodes the settings again, since the loop may have trained their arrays in place.
         settings = self._request.settings and payloads.loads(self._request.settings, "the server's settings")
         if starts.has_nearer_start(layout, trained, loaded, [settings, states.loads(state)]):
@@ -384,7 +384,7 @@ class Work:
     def _fill_slices(self, arrays: Sequence[Array]) -> None:
         self._fill(whole := self._source.layout.whole.empty())
         for target, full in zip(arrays, whole):
-            target[...] = parts.leading(full, target.shape)
+            target[...] = parts.leading_slice(full, target.shape)
 
     def _keep_personal(self, arrays: Sequence[Array]) -> None:
         self.state.pop(states.PERSONAL, None)  # loads the state, which is stored with them
@@ -426,5 +426,5 @@ class Work:
         if not self._is_loaded:
             raise UsageError("the round's model was not loaded; call work.load() or work.arrays() first")
 
-    def _located(self, error: Error) -> Error:
+    def _error_with_context(self, error: Error) -> Error:
         return type(error)(f"{self}: {error}") if self.client >= 0 else error

@@ -98,7 +98,7 @@ class PyTorch(Steps):
     def test_a_long_gradient_is_clipped_to_the_norm(self):
         net = nn.Linear(10 ** 6, 1, bias=False)
         example = {0: torch.full((1, 10 ** 6), 0.1)}
-        sums = clipping.Clipping(net, [net.weight], lambda batch: net(batch[0]), 1).of_example(example)
+        sums = clipping.Clipping(net, [net.weight], lambda batch: net(batch[0]), 1).example_sums(example)
         self.assertAlmostEqual(sums[net.weight].double().norm().item(), 1 - 1e-5, delta=1e-5)
 
     def test_a_shifted_loss_does_not_count_ignored_targets(self):

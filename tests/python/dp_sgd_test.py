@@ -53,9 +53,9 @@ class DpSgd(Federations):
         norms = rows.norm(dim=1)
         clip_norm = norms.median().item()
         with mock.patch.object(clipping, "_opacus_rules", lambda: {nn.Linear: None}):
-            sums = clipping.Clipping(net, net.parameters(), losses_of, clip_norm).of_batch(batch)
+            sums = clipping.Clipping(net, net.parameters(), losses_of, clip_norm).batch_sums(batch)
             with self.assertRaisesRegex(clipping.NoBatchesError, "mixes examples"):
-                clipping.Clipping(net, net.parameters(), lambda rows: losses_of(rows).cumsum(0), 1).of_batch(batch)
+                clipping.Clipping(net, net.parameters(), lambda rows: losses_of(rows).cumsum(0), 1).batch_sums(batch)
         torch.testing.assert_close(flat(map(sums.get, net.parameters())), (clip_norm / norms).clamp(max=1) @ rows,
                                    rtol=0, atol=1e-4)
 

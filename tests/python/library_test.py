@@ -11,7 +11,7 @@ import numpy as np
 
 import gossamer
 from gossamer import adapters, library
-from gossamer.peer import ADOPTED, ASKED, Peer, keys_of_peer, naming_ranks
+from gossamer.peer import ADOPTED, ASKED, Peer, keys_of_peer, reword_rank_errors
 from gossamer.torch import stage_calls
 from groups import Groups
 
@@ -84,7 +84,7 @@ class Codes(Groups):
         self.assertEqual(self.failure(gossamer.ConfigError, self.joined, None, 2), ("unset", "client.id"))
         self.assertEqual(self.failure(gossamer.ConfigError, self.joined, 0, None), ("unset", "data.clients"))
         for rank, text in (None, "pass rank and world_size"), (5, "expected 0 to 1"):
-            with self.assertRaisesRegex(gossamer.ConfigError, text), naming_ranks():
+            with self.assertRaisesRegex(gossamer.ConfigError, text), reword_rank_errors():
                 self.joined(rank, 2)
 
 

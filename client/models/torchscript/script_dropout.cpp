@@ -64,14 +64,14 @@ ScriptDraws::~ScriptDraws() {
 }
 
 bool ScriptDraws::were_used() const {
-  return keys_given_ > 0 ||
+  return keys_issued_ > 0 ||
          (turn_ && !at::equal(at::rand({4}), at::rand({4}, at::detail::createCPUGenerator(seed_))));
 }
 
 std::optional<std::uint64_t> ScriptDraws::next_key() {
   ScriptDraws* const draws = draws_of_thread();
   if (draws == nullptr) return std::nullopt;
-  ++draws->keys_given_;
+  ++draws->keys_issued_;
   return draws->keys_.bits64();
 }
 

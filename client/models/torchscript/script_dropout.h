@@ -23,7 +23,7 @@ class ScriptDraws {
 
   // Returns whether the module has drawn random numbers. The check draws too, so call it only once.
   bool were_used() const;
-  std::int64_t keys_issued() const noexcept { return keys_given_; }
+  std::int64_t keys_issued() const noexcept { return keys_issued_; }
 
   // Returns the key of the next DropoutMask; null on a thread without ScriptDraws.
   static std::optional<std::uint64_t> next_key();
@@ -31,7 +31,7 @@ class ScriptDraws {
  private:
   std::uint64_t seed_;
   Rng keys_;
-  std::int64_t keys_given_ = 0;
+  std::int64_t keys_issued_ = 0;
   ScriptDraws* outer_ = nullptr;
   std::unique_lock<std::mutex> turn_;
   at::Tensor generator_before_;

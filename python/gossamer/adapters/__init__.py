@@ -42,7 +42,7 @@ _PEFT_PARTS = re.compile(r"\.modules_to_save\.\w+|(?<=\.lora_[AB])\.\w+(?=\.)|(?
 
 
 @functools.cache
-def _adapter(name: str) -> Any:
+def _import_adapter(name: str) -> Any:
     return importlib.import_module(f".{name}", __name__)
 
 
@@ -53,8 +53,8 @@ def is_a(value: object, module: str, name: str) -> bool:
 
 def _adapter_of(tensor: object) -> Any:
     if is_a(tensor, "torch", "Tensor"):
-        return _adapter("pytorch")
-    return _adapter("keras_models") if is_a(tensor, "keras", "Variable") else arrays
+        return _import_adapter("pytorch")
+    return _import_adapter("keras_models") if is_a(tensor, "keras", "Variable") else arrays
 
 
 def _framework_of(model: object) -> str | None:
@@ -63,14 +63,14 @@ def _framework_of(model: object) -> str | None:
 
 def _call_hook(function: str, model: object, *arguments: object) -> Any:
     """Calls a function of the model's adapter, or returns None if it has none."""
-    found = getattr(_adapter(kind), function, None) if (kind := _framework_of(model)) else None
+    found = getattr(_import_adapter(kind), function, None) if (kind := _framework_of(model)) else None
     return found(model, *arguments) if found else None
 
 
 def _entries_of(model: Any) -> tuple[str, Entries]:
     """Returns the name of the model's adapter, and its entries."""
     if kind := _framework_of(model):
-        return kind, _adapter(kind).entries_of(model)
+        return kind, _import_adapter(kind).entries_of(model)
     problem = f"the model has type {type(model).__name__}"
     if isinstance(model, Mapping):
         has_torch = False
@@ -81,17 +81,17 @@ def _entries_of(model: Any) -> tuple[str, Entries]:
                 break
             has_torch = has_torch or not is_numpy
         else:
-            ties = _adapter("pytorch").ties_of(model) if has_torch else ()
+            ties = _import_adapter("pytorch").ties_of(model) if has_torch else ()
             return "dicts", {name: (tensor, None) for name, tensor in model.items() if name not in ties}
     if type(model) in (list, tuple) and model and all(isinstance(one, (np.ndarray, np.generic)) for one in model):
         return "lists", {str(index): (array, None) for index, array in enumerate(model)}
-    if "jax" in sys.modules and (entries := _adapter("jax_trees").entries_of(model)):
+    if "jax" in sys.modules and (entries := _import_adapter("jax_trees").entries_of(model)):
         return "jax_trees", entries
     raise TensorError(f"{problem}; expected a model of PyTorch, Keras, Flax NNX or scikit-learn, a dict or list of "
                       "arrays, or a JAX tree")
 
 
-def host_of(tensor: Any) -> Array:
+def host_array(tensor: Any) -> Array:
     """Returns the tensor's values as a NumPy array, which may share its memory."""
     host: Array = _adapter_of(tensor).to_host(tensor)[0]
     return host
@@ -111,12 +111,12 @@ def numpy_of(values: Any, name: str = "the array") -> Array:
         type_name = type(values).__name__
     if type_name not in TYPES:
         raise TensorError(f"{name}: type {type_name}; expected an array of numbers")
-    return widened(host_of(tensor)) if type_name == "bfloat16" else host_of(tensor)
+    return widened(host_array(tensor)) if type_name == "bfloat16" else host_array(tensor)
 
 
 def _is_mask(tensor: Any, type_name: str) -> bool:
     """Returns whether a buffer has both numbers and -inf, as an attention mask has. It could not be averaged."""
-    host = host_of(tensor)
+    host = host_array(tensor)
     values = widened(host) if type_name == "bfloat16" else host
     return bool(np.isneginf(values).any() and np.isfinite(values).any())
 
@@ -126,7 +126,7 @@ def ties_of(model: object) -> dict[str, str]:
     kind, entries = _entries_of(model)
     if kind not in ("pytorch", "dicts") or "torch" not in sys.modules:
         return {}
-    return {name: first for name, first in _adapter("pytorch").ties_of(model).items()
+    return {name: first for name, first in _import_adapter("pytorch").ties_of(model).items()
             if first in entries and name not in entries}
 
 
@@ -158,7 +158,7 @@ def describe(model: object, roles: Mapping[str, str] | None = None, has_clients:
             own = "frozen"
         specs.append(Spec(name, type_name, given.get(name, own), tuple(tensor.shape)))
     return Layout((spec for spec in specs if spec.role != "personal"),
-                  ((spec, host_of(tensors[spec.name][0]).copy()) for spec in specs if spec.role == "personal"), ties)
+                  ((spec, host_array(tensors[spec.name][0]).copy()) for spec in specs if spec.role == "personal"), ties)
 
 
 def _run_names(tensors: Mapping[str, Any], layout: Layout) -> dict[str, str]:
@@ -181,7 +181,7 @@ def _in_run_names(model: object, layout: Layout) -> tuple[str, dict[str, Any], d
     return kind, tensors, own, {name: tensors.pop(name) for name in copies}
 
 
-def _matched(tensors: Mapping[str, Any], layout: Layout, specs: Sequence[Spec]) -> list[tuple[Any, Any, bool]]:
+def _match_specs(tensors: Mapping[str, Any], layout: Layout, specs: Sequence[Spec]) -> list[tuple[Any, Any, bool]]:
     """Returns per spec its tensor, its adapter, and whether it is a float32 that stands for a bfloat16."""
     if not layout.names.issuperset(tensors):
         unknown = next(name for name in tensors if name not in layout.names)
@@ -221,7 +221,7 @@ def smaller_layout(model: object, layout: Layout) -> Layout | None:
     return None if tuple(specs) == layout.specs else Layout(specs, ties=layout.ties)
 
 
-def named(model: object) -> Mapping[str, Any]:
+def named_tensors(model: object) -> Mapping[str, Any]:
     """Returns the model's own tensors by name; for a Keras variable, the back end's tensor."""
     return {name: tensor.value if is_a(tensor, "keras", "Variable") else tensor
             for name, (tensor, _) in _entries_of(model)[1].items()}
@@ -231,9 +231,9 @@ def by_run_names(model: object, layout: Layout) -> dict[str, Any]:
     return _in_run_names(model, layout)[1]
 
 
-def matched(tensors: Mapping[str, Any], layout: Layout) -> list[Any]:
+def match_tensors(tensors: Mapping[str, Any], layout: Layout) -> list[Any]:
     """Returns the tensor for each entry of layout.sent, and requires exactly its type and shape."""
-    matches = _matched(tensors, layout, layout.sent)
+    matches = _match_specs(tensors, layout, layout.sent)
     for spec, (_, _, is_wide) in zip(layout.sent, matches):
         if is_wide:
             raise TensorError(f"tensor {spec.name}: type float32 here, bfloat16 in the run")
@@ -246,30 +246,30 @@ def copied(model: Model, layout: Layout) -> Model:
     return copy.deepcopy(model) if other is None else other
 
 
-def rebound(old: Any, copies: dict[int, Any]) -> Any:
+def rebind_functions(old: Any, copies: dict[int, Any]) -> Any:
     """Rebinds functions, which deepcopy() shares, to the `copies` of their variables, keyed by the originals' ids."""
-    def changed(*parts: Any) -> list[Any]:
-        found = [copies[id(part)] if id(part) in copies else rebound(part, copies) for part in parts]
+    def rebind(*parts: Any) -> list[Any]:
+        found = [copies[id(part)] if id(part) in copies else rebind_functions(part, copies) for part in parts]
         return found if any(one is not part for one, part in zip(found, parts)) else []
 
     kind, copies[id(old)] = type(old), old  # stops the recursion at cycles
-    if kind in (list, tuple) and (new := changed(*old)):
+    if kind in (list, tuple) and (new := rebind(*old)):
         copies[id(old)] = kind(new)
-    elif kind in (dict, OrderedDict) and (new := changed(*old.values())):
+    elif kind in (dict, OrderedDict) and (new := rebind(*old.values())):
         copies[id(old)] = kind(zip(old, new))
-    elif kind is CellType and old != CellType() and (new := changed(old.cell_contents)):
+    elif kind is CellType and old != CellType() and (new := rebind(old.cell_contents)):
         copies[id(old)] = kind(*new)
-    elif kind is MethodType and (new := changed(old.__func__, old.__self__)):
+    elif kind is MethodType and (new := rebind(old.__func__, old.__self__)):
         copies[id(old)] = kind(*new)
-    elif kind is functools.partial and (new := changed(old.func, old.args, old.keywords)):
+    elif kind is functools.partial and (new := rebind(old.func, old.args, old.keywords)):
         copies[id(old)] = kind(new[0], *new[1], **new[2])
     elif kind is FunctionType:
         used = {name: new[0] for name in old.__code__.co_names
-                if callable(one := old.__globals__.get(name)) and type(one) is not kind and (new := changed(one))}
-        if (new := changed(*(parts := (old.__defaults__, old.__closure__, old.__kwdefaults__, vars(old))))) or used:
+                if callable(one := old.__globals__.get(name)) and type(one) is not kind and (new := rebind(one))}
+        if (new := rebind(*(parts := (old.__defaults__, old.__closure__, old.__kwdefaults__, vars(old))))) or used:
             other = copies[id(old)] = kind(old.__code__, old.__globals__ | used, None, *(new or parts)[:2])
             other.__kwdefaults__, other.__dict__ = (new or parts)[2:]
-    elif kind.__name__ == "ConvertOutputsToFp32" and (new := changed(old.__wrapped__)):  # Accelerate's mixed precision
+    elif kind.__name__ == "ConvertOutputsToFp32" and (new := rebind(old.__wrapped__)):  # Accelerate's mixed precision
         copies[id(old)] = kind(*new)
     return copies[id(old)]
 
@@ -283,10 +283,10 @@ def read(model: object, layout: Layout, with_frozen: bool = False) -> list[Array
     _call_hook("before_read", model, layout)
     _, tensors, _, copies = _in_run_names(model, layout)
     for name, tensor in copies.items():
-        if not np.array_equal(host_of(tensor), host_of(tensors[layout.ties[name]]), equal_nan=True):
+        if not np.array_equal(host_array(tensor), host_array(tensors[layout.ties[name]]), equal_nan=True):
             raise TensorError(f"tensor {name}: tied to {layout.ties[name]} in the run, and different here; tie them")
     hosts = []
-    for tensor, adapter, is_wide in _matched(tensors, layout, layout.specs if with_frozen else layout.sent):
+    for tensor, adapter, is_wide in _match_specs(tensors, layout, layout.specs if with_frozen else layout.sent):
         host = adapter.to_host(tensor)[0]
         if not _is_dense(host):
             host = host.copy()
@@ -301,7 +301,7 @@ def write(model: Model, layout: Layout, fill: Callable[[list[Array]], object]) -
     """Lets `fill` write host arrays, and returns the model with their values: itself, or a new tree or list."""
     _call_hook("before_write", model, layout)
     kind, tensors, own, copies = _in_run_names(model, layout)
-    matches = _matched(tensors, layout, layout.sent)
+    matches = _match_specs(tensors, layout, layout.sent)
     # Extra state is written through stored(), since get_extra_state() may return a copy.
     is_stored = [kind in _IMMUTABLE or (kind == "pytorch" and spec.name.endswith(EXTRA_STATE)) for spec in layout.sent]
     views: list[Array | None] = []
@@ -329,16 +329,16 @@ def write(model: Model, layout: Layout, fill: Callable[[list[Array]], object]) -
             replaced[own[spec.name]] = assigned
     for name, tensor in copies.items():
         first = replaced.get(own[layout.ties[name]], tensors[layout.ties[name]])
-        replaced[own[name]] = _adapter_of(tensor).assign(tensor, host_of(first).copy())
-    return _stored(kind, model, replaced)
+        replaced[own[name]] = _adapter_of(tensor).assign(tensor, host_array(first).copy())
+    return _store_values(kind, model, replaced)
 
 
-def _stored(kind: str, model: Any, values: Mapping[str, Array]) -> Any:
+def _store_values(kind: str, model: Any, values: Mapping[str, Array]) -> Any:
     if kind == "lists":
         return type(model)(arrays.assign(array, values[str(index)]) if str(index) in values else array
                            for index, array in enumerate(model))
     if kind != "dicts":
-        return _adapter(kind).stored(model, values)
+        return _import_adapter(kind).stored(model, values)
     if values:
         model.update(values)
     return model

@@ -33,7 +33,7 @@ def entries_of(tree: Any) -> Entries:
 
 def stored(tree: Any, values: Mapping[str, Array]) -> Any:
     """Returns a tree with these values, each on the device of the leaf that it replaces."""
-    def replacement(name: str, leaf: Any) -> Any:
+    def new_leaf(name: str, leaf: Any) -> Any:
         if name not in values:
             return leaf
         array = values[name].view(leaf.dtype)
@@ -42,4 +42,4 @@ def stored(tree: Any, values: Mapping[str, Array]) -> Any:
         return jax.device_put(array, leaf.sharding if leaf.committed else None)
 
     leaves, structure = _named_leaves(tree)
-    return jax.tree_util.tree_unflatten(structure, [replacement(name, leaf) for name, leaf in leaves])
+    return jax.tree_util.tree_unflatten(structure, [new_leaf(name, leaf) for name, leaf in leaves])

@@ -12,7 +12,7 @@ import numpy as np
 import torch
 
 from ..layout import TYPES, Array
-from . import EXTRA_STATE, Entries, rebound
+from . import EXTRA_STATE, Entries, rebind_functions
 
 _NAMES = {getattr(torch, name): name for name in TYPES if hasattr(torch, name)}
 _PARALLEL = (torch.nn.DataParallel, torch.nn.parallel.DistributedDataParallel)
@@ -53,17 +53,17 @@ def _wrapped_name(module: Any) -> str | None:
     return "_orig_mod" if "_orig_mod" in module._modules else None  # torch.compile
 
 
-def _walk(module: Any, prefix: str = "", path: str = "") -> Iterator[tuple[Any, str, str]]:
+def _walk_modules(module: Any, prefix: str = "", path: str = "") -> Iterator[tuple[Any, str, str]]:
     """Yields each module with its prefix, without and with the names of wrappers."""
     while inner := _wrapped_name(module):
         module, path = module._modules[inner], f"{path}{inner}."
     yield module, prefix, path
     for name, child in module._modules.items():
         if child is not None:
-            yield from _walk(child, f"{prefix}{name}.", f"{path}{name}.")
+            yield from _walk_modules(child, f"{prefix}{name}.", f"{path}{name}.")
 
 
-def _identity(tensor: Any) -> object:
+def _tie_key(tensor: Any) -> object:
     has_memory = isinstance(tensor, torch.Tensor) and type_of(tensor) in TYPES and tensor.numel() > 0
     return (tensor.device, tensor.data_ptr(), tensor.shape, tensor.stride()) if has_memory else id(tensor)
 
@@ -80,20 +80,20 @@ def _own_state_dict(module: Any, modules: list[tuple[Any, str, str]]) -> dict[st
         state = module.state_dict()
     prefixes = {path: prefix for _, prefix, path in modules}
 
-    def shortened(name: str) -> str:
+    def strip_wrappers(name: str) -> str:
         ends = [0, *(dot.end() for dot in re.finditer(r"\.", name))]
         end = max((end for end in ends if name[:end] in prefixes), default=0)
         return prefixes.get(name[:end], "") + name[end:]
-    return {shortened(name): value for name, value in state.items()}
+    return {strip_wrappers(name): value for name, value in state.items()}
 
 
 def _split_state(module: Any) -> tuple[Entries, dict[str, Any]]:
     """Returns the parameters and persistent buffers, and the other entries of state_dict(), which may be copies."""
-    modules = list(_walk(module))
+    modules = list(_walk_modules(module))
     state = _own_state_dict(module, modules)
     names: dict[object, list[str]] = {}
     for name, value in state.items():
-        names.setdefault(_identity(value), []).append(name)
+        names.setdefault(_tie_key(value), []).append(name)
     first: dict[int, tuple[str, tuple[Any, str | None]]] = {}
     for one, prefix, _ in modules:
         found = [(name, tensor, "parameter" if tensor.requires_grad else "frozen")
@@ -101,7 +101,7 @@ def _split_state(module: Any) -> tuple[Entries, dict[str, Any]]:
         found += [(name, tensor, "buffer") for name, tensor in one._buffers.items()
                   if tensor is not None and name not in one._non_persistent_buffers_set]
         for name, tensor, role in found:
-            saved = names.get(_identity(tensor), []) if names else []
+            saved = names.get(_tie_key(tensor), []) if names else []
             name = saved[0] if saved and prefix + name not in saved else prefix + name
             first.setdefault(id(tensor), (name, (tensor, role)))
             for known in (name, *saved):
@@ -135,7 +135,7 @@ def warning_of(module: Any) -> str | None:
 
 
 def stored(module: Any, values: Mapping[str, Array]) -> Any:
-    for one, prefix, _ in _walk(module) if values else ():
+    for one, prefix, _ in _walk_modules(module) if values else ():
         if prefix + EXTRA_STATE in values:
             one.set_extra_state(assign(torch.empty_like(one.get_extra_state()), values[prefix + EXTRA_STATE]))
     return module
@@ -148,7 +148,7 @@ def copied(module: Any) -> Any:
     except RuntimeError:  # a module that keeps a computed tensor, as weight_norm does
         return pickle.loads(cloudpickle.dumps(module))
     for one in other.modules():
-        vars(one).update(rebound(vars(one), copies))
+        vars(one).update(rebind_functions(vars(one), copies))
     for source, target in zip(module.parameters(), other.parameters()):
         for name, value in vars(source).items():  # deepcopy() drops these attributes, which Opacus's hooks need
             if isinstance(value, int | None):
@@ -159,9 +159,9 @@ def copied(module: Any) -> Any:
 def ties_of(model: Any) -> dict[str, str]:
     """Maps each later name of a tied tensor, in a module or state_dict, to its first name."""
     tensors = model if isinstance(model, Mapping) else {
-        prefix + name: tensor for one, prefix, _ in _walk(model)
+        prefix + name: tensor for one, prefix, _ in _walk_modules(model)
         for name, tensor in (*one._parameters.items(), *one._buffers.items()) if tensor is not None}
     first: dict[object, str] = {}
-    names = {name: first.setdefault(_identity(tensor), name) for name, tensor in tensors.items()
-             if tensors is not model or isinstance(_identity(tensor), tuple)}
+    names = {name: first.setdefault(_tie_key(tensor), name) for name, tensor in tensors.items()
+             if tensors is not model or isinstance(_tie_key(tensor), tuple)}
     return {name: own for name, own in names.items() if name != own}

@@ -20,16 +20,16 @@ from ..log import logger
 from ..questions.site import answer_runs
 from ..simulation.placement import Placement, default_workers
 from . import nodes, runs, seeding, stock
-from .apps import Project, app_of, read_toml
+from .apps import Project, read_toml, to_app
 from .grid import NodesGrid
-from .real_nodes import RealNodes, functions_of
+from .real_nodes import RealNodes, site_functions
 from .simulated_nodes import SimulatedNodes
 
 _DEFAULT_CLIENTS = 10
 _PAIR = r"""[\w.-]+=(?:"[^"]*"|'[^']*'|[^\s"']+)"""
 
 
-def _arguments() -> argparse.Namespace:
+def _parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m gossamer.flower", description=__doc__)
     parser.add_argument("folder", type=Path, help="the project, with its pyproject.toml")
     parser.add_argument("settings", nargs="*", metavar="NAME=VALUE", help="Gossamer's settings, or config=FILE")
@@ -48,14 +48,14 @@ def _arguments() -> argparse.Namespace:
     return parser.parse_intermixed_args()
 
 
-def _pairs(texts: list[str]) -> list[tuple[str, str]]:
+def _split_pairs(texts: list[str]) -> list[tuple[str, str]]:
     for text in texts:
         if "=" not in text:
             raise errors.UsageError(f"{text}: expected NAME=VALUE")
     return [text.partition("=")[::2] for text in texts]
 
 
-def _value_of(key: str, text: str) -> Any:
+def _parse_value(key: str, text: str) -> Any:
     """Parses a command-line value as TOML, or else takes it as text."""
     try:
         return tomllib.loads(f"value = {text}")["value"]
@@ -73,7 +73,7 @@ def _flower_config(texts: list[str]) -> dict[str, Any]:
             values |= flatten_dict(read_toml(Path(text)))
             continue
         pairs = re.findall(_PAIR, text) if re.fullmatch(rf"\s*{_PAIR}(\s+{_PAIR})*\s*", text) else [text]
-        values |= flatten_dict({key: _value_of(key, value) for key, value in _pairs(pairs)})
+        values |= flatten_dict({key: _parse_value(key, value) for key, value in _split_pairs(pairs)})
     return values
 
 
@@ -89,7 +89,7 @@ class Command(contextlib.ExitStack):
     def __init__(self, args: argparse.Namespace) -> None:
         super().__init__()
         self._args, self._project = args, Project(args.folder, _flower_config(args.run_config))
-        self._settings = [value if key == "config" else {key: value} for key, value in _pairs(args.settings)]
+        self._settings = [value if key == "config" else {key: value} for key, value in _split_pairs(args.settings)]
         self._node_config = _flower_config(args.node_config)
         if args.serve and args.clients is None:
             raise errors.UsageError("--serve needs --clients, the number of sites")
@@ -105,27 +105,27 @@ class Command(contextlib.ExitStack):
             raise errors.UsageError(f"--clients {self._clients}: expected at least 1")
 
     def run(self) -> None:
-        nodes.take_identity(nodes.SERVER_NODE)
+        nodes.set_sender(nodes.SERVER_NODE)
         if self._args.join and self._args.engine:
             runs.run(self._args.folder, self._args.join, config=self._settings, node_config=self._node_config)
         elif self._args.join:
-            answer_runs(self._args.join, lambda: functions_of(self._node()), self._settings)
+            answer_runs(self._args.join, lambda: site_functions(self._make_node()), self._settings)
         elif self._args.engine:
-            self._with_engine()
+            self._run_with_engine()
         else:
-            self._with_grid()
+            self._run_with_grid()
 
-    def _node(self) -> nodes.Node:
-        self._import("clientapp")
+    def _make_node(self) -> nodes.Node:
+        self._import_component("clientapp")
         return nodes.Node(self._project, self._node_config)
 
-    def _import(self, component: str) -> Any:
+    def _import_component(self, component: str) -> Any:
         if self._args.join or self._args.serve:
             return self._project.component(component)
-        with seeding.watched():
+        with seeding.watch_seeding():
             return self._project.component(component)
 
-    def _executor(self) -> Executor | None:
+    def _make_executor(self) -> Executor | None:
         if (name := self._args.executor) is None:
             return None
         try:
@@ -137,11 +137,11 @@ class Command(contextlib.ExitStack):
         self.push(lambda failure, *_: executor.shutdown(wait=failure is None))  # Ctrl-C may have ended its processes
         return executor
 
-    def _nodes(self) -> nodes.Nodes:
+    def _make_nodes(self) -> nodes.Nodes:
         if self._args.serve:
             sites = questions.sites(self._args.serve, [{"data.clients": self._clients}, self._settings])
             return RealNodes(self.enter_context(sites), self._project.run_config)
-        node, executor, workers, threads = self._node(), self._executor(), self._args.workers, 1
+        node, executor, workers, threads = self._make_node(), self._make_executor(), self._args.workers, 1
         if executor is None:
             workers = min(default_workers(1) if workers is None else workers, self._clients)
             threads = max(1, len(os.sched_getaffinity(0)) // max(1, workers))
@@ -161,40 +161,40 @@ class Command(contextlib.ExitStack):
         app(grid, Context(run_id=nodes.RUN_ID, node_id=nodes.SERVER_NODE, node_config={}, state=RecordDict(),
                           run_config=dict(self._project.run_config)))
 
-    def _with_grid(self) -> None:
+    def _run_with_grid(self) -> None:
         def start(original: Any, strategy: Any, *arguments: Any, **named: Any) -> Any:
-            if stock.fits(strategy):
+            if stock.is_supported(strategy):
                 logger.info("with --engine this %s gets Gossamer's rounds", type(strategy).__name__)
             return original(strategy, *arguments, **named)
 
         if self._settings and not self._args.serve:
             raise errors.UsageError(f"{self._args.settings[0]}: a simulated app has Gossamer's settings only with "
                                     "--engine; the app's own go after --run-config")
-        app = self._import("serverapp")
+        app = self._import_component("serverapp")
         logger.info("this run has Flower's rounds, and so none of Gossamer's compression, privacy or resuming")
-        grid = NodesGrid(self._nodes(), self._project)
-        with stock.intercepted(start):
+        grid = NodesGrid(self._make_nodes(), self._project)
+        with stock.intercept_start(start):
             self._call_server_app(app, grid)
         grid.close()
 
-    def _with_engine(self) -> None:
+    def _run_with_engine(self) -> None:
         def run(model: Any, settings: dict[str, Any], **named: Any) -> Any:
             given: list[Any] = [self._settings]
             if rounds.runs:
-                given.append(stock.settings_after(rounds.runs, runs.read_settings(given)))
+                given.append(stock.next_run_settings(rounds.runs, runs.read_settings(given)))
             if not self._args.serve:
                 return runs.simulate(self._args.folder, model, clients=self._clients, config=[settings, given],
                                      node_config=self._node_config, workers=self._args.workers, executor=executor,
                                      **named)
-            at_sites = {"server.evaluate": "clients"} if app_of(self._args.folder, None).evaluates else None
+            at_sites = {"server.evaluate": "clients"} if to_app(self._args.folder, None).evaluates else None
             return runs.with_evaluation_if_possible(lambda evaluation: runs.serve(
                 model, self._args.serve, config=[at_sites, evaluation, settings, {"data.clients": self._clients},
                                                  given], **named))
 
-        executor = self._executor()
+        executor = self._make_executor()
         rounds = stock.EngineRounds(run, self._clients, self._project.run_config)
-        with stock.intercepted(rounds):
-            self._call_server_app(self._import("serverapp"), _NoGrid(self._clients))
+        with stock.intercept_start(rounds):
+            self._call_server_app(self._import_component("serverapp"), _NoGrid(self._clients))
         if not rounds.runs:
             raise errors.UsageError(f"--engine has found no strategy to replace; it knows {stock.STOCK}")
         print(*rounds.runs, sep="\n")
@@ -205,7 +205,7 @@ def main() -> None:
     logger.setLevel(logging.INFO)
     logger.propagate = False
     try:
-        with Command(_arguments()) as command:
+        with Command(_parse_arguments()) as command:
             command.run()
     except errors.Error as error:
         errors.exit_with(error)

@@ -69,7 +69,7 @@ class Project:
         return count
 
 
-def _client_app(app: Any) -> Any:
+def _as_client_app(app: Any) -> Any:
     if isinstance(app, ClientApp):
         return app
     if is_one_client(app):
@@ -80,13 +80,13 @@ def _client_app(app: Any) -> Any:
     raise UsageError(f"the app is {app!r:.80}; expected a ClientApp, a client_fn, a NumPyClient or a project's folder")
 
 
-def app_of(app: Any, run_config: Mapping[str, Any] | None) -> App:
+def to_app(app: Any, run_config: Mapping[str, Any] | None) -> App:
     """Converts a Flower client in any supported form into an App. `run_config` overrides a project's own."""
     values = flatten_dict(dict(run_config or {}))
     if isinstance(app, (str, os.PathLike)):
         project = Project(Path(app), values)
         app, values = project.component("clientapp"), project.run_config
-    app = _client_app(app)
+    app = _as_client_app(app)
     require(flwr, app, "_call _registered_funcs")  # Flower has no public way to ask an app for its functions
     if app._call is not None:
         return App(app, True, True, values)

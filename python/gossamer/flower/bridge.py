@@ -17,7 +17,7 @@ from ..errors import TensorError, UsageError
 from ..work import Work
 from . import replies
 from .apps import App
-from .models import order_of, positions
+from .models import index_names, ordered_names
 
 # A dict, or a function of the round or client that returns one.
 Values: TypeAlias = Mapping[str, Any] | Callable[[int], Mapping[str, Any]] | None
@@ -26,11 +26,11 @@ SHARED_SETTING = "app.flower"  # a setting with a ServerApp's "train", "evaluate
 _STATE = "flower"
 
 
-def _values_for(values: Values, number: int) -> dict[str, Any]:
+def _round_values(values: Values, number: int) -> dict[str, Any]:
     return dict((values(number) if callable(values) else values) or {})
 
 
-def _shared(work: Work, part: str) -> dict[str, Any]:
+def _shared_values(work: Work, part: str) -> dict[str, Any]:
     return dict(json.loads(work.config.get(SHARED_SETTING, "{}")).get(part, {}))
 
 
@@ -49,12 +49,12 @@ class Bridge:
     configrecord_key: str
 
     def train(self, work: Work) -> None:
-        record, types = self._model(work)
-        reply = self._call(work, record, trains=True)
+        record, types = self._model_record(work)
+        reply = self._call_app(work, record, trains=True)
         if reply.examples == 0:
             return work.skip()
-        if self.names is None and list(reply.record) == positions(len(types)):
-            order_of(work.layout, by_position=True)
+        if self.names is None and list(reply.record) == index_names(len(types)):
+            ordered_names(work.layout, by_position=True)
         trained = replies.trained_model(reply.record, types)
         for name in work.layout.frozen & trained.keys():
             if not np.array_equal(trained[name], self.frozen[name]):
@@ -64,25 +64,25 @@ class Bridge:
         work.submit(trained, reply.examples, reply.metrics)
 
     def evaluate(self, work: Work) -> dict[str, float]:
-        reply = self._call(work, self._model(work)[0], trains=False)
+        reply = self._call_app(work, self._model_record(work)[0], trains=False)
         return reply.metrics | {"examples": reply.examples}
 
-    def _model(self, work: Work) -> tuple[ArrayRecord, dict[str, np.dtype[Any]]]:
-        names = self.names or order_of(work.layout, self.app.is_legacy)
+    def _model_record(self, work: Work) -> tuple[ArrayRecord, dict[str, np.dtype[Any]]]:
+        names = self.names or ordered_names(work.layout, self.app.is_legacy)
         arrays = self.frozen | work.arrays()
         types = {name: arrays[name].dtype for name in names}
         return ArrayRecord({name: Array(arrays.pop(name)) for name in names}), types
 
-    def _call(self, work: Work, model: ArrayRecord, trains: bool) -> replies.Reply:
+    def _call_app(self, work: Work, model: ArrayRecord, trains: bool) -> replies.Reply:
         # The state is stored in Flower's wire format, which is more stable than the classes that a pickle names.
         stored = work.state.get(_STATE, b"")
         node_config = {"partition-id": work.client, "num-partitions": work.config["data.clients"]}
         context = Context(run_id=0, node_id=work.client,
-                          node_config=node_config | _values_for(self.node_config, work.client),
+                          node_config=node_config | _round_values(self.node_config, work.client),
                           state=recorddict_from_proto(StoredRecords.FromString(stored)),
-                          run_config=self.app.run_config | _shared(work, "run"))
+                          run_config=self.app.run_config | _shared_values(work, "run"))
         try:
-            message = self.app.call(self._message(work, model, trains), context)
+            message = self.app.call(self._make_message(work, model, trains), context)
         except KeyError as error:
             if error.args != ("secaggplus_configs",):
                 raise
@@ -96,9 +96,9 @@ class Bridge:
             work.state[_STATE] = recorddict_to_proto(context.state).SerializeToString()
         return reply
 
-    def _message(self, work: Work, model: ArrayRecord, trains: bool) -> Message:
-        config = ConfigRecord(_shared(work, "train" if trains else "evaluate")
-                              | _values_for(self.train_config if trains else self.evaluate_config, work.round))
+    def _make_message(self, work: Work, model: ArrayRecord, trains: bool) -> Message:
+        config = ConfigRecord(_shared_values(work, "train" if trains else "evaluate")
+                              | _round_values(self.train_config if trains else self.evaluate_config, work.round))
         if self.app.is_legacy:
             name = "fitins" if trains else "evaluateins"
             content = RecordDict({f"{name}.parameters": model, f"{name}.config": config})

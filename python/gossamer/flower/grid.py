@@ -23,7 +23,7 @@ from .apps import Project
 _LONG_WAIT_S = 3600  # the default timeout of Flower's strategies
 
 
-def _expiry(message: Message) -> float:
+def _expiry_time(message: Message) -> float:
     return float(message.metadata.created_at + message.metadata.ttl)
 
 
@@ -34,12 +34,12 @@ def _reply_to(header: Message, answer: nodes.Answer) -> Message:
     return reply
 
 
-def _unless_expired(header: Message, answer: nodes.Answer | None, pulled_at: float) -> Message | None:
-    if pulled_at >= _expiry(header):
-        return _reply_to(header, nodes.failed("the message's ttl has passed", ErrorCode.MESSAGE_UNAVAILABLE))
+def _reply_or_timeout(header: Message, answer: nodes.Answer | None, pulled_at: float) -> Message | None:
+    if pulled_at >= _expiry_time(header):
+        return _reply_to(header, nodes.error_answer("the message's ttl has passed", ErrorCode.MESSAGE_UNAVAILABLE))
     reply = None if answer is None else _reply_to(header, answer)
-    if reply is not None and pulled_at > _expiry(reply):
-        return _reply_to(header, nodes.failed("the reply's ttl has passed", ErrorCode.REPLY_MESSAGE_UNAVAILABLE))
+    if reply is not None and pulled_at > _expiry_time(reply):
+        return _reply_to(header, nodes.error_answer("the reply's ttl has passed", ErrorCode.REPLY_MESSAGE_UNAVAILABLE))
     return reply
 
 
@@ -102,9 +102,9 @@ class NodesGrid(Grid):  # type: ignore[misc, unused-ignore]
                     answer = future.result()
                     if has_waited:  # counts as received on creation, when Flower would have pulled it
                         now = min(now, answer.metadata.get("created_at", now))
-                if (reply := _unless_expired(header, answer, now)) is not None:
+                if (reply := _reply_or_timeout(header, answer, now)) is not None:
                     replies.append(reply)
-                    self._count(self._pushed.pop(key)[0], reply.has_error())
+                    self._count_reply(self._pushed.pop(key)[0], reply.has_error())
         return replies
 
     def send_and_receive(self, messages: Iterable[Message], *, timeout: float | None = None) -> list[Message]:
@@ -115,16 +115,16 @@ class NodesGrid(Grid):  # type: ignore[misc, unused-ignore]
         end = math.inf if timeout is None else time.time() + timeout
         for header, answer in pushed.values():
             # Real sites' answers arrive as one batch, so a timely one may arrive after its ttl.
-            last = math.inf if self._nodes.enforce_timeouts else min(end, _expiry(header))
+            last = math.inf if self._nodes.enforce_timeouts else min(end, _expiry_time(header))
             while not answer.done() and (left := last - time.time()) > 0:
                 wait([answer], min(left, _LONG_WAIT_S))
         replies = self._pull(pushed, has_waited=True)
         with self._lock:
             for late in pushed.keys() & self._pushed.keys():
-                self._count(self._pushed.pop(late)[0], True)
+                self._count_reply(self._pushed.pop(late)[0], True)
         return replies
 
-    def _count(self, header: Message, has_failed: bool) -> None:
+    def _count_reply(self, header: Message, has_failed: bool) -> None:
         self._replies[header.metadata.message_type] += 1
         self._failures[header.metadata.message_type] += has_failed
 

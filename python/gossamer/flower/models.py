@@ -21,7 +21,7 @@ _PLAIN_MEAN = {"compression.up": "none", "compression.down": "none", "server.opt
                "algorithm.name": "fedavg", "sync.mode": "bsp", "privacy.mechanism": "none"}
 
 
-def _copied(name: str, value: Any) -> Array:
+def _copy_array(name: str, value: Any) -> Array:
     if isinstance(value, FlowerArray):
         return value.numpy()
     if isinstance(value, (np.ndarray, np.generic)):
@@ -33,7 +33,7 @@ def _copied(name: str, value: Any) -> Array:
         raise TensorError(f"tensor {name}: Flower cannot send a {kind}; expected a type that NumPy has") from None
 
 
-def arrays_of(model: Any) -> dict[str, Array]:
+def copy_model(model: Any) -> dict[str, Array]:
     """Returns a copy of the model. The arrays of a list are named "0", "1" and so on, as in an ArrayRecord."""
     if hasattr(model, "state_dict"):
         model = model.state_dict()
@@ -44,10 +44,10 @@ def arrays_of(model: Any) -> dict[str, Array]:
     if not isinstance(model, Mapping):
         raise TensorError(f"the model has type {type(model).__name__}; "
                           "expected a PyTorch module, a state_dict, an ArrayRecord, or a list or dict of arrays")
-    return {name: _copied(name, value) for name, value in model.items()}
+    return {name: _copy_array(name, value) for name, value in model.items()}
 
 
-def _statistics_of(arrays: list[Array]) -> list[int]:
+def _statistics_indices(arrays: list[Array]) -> list[int]:
     """Returns the places of batch norms' means and variances in a list.
 
     PyTorch has a counter behind them. Keras lists scale, shift, mean and variance; the shift, which is not positive
@@ -68,7 +68,7 @@ def _statistics_of(arrays: list[Array]) -> list[int]:
 
 def _warn_of_statistics(arrays: dict[str, Array], roles: Mapping[str, str], settings: Settings) -> None:
     """Warns of batch norm statistics. Roles fix a checkpoint's order, so a guess from values must not set them."""
-    names = [str(place) for place in _statistics_of(list(arrays.values()))
+    names = [str(place) for place in _statistics_indices(list(arrays.values()))
              if not any(fnmatch.fnmatchcase(str(place), pattern) for pattern in roles)]
     config = settings() if names else _PLAIN_MEAN
     if key := next((key for key, plain in _PLAIN_MEAN.items() if config[key] != plain), None):
@@ -89,24 +89,24 @@ def roles_of(model: Any, arrays: dict[str, Array], roles: Mapping[str, str] | No
         fixed = {id(tensor) for tensor in model.parameters() if not tensor.requires_grad}
         if fixed and (settings is None or is_private_run(settings())):
             own |= {name: "frozen" for name, tensor in model.state_dict(keep_vars=True).items() if id(tensor) in fixed}
-    elif settings is not None and list(arrays) == positions(len(arrays)):
+    elif settings is not None and list(arrays) == index_names(len(arrays)):
         _warn_of_statistics(arrays, given, settings)
     # The last match wins, so given names are removed first, or they would keep their earlier position.
     return {name: role for name, role in own.items() if name not in given} | given
 
 
-def frozen_of(arrays: dict[str, Array], roles: Mapping[str, str]) -> dict[str, Array]:
+def frozen_arrays(arrays: dict[str, Array], roles: Mapping[str, str]) -> dict[str, Array]:
     return {name: arrays[name] for name in adapters.describe(arrays, roles).frozen}
 
 
-def positions(count: int) -> list[str]:
+def index_names(count: int) -> list[str]:
     return [str(index) for index in range(count)]
 
 
-def order_of(layout: Layout, by_position: bool) -> list[str]:
+def ordered_names(layout: Layout, by_position: bool) -> list[str]:
     """Returns the names in the model's order, for a site that was given no model. A run lists its buffers last."""
     names = [spec.name for spec in layout.sent]
-    if set(names) == set(numbers := positions(len(names))):
+    if set(names) == set(numbers := index_names(len(names))):
         return numbers
     if by_position and any(spec.role == "buffer" for spec in layout.sent):
         raise UsageError("the client takes its arrays by position, and the run does not tell where its buffers belong; "

@@ -45,16 +45,16 @@ class Nodes(Protocol):
     def close(self) -> None: ...
 
 
-def answer_in(reply: Message) -> Answer:
+def to_answer(reply: Message) -> Answer:
     return Answer(reply.error if reply.has_error() else reply.content,
                   {name: getattr(reply.metadata, name) for name in ("created_at", "ttl", "group_id")})
 
 
-def failed(reason: str, code: int = ErrorCode.CLIENT_APP_RAISED_EXCEPTION) -> Answer:
+def error_answer(reason: str, code: int = ErrorCode.CLIENT_APP_RAISED_EXCEPTION) -> Answer:
     return Answer(Error(code, reason))
 
 
-def take_identity(node: int) -> None:
+def set_sender(node: int) -> None:
     """Sets the globals from which a new Message takes its sender in newer versions of Flower."""
     try:
         identity = importlib.import_module("flwr.supercore.task_identity").TaskIdentity
@@ -65,7 +65,7 @@ def take_identity(node: int) -> None:
 
 class Node:
     def __init__(self, project: Project, node_config: Mapping[str, Any]) -> None:
-        take_identity(SERVER_NODE)
+        set_sender(SERVER_NODE)
         self._project, self._node_config = project, dict(node_config)
         self._app = project.component("clientapp")
 

@@ -15,30 +15,30 @@ from google.protobuf.message import DecodeError  # type: ignore[import, unused-i
 from ..questions import Sites
 from ..questions.asking import SILENT
 from ..questions.site import Functions
-from .nodes import Answer, Node, Sent, answer_in, failed
+from .nodes import Answer, Node, Sent, error_answer, to_answer
 
 _QUESTION = "flower.message"
 # How long to collect messages into one batch: a strategy of the older API sends each from a thread of its own.
 _GATHER_S = 0.02
 
 
-def _encoded(message: Message) -> bytes:
+def _encode_message(message: Message) -> bytes:
     data: bytes = message_to_proto(message).SerializeToString()
     return data
 
 
-def _decoded(data: bytes) -> Message:
+def _decode_message(data: bytes) -> Message:
     return message_from_proto(WireMessage.FromString(data))
 
 
-def functions_of(node: Node) -> Functions:
+def site_functions(node: Node) -> Functions:
     state = RecordDict()
 
     def answer(question: dict[str, Any]) -> bytes:
         nonlocal state  # a call that fails leaves it unchanged
-        reply, state = node.call(_decoded(question["message"]), copy.deepcopy(state), question["run_config"],
+        reply, state = node.call(_decode_message(question["message"]), copy.deepcopy(state), question["run_config"],
                                  question["nodes"])
-        return _encoded(reply)
+        return _encode_message(reply)
 
     return {_QUESTION: answer}
 
@@ -52,7 +52,7 @@ class RealNodes:
         self._changed = threading.Condition()  # guards the next two attributes
         self._waiting: dict[int, collections.deque[Sent]] = {}
         self._is_closed = False
-        self._thread = threading.Thread(target=self._deliver, daemon=True)
+        self._thread = threading.Thread(target=self._deliver_batches, daemon=True)
         self._thread.start()
 
     def close(self) -> None:
@@ -66,7 +66,7 @@ class RealNodes:
         return self._sites.connected()
 
     def encode(self, messages: Sequence[Message]) -> list[Any]:
-        return [self._common | {"message": _encoded(message)} for message in messages]
+        return [self._common | {"message": _encode_message(message)} for message in messages]
 
     def send(self, messages: Sequence[Sent]) -> None:
         with self._changed:
@@ -84,7 +84,7 @@ class RealNodes:
             self._waiting = {client: queue for client, queue in self._waiting.items() if queue}
         return taken
 
-    def _deliver(self) -> None:
+    def _deliver_batches(self) -> None:
         while taken := self._next_batch():
             try:
                 answers = self._exchange(taken)
@@ -95,19 +95,19 @@ class RealNodes:
                 for sent in taken:
                     sent.answer.set_result(answers.pop(sent.client))
 
-    def _failure(self, client: int, reason: str) -> Answer:
+    def _failure_answer(self, client: int, reason: str) -> Answer:
         if reason != SILENT:
-            return failed(reason)
+            return error_answer(reason)
         is_late = client in self.connected()
-        return failed(reason, ErrorCode.REPLY_MESSAGE_UNAVAILABLE if is_late else ErrorCode.NODE_UNAVAILABLE)
+        return error_answer(reason, ErrorCode.REPLY_MESSAGE_UNAVAILABLE if is_late else ErrorCode.NODE_UNAVAILABLE)
 
     def _exchange(self, taken: list[Sent]) -> dict[int, Answer]:
         received = self._sites.ask_each(_QUESTION, {sent.client: sent.encoded for sent in taken},
                                         timeout=max(sent.timeout_s for sent in taken), partial=True)
-        answers = {client: self._failure(client, reason) for client, reason in received.missing.items()}
+        answers = {client: self._failure_answer(client, reason) for client, reason in received.missing.items()}
         for client in list(received):
             try:
-                answers[client] = answer_in(_decoded(received.pop(client)))
+                answers[client] = to_answer(_decode_message(received.pop(client)))
             except (DecodeError, TypeError, ValueError):
-                answers[client] = failed("an invalid reply")
+                answers[client] = error_answer("an invalid reply")
         return answers

@@ -11,8 +11,8 @@ from flwr.common import Code, Message
 from ..errors import Error, TensorError
 from ..layout import Array
 from ..log import logger
-from ..requests import count_of
-from .models import positions
+from ..requests import checked_count
+from .models import index_names
 
 _MOST_METRICS = 32  # the limit of one gossamer_result
 _PREFIXES = {True: ("", "train_", "train-"), False: ("", "eval_", "eval-", "test_", "test-", "val_", "val-")}
@@ -33,7 +33,7 @@ def _warn_once(text: str) -> None:
     logger.warning("%s", text)
 
 
-def _metrics_of(values: Mapping[str, Any], trains: bool, keeps_names: bool = False) -> dict[str, float]:
+def _read_metrics(values: Mapping[str, Any], trains: bool, keeps_names: bool = False) -> dict[str, float]:
     """Returns the numbers under the app's names. The usual names give the run's loss and accuracy."""
     metrics: dict[str, float] = {}
     for name, value in values.items():
@@ -61,7 +61,7 @@ def _metrics_of(values: Mapping[str, Any], trains: bool, keeps_names: bool = Fal
     return metrics
 
 
-def _content_of(message: Any) -> Any:
+def _reply_content(message: Any) -> Any:
     if not isinstance(message, Message):
         raise AppError(f"the app has returned a {type(message).__name__}; expected a Message")
     if message.has_error():
@@ -69,7 +69,7 @@ def _content_of(message: Any) -> Any:
     return message.content
 
 
-def _only(records: Mapping[str, Any], kind: str) -> Any:
+def _only_record(records: Mapping[str, Any], kind: str) -> Any:
     if len(records) != 1:
         raise AppError(f"the app's reply has {len(records)} {kind}s; expected one")
     return next(iter(records.values()))
@@ -77,34 +77,34 @@ def _only(records: Mapping[str, Any], kind: str) -> Any:
 
 def read(message: Any, trains: bool, weight_key: str, keeps_names: bool) -> Reply:
     """Reads a reply of the Message API. With `keeps_names`, the loss also keeps its name, for a ServerApp."""
-    content = _content_of(message)
-    values = dict(_only(content.metric_records, "MetricRecord"))
+    content = _reply_content(message)
+    values = dict(_only_record(content.metric_records, "MetricRecord"))
     if weight_key not in values:
         raise AppError(f"the app's metrics are {', '.join(values) or 'empty'}; expected {weight_key!r}, "
                        "or another name as weighted_by_key")
-    examples = count_of(weight_key, values.pop(weight_key), 0)
-    record = _only(content.array_records, "ArrayRecord") if trains and examples else None
-    return Reply(record, examples, _metrics_of(values, trains, keeps_names))
+    examples = checked_count(weight_key, values.pop(weight_key), 0)
+    record = _only_record(content.array_records, "ArrayRecord") if trains and examples else None
+    return Reply(record, examples, _read_metrics(values, trains, keeps_names))
 
 
 def read_legacy(message: Any, trains: bool) -> Reply:
     """Reads a FitRes or EvaluateRes. A client without evaluate() has tested no examples."""
-    content, name = _content_of(message), "fitres" if trains else "evaluateres"
+    content, name = _reply_content(message), "fitres" if trains else "evaluateres"
     status = content[f"{name}.status"]
     code = Code(status["code"])
     if code == Code.EVALUATE_NOT_IMPLEMENTED:
         return Reply(None, 0, {})
     if code != Code.OK:
         raise AppError(f"the client has replied with {code.name}: {status['message']}")
-    examples = count_of("num_examples", content[f"{name}.num_examples"]["num_examples"], 0)
+    examples = checked_count("num_examples", content[f"{name}.num_examples"]["num_examples"], 0)
     values = dict(content[f"{name}.metrics"])
     if trains:
-        return Reply(content["fitres.parameters"], examples, _metrics_of(values, trains))
+        return Reply(content["fitres.parameters"], examples, _read_metrics(values, trains))
     values.pop("loss", None)
-    return Reply(None, examples, _metrics_of({"loss": content["evaluateres.loss"]["loss"], **values}, trains))
+    return Reply(None, examples, _read_metrics({"loss": content["evaluateres.loss"]["loss"], **values}, trains))
 
 
-def _converted(name: str, values: Array, wanted: np.dtype[Any]) -> Array:
+def _cast_array(name: str, values: Array, wanted: np.dtype[Any]) -> Array:
     """Casts an array to the run's type. Values that do not fit keep their type, which submit() then refuses."""
     if values.dtype == wanted or values.dtype.kind not in "fiu":
         return values
@@ -124,9 +124,9 @@ def _converted(name: str, values: Array, wanted: np.dtype[Any]) -> Array:
 def trained_model(record: Any, types: Mapping[str, np.dtype[Any]]) -> dict[str, Array]:
     """Returns an ArrayRecord's arrays with the run's names and types."""
     names = list(record)
-    if names == positions(len(names)) and set(names) != types.keys():
+    if names == index_names(len(names)) and set(names) != types.keys():
         if len(names) != len(types):
             raise TensorError(f"the app has returned {len(names)} arrays; the run's model has {len(types)}")
         names = list(types)
     arrays = (array.numpy() for array in record.values())
-    return {name: _converted(name, values, types.get(name, values.dtype)) for name, values in zip(names, arrays)}
+    return {name: _cast_array(name, values, types.get(name, values.dtype)) for name, values in zip(names, arrays)}

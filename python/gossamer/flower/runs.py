@@ -12,14 +12,14 @@ from ..evaluation import Evaluate
 from ..handle import Handle
 from ..layout import Array
 from ..log import logger
-from ..requests import DECLARE, count_of
+from ..requests import DECLARE, checked_count
 from ..run import Run
 from ..strategy import Strategy
 from . import seeding
-from .apps import app_of, is_one_client
+from .apps import is_one_client, to_app
 from .attempts import Attempts
 from .bridge import Bridge, Values
-from .models import arrays_of, frozen_of, roles_of
+from .models import copy_model, frozen_arrays, roles_of
 
 
 def _with_all_clients(config: Config) -> list[Any]:
@@ -71,9 +71,9 @@ def run(app: Any, address: str | None, model: object = None, *, config: Config =
         AppError: The app has replied with an error, or without a record that FedAvg needs.
         UsageError: The app has no plain `@app.train()` function, or has an `@app.query()` function.
     """
-    arrays = None if model is None else arrays_of(model)
+    arrays = None if model is None else copy_model(model)
     roles = {} if arrays is None else roles_of(model, arrays, roles, settings=None)
-    bridge = Bridge(app_of(app, run_config), None if arrays is None else list(arrays), arrays or {}, node_config,
+    bridge = Bridge(to_app(app, run_config), None if arrays is None else list(arrays), arrays or {}, node_config,
                     train_config, evaluate_config, weighted_by_key, arrayrecord_key, configrecord_key)
     site = client.join(address, arrays, config=config, roles=roles,
                        evaluate_client=Attempts(bridge.evaluate) if bridge.app.evaluates else None)
@@ -109,7 +109,7 @@ def serve(model: object, listen: str | None = None, *, config: Config = None, ro
     Returns:
         The finished run, whose `model` is a dict of arrays.
     """
-    arrays = arrays_of(model)
+    arrays = copy_model(model)
     roles = roles_of(model, arrays, roles, lambda: read_settings(config))
     return server.serve(arrays, listen, config=_with_all_clients(config), roles=roles,
                         evaluate=evaluate, listening=listening, progress=progress, strategy=strategy)
@@ -162,12 +162,12 @@ def simulate(app: Any, model: object, *, clients: int | None = None, examples: S
         raise UsageError(f"the app is one {type(app).__name__}, which all clients would share; expected a client_fn")
     if (clients is None) == (examples is None):
         raise UsageError("expected either clients, a number, or examples, a list with a number per client")
-    arrays = arrays_of(model)
-    sizes = [1] * count_of("clients", clients) if examples is None else examples
+    arrays = copy_model(model)
+    sizes = [1] * checked_count("clients", clients) if examples is None else examples
     roles = roles_of(model, arrays, roles, lambda: read_settings(config, [1] * len(sizes)))
-    with seeding.watched():
-        app = app_of(app, run_config)
-    bridge = Bridge(app, list(arrays), frozen_of(arrays, roles), node_config, train_config,
+    with seeding.watch_seeding():
+        app = to_app(app, run_config)
+    bridge = Bridge(app, list(arrays), frozen_arrays(arrays, roles), node_config, train_config,
                     evaluate_config, weighted_by_key, arrayrecord_key, configrecord_key)
     start = functools.partial(simulation.simulate, bridge.train, arrays, roles=roles, examples=sizes,
                               evaluate=evaluate, evaluate_client=bridge.evaluate if bridge.app.evaluates else None,

@@ -18,7 +18,7 @@ def _seed_of_torch() -> int | None:
 
 
 @contextlib.contextmanager
-def watched() -> Iterator[None]:
+def watch_seeding() -> Iterator[None]:
     before = _seed_of_torch()
     with (mock.patch.object(random, "seed", wraps=random.seed) as of_python,
           mock.patch.object(np.random, "seed", wraps=np.random.seed) as of_numpy):

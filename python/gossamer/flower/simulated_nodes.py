@@ -25,7 +25,7 @@ from ..simulation.caller import Functions, Outcome, Terms
 from ..simulation.failures import WorkerError
 from ..simulation.placement import Placement
 from ..simulation.pool import Done, InProcess, Pool
-from .nodes import Answer, Node, Sent, answer_in, failed
+from .nodes import Answer, Node, Sent, error_answer, to_answer
 
 
 def _answer(node: Node, run_config: Mapping[str, Any], nodes: int, request: Request) -> Result:
@@ -33,7 +33,7 @@ def _answer(node: Node, run_config: Mapping[str, Any], nodes: int, request: Requ
     vars(metadata).update(json.loads(request.text))
     reply, state = node.call(Message(content=pickle.loads(request.settings), metadata=metadata),
                              pickle.loads(request.state) if request.state else RecordDict(), run_config, nodes)
-    return Result(reply=pickle.dumps(answer_in(reply)), state=pickle.dumps(state) if state else b"")
+    return Result(reply=pickle.dumps(to_answer(reply)), state=pickle.dumps(state) if state else b"")
 
 
 class _NoModels:
@@ -109,19 +109,19 @@ class SimulatedNodes(contextlib.ExitStack):
                 self._announcer.send(b".")
             self._new += messages
             if not self._has_workers:
-                with isolation.kept_generators():
+                with isolation.keep_generators():
                     self._serve()
 
     def _serve(self) -> None:
         done: list[Done] = []
         try:
             while self._has_workers or self._new or self._open:
-                self._take_new()
+                self._queue_new()
                 while self._ready and (room := min(self._pool.room(len(self._ready)), len(self._ready))):
                     room = 1 if self._open[self._ready[0]][0].is_urgent else room  # a list waits for its last answer
-                    self._pool.start([self._request(self._ready.popleft()) for _ in range(room)])
+                    self._pool.start([self._make_request(self._ready.popleft()) for _ in range(room)])
                 for request, outcome, _ in done:  # after the workers have got new work
-                    self._complete(request.client, self._answer_in(outcome, request.client))
+                    self._complete_message(request.client, self._to_answer(outcome, request.client))
                 done = [] if done else self._pool.wait()
         except BaseException as error:
             with self._lock:
@@ -129,7 +129,7 @@ class SimulatedNodes(contextlib.ExitStack):
                 for sent in itertools.chain(self._new, *self._open.values()):
                     sent.answer.set_exception(error)
 
-    def _take_new(self) -> None:
+    def _queue_new(self) -> None:
         with self._lock:
             with contextlib.suppress(BlockingIOError):
                 if not self._news.recv(1, socket.MSG_DONTWAIT):
@@ -140,14 +140,14 @@ class SimulatedNodes(contextlib.ExitStack):
                 self._ready.append(sent.client)
             self._open.setdefault(sent.client, collections.deque()).append(sent)
 
-    def _complete(self, client: int, answer: Answer) -> None:
+    def _complete_message(self, client: int, answer: Answer) -> None:
         self._open[client].popleft().answer.set_result(answer)
         if self._open[client]:
             self._ready.append(client)
         else:
             del self._open[client]
 
-    def _request(self, client: int) -> Request:
+    def _make_request(self, client: int) -> Request:
         metadata, content = self._open[client][0].encoded
         self._calls[client] += 1
         seed = hash((self._seed, client, self._calls[client])) % 2 ** 31
@@ -155,13 +155,13 @@ class SimulatedNodes(contextlib.ExitStack):
                        state=self._states.get(client, b""), text=metadata, last_round=0, folder="", has_model=False,
                        settings=content)
 
-    def _answer_in(self, outcome: Outcome | WorkerError, client: int) -> Answer:
+    def _to_answer(self, outcome: Outcome | WorkerError, client: int) -> Answer:
         if isinstance(outcome, WorkerError):  # fatal, or the result would depend on the machine's free memory
             raise outcome
         if isinstance(outcome, Failure):
             is_new = outcome.traceback not in self._logged
             self._logged.add(outcome.traceback)
             logger.error("client %d has failed: %s", client, outcome.traceback if is_new else outcome.reason)
-            return failed(outcome.reason)
+            return error_answer(outcome.reason)
         self._states[client] = outcome.state or b""
         return pickle.loads(outcome.reply)

@@ -15,14 +15,14 @@ from ..log import logger, warn_once
 from ..run import Run
 from ..strategy import Arrays, Strategy
 from .bridge import SHARED_SETTING
-from .models import arrays_of
+from .models import copy_model
 
 _AGGREGATORS = {"FedAvg": "mean", "FedProx": "mean", "FedMedian": "median"}
 _KEYS = {"weighted_by_key": "num-examples", "arrayrecord_key": "arrays", "configrecord_key": "config"}
 STOCK = f"{', '.join(_AGGREGATORS)} of flwr.serverapp.strategy, with unchanged methods and keys of records"
 
 
-def fits(strategy: Any) -> bool:
+def is_supported(strategy: Any) -> bool:
     kind = type(strategy)
     return (kind.__name__ in _AGGREGATORS and kind.__module__.startswith("flwr.serverapp.")
             and not any(name.startswith(("configure_", "aggregate_")) for name in vars(strategy))
@@ -30,7 +30,7 @@ def fits(strategy: Any) -> bool:
 
 
 @contextlib.contextmanager
-def intercepted(start: Callable[..., Any]) -> Iterator[None]:
+def intercept_start(start: Callable[..., Any]) -> Iterator[None]:
     """Calls start(original, strategy, ...) in place of Strategy.start(), if this version of Flower has that."""
     try:
         base = importlib.import_module("flwr.serverapp.strategy").Strategy
@@ -44,7 +44,7 @@ def intercepted(start: Callable[..., Any]) -> Iterator[None]:
         yield
 
 
-def _record_of(model: Arrays, like: Arrays) -> ArrayRecord:
+def _to_array_record(model: Arrays, like: Arrays) -> ArrayRecord:
     return ArrayRecord({name: Array(np.asarray(model[name] if first.dtype.kind == "f" else np.rint(model[name]),
                                                first.dtype)) for name, first in like.items()})
 
@@ -59,7 +59,7 @@ class _Evaluation(Strategy):
             logger.info("round %d: %s", record["round"], dict(metrics))
 
 
-def settings_after(earlier: list[Run[Any]], config: Mapping[str, Any]) -> dict[str, int]:
+def next_run_settings(earlier: list[Run[Any]], config: Mapping[str, Any]) -> dict[str, int]:
     """Returns the settings for a further call of start(), which is a new run. Raises if that would be unsafe."""
     for loss, applies in (("lose Context.state", earlier[-1]._states), ("resume the first one", config["run.resume"]),
                           ("spend its epsilon again", earlier[-1].summary.get("epsilon") is not None)):
@@ -90,17 +90,18 @@ def _refuse_bytes(_: object) -> None:
     raise UsageError("--engine cannot send bytes in train_config or evaluate_config; use a text, or leave out --engine")
 
 
-def _result_of(run: Run[Any], initial: Arrays, at_server: dict[int, dict[str, Any]]) -> Any:
+def _to_flower_result(run: Run[Any], initial: Arrays, at_server: dict[int, dict[str, Any]]) -> Any:
     metrics = importlib.import_module("flwr.app").MetricRecord
 
-    def of_clients(loss: str, others: str) -> dict[int, Any]:
+    def client_metrics(loss: str, others: str) -> dict[int, Any]:
         named = {record["round"]: {"loss": record.get(loss), **(record.get(others) or {})} for record in run.records}
         known = {round: {"accuracy" if name == "app_accuracy" else name: value for name, value in values.items()
                          if value is not None} for round, values in named.items()}
         return {round: metrics(values) for round, values in known.items() if values}
 
     return importlib.import_module("flwr.serverapp.strategy").Result(
-        _record_of(run.model, initial), of_clients("train_loss", "metrics"), of_clients("test_loss", "test_metrics"),
+        _to_array_record(run.model, initial), client_metrics("train_loss", "metrics"),
+        client_metrics("test_loss", "test_metrics"),
         {round: metrics(values) for round, values in at_server.items()})
 
 
@@ -113,7 +114,7 @@ class EngineRounds:
     def __call__(self, original: object, strategy: Any, grid: object, initial_arrays: Any, num_rounds: int = 3,
                  timeout: float | None = None, train_config: Any = None, evaluate_config: Any = None,
                  evaluate_fn: Any = None) -> Any:
-        if not fits(strategy):
+        if not is_supported(strategy):
             raise UsageError(f"--engine cannot replace this {type(strategy).__name__}; it knows {STOCK}")
         _warn_of_arguments(strategy, self._clients, timeout)
         configs = repr((train_config, evaluate_config))
@@ -127,11 +128,11 @@ class EngineRounds:
         if strategy.fraction_evaluate < 1:
             settings |= ({"server.evaluate_fraction": strategy.fraction_evaluate} if strategy.fraction_evaluate
                          else {"server.evaluate": "never"})
-        initial = arrays_of(initial_arrays)
-        evaluation = _Evaluation(lambda round, model: evaluate_fn(round, _record_of(model, initial)))
+        initial = copy_model(initial_arrays)
+        evaluation = _Evaluation(lambda round, model: evaluate_fn(round, _to_array_record(model, initial)))
         if evaluate_fn:
             evaluation.after_round({"round": 0}, initial)
         self.runs.append(self._run(initial, settings, strategy=evaluation if evaluate_fn else None))
         if repr((train_config, evaluate_config)) != configs:
             warn_once("--engine has ignored the changes of train_config and evaluate_config during start()")
-        return _result_of(self.runs[-1], initial, evaluation.results)
+        return _to_flower_result(self.runs[-1], initial, evaluation.results)

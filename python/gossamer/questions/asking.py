@@ -8,7 +8,7 @@ from typing import Any, Self
 from .. import payloads
 from ..config import Config
 from ..errors import RunError, UsageError
-from ..requests import count_of
+from ..requests import checked_count
 from .links import Connected, Link
 from .site import Functions
 
@@ -24,7 +24,7 @@ class Answers(dict[int, Any]):
         """With `partial=True`: for each site without an answer, the reason."""
 
 
-def _read(data: bytes | None) -> tuple[bool, Any]:
+def _decode_answer(data: bytes | None) -> tuple[bool, Any]:
     """Returns whether a site has answered, and its answer or else the reason."""
     if data is None:
         return False, SILENT
@@ -85,7 +85,7 @@ class Sites:
             raise UsageError(f"timeout = {timeout!r}; expected a number of seconds above 0, or None")
         questions, encoded = {}, dict[int, bytes]()
         for client, payload in list(payloads_by_client.items()):
-            if count_of("client", client, 0) >= len(self):
+            if checked_count("client", client, 0) >= len(self):
                 raise UsageError(f"client = {client}; expected 0 to {len(self) - 1}")
             if id(payload) not in encoded:
                 encoded[id(payload)] = payloads.dumps([name, payload], f"the question {name!r}")
@@ -94,7 +94,7 @@ class Sites:
             raise UsageError("these sites have left; ask inside the with block")
         replies, answers = self._link.exchange(questions, timeout or 0), Answers()
         for client in sorted(questions):
-            has_answered, value = _read(replies.pop(client, None))
+            has_answered, value = _decode_answer(replies.pop(client, None))
             (answers if has_answered else answers.missing)[client] = value
         if answers.missing and not partial:
             first, reason = next(iter(answers.missing.items()))

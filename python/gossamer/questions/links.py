@@ -33,7 +33,7 @@ class Connected:
             folder = parts.enter_context(tempfile.TemporaryDirectory(prefix="gossamer-"))  # a throwaway run folder
             self._handle = parts.enter_context(Handle("serve", [{"run.out": f"{folder}/run"}, config], False))
             self._handle.use_questions()
-            self._wait(listening)
+            self._wait_for_answers(listening)
             self.count = int(self._handle.config["data.clients"])
             self._parts = parts.pop_all()
         self._turn, self._is_closing = threading.Lock(), threading.Event()
@@ -47,7 +47,7 @@ class Connected:
                 known = [client for client in self._responsive if client in self.present] or self.present
                 self.exchange(dict.fromkeys(known[:1], b""), _LINK_TEST_S)
 
-    def _wait(self, listening: Callable[[str], object] | None = None) -> dict[int, bytes]:
+    def _wait_for_answers(self, listening: Callable[[str], object] | None = None) -> dict[int, bytes]:
         while (request := self._handle.next()).task != ASK:
             if request.task == DECLARE:
                 self._handle.declare(request.id, {}, Layout(()))
@@ -66,13 +66,13 @@ class Connected:
             if self._is_closing.is_set():
                 raise RunError("the run of questions has ended")
             if self._open is None:  # the last call was interrupted
-                self._wait()
+                self._wait_for_answers()
             assert self._open is not None
             if not (orders := {client: questions[client] for client in self.present if client in questions}):
                 return {}
             self._handle.decide(self._open, orders, timeout_s=timeout_s)
             self._open = None
-            answers = self._wait()
+            answers = self._wait_for_answers()
             self._responsive = [client for client in self.present if client in answers or client not in orders]
             return answers
 

@@ -6,20 +6,20 @@ from collections.abc import Mapping, Sequence
 
 from ..log import logger
 from ..simulation import isolation
-from .site import Functions, checked, reply_to
+from .site import Functions, checked_functions, reply_to
 
 
 class Simulated:
     """A Link to sites in this process. Their global random generators are separate from the script's."""
 
     def __init__(self, sites: Sequence[Functions]) -> None:
-        self._sites = [checked(functions) for functions in sites]
+        self._sites = [checked_functions(functions) for functions in sites]
         self.count, self.present = len(sites), list(range(len(sites)))
         self._seeds = random.Random(repr(isolation.generator_states()))  # follows the script's seeds
 
     def exchange(self, questions: Mapping[int, bytes], timeout_s: float) -> dict[int, bytes]:
         answers = {}
-        with isolation.kept_generators():
+        with isolation.keep_generators():
             for client, question in questions.items():
                 isolation.seed_generators(self._seeds.getrandbits(31), ())
                 began = time.monotonic()

@@ -11,12 +11,12 @@ from ..layout import Layout
 from ..log import logger
 from ..requests import DECLARE, FINISHED, QUESTION
 from ..staying import Stay
-from ..work import reason_of
+from ..work import format_exception
 
 Functions: TypeAlias = Mapping[str, Callable[[Any], Any]]
 
 
-def checked(functions: Any) -> Functions:
+def checked_functions(functions: Any) -> Functions:
     if not isinstance(functions, Mapping) or not all(isinstance(name, str) and callable(function)
                                                      for name, function in functions.items()):
         raise UsageError("expected a site's functions as a dict by name, such as {'count': count}")
@@ -41,7 +41,7 @@ def reply_to(question: bytes, functions: Functions, client: int, permitted: list
         return payloads.dumps(["answer", functions[name](payload)], f"the answer to {name!r}")
     except Exception as error:
         logger.error("client %d: its answer to %r has failed", client, name, exc_info=error)
-        return payloads.dumps(["failure", reason_of(error)], "")
+        return payloads.dumps(["failure", format_exception(error)], "")
 
 
 def answer(address: str | None, functions: Functions, *, config: Config = None) -> None:
@@ -67,7 +67,7 @@ def answer_runs(address: str | None, functions_of_run: Callable[[], Functions], 
     stay = Stay()
     settings: Config = [config, None if address is None else {"server.connect": address}]
     while True:
-        functions = checked(functions_of_run())
+        functions = checked_functions(functions_of_run())
         with stay.run(), Handle("join", settings, False) as handle:
             handle.use_questions()
             while (request := handle.next()).task != FINISHED:

@@ -8,7 +8,7 @@ from .. import adapters, frozen
 from ..adapters import Model
 from ..errors import TensorError, UsageError
 from ..layout import Array, Layout
-from ..requests import Result, numbers_of
+from ..requests import Result, metrics_as_floats
 from ..work import Work
 
 _TAKEN_FOR_WORK = "'Batch' object has no attribute '(client|seed|steps|state|mask|settings|lots|skip|called_off)'"
@@ -83,11 +83,11 @@ class Batch:
             raise UsageError("the round's model was not loaded; call batch.load() or batch.arrays() first")
         if metrics is not None and not isinstance(metrics, Mapping):
             raise UsageError(f"the metrics have type {type(metrics).__name__}; expected a dict")
-        stacks = self._read(models)
-        examples, samples = self._per_client("examples", examples), self._per_client("samples", samples)
-        columns = {name: self._per_client(f"metric {name!r}", values) for name, values in (metrics or {}).items()}
-        weights = [one if one is None else numbers_of({"weight": one})["weight"]
-                   for one in self._per_client("weight", weight)]
+        stacks = self._read_stacked(models)
+        examples, samples = self._client_values("examples", examples), self._client_values("samples", samples)
+        columns = {name: self._client_values(f"metric {name!r}", values) for name, values in (metrics or {}).items()}
+        weights = [one if one is None else metrics_as_floats({"weight": one})["weight"]
+                   for one in self._client_values("weight", weight)]
         extras = {name: adapters.numpy_of(stack, f"extra {name}") for name, stack in (extra or {}).items()}
         if any(stack.shape[:1] != (len(self),) for stack in extras.values()):
             raise TensorError("extra: expected arrays with a first axis of clients")
@@ -107,7 +107,7 @@ class Batch:
         for work in self:
             work._is_loaded = True
 
-    def _per_client(self, name: str, values: Any) -> Sequence[Any]:
+    def _client_values(self, name: str, values: Any) -> Sequence[Any]:
         if values is None:
             return [None] * len(self)
         values = values.tolist() if hasattr(values, "tolist") else values
@@ -115,7 +115,7 @@ class Batch:
             raise UsageError(f"{name}: expected a list or vector with one number per client")
         return values
 
-    def _read(self, models: object) -> list[Array]:
+    def _read_stacked(self, models: object) -> list[Array]:
         stacked = Layout((spec._replace(shape=(len(self), *spec.shape)) for spec in self._layout.specs),
                          ties=self._layout.ties)
         try:
@@ -125,12 +125,12 @@ class Batch:
                               "batch= out") from None
         if stacked.frozen:
             if self._loaded is not None:
-                frozen.check(self._loaded, self._layout)
-            tensors = adapters.named(models)
+                frozen.check_unchanged(self._loaded, self._layout)
+            tensors = adapters.named_tensors(models)
             for name, _, role, shape in stacked.specs:
                 if role == "frozen" and name in tensors:
                     for row in tensors[name] if tuple(tensors[name].shape) == shape else [tensors[name]]:
-                        frozen.check({name: row}, self._layout)
+                        frozen.check_unchanged({name: row}, self._layout)
         return stacks
 
 

@@ -47,10 +47,10 @@ class Slot:
     def __init__(self, layout: Layout, memory: memoryview) -> None:
         self.flags = memory[:2]  # indexed by CALLED_OFF and BEGUN
         self.arrays = FixedArrays(np.ndarray(spec.shape, STORAGE[spec.type], memory, offset)
-                                  for spec, offset in zip(layout.sent, _offsets(layout)))
+                                  for spec, offset in zip(layout.sent, _slot_offsets(layout)))
 
 
-def _offsets(layout: Layout) -> list[int]:
+def _slot_offsets(layout: Layout) -> list[int]:
     """Returns the offset of each array in a slot, and then the slot's size."""
     offsets = [ALIGNMENT]
     for spec in layout.sent:
@@ -60,15 +60,15 @@ def _offsets(layout: Layout) -> list[int]:
 
 
 def slot_size(layout: Layout) -> int:
-    return _offsets(layout)[-1]
+    return _slot_offsets(layout)[-1]
 
 
-def slots_in(memory: mmap.mmap, layout: Layout) -> list[Slot]:
+def split_into_slots(memory: mmap.mmap, layout: Layout) -> list[Slot]:
     size = slot_size(layout)
     return [Slot(layout, memoryview(memory)[start:start + size]) for start in range(0, len(memory), size)]
 
 
-def prepare(slots: list[Slot], requests: list[Request], load: Callable[[Request, list[Array]], object]) -> None:
+def fill_slots(slots: list[Slot], requests: list[Request], load: Callable[[Request, list[Array]], object]) -> None:
     """Loads the requests' models into their slots. A batch's shared model goes only into the first slot."""
     for request, slot in zip(requests, slots):
         slot.flags[CALLED_OFF] = slot.flags[BEGUN] = 0
@@ -121,7 +121,7 @@ class Caller:
         self._global_model = [array.copy() for array in slot.arrays] if request.batch else slot.arrays
         slot.flags[BEGUN] = 1
         function = self._functions.train if request.task == TRAIN else self._functions.evaluate
-        models = [] if request.task == QUESTION else isolation.used_by(function, self._model)
+        models = [] if request.task == QUESTION else isolation.candidate_models(function, self._model)
         try:
             if request.task == QUESTION:
                 isolation.seed_generators(request.seed, models)
@@ -130,7 +130,7 @@ class Caller:
             with self.snapshot:
                 isolation.seed_generators(request.seed, models)
                 if request.batch:
-                    self._train_together(requests)
+                    self._train_batch(requests)
                 elif request.task == TRAIN:
                     function(SimulatedWork(request, self))
                 else:
@@ -150,7 +150,7 @@ class Caller:
                   "model is ignored")
         return [self._results.get(one.id) or Failure(one.client, one.round, reason) for one in requests]
 
-    def _train_together(self, requests: list[Request]) -> None:
+    def _train_batch(self, requests: list[Request]) -> None:
         # With a shared generator, one client's absence changes the others' draws, and the sum by many clip norms.
         is_watched = len(requests) > 1 and is_private_run(self.config)
         before = isolation.generator_states() if is_watched else []

@@ -55,7 +55,7 @@ class Dispatcher:
             self._newest, self._folder = request.id, request.folder
             if request.task == FINISHED:
                 if self._death:
-                    raise self._with_advice(self._death)
+                    raise self._add_resume_hint(self._death)
                 self._failures.end_round(is_last=not self._interruption.is_requested)
                 return request
             if request.task == RECORDED:
@@ -71,7 +71,7 @@ class Dispatcher:
         if of_server:
             self._start_waiting()  # only now are all batches complete
             evaluation.answer_server(of_server, self._handle, self._evaluate, self._interruption)
-        log.pull()
+        log.forward_lines()
         return None
 
     def _new_requests(self) -> Iterator[Request]:
@@ -128,7 +128,7 @@ class Dispatcher:
             # A worker's death is not the client's failure, or the model would depend on the machine's free memory. A
             # new worker may complete the round for a checkpoint.
             if self._death and self._death is not outcome:
-                raise self._with_advice(self._death)
+                raise self._add_resume_hint(self._death)
             self._death = outcome
             self._handle.stop()
             self._waiting.appendleft(request)
@@ -156,5 +156,5 @@ class Dispatcher:
         report = self._handle.fail if gives_up else self._handle.miss
         report(request.id, "its function has failed" if is_private else failure.reason)
 
-    def _with_advice(self, death: WorkerError) -> WorkerError:
+    def _add_resume_hint(self, death: WorkerError) -> WorkerError:
         return WorkerError(f'{death}; resume the run in {self._folder} with "run.out" and "run.resume": True')

@@ -34,7 +34,7 @@ _ATTEMPTS = 3
 _SILENCE_S, _SILENT_TASKS = 60, 3  # a warning needs a silence this long, and this many times the longest task
 
 
-def _own_folders(path: list[str]) -> list[str]:
+def _user_folders(path: list[str]) -> list[str]:
     """Returns the entries of sys.path outside Python's installation, since each machine uses its own."""
     return [os.path.abspath(folder) for folder in path
             if not folder.startswith(sysconfig.get_path("stdlib")) and not folder.endswith("-packages")]
@@ -55,7 +55,7 @@ class _Sender:
 class ExecutorPool:
     def __init__(self, handle: Origin, launch: Launch, shipment: int, size: int, executor: Executor) -> None:
         self._handle, self._shipment, self._size, self._executor = handle, shipment, size, executor
-        self._launch = launch._replace(path=_own_folders(launch.path), folder=os.getcwd())
+        self._launch = launch._replace(path=_user_folders(launch.path), folder=os.getcwd())
         self._name, self._numbers = uuid.uuid4().hex, itertools.count()
         self._idle = [_Sender() for _ in range(size)]
         self._tasks: dict[Future[bytes], _Sender] = {}
@@ -128,7 +128,7 @@ class ExecutorPool:
         done: list[Done] = []
         for task in [task for task in self._tasks if task.done()]:
             sender = self._tasks.pop(task)
-            if answers := self._answers(task, sender):
+            if answers := self._task_answers(task, sender):
                 self._call_s = (time.perf_counter() - sender.began) / len(answers)
                 self._patience_s = max(self._patience_s, _SILENT_TASKS * self._call_s * len(answers))
                 self._warning_time = time.monotonic() + self._patience_s
@@ -143,7 +143,7 @@ class ExecutorPool:
                            "it has workers", self._patience_s)
         return done
 
-    def _answers(self, task: Future[bytes], sender: _Sender) -> remote.Answers:
+    def _task_answers(self, task: Future[bytes], sender: _Sender) -> remote.Answers:
         """Returns a finished task's answers; empty if the task must be sent again."""
         if error := concurrent.futures.CancelledError() if task.cancelled() else task.exception():
             sender.failures += 1

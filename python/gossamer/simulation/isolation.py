@@ -13,15 +13,15 @@ import numpy as np
 
 from .. import devices, frozen, log
 from ..adapters import is_a
-from .variables import reached_by
+from .variables import reachable_values
 
 _MODES = ("training", "deterministic", "use_running_average")  # what train() and eval() set in PyTorch and NNX
 _MOST_CHECKS = 100  # leak checks per process, since each takes as long as a small client
 
 
-def used_by(function: Any, model: object) -> list[Any]:
+def candidate_models(function: Any, model: object) -> list[Any]:
     """Returns the values that may be the function's models."""
-    return [*reached_by(function), model] if sys.modules.keys() & {"torch", "keras", "flax", "sklearn"} else []
+    return [*reachable_values(function), model] if sys.modules.keys() & {"torch", "keras", "flax", "sklearn"} else []
 
 
 def seed_generators(seed: int, models: Iterable[object]) -> None:
@@ -71,7 +71,7 @@ def _restore_device(module: Any, state: Any, index: int) -> None:
 
 
 @contextlib.contextmanager
-def kept_generators() -> Iterator[None]:
+def keep_generators() -> Iterator[None]:
     """Restores the global generators of Python, NumPy and PyTorch, which a Caller in the user's own process seeds."""
     with contextlib.ExitStack() as restore:
         restore.callback(random.setstate, random.getstate())

@@ -12,10 +12,10 @@ from .. import devices
 from ..errors import UsageError
 from ..handle import Handle
 from ..layout import Layout
-from ..requests import count_of
+from ..requests import checked_count
 from .caller import Terms, slot_size
 from .executor import ExecutorPool
-from .pool import Origin, Pool, Processes, slots_for
+from .pool import Origin, Pool, Processes, slot_count
 from .process import Launch
 
 _MOST_DEFAULT_WORKERS = 8  # each has its own copy of the framework
@@ -29,7 +29,7 @@ def default_workers(threads: int) -> int:
     return min(max(len(os.sched_getaffinity(0)) // threads, 1), _MOST_DEFAULT_WORKERS)
 
 
-def _gpus_of(given: Any) -> list[str]:
+def _gpu_ids(given: Any) -> list[str]:
     """Returns each device's value of CUDA_VISIBLE_DEVICES. A batch system may have set that variable already."""
     names = [] if isinstance(given, str) or not np.iterable(given) else [str(device) for device in given]
     if not names or not all(re.fullmatch("(cuda:)?[0-9]+", name) for name in names):
@@ -41,7 +41,7 @@ def _gpus_of(given: Any) -> list[str]:
     return [visible[index] for index in indices]
 
 
-def _size_of(executor: Executor) -> int:
+def _executor_size(executor: Executor) -> int:
     if size := getattr(executor, "num_workers", None) or getattr(executor, "_max_workers", None):
         return int(size)
     raise UsageError(f"a {type(executor).__name__} does not say how many tasks it runs at once; pass that as workers=, "
@@ -51,11 +51,11 @@ def _size_of(executor: Executor) -> int:
 class Placement:
     def __init__(self, workers: int | None, threads: int, batch: int | None, gpus: Any,
                  executor: Executor | None) -> None:
-        self.workers = None if workers is None else count_of("workers", workers, 0)
+        self.workers = None if workers is None else checked_count("workers", workers, 0)
         if batch is True:
             raise UsageError("batch = True; expected the most clients per call, such as 100")
-        self.batch = 0 if batch is None else count_of("batch", batch)
-        self._threads, self._executor = count_of("threads", threads), executor
+        self.batch = 0 if batch is None else checked_count("batch", batch)
+        self._threads, self._executor = checked_count("threads", threads), executor
         for name, value in (("devices", gpus), ("executor", executor)):
             if value is not None and self.workers == 0:
                 raise UsageError(f"{name}= needs workers, but workers = 0; expected 1 or more")
@@ -66,8 +66,8 @@ class Placement:
             if gpus is not None:
                 raise UsageError("devices= is for this machine's workers; with executor=, let the cluster set "
                                  "CUDA_VISIBLE_DEVICES for each of its processes")
-            self.workers = self.workers or _size_of(executor)
-        self._gpus = [] if gpus is None else _gpus_of(gpus)
+            self.workers = self.workers or _executor_size(executor)
+        self._gpus = [] if gpus is None else _gpu_ids(gpus)
         if self._gpus:
             self.workers = self.workers or len(self._gpus)
 
@@ -83,14 +83,14 @@ class Placement:
                              "in each work.state")
         self.batch = min(self.batch, len(examples))
         if self.batch or self._executor:
-            slots = slots_for(layout, self.batch)
+            slots = slot_count(layout, self.batch)
             batches = max(self.workers + 1, min(_OPEN_BATCHES, _OPEN_BYTES // (slots * slot_size(layout))))
             # A client without examples counts as open, and joins no batch.
             handle.batch(self.batch, batches * slots + examples.count(0))
 
     def pool(self, handle: Origin, terms: Terms, shipment: int) -> Pool:
         assert self.workers
-        launch = Launch(terms, slots_for(terms.layout, self.batch), self._threads, sys.argv,
+        launch = Launch(terms, slot_count(terms.layout, self.batch), self._threads, sys.argv,
                         [os.fspath(folder) for folder in sys.path])
         if self._executor:
             return ExecutorPool(handle, launch, shipment, self.workers, self._executor)

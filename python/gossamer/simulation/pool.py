@@ -12,7 +12,7 @@ from .. import devices
 from ..handle import WAIT_MS
 from ..layout import Array, Layout
 from ..requests import Request
-from .caller import CALLED_OFF, Caller, Functions, Outcome, Terms, prepare, slot_size, slots_in
+from .caller import CALLED_OFF, Caller, Functions, Outcome, Terms, fill_slots, slot_size, split_into_slots
 from .failures import WorkerError
 from .process import EXIT_S, Launch, Worker
 
@@ -22,7 +22,7 @@ _LIST_S, _LIST_BYTES, _LONGEST_LIST = 0.04, 4_000_000, 16
 Done: TypeAlias = tuple[Request, Outcome | WorkerError, list[Array]]  # the arrays are those of an update
 
 
-def slots_for(layout: Layout, batch: int) -> int:
+def slot_count(layout: Layout, batch: int) -> int:
     """Returns the most requests that a worker gets at once."""
     return max(1, batch, min(_LONGEST_LIST, _LIST_BYTES // slot_size(layout)))
 
@@ -69,7 +69,7 @@ class Processes:
         return max(1, min(share, self._launch.slots, int(_LIST_S / self._call_s)))
 
     def start(self, requests: list[Request]) -> None:
-        self._start_on(self._idle.pop() if self._idle else self._new_worker(), requests)
+        self._start_requests(self._idle.pop() if self._idle else self._new_worker(), requests)
 
     def _new_worker(self) -> Worker:
         least_used = min(self._variables, key=lambda one: sum(w.variables is one for w in self._workers.values()))
@@ -78,12 +78,12 @@ class Processes:
         self._poll.register(worker.connection, select.POLLIN)
         return worker
 
-    def _forget(self, descriptor: int) -> None:
+    def _remove_worker(self, descriptor: int) -> None:
         self._poll.unregister(descriptor)
         del self._workers[descriptor]
 
-    def _start_on(self, worker: Worker, requests: list[Request]) -> None:
-        prepare(worker.slots, requests, lambda request, arrays: self._handle.load(request.id, arrays))
+    def _start_requests(self, worker: Worker, requests: list[Request]) -> None:
+        fill_slots(worker.slots, requests, lambda request, arrays: self._handle.load(request.id, arrays))
         worker.requests, worker.began = requests, time.perf_counter()
         worker.send(requests)
 
@@ -97,7 +97,7 @@ class Processes:
                 continue
             answer = worker.receive()
             if isinstance(answer, WorkerError):
-                self._forget(descriptor)
+                self._remove_worker(descriptor)
                 if not worker.requests:  # the worker was idle, so no work is lost
                     self._idle.remove(worker)
                 done += [(request, answer, []) for request in worker.requests]
@@ -109,10 +109,10 @@ class Processes:
             if not is_broken:
                 self._idle.append(worker)
                 continue
-            self._forget(descriptor)
+            self._remove_worker(descriptor)
             worker.end(EXIT_S)
             if left:  # not on an idle worker, whose slots may hold outcomes
-                self._start_on(self._new_worker(), left)
+                self._start_requests(self._new_worker(), left)
         return done
 
     def forward_cancellations(self) -> None:
@@ -135,7 +135,7 @@ class InProcess:
 
     def __init__(self, handle: Origin, terms: Terms, functions: Functions, model: object, slots: int) -> None:
         self._handle = handle
-        self._slots = slots_in(mmap.mmap(-1, slots * slot_size(terms.layout)), terms.layout)
+        self._slots = split_into_slots(mmap.mmap(-1, slots * slot_size(terms.layout)), terms.layout)
         self._caller = Caller(functions, terms, model)
         self._requests: list[Request] = []
         self._poll = select.poll()
@@ -145,7 +145,7 @@ class InProcess:
         return 0 if self._requests else 1
 
     def start(self, requests: list[Request]) -> None:
-        prepare(self._slots, requests, lambda request, arrays: self._handle.load(request.id, arrays))
+        fill_slots(self._slots, requests, lambda request, arrays: self._handle.load(request.id, arrays))
         self._requests = requests
 
     def wait(self) -> list[Done]:
@@ -154,7 +154,7 @@ class InProcess:
             self._poll.poll(WAIT_MS)
             return []
         request, outcomes = requests[0], self._caller.call(requests, self._slots)
-        if fault := devices.fault():
+        if fault := devices.device_fault():
             raise WorkerError(f"client {request.client}, round {request.round}: a device of this process is broken: "
                               f"{fault}; with workers=1 a new process would take over")
         return list(zip(requests, outcomes, (slot.arrays for slot in self._slots)))

@@ -14,7 +14,7 @@ from multiprocessing.connection import Pipe
 from typing import NamedTuple
 
 from ..requests import QUESTION, Request
-from .caller import BEGUN, Outcome, Terms, slot_size, slots_in
+from .caller import BEGUN, Outcome, Terms, slot_size, split_into_slots
 from .failures import WorkerError
 from .shipment import memory_file
 
@@ -59,7 +59,7 @@ class Worker:
             memory = memory_file("gossamer-model")
             passed.callback(os.close, memory)
             os.ftruncate(memory, launch.slots * slot_size(launch.terms.layout))
-            self.slots = slots_in(mmap.mmap(memory, 0), launch.terms.layout)
+            self.slots = split_into_slots(mmap.mmap(memory, 0), launch.terms.layout)
             self.connection, other_end = Pipe()
             passed.callback(other_end.close)
             lifeline, held = os.pipe()

@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 
 from ..layout import Array
 from ..requests import TRAIN, Request, Result
-from .caller import Outcome, copy_arrays, prepare
+from .caller import Outcome, copy_arrays, fill_slots
 from .failures import WorkerError
 from .process import EXIT_S, Launch, Worker
 from .shipment import memory_file
@@ -54,7 +54,7 @@ class _Run:
         return not self._busy and time.monotonic() - self._last_use > _IDLE_S
 
     @contextlib.contextmanager
-    def _worker(self) -> Iterator[Worker]:
+    def _borrow_worker(self) -> Iterator[Worker]:
         with _lock:
             if self.closed.is_set():
                 raise WorkerError("the executor's process has released this run")
@@ -77,8 +77,9 @@ class _Run:
     def answers(self, requests: list[Request], models: Models) -> Answers:
         answers: Answers = []
         while left := requests[len(answers):]:
-            with self._worker() as worker:
-                prepare(worker.slots, left, lambda request, arrays: copy_arrays(models[request.model_checksum], arrays))
+            with self._borrow_worker() as worker:
+                fill_slots(worker.slots, left,
+                           lambda request, arrays: copy_arrays(models[request.model_checksum], arrays))
                 worker.requests = left
                 worker.send(left)
                 if isinstance(received := worker.receive(), WorkerError):
@@ -108,7 +109,7 @@ _runs: dict[str, _Run] = {}
 _lock = threading.Lock()
 
 
-def _host() -> str:
+def _process_name() -> str:
     return f"process {os.getpid()} on {socket.gethostname()}"
 
 
@@ -123,8 +124,8 @@ def _run_of(name: str, setup: tuple[str, Any] | None, functions: bytes) -> _Run 
         if setup and name not in _runs:
             python, launch = setup
             if python != sys.implementation.cache_tag:  # functions travel as bytecode
-                raise WorkerError(f"{_host()} runs {sys.implementation.cache_tag}, and the script {python}; use one "
-                                  "version of Python")
+                raise WorkerError(f"{_process_name()} runs {sys.implementation.cache_tag}, and the script {python}; "
+                                  "use one version of Python")
             _runs[name] = _Run(launch, functions)
             threading.Thread(target=_release_when_unused, args=(name, _runs[name]), daemon=True).start()
         return _runs.get(name)
@@ -143,7 +144,7 @@ def work(name: str, task: int, pickled: bytes, functions: bytes, new_models: byt
             models = run.models = pickle.loads(new_models)
         if all(request.model_checksum in models for request in requests):
             answers = run.answers(requests, models)
-    return pickle.dumps(Reply(_host(), run is not None, answers), protocol=5)
+    return pickle.dumps(Reply(_process_name(), run is not None, answers), protocol=5)
 
 
 def release(name: str, task: int = 0) -> str:
@@ -152,4 +153,4 @@ def release(name: str, task: int = 0) -> str:
         run.close()
     else:
         time.sleep(0.05)  # so that the executor gives the next of these tasks to another process
-    return _host()
+    return _process_name()

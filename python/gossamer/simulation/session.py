@@ -17,7 +17,7 @@ from ..interruption import Interruption
 from ..layout import Array, Layout
 from ..log import logger
 from ..progress import Progress
-from ..requests import DECLARE, count_of
+from ..requests import DECLARE, checked_count
 from ..run import Run
 from ..strategy import Strategy
 from ..strategy.runner import Runner
@@ -30,21 +30,21 @@ from .pool import InProcess
 from .worker import IMPORTING
 
 
-def _sizes_of(examples: Any) -> list[int]:
+def _example_counts(examples: Any) -> list[int]:
     if isinstance(examples, (Mapping, str, bytes)) or not np.iterable(examples):
         raise UsageError(f"examples has type {type(examples).__name__}; expected a list with each client's number")
-    sizes = [count_of(f"examples[{client}]", size, 0) for client, size in enumerate(examples)]
+    sizes = [checked_count(f"examples[{client}]", size, 0) for client, size in enumerate(examples)]
     if not sizes:
         raise UsageError("examples is empty; expected a list with each client's number")
     return sizes
 
 
-def _restore(model: Any, original: Any, layout: Layout) -> None:
+def _restore_model(model: Any, original: Any, layout: Layout) -> None:
     """Undoes what evaluate(), or train_client() with workers=0, has done to the user's model."""
     def fill(arrays: list[Array]) -> None:
         copy_arrays(adapters.read(original, layout), arrays)
 
-    if devices.fault():
+    if devices.device_fault():
         return
     adapters.write(model, layout, fill)  # first, since an estimator cannot be read after a failed fit()
     if frozen_checksums(model, layout) != frozen_checksums(original, layout):
@@ -52,9 +52,9 @@ def _restore(model: Any, original: Any, layout: Layout) -> None:
         adapters.write(model, layout, fill)
 
 
-def _keeping_modes(evaluate: Evaluate) -> Evaluate:
+def _with_snapshot(evaluate: Evaluate) -> Evaluate:
     def evaluated(model: Any) -> Any:
-        with isolation.Snapshot(isolation.used_by(evaluate, model)):
+        with isolation.Snapshot(isolation.candidate_models(evaluate, model)):
             return evaluate(model)
     return evaluated
 
@@ -77,7 +77,7 @@ def run_simulation(train_client: Callable[[Any], object], model: Any, examples: 
     for name, function in given.items():
         if not callable(function) and (function is not None or name == "train_client"):
             raise UsageError(f"{name} has type {type(function).__name__}; expected a function")
-    sizes = _sizes_of(examples)
+    sizes = _example_counts(examples)
     layout = adapters.describe(model, roles, has_clients=True)
     settings: list[Any] = [{"server.evaluate": "clients"} if evaluate_client and not evaluate else None, config,
                            placement.settings()]
@@ -94,12 +94,12 @@ def run_simulation(train_client: Callable[[Any], object], model: Any, examples: 
         result = adapters.copied(model, layout)
         with contextlib.ExitStack() as parts:
             if evaluate or not workers:
-                parts.callback(_restore, model, result, layout.whole)
+                parts.callback(_restore_model, model, result, layout.whole)
             if workers:
                 packed = shipment.pack(functions)
                 parts.callback(os.close, packed)
             else:
-                parts.enter_context(isolation.kept_generators())
+                parts.enter_context(isolation.keep_generators())
             handle.declare(request.id, model, layout)
             terms = Terms(layout, handle.config, frozen_checksums(model, layout))
             if workers:
@@ -108,7 +108,7 @@ def run_simulation(train_client: Callable[[Any], object], model: Any, examples: 
                 pool = InProcess(handle, terms, functions, model, placement.batch or 1)
             parts.callback(pool.close)
             progress = parts.enter_context(Progress(int(handle.config["run.rounds"]), shows_progress))
-            of_model = evaluation.of_model(_keeping_modes(evaluate or dict), model)  # `dict` is a placeholder
+            of_model = evaluation.model_evaluator(_with_snapshot(evaluate or dict), model)  # `dict` is a placeholder
             finished = Dispatcher(handle, pool, of_model, runner, failures, interruption, progress).run()
         runner.raise_postponed()
         interruption.raise_if_requested(finished.folder)

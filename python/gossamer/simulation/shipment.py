@@ -138,7 +138,7 @@ class _Pickler(cloudpickle.CloudPickler):
 def _name_unpicklable(functions: list[Any]) -> str:
     """Names the variable that cannot be pickled. The pickler has failed in one of the last of these functions."""
     for function in reversed(functions):
-        for name, value in variables.of_function(function).items():
+        for name, value in variables.function_variables(function).items():
             try:
                 if not isinstance(value, (types.FunctionType, type)):
                     _Pickler(io.BytesIO()).dump(value)

@@ -29,30 +29,30 @@ _MOST_PARTS = 1000  # a value with more parts is data, not a setting
 
 
 @functools.lru_cache
-def _names_in(code: types.CodeType) -> tuple[str, ...]:
-    return sum((_names_in(inner) for inner in code.co_consts if isinstance(inner, types.CodeType)), code.co_names)
+def _co_names(code: types.CodeType) -> tuple[str, ...]:
+    return sum((_co_names(inner) for inner in code.co_consts if isinstance(inner, types.CodeType)), code.co_names)
 
 
-def of_function(function: Any) -> dict[str, Any]:
+def function_variables(function: Any) -> dict[str, Any]:
     """Returns the global and enclosing variables that the function names."""
     if not isinstance(function, types.FunctionType):
         return {}
-    found = {name: function.__globals__[name] for name in _names_in(function.__code__) if name in function.__globals__}
+    found = {name: function.__globals__[name] for name in _co_names(function.__code__) if name in function.__globals__}
     for name, cell in zip(function.__code__.co_freevars, function.__closure__ or ()):
         with contextlib.suppress(ValueError):  # not assigned yet
             found[name] = cell.cell_contents
     return found
 
 
-def reached_by(function: Any) -> list[Any]:
+def reachable_values(function: Any) -> list[Any]:
     """Returns the values of the function's variables, and of those of the functions that it uses from its own file."""
     if isinstance(function, functools.partial):
-        return [*reached_by(function.func), *function.args, *function.keywords.values()]
+        return [*reachable_values(function.func), *function.args, *function.keywords.values()]
     if not isinstance(function, types.FunctionType):  # a method, or an object that can be called
         return list(getattr(getattr(function, "__self__", function), "__dict__", {}).values())
     found, waiting = {id(function): function}, [function]
     while waiting:
-        for value in of_function(waiting.pop()).values():
+        for value in function_variables(waiting.pop()).values():
             if id(value) not in found and isinstance(value, types.FunctionType):
                 waiting += [value] if value.__globals__ is function.__globals__ else []
             found[id(value)] = value
@@ -89,7 +89,7 @@ def of_own_modules() -> Settings:
     return settings
 
 
-def _repr_of(module: types.ModuleType, name: str) -> str:
+def _setting_repr(module: types.ModuleType, name: str) -> str:
     value = vars(module).get(name, object)
     return repr(value) if _is_setting(value) else "not set"
 
@@ -115,16 +115,16 @@ class Importer:
 
     @contextlib.contextmanager
     def importing(self, module: types.ModuleType, source: str) -> Iterator[None]:
-        earlier = [(*given, _repr_of(*given[:2])) for given in self._given]
+        earlier = [(*given, _setting_repr(*given[:2])) for given in self._given]
         yield
         for other, name, pickled, shown in earlier:
-            if _repr_of(other, name) != shown:  # the script's value already includes this import's change
+            if _setting_repr(other, name) != shown:  # the script's value already includes this import's change
                 setattr(other, name, pickle.loads(pickled))
         settings = self._settings[module.__name__][1]
         statements = [set(node.names) for node in ast.walk(ast.parse(source)) if isinstance(node, ast.Global)]
         for name, pickled in settings.items():
             self._given.append((module, name, pickled))
-            if (shown := _repr_of(module, name)) == repr(value := pickle.loads(pickled)):
+            if (shown := _setting_repr(module, name)) == repr(value := pickle.loads(pickled)):
                 continue
             # A flag, or a variable that is set together with data, may mean "data is loaded", but the data is not sent.
             if any(name in names and (isinstance(value, bool) or names - settings.keys()) for names in statements):

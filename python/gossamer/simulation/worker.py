@@ -10,7 +10,7 @@ import traceback
 from multiprocessing.connection import Connection
 
 from .. import devices
-from .caller import Caller, Outcome, slots_in
+from .caller import Caller, Outcome, split_into_slots
 from .shipment import unpack
 
 IMPORTING = "GOSSAMER_WORKER_IMPORTS"  # an environment variable, set while a worker imports the user's modules
@@ -49,7 +49,7 @@ def main(channel: int, shipment: int, memory: int, lifeline: int) -> None:
         connection.send(traceback.format_exc().rstrip())
         return
     del os.environ[IMPORTING]
-    slots = slots_in(mmap.mmap(memory, 0), terms.layout)
+    slots = split_into_slots(mmap.mmap(memory, 0), terms.layout)
     is_broken = False
     while not is_broken and (requests := pickle.loads(connection.recv_bytes())):
         outcomes: list[Outcome] = []
@@ -57,7 +57,7 @@ def main(channel: int, shipment: int, memory: int, lifeline: int) -> None:
             outcomes += caller.call(requests[done:], slots[done:])
             if connection.closed:  # a fork has returned from the user's function
                 os._exit(0)
-            if is_broken := bool(devices.fault()):  # also after a success, since a device reports its errors late
+            if is_broken := bool(devices.device_fault()):  # also after a success: a device reports errors late
                 break
         sys.stdout.flush()
         sys.stderr.flush()

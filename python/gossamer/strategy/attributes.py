@@ -12,7 +12,7 @@ from typing import Any
 import numpy as np
 
 from .. import states
-from ..adapters import host_of, is_a
+from ..adapters import host_array, is_a
 from ..errors import UsageError
 from ..layout import Array
 from ..log import logger
@@ -47,26 +47,26 @@ class _Pickler(states.Pickler):
         return super().reducer_override(value)
 
 
-def _functions_of(strategy: Strategy) -> dict[str, str]:
+def _function_names(strategy: Strategy) -> dict[str, str]:
     """Returns the names of function attributes, which a checkpoint stores instead. Attributes' methods are pickled."""
     owners = {id(value) for value in vars(strategy).values() if value is not None and not inspect.ismodule(value)}
     return {name: getattr(value, "__name__", "") for name, value in vars(strategy).items()
             if inspect.isroutine(value) and id(getattr(value, "__self__", None)) not in owners}
 
 
-def _arrays_in(value: Any, depth: int = 3) -> list[Array]:
+def _find_arrays(value: Any, depth: int = 3) -> list[Array]:
     if is_a(value, "torch.nn", "Module"):
         value = value.state_dict()
     if is_a(value, "torch", "Tensor") and value.is_cpu and str(value.layout) == "torch.strided":
-        return [host_of(value)] if value.is_floating_point() else []
+        return [host_array(value)] if value.is_floating_point() else []
     if isinstance(value, (list, tuple, dict)) and depth:
         parts = itertools.islice(value.values() if isinstance(value, dict) else value, 8)  # samples the first 8
-        return [array for part in parts for array in _arrays_in(part, depth - 1)]
+        return [array for part in parts for array in _find_arrays(part, depth - 1)]
     return [value] if isinstance(value, np.ndarray) else []
 
 
-def _sharing_memory(strategy: Strategy) -> set[tuple[str, str]]:
-    arrays = {name: _arrays_in(value) for name, value in vars(strategy).items()}
+def _aliased_pairs(strategy: Strategy) -> set[tuple[str, str]]:
+    arrays = {name: _find_arrays(value) for name, value in vars(strategy).items()}
     return {(first, second) for first, second in itertools.combinations(arrays, 2)
             if any(a is not b and np.may_share_memory(a, b) for a in arrays[first] for b in arrays[second])}
 
@@ -87,7 +87,7 @@ class Attributes:
 
     def dumps(self) -> bytes:
         state: Any = getattr(self._strategy, "__getstate__")()
-        functions = _functions_of(self._strategy)
+        functions = _function_names(self._strategy)
         if isinstance(state, dict):
             state = {name: value for name, value in state.items() if name not in functions}
         try:
@@ -112,14 +112,14 @@ class Attributes:
         if state is not None and hasattr(strategy, "__setstate__"):
             strategy.__setstate__(state)
         else:
-            sharing = _sharing_memory(strategy)
+            sharing = _aliased_pairs(strategy)
             for part in state if isinstance(state, tuple) else [state]:  # a tuple's second part has the __slots__
                 for name, value in (part or {}).items():
                     object.__setattr__(strategy, name, value)
-            for names in sorted(sharing - _sharing_memory(strategy)):
+            for names in sorted(sharing - _aliased_pairs(strategy)):
                 logger.warning("strategy.%s and strategy.%s share memory, but are restored as copies", *names)
         _warn_of_class_attributes(strategy)
-        for name, function in stored["functions"].items() - _functions_of(strategy).items():
+        for name, function in stored["functions"].items() - _function_names(strategy).items():
             if inspect.ismethod(method := getattr(strategy, function, None)):
                 object.__setattr__(strategy, name, method)
             else:

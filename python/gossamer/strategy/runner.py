@@ -15,7 +15,7 @@ from ..handle import Handle
 from ..layout import Array, Spec
 from ..log import logger
 from ..requests import AFTER_ROUND, AGGREGATE, PLAN, PLAN_EVALUATION, RESTORED, UPDATE, Request
-from ..work import reason_of
+from ..work import format_exception
 from . import Arrays, Mean, Reply, Strategy
 from .attributes import Attributes
 from .vectors import Vectors
@@ -27,12 +27,12 @@ _MODEL = -1
 _used: weakref.WeakValueDictionary[int, Strategy] = weakref.WeakValueDictionary()
 
 
-def _defines(strategy: Strategy, name: str) -> bool:
+def _overrides(strategy: Strategy, name: str) -> bool:
     method = getattr(strategy, name)
     return method is not None and getattr(method, "__func__", None) is not getattr(Strategy, name)
 
 
-def _extras_of(strategy: Strategy) -> list[Spec]:
+def _extra_specs(strategy: Strategy) -> list[Spec]:
     try:
         shapes = {name: getattr(shape, "shape", shape) for name, shape in strategy.extra.items()}
         return [Spec("" + name, "float32", "parameter",
@@ -42,7 +42,7 @@ def _extras_of(strategy: Strategy) -> list[Spec]:
         raise UsageError("strategy.extra: expected a dict from names to shapes, such as {'counts': (10,)}") from None
 
 
-def _orders_of(plan: object) -> dict[int, bytes]:
+def _encode_plan(plan: object) -> dict[int, bytes]:
     if isinstance(plan, (str, bytes)) or not isinstance(plan, Iterable):
         raise UsageError(f"the result has type {type(plan).__name__}; expected a list of clients, or a dict from "
                          "clients to their settings")
@@ -98,7 +98,7 @@ class Runner:
             found = f"is the class {strategy.__name__}" if isinstance(strategy, type) else (
                 f"has type {type(strategy).__module__}.{type(strategy).__name__}")
             raise UsageError(f"strategy {found}; expected an instance of a class derived from gossamer.Strategy")
-        self._defined = {name for name in _METHODS.values() if _defines(strategy, name)}
+        self._defined = {name for name in _METHODS.values() if _overrides(strategy, name)}
         if not self._defined:
             raise UsageError(f"{type(strategy).__name__} has none of the methods {', '.join(_METHODS.values())}")
         self._strategy = strategy
@@ -106,7 +106,7 @@ class Runner:
         self._attributes = Attributes(strategy)
         self._first_state = self._attributes.dumps() if self._has_checkpoints else b""
         self._is_stale = id(strategy) in _used
-        handle.use_strategy(self._defined, _extras_of(strategy))
+        handle.use_strategy(self._defined, _extra_specs(strategy))
 
     @functools.cached_property
     def _vectors(self) -> Vectors:
@@ -127,8 +127,8 @@ class Runner:
         try:
             getattr(self, f"_{method}")(request)
         except Exception as error:
-            located = self._located(error, request)
-            self._handle.fail(request.id, str(located) if isinstance(located, Error) else reason_of(located))
+            located = self._error_with_context(error, request)
+            self._handle.fail(request.id, str(located) if isinstance(located, Error) else format_exception(located))
             self.raise_postponed()
             if located is error:
                 raise
@@ -139,7 +139,7 @@ class Runner:
         if self._postponed is not None:
             raise self._postponed
 
-    def _located(self, error: Exception, request: Request) -> Exception:
+    def _error_with_context(self, error: Exception, request: Request) -> Exception:
         method = _METHODS[request.task]
         place = (f"strategy.{method}()" if method in self._defined else "the strategy") + f" in round {request.round}"
         if isinstance(error, Error):
@@ -148,46 +148,47 @@ class Runner:
         error.add_note(f"gossamer: in {place}; once it is mended, resume the run with {keys}")
         return error
 
-    def _vector(self, request: Request, index: int) -> Array:
+    def _fetch_vector(self, request: Request, index: int) -> Array:
         vector = np.empty(self._vectors.size, np.float32)
         self._handle.copy_vector(request.id, index, vector)
         return vector
 
-    def _model(self, request: Request, *roles: str) -> Arrays:
-        return self._vectors.named(self._vector(request, _MODEL), *roles)
+    def _fetch_model(self, request: Request, *roles: str) -> Arrays:
+        return self._vectors.named(self._fetch_vector(request, _MODEL), *roles)
 
     def _plan(self, request: Request) -> None:
         plan = getattr(self._strategy, _METHODS[request.task])(request.round, json.loads(request.text))
-        self._handle.decide(request.id, orders=_orders_of(plan))
+        self._handle.decide(request.id, orders=_encode_plan(plan))
 
     _plan_evaluation = _plan
 
     def _aggregate(self, request: Request) -> None:
         def read(index: int) -> tuple[Arrays, Arrays]:
-            vector = self._vector(request, index)
+            vector = self._fetch_vector(request, index)
             vector.flags.writeable = False
             return self._vectors.named(vector, "parameter", "buffer"), self._vectors.named(vector, "extra")
 
-        update = self._strategy.aggregate(request.round, self._model(request, "parameter", "buffer"),
+        update = self._strategy.aggregate(request.round, self._fetch_model(request, "parameter", "buffer"),
                                           _Replies(json.loads(request.text), read))
         self._handle.decide(request.id, values=self._vectors.flat(update, "parameter", "buffer"))
 
     def _update(self, request: Request) -> None:
-        vector, totals = self._vector(request, 0), json.loads(request.text)
+        vector, totals = self._fetch_vector(request, 0), json.loads(request.text)
         extra = {} if "aggregate" in self._defined else self._vectors.named(vector, "extra")
         mean = Mean(self._vectors.named(vector, "parameter"), extra, totals.get("clients"), totals.get("weight"))
-        model = self._strategy.update(request.round, self._model(request, "parameter"), mean)
+        model = self._strategy.update(request.round, self._fetch_model(request, "parameter"), mean)
         self._handle.decide(request.id, values=self._vectors.flat(model, "parameter"))
 
     def _after_round(self, request: Request) -> None:
         ends: object = None
         try:
             if "after_round" in self._defined:
-                ends = self._strategy.after_round(json.loads(request.text), self._model(request, "parameter", "buffer"))
+                ends = self._strategy.after_round(json.loads(request.text),
+                                                  self._fetch_model(request, "parameter", "buffer"))
             if not isinstance(ends, bool | np.bool_ | None):
                 raise UsageError(f"the result has type {type(ends).__name__}; expected True to end the run, or None")
         except Exception as error:
-            ends, self._postponed = None, self._postponed or self._located(error, request)
+            ends, self._postponed = None, self._postponed or self._error_with_context(error, request)
             self._handle.stop()
         state = self._attributes.dumps() if self._has_checkpoints else b""
         if state != self._first_state:

@@ -56,7 +56,7 @@ class _Loader(ShardedBatches):
 
     def __iter__(self) -> Iterator[Any]:
         accelerator, whole = self._accelerator, self.loader
-        if not torch.is_grad_enabled() or not accelerator._trains():
+        if not torch.is_grad_enabled() or not accelerator._is_training():
             yield from whole
             return
         accelerator._join()
@@ -135,7 +135,7 @@ class Accelerator(accelerate.Accelerator):
             data_loader, self.device, 1, 0, dispatch_batches=False, use_seedable_sampler=self.use_seedable_sampler,
             put_on_device=self.device_placement if device_placement is None else device_placement,
             data_seed=self.dataloader_config.data_seed, non_blocking=self.non_blocking)
-        loader = WholeLoader(loader, self._peer, self._trains)
+        loader = WholeLoader(loader, self._peer, self._is_training)
         if self._loader is None:
             loader = self._loader = _Loader(loader, self)
             self.register_for_checkpointing(loader)
@@ -190,7 +190,7 @@ class Accelerator(accelerate.Accelerator):
         self._peer.leave()
         super().end_training()
 
-    def _trains(self) -> bool:
+    def _is_training(self) -> bool:
         return any(model.training for model in self._models)
 
     def _join(self) -> None:

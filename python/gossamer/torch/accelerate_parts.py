@@ -82,18 +82,18 @@ class ShardedBatches(Batches):
         self.seed = _seed_of(self._sampler) if shuffles else 0  # shared with the other peers
         self._passes = 0  # the number of permutations that the generator has drawn
 
-    def _divide(self) -> Any:
-        divided, size, self._passes = super()._divide(), self._plain.batch_size, 0
-        order_of = functools.lru_cache(2)(self._order_of)
+    def _distributed_loader(self) -> Any:
+        divided, size, self._passes = super()._distributed_loader(), self._plain.batch_size, 0
+        order_of = functools.lru_cache(2)(self._example_order)
 
-        def examples_of(number: int) -> list[int]:
+        def shard_examples(number: int) -> list[int]:
             data_pass, batch = divmod(number, len(self) * self._peer.world_size)
             order = order_of(data_pass)
             return [order[place % len(order)] for place in range(batch * size, (batch + 1) * size)]
-        divided._sampler._examples_of = examples_of
+        divided._sampler._batch_examples = shard_examples
         return divided
 
-    def _order_of(self, data_pass: int) -> list[int]:
+    def _example_order(self, data_pass: int) -> list[int]:
         sampler = self._sampler
         if hasattr(sampler, "initial_seed"):
             sampler.initial_seed, self._passes = self.seed, data_pass

@@ -34,7 +34,7 @@ class BackwardHooks:
         self._queued: Callable[[], object] = lambda: None  # weak reference to this pass's callback
         self._lock = threading.Lock()  # autograd runs one thread per device
         self._accumulators: list[Any] = []
-        self._handles = [self._register(tensor, functools.partial(self._accumulated, index))
+        self._handles = [self._register_hook(tensor, functools.partial(self._on_accumulated, index))
                          for index, tensor in enumerate(parameters)]
 
     def watch(self, outputs: Any) -> None:
@@ -49,7 +49,7 @@ class BackwardHooks:
         while self._handles:
             self._handles.pop().remove()
 
-    def _register(self, tensor: Any, hook: Any) -> Any:
+    def _register_hook(self, tensor: Any, hook: Any) -> Any:
         if hasattr(tensor, "register_post_accumulate_grad_hook"):
             return tensor.register_post_accumulate_grad_hook(hook)
         self._accumulators.append(tensor.expand_as(tensor).grad_fn.next_functions[0][0])  # PyTorch before 2.1
@@ -61,12 +61,12 @@ class BackwardHooks:
         engine: Any = torch.autograd.Variable._execution_engine
 
         def callback() -> None:
-            engine.queue_callback(self._end)  # runs after the callbacks of a wrapper inside the module
+            engine.queue_callback(self._end_pass)  # runs after the callbacks of a wrapper inside the module
         self._queued = weakref.ref(callback)
         self._has_begun = False
         engine.queue_callback(callback)
 
-    def _accumulated(self, index: int, *_: object) -> None:
+    def _on_accumulated(self, index: int, *_: object) -> None:
         with self._lock:
             self._queue_end()
             if not self._has_begun:
@@ -79,19 +79,19 @@ class BackwardHooks:
             self._is_void |= self._bucket_of[index] < self._sent
             while self._sent < len(self._buckets) and all(self._counts[one] >= self._expected[one]
                                                           for one in reversed(self._buckets[self._sent])):
-                self._send()
+                self._send_next()
 
-    def _send(self) -> None:
+    def _send_next(self) -> None:
         self._listener.send(self._sent)
         self._sent += 1
 
-    def _end(self) -> None:
+    def _end_pass(self) -> None:
         has_begun, self._has_begun, self._queued = self._has_begun, False, lambda: None
         if not has_begun or not self._syncs:  # autograd.grad() accumulates nothing
             return
         if self._overlaps:
             self._expected = [max(pair) for pair in zip(self._counts, self._expected or self._counts)]
         while self._sent < len(self._buckets):
-            self._send()
+            self._send_next()
         self._sent = 0
         self._listener.end_backward(self._is_void)

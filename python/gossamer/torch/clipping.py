@@ -39,7 +39,7 @@ def _opacus_rules() -> Any:
     return opacus.GradSampleModule.GRAD_SAMPLERS
 
 
-def rows_of(batch: Batch, rows: Any = ...) -> Batch:
+def copy_rows(batch: Batch, rows: Any = ...) -> Batch:
     """Returns copies of a batch's rows with their own autograd graphs, since backward() frees a graph."""
     return {name: part[rows].detach().requires_grad_(part.requires_grad).clone() for name, part in batch.items()}
 
@@ -48,7 +48,7 @@ def _size_of_example(batch: Batch) -> int:
     return max(1, sum(math.prod(part.shape[1:]) for part in batch.values()))
 
 
-def _norms(rows: Tensor) -> Tensor:
+def _row_norms(rows: Tensor) -> Tensor:
     return rows.reshape(len(rows), -1).square().sum(1).sqrt()  # PyTorch 1's norm() is 1% off for 10^7 values
 
 
@@ -68,7 +68,7 @@ def _lacks_opacus_rule(layer: nn.Module) -> bool:
             or (isinstance(layer, nn.LayerNorm) and layer.bias is None))
 
 
-def _nodes_of(loss: Tensor) -> set[Any]:
+def _graph_nodes(loss: Tensor) -> set[Any]:
     nodes: set[Any] = set()
     waiting: list[Any] = [loss.grad_fn]
     while waiting:
@@ -96,8 +96,8 @@ class _Gradients:
         self.rows[parameter] = self.rows[parameter] + rows if parameter in self.rows else rows
 
     def norms(self) -> Tensor:
-        parts = [_norms(left) * _norms(right) for left, right in self.products.values()]
-        return _norms(torch.stack([*parts, *map(_norms, self.rows.values())], 1))
+        parts = [_row_norms(left) * _row_norms(right) for left, right in self.products.values()]
+        return _row_norms(torch.stack([*parts, *map(_row_norms, self.rows.values())], 1))
 
     def sums(self, factors: Tensor) -> Sums:
         return ({weight: (left * factors[:, None]).T @ right for weight, (left, right) in self.products.items()}
@@ -122,43 +122,43 @@ class Clipping:
         self._probed_floats = self._probed_size = 0
 
     def most_examples(self, like: Batch) -> int:
-        """Returns how many examples of these shapes of_batch() should get."""
+        """Returns how many examples of these shapes batch_sums() should get."""
         if not self._probed_size:
             return _PROBE_EXAMPLES
         floats = self._probed_floats * max(1, _size_of_example(like) / self._probed_size)
         return max(1, min(_MOST_EXAMPLES, int(_MOST_FLOATS / floats)))
 
-    def of_example(self, example: Batch) -> Sums:
-        gradients = _Gradients(self._losses_of(rows_of(example)))
-        for parameter, gradient in self._autograd(gradients.losses.mean()).items():
+    def example_sums(self, example: Batch) -> Sums:
+        gradients = _Gradients(self._example_losses(copy_rows(example)))
+        for parameter, gradient in self._autograd_gradients(gradients.losses.mean()).items():
             gradients.add(parameter, gradient[None])
-        return self._clipped(gradients) if gradients.rows else {}
+        return self._clipped_sums(gradients) if gradients.rows else {}
 
-    def of_batch(self, batch: Batch) -> Sums:
+    def batch_sums(self, batch: Batch) -> Sums:
         if not self._probed_size:
             if self._autocast in _HALF_TYPES or any(one.dtype in _HALF_TYPES for one in self._model.parameters()):
                 raise NoBatchesError(_ROUNDING_REASON)
             # Probes twice, since one odd example, or an axis as long as the batch, could hide a fault.
-            self._probed_floats = max(self._probe(rows_of(batch, slice(1, None))), self._probe(batch))
+            self._probed_floats = max(self._probe_batch(copy_rows(batch, slice(1, None))), self._probe_batch(batch))
             self._probed_size = _size_of_example(batch)
-        gradients = self._one_pass(batch, torch.sum)
-        sums = self._clipped(gradients)
+        gradients = self._one_pass_gradients(batch, torch.sum)
+        sums = self._clipped_sums(gradients)
         with torch.no_grad():
             self._check_alone(batch, gradients.losses)
         return sums
 
-    def _losses_of(self, batch: Batch) -> Tensor:
+    def _example_losses(self, batch: Batch) -> Tensor:
         with autocast(self.device, self._autocast):
             return self._forward(batch)
 
-    def _clipped(self, gradients: _Gradients) -> Sums:
+    def _clipped_sums(self, gradients: _Gradients) -> Sums:
         norms = gradients.norms()
         if not math.isfinite(norms.sum()):
             raise FloatingPointError("the gradient is not finite")
         return gradients.sums((self._clip_norm / (norms * (1 + 1e-5))).clamp(max=1))  # with a margin for rounding
 
-    def _autograd(self, loss: Tensor) -> Sums:
-        nodes = _nodes_of(loss)
+    def _autograd_gradients(self, loss: Tensor) -> Sums:
+        nodes = _graph_nodes(loss)
         # Only backward() enters a reentrant checkpoint. But it writes to each leaf's .grad, and runs the hooks there.
         if any(isinstance(node, torch.autograd.function.BackwardCFunction) for node in nodes):
             leaves = [*self._model.parameters(), *(node.variable for node in nodes if hasattr(node, "variable"))]
@@ -174,7 +174,7 @@ class Clipping:
         return {parameter: gradient.to_dense().float() for parameter, gradient in zip(self.parameters, gradients)
                 if gradient is not None}
 
-    def _one_pass(self, batch: Batch, reduce: Callable[[Tensor], Tensor]) -> _Gradients:
+    def _one_pass_gradients(self, batch: Batch, reduce: Callable[[Tensor], Tensor]) -> _Gradients:
         rules, examples = _opacus_rules(), len(next(iter(batch.values())))
         calls: list[tuple[Any, Tensor, Tensor]] = []
 
@@ -196,13 +196,13 @@ class Clipping:
             raise NoBatchesError("TorchScript hides the layers")
         hooks = [layer.register_forward_hook(record) for layer in self._layers]
         try:
-            losses = self._losses_of(rows_of(batch))  # the model may change its inputs
+            losses = self._example_losses(copy_rows(batch))  # the model may change its inputs
         finally:
             for hook in hooks:
                 hook.remove()
         if losses.shape[:1] != (examples,):
             raise NoBatchesError("the loss has not one value per example; use reduction='none'")
-        if any("Checkpoint" in type(node).__name__ for node in _nodes_of(losses)):
+        if any("Checkpoint" in type(node).__name__ for node in _graph_nodes(losses)):
             raise NoBatchesError("a reentrant checkpoint hides its layers; give it use_reentrant=False")
         loss = reduce(losses.reshape(examples, -1).mean(1))
         outputs = [output for _, _, output in calls]
@@ -228,7 +228,7 @@ class Clipping:
                     gradients.add(parameter, rows.detach())
         return gradients
 
-    def _probe(self, batch: Batch) -> int:
+    def _probe_batch(self, batch: Batch) -> int:
         """Checks that the first example's gradient is autograd's, and does not depend on the other examples.
 
         Returns the floats that a pass holds per example.
@@ -236,12 +236,12 @@ class Clipping:
         if len(next(iter(batch.values()))) < 2:
             raise FloatingPointError("this batch shows nothing")
         with forked_generators(self.device):
-            gradients = self._one_pass(batch, lambda losses: losses[0])
+            gradients = self._one_pass_gradients(batch, lambda losses: losses[0])
         norms = gradients.norms()
         if not math.isfinite(norms.sum()) or norms[0] == 0:
             raise FloatingPointError("this batch shows nothing")
         with forked_generators(self.device):  # repeats the same dropout masks
-            wanted = self._autograd(self._losses_of(rows_of(batch, [0] * len(norms)))[0].mean())
+            wanted = self._autograd_gradients(self._example_losses(copy_rows(batch, [0] * len(norms)))[0].mean())
         found = gradients.sums(torch.ones_like(norms))
         if (norms[1:].any() or found.keys() != wanted.keys()
                 or not all(torch.dist(found[one], wanted[one]) <= _TOLERANCE * norms[0] for one in found)):
@@ -251,7 +251,7 @@ class Clipping:
 
     def _check_alone(self, batch: Batch, losses: Tensor) -> None:
         """Checks that two examples have the same loss alone as in the batch. Only a rare example may show mixing."""
-        def agrees(together: Tensor) -> bool:
+        def losses_agree(together: Tensor) -> bool:
             return all(loss.numel() == together[row].numel()
                        and torch.allclose(loss.flatten(), together[row].flatten(), _TOLERANCE, 1e-6)
                        for row, loss in alone.items())
@@ -261,10 +261,10 @@ class Clipping:
             for layer in modes:
                 layer.training = False
             try:
-                alone = {row: self._losses_of(rows_of(batch, [row])) for row in (0, -1)}
+                alone = {row: self._example_losses(copy_rows(batch, [row])) for row in (0, -1)}
             except Exception as error:
                 raise UsageError(f"a lot may have one example, which fails, as after squeeze(): {error}") from error
-            if not agrees(losses) and not agrees(self._losses_of(batch)):  # once more, without dropout
+            if not losses_agree(losses) and not losses_agree(self._example_losses(batch)):  # once more, without dropout
                 raise NoBatchesError(_MIXING_REASON)
         finally:
             for layer, mode in modes.items():

@@ -14,7 +14,7 @@ from torch.utils._pytree import tree_map
 from ..config import Config, settings_of
 from ..errors import UsageError
 from ..log import logger, warn_once
-from ..peer import Bucketing, keys_of_peer, naming_ranks
+from ..peer import Bucketing, keys_of_peer, reword_rank_errors
 from ..run_kind import is_compressor
 from . import shards
 from .backward import BackwardHooks
@@ -104,11 +104,11 @@ class DistributedDataParallel(torch.nn.Module):
             progress.add(one)
         progress.steps = int(steps)
         if checkpoint is not None:
-            self._resume(checkpoint := shards.unpacked(checkpoint, module))
+            self._resume(checkpoint := shards.unpack_dtensors(checkpoint, module))
         gradient_bytes = sum(4 * tensor.numel() for tensor in module.parameters() if tensor.requires_grad)
         size = int((bucket_cap_mb or 0) * 2 ** 20) or max(_LEAST_BUCKET_BYTES, gradient_bytes // _MOST_BUCKETS)
-        with naming_ranks():
-            keys = keys_of_peer(address, [_defaults_for(progress.optimizers, config), config], rank, world_size)
+        with reword_rank_errors():
+            keys = keys_of_peer(address, [_momentum_defaults(progress.optimizers, config), config], rank, world_size)
             bucketing = Bucketing(size, progress.all_reduces or progress.steps)
             self._member = member = (Machine(module, inner, keys, bucketing, init_sync, broadcast_buffers) if inner
                                      else Member(module, keys, bucketing, init_sync, broadcast_buffers))
@@ -199,7 +199,7 @@ class DistributedDataParallel(torch.nn.Module):
         self._warn_of_local_model()
         if (state := self._progress.checkpoint())["phase"]:
             self._progress.warn(_WITHIN_STEP)
-        return shards.packed(state | {
+        return shards.pack_dtensors(state | {
             "version": _CHECKPOINT_VERSION, "module": self.module.state_dict(),
             "moments": torch.from_numpy(self._member.peer.save())})
 
@@ -267,7 +267,7 @@ def _is_on_loopback(member: Member) -> bool:
     return member.setting("client.listen").startswith(("tcp://127.", "tcp://[::1]"))
 
 
-def _defaults_for(optimizers: Iterable[Any], config: Config) -> dict[str, str]:
+def _momentum_defaults(optimizers: Iterable[Any], config: Config) -> dict[str, str]:
     """Returns defaults that keep dgc's momentum from adding to the optimizers', which the library cannot see."""
     given = settings_of(config)
     files = [one.removeprefix("config=") for one in given if one.startswith("config=")]

@@ -23,7 +23,7 @@ def _loss_of_classes(outputs: Tensor, targets: Tensor) -> Tensor:
     return nn.functional.cross_entropy(outputs, targets.long(), reduction="none")
 
 
-def _unreduced(loss: Any) -> Any:
+def _unreduced_loss(loss: Any) -> Any:
     if isinstance(getattr(loss, "reduction", None), str):
         loss = copy.copy(loss)
         loss.reduction = "none"
@@ -42,11 +42,11 @@ def _field(outputs: Any, name: str) -> Any:
     return outputs.get(name) if isinstance(outputs, Mapping) else getattr(outputs, name, None)
 
 
-def _means(losses: Tensor, counted: Tensor) -> Tensor:
+def _example_means(losses: Tensor, counted: Tensor) -> Tensor:
     return losses.reshape(len(counted), -1).sum(1) / counted.flatten(1).sum(1).clamp(min=1)
 
 
-def _by_example(mean: Tensor, logits: Tensor | None, targets: Tensor | None) -> Tensor:
+def _losses_from_mean(mean: Tensor, logits: Tensor | None, targets: Tensor | None) -> Tensor:
     """Recovers per-example losses from a model's mean cross-entropy, which depends on the others' token counts."""
     found = []
     if logits is not None and targets is not None and (targets.dtype, targets.shape) == (torch.long, logits.shape[:-1]):
@@ -54,7 +54,7 @@ def _by_example(mean: Tensor, logits: Tensor | None, targets: Tensor | None) -> 
         for tokens in (same, nn.functional.pad(same[:, 1:], (0, 1), value=_IGNORED)):  # the same token, or the next
             losses, counted = nn.functional.nll_loss(logs, tokens.flatten(), reduction="none"), tokens != _IGNORED
             if torch.allclose(losses.sum() / counted.sum(), mean.to(losses.dtype), 1e-5, 0):
-                found.append(_means(losses, counted))
+                found.append(_example_means(losses, counted))
     if len(found) > 1 or not mean.isfinite():
         raise FloatingPointError("this batch shows nothing")
     if not found:
@@ -68,7 +68,7 @@ class ExampleLosses:
     def __init__(self, model: nn.Module, loss: Any) -> None:
         if isinstance(loss, str) and loss != "model":
             raise UsageError(f"loss is {loss!r}; expected a function or 'model'")
-        self._model, self._loss, self._takes_labels = model, _unreduced(loss), _takes_labels(model)
+        self._model, self._loss, self._takes_labels = model, _unreduced_loss(loss), _takes_labels(model)
         self._decodes_labels = self._takes_labels and any(
             getattr(getattr(layer, "config", None), "is_encoder_decoder", False) for layer in model.modules())
 
@@ -87,7 +87,7 @@ class ExampleLosses:
         losses: Tensor = (self._loss or _loss_of_classes)(logits, targets)
         for tokens in (targets, targets[:, 1:]) if has_tokens else ():
             if losses.shape in (tokens.shape, (tokens.numel(),)):
-                return _means(losses, tokens != getattr(self._loss, "ignore_index", _IGNORED))
+                return _example_means(losses, tokens != getattr(self._loss, "ignore_index", _IGNORED))
         return losses
 
     def _forward(self, inputs: Batch) -> Any:
@@ -100,4 +100,4 @@ class ExampleLosses:
             raise UsageError("the model has returned no loss; give its items labels, or give loss= a function")
         if loss.dim() > 0 or len(next(iter(batch.values()))) == 1:
             return loss
-        return _by_example(loss, _field(outputs, "logits"), batch.get(TARGET))
+        return _losses_from_mean(loss, _field(outputs, "logits"), batch.get(TARGET))

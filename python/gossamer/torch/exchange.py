@@ -9,7 +9,7 @@ from .member import LEFT_OUT, Member, Outcome
 from .progress import Progress
 
 
-def _objects_in(state: Mapping[str, Any]) -> int:
+def _count_objects(state: Mapping[str, Any]) -> int:
     return len(state["optimizers"]) + len(state["objects"])
 
 
@@ -114,7 +114,7 @@ class Exchange:
                 progress.load_objects(state)
                 # A checkpoint of this step may have objects that the others have not shared yet.
                 own = self.first_state if is_own_step else None
-                self.first_state = None if self.has_trained else max(state, own or state, key=_objects_in)
+                self.first_state = None if self.has_trained else max(state, own or state, key=_count_objects)
             self._is_early = state["is_early"]
         elif outcome.ranks and not outcome.is_void:
             before = progress.position.members

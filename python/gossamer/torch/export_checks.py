@@ -16,7 +16,7 @@ from torch.utils._pytree import tree_flatten, tree_map
 
 from ..errors import UsageError
 from ..log import logger
-from ..simulation.isolation import kept_generators
+from ..simulation.isolation import keep_generators
 
 Tensors = dict[str, torch.Tensor]
 
@@ -43,36 +43,37 @@ class Example(NamedTuple):
         return [leaf for leaf in tree_flatten(tuple(self))[0] if isinstance(leaf, torch.Tensor)]
 
     def rows(self, count: int, change: Callable[[torch.Tensor], torch.Tensor] = torch.clone) -> "Example":
-        def of_leaf(leaf: Any) -> Any:
+        def leaf_rows(leaf: Any) -> Any:
             return change(leaf.detach()[torch.arange(count) % len(leaf)]) if isinstance(leaf, torch.Tensor) else leaf
-        return Example(*tree_map(of_leaf, tuple(self)))
+        return Example(*tree_map(leaf_rows, tuple(self)))
 
 
-def _refill(container: Any, before: Any) -> None:
+def _refill_container(container: Any, before: Any) -> None:
     container.clear()
     (container.extend if isinstance(container, list) else container.update)(before)
 
 
-def _restore(tensor: torch.Tensor, memory: torch.Tensor, values: torch.Tensor, gradient: torch.Tensor | None) -> None:
+def _reset_tensor(tensor: torch.Tensor, memory: torch.Tensor, values: torch.Tensor,
+                  gradient: torch.Tensor | None) -> None:
     if not torch.equal(memory, values):  # an expanded tensor cannot be written
         memory.copy_(values)
     tensor.data, tensor.grad = memory, gradient
 
 
 @contextlib.contextmanager
-def unchanged(net: torch.nn.Module) -> Iterator[None]:
+def preserve_module(net: torch.nn.Module) -> Iterator[None]:
     """Restores the module's attributes and tensors, and the generators. Not every module can be copied."""
-    with kept_generators(), contextlib.ExitStack() as restore:
+    with keep_generators(), contextlib.ExitStack() as restore:
         for own in map(vars, net.modules()):
             for value in [own, *own.values(), *own["_parameters"].values(), *own["_buffers"].values()]:
                 if isinstance(value, (dict, list, set)) and type(value).__module__ in ("builtins", "collections"):
-                    restore.callback(_refill, value, copy.copy(value))
+                    restore.callback(_refill_container, value, copy.copy(value))
                 elif isinstance(value, torch.Generator):
                     restore.callback(value.set_state, value.get_state())
                 elif torch.nn.parameter.is_lazy(value):  # type: ignore[attr-defined, unused-ignore]
                     raise UsageError("the module has lazy layers without weights; call it once before")
                 elif isinstance(value, torch.Tensor) and value.is_leaf and value.layout is torch.strided:
-                    restore.callback(_restore, value, value.data, value.data.clone(), value.grad)
+                    restore.callback(_reset_tensor, value, value.data, value.data.clone(), value.grad)
         yield
 
 
@@ -83,7 +84,7 @@ def _perturbed(tensor: torch.Tensor) -> torch.Tensor:
     return tensor * (1 - 0.01 * torch.rand_like(tensor)) if tensor.any() else 0.1 * torch.rand_like(tensor)
 
 
-def _tensors_of(net: Any) -> Tensors:
+def _named_tensors(net: Any) -> Tensors:
     return dict([*net.named_parameters(remove_duplicate=False), *net.named_buffers(remove_duplicate=False)])
 
 
@@ -95,7 +96,7 @@ def _call_graph(program: Any, tensors: Tensors, example: Example) -> Any:
         return program.graph_module(*inputs)
 
 
-def _results(call: Callable[[], Any], tensors: Callable[[], Tensors], training: bool) -> dict[_Kind, Tensors]:
+def _pass_results(call: Callable[[], Any], tensors: Callable[[], Tensors], training: bool) -> dict[_Kind, Tensors]:
     torch.manual_seed(1)
     outputs = Example((call(),), {}).tensors()
     results = {_Kind.OUTPUT: {str(index): output.detach() for index, output in enumerate(outputs)}}
@@ -112,18 +113,18 @@ def _results(call: Callable[[], Any], tensors: Callable[[], Tensors], training: 
     return results
 
 
-def _numbers(tensor: torch.Tensor) -> torch.Tensor:
+def _to_doubles(tensor: torch.Tensor) -> torch.Tensor:
     dense = tensor.to_dense()
     return (dense.abs() if dense.is_complex() else dense).double().nan_to_num(0, 0, 0)
 
 
 def _first_difference(found: Tensors, right: Tensors, is_one_vector: bool) -> str | None:
-    norms = {name: float(torch.linalg.norm(_numbers(tensor))) for name, tensor in right.items()}
+    norms = {name: float(torch.linalg.norm(_to_doubles(tensor))) for name, tensor in right.items()}
     rounding = 1e-6 * max(norms.values(), default=0) * is_one_vector  # a gradient may be pure rounding error
     for name, tensor in right.items():
         if name not in found or found[name].shape != tensor.shape:
             return f"{name} has another shape"
-        if (gap := float(torch.dist(_numbers(found[name]), _numbers(tensor)))) > 1e-4 * norms[name] + rounding:
+        if (gap := float(torch.dist(_to_doubles(found[name]), _to_doubles(tensor)))) > 1e-4 * norms[name] + rounding:
             return f"{name} differs by {100 * gap / (norms[name] or gap):.3g}%"
     return None
 
@@ -141,7 +142,7 @@ def _python_numbers(net: torch.nn.Module) -> dict[str, float]:
             if type(value) in (int, float) and math.isfinite(value)}
 
 
-def compare(net: torch.nn.Module, program: Any, example: Example, training: bool) -> None:
+def compare_with_graph(net: torch.nn.Module, program: Any, example: Example, training: bool) -> None:
     """Raises UsageError for the first difference of module and graph. `net` comes as it trains, and is changed."""
     def refuse(difference: str) -> NoReturn:
         raise UsageError(f"the export is not the module: in {'training' if training else 'evaluation'} on a batch of "
@@ -152,7 +153,7 @@ def compare(net: torch.nn.Module, program: Any, example: Example, training: bool
         if parameter.requires_grad:
             parameter.data.copy_(_perturbed(parameter.data))
     copied = functools.cache(lambda tensor: tensor.detach().clone().requires_grad_(tensor.requires_grad))
-    own = {name: copied(tensor) for name, tensor in (program.constants | _tensors_of(net)).items()}
+    own = {name: copied(tensor) for name, tensor in (program.constants | _named_tensors(net)).items()}
     if not training:
         net.eval()  # after the copy: the file has the weights from before eval()
     sizes = (5, 3) if training else (3, 1)
@@ -161,7 +162,7 @@ def compare(net: torch.nn.Module, program: Any, example: Example, training: bool
         live, draws = batch.rows(size), pickle.dumps((random.getstate(), np.random.get_state()))
         numbers = _python_numbers(net)
         try:
-            right = _results(lambda: net(*live.positional, **live.named), lambda: _tensors_of(net), training)
+            right = _pass_results(lambda: net(*live.positional, **live.named), lambda: _named_tensors(net), training)
         except Exception:
             if size == 1:  # the module itself fails on one example
                 return
@@ -171,7 +172,7 @@ def compare(net: torch.nn.Module, program: Any, example: Example, training: bool
         if any(output.isnan().any() for output in right[_Kind.OUTPUT].values()):
             raise UsageError("the module returns NaN for the example, so it cannot be checked; give real rows")
         try:
-            found = _results(lambda: _call_graph(program, own, batch), lambda: own, training)
+            found = _pass_results(lambda: _call_graph(program, own, batch), lambda: own, training)
         except Exception as error:
             refuse("the graph fails: " + str(error).partition("\n")[0])
         for kind in right:

@@ -43,7 +43,7 @@ class GradientExchange(Exchange):
     def all_reduce(self, weight: float) -> None:
         """All-reduces gradients that are already complete, outside a backward pass."""
         self._send_all(weight)
-        self._complete(weight, False)
+        self._finish_all_reduce(weight, False)
 
     def send(self, bucket: int) -> None:
         if self._syncs:
@@ -53,7 +53,7 @@ class GradientExchange(Exchange):
         if not self._syncs:
             return super().end_backward(is_void)
         progress = self.progress
-        self._complete(self._share[0], is_void)
+        self._finish_all_reduce(self._share[0], is_void)
         self._is_averaged, self._checksum = True, None
         progress.phase += 1
         if not progress.optimizers:
@@ -64,11 +64,11 @@ class GradientExchange(Exchange):
             raise UsageError("the optimizer has stepped with gradients that were not averaged; make the last forward "
                              "and backward pass of a step outside no_sync()")
 
-    def _complete(self, weight: float, is_void: bool) -> None:
+    def _finish_all_reduce(self, weight: float, is_void: bool) -> None:
         """Finishes the all-reduce after all buckets were sent, and repeats it if it was void or missed."""
         phase, is_in_tail = self.progress.phase, self.progress.is_in_tail
         while True:
-            self._end(is_void)
+            self._end_all_reduce(is_void)
             outcome = self.wait()
             if outcome.state is not None:  # this peer has missed steps, so its gradients are stale
                 self._checksum, weight = None, 0
@@ -82,7 +82,7 @@ class GradientExchange(Exchange):
         for bucket in range(len(self.member.buckets)):
             self.member.add(bucket, weight, self.progress.scale())
 
-    def _end(self, is_void: bool) -> None:
+    def _end_all_reduce(self, is_void: bool) -> None:
         """Ends the all-reduce. Parameters are compared only as of a step's first pass; later ones may perturb them."""
         progress, checksum = self.progress, self._checksum
         if 0 < progress.phase < _MOST_PERTURBED and not progress.has_stepped:
@@ -102,7 +102,7 @@ class GradientExchange(Exchange):
             if turns > _MOST_TURNS_TO_FIND:
                 raise RunError("the group's steps have fewer backward passes than this peer's")
             self._send_all(0)
-            self._end(False)
+            self._end_all_reduce(False)
             if self.wait().state is None:
                 self.member.refresh()
                 if self.wait().state is None:

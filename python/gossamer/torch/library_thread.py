@@ -28,7 +28,7 @@ class LibraryThread:
 
     def run(self, function: Callable[[], None], answer: Callable[[Any], int]) -> None:
         """Runs `function`, answers its callbacks, and raises its exception. After one here, all callbacks fail."""
-        thread = threading.Thread(target=self._work, args=(function,), name="gossamer library")
+        thread = threading.Thread(target=self._run_in_thread, args=(function,), name="gossamer library")
         try:
             thread.start()
             while (call := self._calls.get()) is not None:
@@ -41,7 +41,7 @@ class LibraryThread:
         if self._error is not None:
             raise self._error
 
-    def _work(self, function: Callable[[], None]) -> None:
+    def _run_in_thread(self, function: Callable[[], None]) -> None:
         try:
             function()
         except BaseException as error:

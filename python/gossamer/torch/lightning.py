@@ -124,7 +124,7 @@ class GossamerStrategy(pytorch.strategies.ParallelStrategy):
             if state:
                 one.load_state_dict(state)
         if not peer.is_new_group():
-            self._take_progress(theirs)
+            self._adopt_progress(theirs)
         elif theirs and theirs["steps"] != trainer.global_step:
             raise RunError(f"the group begins at step {theirs['steps']}, and rank {peer.rank} at step "
                            f"{trainer.global_step}; pass the same ckpt_path at all ranks")
@@ -180,7 +180,7 @@ class GossamerStrategy(pytorch.strategies.ParallelStrategy):
                 "loaded_in": trainer.fit_loop._last_train_dl_reload_epoch,
                 "callbacks": {one.state_key: one.state_dict() for one in trainer.callbacks}}
 
-    def _take_progress(self, theirs: dict[str, Any]) -> None:
+    def _adopt_progress(self, theirs: dict[str, Any]) -> None:
         """Moves a newcomer's Lightning counters to the group's epoch, whatever checkpoint it has loaded."""
         fit, loop = self._trainer.fit_loop, self._trainer.fit_loop.epoch_loop
         epoch, self._skipped = self._peer.position()

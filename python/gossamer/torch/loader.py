@@ -34,9 +34,9 @@ class _Sampler:
 
     def __iter__(self) -> Iterator[list[int]]:
         for number in self.position.plan(self._rank, self.length):
-            yield self._examples_of(self.position.epoch * self.length * self._ranks if number is None else number)
+            yield self._batch_examples(self.position.epoch * self.length * self._ranks if number is None else number)
 
-    def _examples_of(self, number: int) -> list[int]:
+    def _batch_examples(self, number: int) -> list[int]:
         """Returns the examples of batch `number`: DistributedSampler's batch number // ranks at rank number % ranks."""
         rounds, rank = divmod(number, self._ranks)
         data_pass, batch = divmod(rounds, self.length)
@@ -102,7 +102,7 @@ class DistributedLoader:
         self._progress.asked.add("position")
         own = [one for one in self._loaders.live if one.loader is self and one.has_trained]
         own = own or [one for one in self._loaders.live if one.loader is self]
-        return self._next_position(own[-1] if own else self._begin()).taken
+        return self._next_position(own[-1] if own else self._begin_iteration()).taken
 
     def epochs(self, start: int, stop: int | None = None, /) -> Iterator[int]:
         """Yields the group's epochs, in place of `range(stop)` or `range(start, stop)`.
@@ -162,12 +162,12 @@ class DistributedLoader:
         loaders = self._loaders
         self._progress.notice_skip()
         for one in [one for one in loaders.live if one.loader is self and one.name != MAIN]:
-            self._leave(one)
-        start = self._next_position(iteration := self._begin())
+            self._abort_iteration(one)
+        start = self._next_position(iteration := self._begin_iteration())
         try:
             yield from self._batches(iteration)
         except BaseException:
-            self._leave(iteration)
+            self._abort_iteration(iteration)
             raise
         loaders.live = [one for one in loaders.live if one is not iteration]
         if loaders.awaits_epochs:  # a pass before epochs() also yields the batches that the group has trained
@@ -181,9 +181,9 @@ class DistributedLoader:
                 return
         is_nested = any(one.name == iteration.name and one.has_trained for one in loaders.live)
         if iteration.has_trained or not (iteration.rows > 0 or is_nested):
-            self._finish(iteration)
+            self._finish_iteration(iteration)
 
-    def _begin(self) -> Iteration:
+    def _begin_iteration(self) -> Iteration:
         iteration = Iteration(self, self._loaders.name_for(self))
         position = self._next_position(iteration)
         iteration.rows = -min(position.ahead, max(0, position.taken))
@@ -215,7 +215,7 @@ class DistributedLoader:
             yield batch
             self._progress.notice_skip()
 
-    def _leave(self, iteration: Iteration) -> None:
+    def _abort_iteration(self, iteration: Iteration) -> None:
         """Ends an iteration early. The main loader resumes there; others restart, as a DataLoader does after zip()."""
         if iteration in self._loaders.live:
             self._loaders.live.remove(iteration)
@@ -225,7 +225,7 @@ class DistributedLoader:
                 position = self._loaders.position_of(iteration)
                 position.begin(position.epoch + 1, 0, self._ranks, len(self))
 
-    def _finish(self, iteration: Iteration, may_hold_batches: bool = True) -> None:
+    def _finish_iteration(self, iteration: Iteration, may_hold_batches: bool = True) -> None:
         loaders, position = self._loaders, self._loaders.position_of(iteration)
         loaders.last_end = self._progress.position.taken
         position.move(iteration.rows)
@@ -241,4 +241,4 @@ class DistributedLoader:
             position.end_epoch()
 
     def _end_epoch(self) -> None:
-        self._finish(Iteration(self, MAIN), may_hold_batches=False)
+        self._finish_iteration(Iteration(self, MAIN), may_hold_batches=False)

@@ -62,16 +62,16 @@ class LocalSteps(Exchange):
         self._weights = [one + weight for one in self._weights]
         self._steps += 1
         if self._ends_at is not None and self._steps >= self._ends_at:
-            self._finish("step")
+            self._finish_averaging("step")
         if self._steps >= (self._begun + 1) * self._period // self._fragments:
             try:
-                self._begin(self._overlap)
+                self._begin_averaging(self._overlap)
             except NumberError:  # the model is reset to the last all-reduce's, and the loop may repeat its step
                 self.progress.steps, self._steps = self.progress.steps - 1, self._steps - 1
                 raise
             self._begun += 1
             if not self._overlap:
-                return self._finish("step") == "step"
+                return self._finish_averaging("step") == "step"
         return True
 
     def is_synchronized(self) -> bool:
@@ -82,11 +82,11 @@ class LocalSteps(Exchange):
         if not self.is_synchronized():
             self._steps, self._begun, self._left = 0, 0, self._fragments
         if self._ends_at is not None:
-            self._finish("synchronize")
+            self._finish_averaging("synchronize")
         while self._left:
-            self._begin(0)
+            self._begin_averaging(0)
             self._left -= 1
-            self._finish("synchronize")
+            self._finish_averaging("synchronize")
 
     def save(self) -> dict[str, Any]:
         return super().save() | {"local": {
@@ -96,7 +96,7 @@ class LocalSteps(Exchange):
     def _tensors(self) -> list[Any]:
         return [*self.member.parameters, *self._module.buffers()]
 
-    def _begin(self, overlap: int, at: int | None = None) -> None:
+    def _begin_averaging(self, overlap: int, at: int | None = None) -> None:
         self._begun_at = self.progress.steps if at is None else at
         fragment = self.progress.all_reduces % self._fragments
         weight, self._weights[fragment] = self._weights[fragment], 0
@@ -104,7 +104,7 @@ class LocalSteps(Exchange):
         self.member.end(f"the step of this all-reduce = {self._begun_at}")
         self._ends_at = self._steps + overlap
 
-    def _finish(self, call: str) -> str:
+    def _finish_averaging(self, call: str) -> str:
         """Waits for the running all-reduce. Returns the call that the group waited in: "step" or "synchronize"."""
         self._waits_in = call
         # After an overlap the group's buffers are older than this peer's own, and are not taken.
@@ -123,6 +123,6 @@ class LocalSteps(Exchange):
                     state["local"][key] for key in ("steps", "begun", "left", "waits_in"))
             else:
                 self._left -= 1
-            self._begin(0, state and state["local"]["begun_at"])
+            self._begin_averaging(0, state and state["local"]["begun_at"])
             state = self.wait().state
         self._ends_at = None

@@ -36,7 +36,7 @@ class _Ranks:
         return self.group is not None
 
     @contextlib.contextmanager
-    def together(self) -> Iterator[None]:
+    def close_on_error(self) -> Iterator[None]:
         """A context in which a failure at one rank closes its connections, and so ends the calls of the others."""
         if not self.is_usable:
             raise UsageError("this machine has left its group")
@@ -54,7 +54,7 @@ class _Ranks:
             reason = str(error).partition("\n")[0]
         raise RunError(f"another rank of this machine has failed or left; restart all its ranks ({reason})")
 
-    def each(self, name: str, function: Callable[[], Any]) -> list[Any]:
+    def call_at_all(self, name: str, function: Callable[[], Any]) -> list[Any]:
         """Calls `function` at every rank. Returns all results, or raises one rank's error at every rank."""
         try:
             own: Any = (name, function(), None)
@@ -69,12 +69,12 @@ class _Ranks:
                 raise UsageError("the ranks of this machine make different calls; all must run the same loop")
         return [result for _, result, _ in found]
 
-    def first(self, name: str, function: Callable[[], Any]) -> Any:
-        return self.each(name, lambda: None if self.own else function())[0]
+    def call_at_first(self, name: str, function: Callable[[], Any]) -> Any:
+        return self.call_at_all(name, lambda: None if self.own else function())[0]
 
-    def agree(self, values: dict[str, Any]) -> None:
+    def require_equal(self, values: dict[str, Any]) -> None:
         """Raises UsageError unless all ranks have equal `values`. Each key names its value in the message."""
-        for theirs in self.each("agree", lambda: values):
+        for theirs in self.call_at_all("agree", lambda: values):
             for message, value in values.items():
                 if theirs.get(message) != value:
                     raise UsageError(f"the ranks of this machine differ in {message}")
@@ -89,8 +89,8 @@ class _Ranks:
                 self.member.peer.restore(moments)
             elif self.member.is_local:
                 raise UsageError("with local steps a machine's first rank needs a checkpoint of a first rank")
-        with self.together():
-            self.first("restore", restore)
+        with self.close_on_error():
+            self.call_at_first("restore", restore)
 
     def close(self) -> None:
         if self.member is not None:
@@ -116,11 +116,11 @@ class Machine(Member):
         self._pending: tuple[int, float, float, bool] | None = None
         self.peer = _Ranks(ranks)
         self.local_rank, self.local_size = self.peer.own, len(ranks)
-        with self.peer.together():
+        with self.peer.close_on_error():
             settings = dict(setting.split("=", 1) for setting in settings_of(config))  # later entries win
-            self.peer.agree({"rank, world_size or config; rank and world_size count machines": settings,
-                             "the step of their checkpoints": bucketing.all_reduces})
-            shapes = zip(*self.peer.each("shapes", lambda: [shards.local(tensor).shape for tensor in self._all]))
+            self.peer.require_equal({"rank, world_size or config; rank and world_size count machines": settings,
+                                     "the step of their checkpoints": bucketing.all_reduces})
+            shapes = zip(*self.peer.call_at_all("shapes", lambda: [shards.local(tensor).shape for tensor in self._all]))
             # Host copies of each parameter's shards, at the first rank. A replicated parameter stands for all ranks.
             self._copies: list[list[Any]] = [[] if self.local_rank else [
                 torch.nn.Parameter(torch.empty(shape, dtype=tensor.dtype, device="cpu"), tensor.requires_grad)
@@ -139,20 +139,20 @@ class Machine(Member):
                                                    f"the checksum of the machine's names = {names:x}")
                 member._owners = self._owners
                 return member.rank, member.world_size, member.is_local, len(member.buckets)
-            self.rank, self.world_size, self.is_local, count = self.peer.first("open", open_member)
+            self.rank, self.world_size, self.is_local, count = self.peer.call_at_first("open", open_member)
         # Gradients are complete only after the inner wrapper's last reduction, so they form one bucket here.
         self.buckets = [list(range(len(self.parameters)))] * (count if self.is_local else 1)
 
     def setting(self, key: str) -> str:
-        with self.peer.together():
-            return str(self.peer.first(key, lambda: self.peer.member.setting(key)))
+        with self.peer.close_on_error():
+            return str(self.peer.call_at_first(key, lambda: self.peer.member.setting(key)))
 
     def add(self, bucket: int, weight: float, scale: float = 1, is_overlapped: bool = False) -> None:
         self._pending = (bucket, weight, scale, is_overlapped)
 
     def terms_of(self, checksum: int) -> list[str]:
-        with self.peer.together():
-            return super().terms_of(zlib.crc32(str(self.peer.each("checksum", lambda: checksum)).encode()))
+        with self.peer.close_on_error():
+            return super().terms_of(zlib.crc32(str(self.peer.call_at_all("checksum", lambda: checksum)).encode()))
 
     def end(self, terms: str = "", is_void: bool = False) -> None:
         """Gathers the tensors and starts the all-reduce. It is never void, since nothing was read earlier."""
@@ -166,11 +166,11 @@ class Machine(Member):
             for number in [bucket] if self.is_local else range(len(member.buckets)):
                 member.add(number, *share)
             member.end(terms)
-        with self.peer.together():
+        with self.peer.close_on_error():
             if any(one is not None and one.layout is not torch.strided for one in tensors):
                 raise TensorError("a gradient is sparse; expected a dense one, as with sparse=False")
             whole = [one for one in tensors if one is not None and not shards.is_sharded(one)]
-            self.peer.agree({
+            self.peer.require_equal({
                 "their steps, learning rates or loaders; all must run the same loop": terms,
                 "ddp.weight or the scaler's scale; the weight is that of the machine": self._pending,
                 "their gradients; call the inner wrapper, and its no_sync() only within the outer one's":
@@ -179,44 +179,44 @@ class Machine(Member):
                 self._gather(self._trained)
             else:
                 self._gather_gradients()
-            self.peer.first("end", begin)
+            self.peer.call_at_first("end", begin)
 
     def wait(self, read_state: Callable[[], Any], takes_buffers: bool = True) -> Outcome:
         ranks = self.peer
         blobs: list[bytes] = []  # the state that a member has given, per rank
 
-        def give() -> list[bytes]:
+        def collect_states() -> list[bytes]:
             self._gather(range(len(self._all)))
             found: Any = None if self.local_rank else [b""] * self.local_size
             others = {name: value for name, value in self._module.state_dict(keep_vars=True).items()
                       if not isinstance(value, torch.nn.Parameter)} | self._unsaved_buffers()
             is_needed = self._is_sharded or not self.local_rank
-            own = states.dumps(shards.packed((others, read_state()))) if is_needed else b""
+            own = states.dumps(shards.pack_dtensors((others, read_state()))) if is_needed else b""
             ranks.call(distributed.gather_object, own, found, dst=ranks.ranks[0])
             return list(found or ())
 
-        def ask() -> list[bytes]:
-            ranks.first("wait", lambda: None)
-            return give()
+        def request_states() -> list[bytes]:
+            ranks.call_at_first("wait", lambda: None)
+            return collect_states()
 
         def wait() -> Any:
-            outcome = ranks.member.wait(ask, takes_buffers)
+            outcome = ranks.member.wait(request_states, takes_buffers)
             blobs.extend(blob or outcome.state[0] for blob in outcome.state or ())
             return (outcome._replace(state=bool(blobs) or None), bytes_of(self._buffers()),
                     [self._copies[index][0].grad is not None for index in self._trained])
 
-        with ranks.together():
+        with ranks.close_on_error():
             pending, self._pending = self._pending, None
             if pending is not None and pending[3]:  # overlapped: the result is added to the later steps
                 self._gather(self._trained)
-            while (news := ranks.first("wait", wait)) is None:
-                give()
+            while (news := ranks.call_at_first("wait", wait)) is None:
+                collect_states()
             outcome, buffers, has_gradient = news
             if outcome.state is not None:
                 blob: list[Any] = [None]
                 ranks.call(distributed.scatter_object_list, blob, blobs or blob * self.local_size, src=ranks.ranks[0])
                 self._scatter(range(len(self._all)))
-                others, state = shards.unpacked(states.loads(blob[0]), self._module)
+                others, state = shards.unpack_dtensors(states.loads(blob[0]), self._module)
                 self._load_others(others)
                 outcome = Outcome(state)
             elif pending is not None and not outcome.is_void:
@@ -230,8 +230,8 @@ class Machine(Member):
             return Outcome(*outcome)
 
     def refresh(self) -> None:
-        with self.peer.together():
-            self.peer.first("refresh", lambda: self.peer.member.refresh())
+        with self.peer.close_on_error():
+            self.peer.call_at_first("refresh", lambda: self.peer.member.refresh())
 
     def leave(self) -> None:
         try:

@@ -91,8 +91,8 @@ class Member:
         indices = self.buckets[bucket]
         tensors = [self.parameters[index] if self.is_local else self.parameters[index].grad for index in indices]
         for index, tensor in zip(indices, tensors):
-            self._check(index, tensor)
-        tensors = list(map(self._in_order, indices, tensors))
+            self._check_tensor(index, tensor)
+        tensors = list(map(self._in_group_order, indices, tensors))
         staged = Staged(tensors if self.is_local or weight > LEFT_OUT else [None] * len(tensors))
         self.peer.add(bucket, dict(zip(indices, staged.addresses)), staged, weight, scale, is_overlapped)
         self._added = indices if self.is_local else self._added + indices
@@ -118,9 +118,9 @@ class Member:
                 model = self._staged_model()
                 self.peer.give(model.addresses, states.dumps((self._other_tensors(), self._axes, read_state())))
             if news.event == ADOPTED:
-                return Outcome(self._adopt(news))
+                return Outcome(self._adopt_state(news))
             if news.event == SUMMED:
-                self._load(news, takes_buffers)
+                self._load_means(news, takes_buffers)
             return Outcome(None, news.ranks, news.is_void)
         except BaseException:  # a running all-reduce cannot be withdrawn
             self.peer.close()
@@ -139,10 +139,10 @@ class Member:
     def _staged_model(self) -> Any:
         return Staged([] if self.is_local else self.parameters)
 
-    def _in_order(self, index: int, tensor: Any) -> Any:
+    def _in_group_order(self, index: int, tensor: Any) -> Any:
         return tensor.data.permute(self._axes[index]) if tensor is not None and index in self._axes else tensor
 
-    def _check(self, index: int, tensor: Any) -> None:
+    def _check_tensor(self, index: int, tensor: Any) -> None:
         spec = self._specs[index]
         if tensor is None:
             return
@@ -167,10 +167,10 @@ class Member:
         return {name: value for name, value in self._module.state_dict(keep_vars=True).items()
                 if id(value) not in known} | self._unsaved_buffers()
 
-    def _adopt(self, news: News) -> Any:
+    def _adopt_state(self, news: News) -> Any:
         others, self._axes, state = states.loads(news.state)
         for index, tensor in enumerate(self.parameters):
-            self._check(index, tensor)
+            self._check_tensor(index, tensor)
         model = Staged(self.parameters, reads=False)
         self.peer.load(model.addresses, [])
         model.write_back()
@@ -182,21 +182,21 @@ class Member:
         own = self._module.state_dict()  # a state_dict carries the modules' versions
         for name in list(own):
             if name in others:
-                own[name] = states.completed(others[name], own[name])
+                own[name] = states.fill_omitted(others[name], own[name])
             else:
                 del own[name]
         self._module.load_state_dict(own, strict=False)
         for name, tensor in self._unsaved_buffers().items():
-            theirs = states.completed(others.get(name), tensor)
+            theirs = states.fill_omitted(others.get(name), tensor)
             if tensor is not None and theirs is not None and theirs.shape == tensor.shape:
                 tensor.data = theirs
 
-    def _load(self, news: News, takes_buffers: bool) -> None:
+    def _load_means(self, news: News, takes_buffers: bool) -> None:
         targets: list[Any] = [None] * len(self.parameters)
         for index in [] if news.is_void else self._added:
-            target = self.parameters[index] if self.is_local else self._gradient_for(index, news)
-            self._check(index, target)
-            targets[index] = self._in_order(index, target)
+            target = self.parameters[index] if self.is_local else self._gradient_target(index, news)
+            self._check_tensor(index, target)
+            targets[index] = self._in_group_order(index, target)
         staged = [Staged([targets[index] for index in bucket], reads=self._is_overlapped) for bucket in self.buckets]
         addresses: list[int | None] = [None] * len(targets)
         for bucket, hosts in zip(self.buckets, staged):
@@ -209,7 +209,7 @@ class Member:
             assign_bytes(self._buffers(), news.state)
         self._added = []
 
-    def _gradient_for(self, index: int, news: News) -> Any:
+    def _gradient_target(self, index: int, news: News) -> Any:
         """Returns the tensor that takes the mean. An unused parameter has no gradient at any peer."""
         tensor = self.parameters[index]
         if not news.has_gradient[index]:

@@ -9,7 +9,7 @@ import torch
 
 from ..config import Config
 from ..errors import NumberError, UsageError
-from ..peer import keys_of_peer, naming_ranks
+from ..peer import keys_of_peer, reword_rank_errors
 from . import states
 from .averaged_gradients import AveragedGradients
 from .gradient_exchange import GradientExchange
@@ -63,11 +63,11 @@ def data_parallel(net: Any, optimizer: Any, address: str, config: Config = None,
         raise UsageError("DistributedDataParallel all-reduces the gradients too; pass the module without it")
     if isinstance(optimizer, (torch.optim.LBFGS, DataParallelOptimizer)):
         raise UsageError(f"the optimizer is {type(optimizer).__name__}; expected one with one all-reduce per step")
-    with naming_ranks():
+    with reword_rank_errors():
         return DataParallelOptimizer(net, optimizer, keys_of_peer(address, config, rank, world_size), roles, state)
 
 
-def _number(name: str, value: Any) -> float:
+def _checked_float(name: str, value: Any) -> float:
     if not isinstance(value, (numbers.Real, torch.Tensor)):
         raise UsageError(f"{name} = {value!r}; expected a number")
     return float(value.detach() if isinstance(value, torch.Tensor) else value)
@@ -173,10 +173,10 @@ class DataParallelOptimizer(torch.optim.Optimizer):
         self._averaged.forget()
         has_overflow = self._unscale()
         if self._member.is_local:
-            self._step_locally(_number("weight", weight), loss, has_overflow)
+            self._step_locally(_checked_float("weight", weight), loss, has_overflow)
         else:
             if not is_averaged:
-                self._sum(_number("weight", weight), loss, has_overflow)
+                self._average_gradients(_checked_float("weight", weight), loss, has_overflow)
             if not self._member.has_overflow:
                 self._inner.step()
             elif not self._member.has_scaler:
@@ -200,7 +200,7 @@ class DataParallelOptimizer(torch.optim.Optimizer):
         """
         if not self._member.is_local:
             self._averaged.forget()
-            self._sum(_number("weight", weight), loss)
+            self._average_gradients(_checked_float("weight", weight), loss)
             if self._member.has_overflow:  # passes the overflow on to a GradScaler that has yet to check
                 first = next(tensor for group in self.param_groups for tensor in group["params"]
                              if tensor.requires_grad)
@@ -208,7 +208,7 @@ class DataParallelOptimizer(torch.optim.Optimizer):
             self._averaged.remember(self._net.parameters())
         elif not self._exchange.is_synchronized():
             self._tensors()
-            self._begin(loss)
+            self._begin_step(loss)
             self._exchange.synchronize()
 
     def share(self, *objects: Any) -> None:
@@ -299,9 +299,9 @@ class DataParallelOptimizer(torch.optim.Optimizer):
             self.add_param_group(None)
         return list(zip(self._member.layout.sent, self._member.tensors()))
 
-    def _begin(self, loss: Any, has_overflow: bool = False) -> None:
+    def _begin_step(self, loss: Any, has_overflow: bool = False) -> None:
         self._exchange.has_trained, self._exchange.first_state = True, None
-        self._member.loss = math.nan if loss is None else _number("loss", loss)
+        self._member.loss = math.nan if loss is None else _checked_float("loss", loss)
         self._member.has_overflow = has_overflow
 
     def _step_locally(self, weight: float, loss: Any, has_overflow: bool) -> None:
@@ -312,18 +312,18 @@ class DataParallelOptimizer(torch.optim.Optimizer):
             if not has_overflow and tensor.grad is not None and not tensor.grad.sum().isfinite():
                 if not tensor.grad.to_dense().isfinite().all():
                     raise NumberError(f"the gradient of {spec.name} has NaN or an infinity; expected finite numbers")
-        self._begin(loss)
+        self._begin_step(loss)
         if not has_overflow:
             self._inner.step()
         self.steps += 1
         while not self._exchange.count_step(0 if has_overflow else weight):
             self.steps, weight = self.steps + 1, 0  # this call is then the first step of the group's next round
 
-    def _sum(self, weight: float, loss: Any, has_overflow: bool = False) -> None:
+    def _average_gradients(self, weight: float, loss: Any, has_overflow: bool = False) -> None:
         steps, is_first = self.steps, not self._exchange.has_trained
         buffers = [(tensor, tensor.clone()) for spec, tensor in self._tensors() if is_first and spec.role == "buffer"]
         self._exchange.fetch_objects()
         for tensor, own in buffers if self.steps == steps else []:  # a forward pass may have changed them
             tensor.data.copy_(own)
-        self._begin(loss, has_overflow)
+        self._begin_step(loss, has_overflow)
         self._exchange.all_reduce(weight if self.steps == steps else 0)

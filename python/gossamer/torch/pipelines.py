@@ -21,7 +21,7 @@ from .stage_modules import Maker
 _SIMULATE, _SERVE, _JOIN = range(3)
 
 
-def _load(model: Any, file: Path) -> None:
+def _load_weights(model: Any, file: Path) -> None:
     """Copies the floats of a safetensors file that the library has just written."""
     with file.open("rb") as stream:
         header = json.loads(stream.read(int.from_bytes(stream.read(8), "little")))
@@ -84,7 +84,7 @@ def pipeline(stages: Sequence[Maker], data: Any, *, test: Any = None, loss: Loss
         raise UsageError("with listen or connect, a stage with weights has to be a function that makes its module")
     keys = {"server.listen": listen, "server.connect": connect, "client.id": stage}
     settings = settings_of([config, {key: value for key, value in keys.items() if value is not None}])
-    log.keep()
+    log.start_buffering()
     with Interruption() as interruption, torch.random.fork_rng(devices=[]):
         calls = StageCalls(makers, [Examples(own) for own in (data if isinstance(data, list) else [data])],
                            None if test is None else Examples(test), loss, interruption, progress)
@@ -94,5 +94,5 @@ def pipeline(stages: Sequence[Maker], data: Any, *, test: Any = None, loss: Loss
         return None
     model = torch.nn.Sequential(*modules) if len(modules) == len(makers) else None
     if model is not None:
-        _load(model, Path(path) / "model.safetensors")
+        _load_weights(model, Path(path) / "model.safetensors")
     return Run(path, model)

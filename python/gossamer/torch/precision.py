@@ -24,7 +24,7 @@ def autocast(device: torch.device, dtype: torch.dtype | None) -> Any:
     return torch.autocast(device.type, dtype, enabled=dtype is not None)
 
 
-def _restore(operator: Any, precision: str) -> None:
+def _restore_precision(operator: Any, precision: str) -> None:
     for value in ("none", precision):  # "none" first, so that an inherited value stays inherited
         if operator.fp32_precision != precision:
             operator.fp32_precision = value
@@ -39,7 +39,7 @@ def full_precision(device: torch.device) -> Iterator[None]:
     with contextlib.ExitStack() as stack, autocast(device, None):
         stack.callback(torch.clear_autocast_cache)
         for operator in operators:
-            stack.callback(_restore, operator, operator.fp32_precision)
+            stack.callback(_restore_precision, operator, operator.fp32_precision)
         # PyTorch's older switches must agree with these. Reading one fails if the caller has used the newer ones.
         with contextlib.suppress(RuntimeError):
             stack.callback(torch.set_float32_matmul_precision, torch.get_float32_matmul_precision())

@@ -12,7 +12,7 @@ from .. import adapters, log
 from ..errors import UsageError
 from ..layout import Layout
 from ..work import Work
-from .clipping import Batch, Clipping, NoBatchesError, Sums, drop_gradients, forked_generators, rows_of
+from .clipping import Batch, Clipping, NoBatchesError, Sums, copy_rows, drop_gradients, forked_generators
 from .example_losses import TARGET, ExampleLosses
 from .precision import full_precision
 
@@ -22,7 +22,7 @@ _FATAL = ("out of memory", "can't allocate memory", "CUDA error")
 _unreached: weakref.WeakKeyDictionary[Layout, set[str]] = weakref.WeakKeyDictionary()  # logged names, per run
 
 
-def _dataset_of(data: Any, is_collated: bool) -> Any:
+def _as_dataset(data: Any, is_collated: bool) -> Any:
     has_columns = isinstance(data, tuple) or (isinstance(data, list) and not is_collated)
     if has_columns and data and all(hasattr(part, "shape") for part in data):
         if len(data) < 2 or len({len(part) for part in data}) > 1:
@@ -35,12 +35,12 @@ def _dataset_of(data: Any, is_collated: bool) -> Any:
     return data
 
 
-def _named(parts: Any, device: torch.device) -> Batch:
+def _to_named_batch(parts: Any, device: torch.device) -> Batch:
     pairs = parts.items() if isinstance(parts, Mapping) else zip([*range(len(parts) - 1), TARGET], parts)
     return {TARGET if name == "label" else name: torch.as_tensor(part, device=device) for name, part in pairs}
 
 
-def _joined(examples: dict[int, Batch]) -> tuple[list[int], Batch]:
+def _concatenate(examples: dict[int, Batch]) -> tuple[list[int], Batch]:
     rows = list(examples)
     return rows, {name: torch.cat([one[name] for one in examples.values()]) for name in examples[rows[0]]}
 
@@ -53,7 +53,7 @@ def _check_model(model: nn.Module, optimizer: torch.optim.Optimizer) -> None:
         raise UsageError("give the plain model and optimizer, without make_private()")
 
 
-def _trained(model: nn.Module, stepped: set[Tensor]) -> dict[str, Tensor]:
+def _trained_parameters(model: nn.Module, stepped: set[Tensor]) -> dict[str, Tensor]:
     trained: dict[str, Tensor] = {name: one for name, one in model.named_parameters()
                                   if one.requires_grad and one in stepped}
     if not trained:
@@ -84,11 +84,11 @@ class _LotSums:
         self._has_batches, self.has_success = True, False
         self._buffers = {name: buffer.clone() for name, buffer in model.named_buffers()}
 
-    def of(self, lot: list[int]) -> list[Tensor]:
+    def clipped_sums(self, lot: list[int]) -> list[Tensor]:
         versions = [parameter._version for parameter in self._model.parameters()]
         total: Sums = {}
         for rows, batch in self._batches(lot):
-            self._add(rows, batch, total)
+            self._add_batch(rows, batch, total)
         changed = [name for (name, one), old in zip(self._model.named_parameters(), versions) if one._version != old]
         changed += [name for name, one in self._model.named_buffers()
                     if name not in self._buffers or not torch.equal(one, self._buffers[name])]
@@ -103,32 +103,32 @@ class _LotSums:
         while lot and type(self._data) is TensorDataset and not self._collate_fn:
             size = self._clipping.most_examples(dict(enumerate(self._data.tensors)))
             rows, lot = lot[:size], lot[size:]
-            yield rows, _named([part.index_select(0, torch.tensor(rows, device=part.device))
-                                for part in self._data.tensors], self.device)
+            yield rows, _to_named_batch([part.index_select(0, torch.tensor(rows, device=part.device))
+                                         for part in self._data.tensors], self.device)
         groups: dict[object, dict[int, Batch]] = {}
         for row in lot:
-            if example := self._unless_it_fails(row, lambda: self._example(row)):
+            if example := self._sums_or_none(row, lambda: self._load_example(row)):
                 kind = tuple((name, part.shape, part.dtype) for name, part in example.items())
                 groups.setdefault(kind, {})[row] = example
                 is_urgent = self.failures and not self.has_success  # or later failures would count as the first
                 if is_urgent or len(groups[kind]) >= self._clipping.most_examples(example):
-                    yield _joined(groups.pop(kind))
-        yield from map(_joined, sorted(groups.values(), key=len, reverse=True))  # a probe needs several examples
+                    yield _concatenate(groups.pop(kind))
+        yield from map(_concatenate, sorted(groups.values(), key=len, reverse=True))  # a probe needs several examples
 
-    def _example(self, row: int) -> Batch:
+    def _load_example(self, row: int) -> Batch:
         if not self._collate_fn:
-            return rows_of(_named(self._data[row], self.device), None)
-        example = _named(self._collate_fn([self._data[row]]), self.device)
+            return copy_rows(_to_named_batch(self._data[row], self.device), None)
+        example = _to_named_batch(self._collate_fn([self._data[row]]), self.device)
         if any(part.shape[:1] != (1,) for part in example.values()):  # each row would get a clip norm of its own
             raise ValueError("collate_fn must return tensors with one row for one example")
         return example
 
-    def _add(self, rows: list[int], batch: Batch, total: Sums) -> None:
-        sums = (self._of_batch(batch) if len(rows) > 1
-                else self._unless_it_fails(rows[0], lambda: self._clipping.of_example(batch)))
+    def _add_batch(self, rows: list[int], batch: Batch, total: Sums) -> None:
+        sums = (self._sums_of_batch(batch) if len(rows) > 1
+                else self._sums_or_none(rows[0], lambda: self._clipping.example_sums(batch)))
         if sums is None:
             for half in (slice(len(rows) // 2), slice(len(rows) // 2, None)):
-                self._add(rows[half], rows_of(batch, half), total)
+                self._add_batch(rows[half], copy_rows(batch, half), total)
             return
         wide = torch.float32 if self.device.type == "mps" else torch.float64  # rounding errors would add up
         for parameter, part in sums.items():
@@ -136,9 +136,9 @@ class _LotSums:
         self.reached.update(sums)
         self.has_success |= bool(sums) or rows[0] not in self.failures
 
-    def _of_batch(self, batch: Batch) -> Sums | None:
+    def _sums_of_batch(self, batch: Batch) -> Sums | None:
         try:
-            return self._clipping.of_batch(batch) if self._has_batches else None
+            return self._clipping.batch_sums(batch) if self._has_batches else None
         except NoBatchesError as reason:
             log.warn_once(f"DP-SGD takes one pass per example, which is many times slower: {reason}")
             self._has_batches = False
@@ -150,7 +150,7 @@ class _LotSums:
             log.warn_once(f"DP-SGD splits batches that fail with {type(error).__name__}, which is slower")
         return None
 
-    def _unless_it_fails(self, row: int, compute: Callable[[], dict[Any, Tensor]]) -> dict[Any, Tensor]:
+    def _sums_or_none(self, row: int, compute: Callable[[], dict[Any, Tensor]]) -> dict[Any, Tensor]:
         try:
             return compute()
         except Exception as error:
@@ -187,20 +187,20 @@ def dp_sgd(work: Work, model: nn.Module, optimizer: torch.optim.Optimizer, data:
     Raises:
         UsageError: The run has another placement, or the model has batch norm or changes itself in its forward pass.
     """
-    data = _dataset_of(data, collate_fn is not None)
+    data = _as_dataset(data, collate_fn is not None)
     lots = work.lots(len(data))
     _check_model(model, optimizer)
     stepped = {parameter for group in optimizer.param_groups for parameter in group["params"]}
-    trained = _trained(model, stepped)
+    trained = _trained_parameters(model, stepped)
     clipping = Clipping(model, trained.values(), ExampleLosses(model, loss), work.config["privacy.clip_norm"])
     sums = _LotSums(model, clipping, data, collate_fn)
-    tensors = adapters.named(model) if work.mask else {}
+    tensors = adapters.named_tensors(model) if work.mask else {}
     masks = {tensors[name]: kept for name, kept in work.mask.items()}
     with forked_generators(sums.device), torch.inference_mode(False), torch.enable_grad(), full_precision(sums.device):
         torch.manual_seed(work.seed)  # secret, since dropout goes by an example's place in its lot
         try:
             for lot in lots:
-                gradients = work.add_noise(sums.of(lot.tolist()))
+                gradients = work.add_noise(sums.clipped_sums(lot.tolist()))
                 drop_gradients(stepped)  # the optimizer would apply a leftover gradient, even a frozen parameter's
                 for parameter, noisy in zip(sums.parameters, gradients):
                     if parameter in masks:

@@ -38,13 +38,13 @@ def check_shareable(one: Any) -> None:
         raise UsageError(f"got {type(one).__name__}; expected an object with state_dict() and load_state_dict()")
 
 
-def scaler_in(one: Any) -> Any:
+def find_scaler(one: Any) -> Any:
     """Returns the GradScaler that `one` is or holds, as scripts often wrap theirs; None if there is none."""
     held = [part for part in getattr(one, "__dict__", {}).values() if type(part).__name__.endswith("GradScaler")]
     return one if hasattr(one, "get_scale") else next(iter(held), None)
 
 
-def _after_step(optimizer: Any, hook: Callable[[], None]) -> None:
+def _add_step_hook(optimizer: Any, hook: Callable[[], None]) -> None:
     if hasattr(optimizer, "register_step_post_hook"):
         optimizer.register_step_post_hook(lambda *_: hook())
         return
@@ -120,10 +120,10 @@ class Progress:
             raise UsageError("LBFGS decides by each peer's own loss; expected another optimizer")
         if isinstance(one, torch.optim.Optimizer):
             self.optimizers.append(one)
-            _after_step(one, lambda: self._stepped(one))
+            _add_step_hook(one, lambda: self._on_step(one))
         else:
             self.objects.append(one)
-        self._scaler = scaler_in(one) or self._scaler
+        self._scaler = find_scaler(one) or self._scaler
 
     def scale(self) -> float:
         return 1.0 if self._scaler is None else float(self._scaler.get_scale())
@@ -218,11 +218,11 @@ class Progress:
             if isinstance(one, torch.optim.Optimizer) and len(one.param_groups) < len(theirs.get("param_groups", ())):
                 raise RunError(f"the group's or the checkpoint's {kind} has more param_groups than this peer's; call "
                                "add_param_group() before the loop, with lr=0 until they are to train")
-            states.load(one, states.completed(theirs, one.state_dict(), self._device))
+            states.load(one, states.fill_omitted(theirs, one.state_dict(), self._device))
         if self._open_scale is not None:
             self._open_scale = self.scale()
 
-    def _stepped(self, optimizer: Any) -> None:
+    def _on_step(self, optimizer: Any) -> None:
         self.order += [optimizer][:len(self.optimizers) - len(self.order)]
         if optimizer is self.optimizers[-1]:
             self.end_step()

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Any
 
-from .progress import Progress, scaler_in
+from .progress import Progress, find_scaler
 
 _STEPS = 20  # steps to watch: enough for a GradScaler to find its scale
 _MOST_ALL_REDUCES = 200  # per turn of the loop
@@ -39,7 +39,7 @@ class RestartChecks:
         if any(tensor.grad is not None and tensor._version != version for tensor, version in self._others):
             self._warn("newcomers would not get the state of an optimizer; pass all in `optimizers`")
         has_scheduler = any("initial_lr" in group for group in groups)
-        if has_scheduler and all(map(scaler_in, progress.objects)):
+        if has_scheduler and all(map(find_scaler, progress.objects)):
             self._warn("newcomers would not get the state of its scheduler; pass that in `state`")
         if progress.asked == {"epoch"} and position.epoch == self._epoch and position.division and self._steps > 1:
             sets_rates = not has_scheduler and self._current_rates()[:len(self._rates)] != self._rates

@@ -12,12 +12,12 @@ from typing import Any
 import torch
 
 from ..errors import FileError, UsageError
-from .export_checks import Example, compare, refuse_hooks, unchanged
+from .export_checks import Example, compare_with_graph, preserve_module, refuse_hooks
 
 _EVALUATION = "gossamer/evaluation"  # a folder of the archive that PyTorch ignores
 
 
-def _exported(net: torch.nn.Module, example: Example, training: bool) -> Any:
+def _export_program(net: torch.nn.Module, example: Example, training: bool) -> Any:
     export = getattr(torch, "export")
     blank, shapes = example.rows(2, torch.zeros_like), export.ShapesCollection()  # the file stores its example
     for tensor in blank.tensors():
@@ -37,13 +37,13 @@ def _exported(net: torch.nn.Module, example: Example, training: bool) -> Any:
 
 
 def _write_mode(net: torch.nn.Module, example: Example, training: bool, file: Path) -> None:
-    with unchanged(net):
+    with preserve_module(net):
         if not training:
             net.eval()
-        program = _exported(net, example, training)
+        program = _export_program(net, example, training)
         getattr(torch, "export").save(program, file)
-    with unchanged(net):
-        compare(net, program, example, training)
+    with preserve_module(net):
+        compare_with_graph(net, program, example, training)
 
 
 def _add_evaluation(file: Path, evaluation: Path) -> None:
@@ -90,7 +90,7 @@ def save(net: torch.nn.Module, /, *example: Any, path: str | os.PathLike[str], *
     has_fast_path = attention.get_fastpath_enabled()
     try:
         attention.set_fastpath_enabled(False)  # an export never takes the fast path
-        with torch.inference_mode(False), torch.enable_grad(), unchanged(net):
+        with torch.inference_mode(False), torch.enable_grad(), preserve_module(net):
             if not any(part.training for part in net.modules()):
                 net.train()
             _write_mode(net, inputs, True, folder / "module.pt2")

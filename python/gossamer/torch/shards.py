@@ -64,7 +64,7 @@ def inner_group(module: Any) -> Any:
     return next(iter(groups.values()), None)
 
 
-def packed(state: Any) -> Any:
+def pack_dtensors(state: Any) -> Any:
     """Returns the state with plain values in place of each DTensor. It needs no other rank."""
     def pack(tensor: Any) -> Any:
         mesh, place = tensor.device_mesh, tensor.placements[0]
@@ -72,11 +72,11 @@ def packed(state: Any) -> Any:
             raise UsageError("the state has a DTensor of partial sums; expected a sharded or replicated one")
         return {_MARK: local(tensor), "of": [mesh.get_local_rank(), mesh.size()], "dim": getattr(place, "dim", None),
                 "shape": list(tensor.shape), "stride": list(tensor.stride())}
-    return _replaced(state, is_sharded, pack)
+    return _replace_all(state, is_sharded, pack)
 
 
-def unpacked(state: Any, module: Any) -> Any:
-    """Returns a state of packed() with its DTensors restored, on the module's mesh."""
+def unpack_dtensors(state: Any, module: Any) -> Any:
+    """Returns a state of pack_dtensors() with its DTensors restored, on the module's mesh."""
     mesh: Any = next((tensor.device_mesh for tensor in module.parameters() if is_sharded(tensor)), None)
 
     def unpack(fields: Any) -> Any:
@@ -85,17 +85,17 @@ def unpacked(state: Any, module: Any) -> Any:
                              "and loads its own".format(*fields["of"]))
         from torch.distributed.tensor import DTensor, Replicate, Shard
         place = Replicate() if fields["dim"] is None else Shard(fields["dim"])
-        return DTensor.from_local(states.completed(fields[_MARK], None), mesh, [place],
+        return DTensor.from_local(states.fill_omitted(fields[_MARK], None), mesh, [place],
                                   shape=torch.Size(fields["shape"]), stride=tuple(fields["stride"]))
-    return _replaced(state, lambda value: isinstance(value, dict) and _MARK in value, unpack)
+    return _replace_all(state, lambda value: isinstance(value, dict) and _MARK in value, unpack)
 
 
-def _replaced(value: Any, matches: Callable[[Any], bool], replace: Callable[[Any], Any]) -> Any:
+def _replace_all(value: Any, matches: Callable[[Any], bool], replace: Callable[[Any], Any]) -> Any:
     if matches(value):
         return replace(value)
     if isinstance(value, dict):
         result = copy.copy(value)
         for key, one in value.items():
-            result[key] = _replaced(one, matches, replace)
+            result[key] = _replace_all(one, matches, replace)
         return result
-    return type(value)(_replaced(one, matches, replace) for one in value) if type(value) in (list, tuple) else value
+    return type(value)(_replace_all(one, matches, replace) for one in value) if type(value) in (list, tuple) else value

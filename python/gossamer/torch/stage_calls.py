@@ -16,7 +16,7 @@ from ..interruption import Interruption
 from ..library import TensorTable, decoded, encoded, library, texts
 from ..progress import Progress
 from .library_thread import LibraryThread
-from .stage_modules import Maker, Stage, outlines_of
+from .stage_modules import Maker, Stage, outline_stages
 
 OPEN, GATHER, FORWARD, LOSS, BACKWARD, PREDICT, SCORE, POLL, RECORDED = range(9)
 Loss = Callable[[Any, Any], Any]
@@ -43,7 +43,7 @@ class CStages(ctypes.Structure):
                 ("test_examples", c_int64), ("function", _Function), ("context", c_void_p)]
 
 
-def _view(address: int, examples: int, shape: Sequence[int], dtype: Any = torch.float32) -> Any:
+def _tensor_view(address: int, examples: int, shape: Sequence[int], dtype: Any = torch.float32) -> Any:
     """Returns a view of the library's memory, which is valid during the call."""
     size = examples * math.prod(shape) * (4 if dtype is torch.float32 else 8)
     return torch.frombuffer((ctypes.c_char * size).from_address(address), dtype=dtype).view(examples, *shape)
@@ -81,7 +81,7 @@ class StageCalls:
         self._example = x, y = [part[0] for part in data[0].take(torch.tensor([0]))]
         self._input_type = torch.float32 if x.is_floating_point() else torch.int64
         self._label_type = torch.float64 if y.is_floating_point() else torch.int64
-        self._outlines = outlines_of(makers, x.to(self._input_type))
+        self._outlines = outline_stages(makers, x.to(self._input_type))
         self._stages: dict[tuple[int, int], Stage] = {}
         self._reason = b""
         self._has_warned = False
@@ -105,7 +105,7 @@ class StageCalls:
                 if self._failure is None:
                     raise
             finally:
-                log.pull()
+                log.forward_lines()
         if self._failure is not None:
             raise self._failure
         return self._folder
@@ -121,15 +121,15 @@ class StageCalls:
 
     def _call(self, call: Any) -> int:
         try:
-            log.pull()
-            self._answer(call)
+            log.forward_lines()
+            self._answer_call(call)
             return 0
         except BaseException as error:  # an exception cannot propagate through the library
             self._failure = self._failure or error
             call.text = self._reason = encoded(f"{type(error).__name__}: {error}".replace("\0", ""))
             return 1
 
-    def _answer(self, call: Any) -> None:
+    def _answer_call(self, call: Any) -> None:
         if call.task == POLL:
             self._interruption.check(lambda: None)
             call.stop = self._interruption.is_requested
@@ -138,9 +138,9 @@ class StageCalls:
                 self._progress = self._exits.enter_context(Progress(call.last_round, self._wants_progress))
             self._progress.show(json.loads(call.text))
         elif call.task == GATHER:
-            self._gather(call)
+            self._gather_examples(call)
         elif call.task == SCORE:
-            self._score(call)
+            self._score_outputs(call)
         elif call.task == OPEN:
             # A maker may return the same module each time, so further pipelines get a copy.
             stage = Stage(self._makers[call.stage], call.stage, self._outlines[call.stage], call.seed,
@@ -148,41 +148,42 @@ class StageCalls:
             self._stages[call.pipeline, call.stage] = stage
             call.values, call.gradient = stage.values.data_ptr(), stage.gradient.data_ptr()
         elif call.task in (FORWARD, LOSS, BACKWARD, PREDICT):
-            self._pass(call, self._stages[call.pipeline, call.stage])
+            self._run_pass(call, self._stages[call.pipeline, call.stage])
 
-    def _pass(self, call: Any, stage: Stage) -> None:
+    def _run_pass(self, call: Any, stage: Stage) -> None:
         outline = self._outlines[call.stage]
         if call.task == LOSS:
             self._warn_of_padding(call)
             call.loss = stage.loss(call.micro_batch, lambda output: self._mean_loss(output, call), call.share)
         elif call.task == BACKWARD:
-            of_output = _view(call.input, call.examples, outline.output) if call.input else None
+            of_output = _tensor_view(call.input, call.examples, outline.output) if call.input else None
             of_input = stage.backward(call.micro_batch, of_output)
             if call.output:
-                _view(call.output, call.examples, outline.input).copy_(of_input)
+                _tensor_view(call.output, call.examples, outline.input).copy_(of_input)
         else:
-            x = _view(call.input, call.examples, outline.input, self._input_type if call.stage == 0 else torch.float32)
+            x = _tensor_view(call.input, call.examples, outline.input,
+                             self._input_type if call.stage == 0 else torch.float32)
             torch.clear_autocast_cache()  # cached casts of the weights would outlive the library's steps
             y = stage.predict(x) if call.task == PREDICT else stage.forward(call.micro_batch, x, call.seed)
             if y.shape != (call.examples, *outline.output):
                 raise UsageError(f"stage {call.stage} has returned the shape {list(y.shape)}; expected "
                                  f"{[call.examples, *outline.output]}")
-            _view(call.output, call.examples, outline.output).copy_(y)
+            _tensor_view(call.output, call.examples, outline.output).copy_(y)
 
-    def _gather(self, call: Any) -> None:
+    def _gather_examples(self, call: Any) -> None:
         data = self._test if call.pipeline < 0 else self._data[call.pipeline % len(self._data)]
         assert data is not None
         torch.default_generator.manual_seed(call.seed)  # for a Dataset's random transforms
-        batch = data.take(_view(call.indices, call.examples, (), torch.int64))
+        batch = data.take(_tensor_view(call.indices, call.examples, (), torch.int64))
         for address, dtype, part, first in zip((call.output, call.labels), (self._input_type, self._label_type), batch,
                                                self._example):
             if part.shape[1:] != first.shape or part.is_floating_point() != first.is_floating_point():
                 raise UsageError(f"an example has {part.dtype} {list(part.shape[1:])}; expected {first.dtype} "
                                  f"{list(first.shape)}, as the first one")
-            _view(address, call.examples, first.shape, dtype).copy_(part)
+            _tensor_view(address, call.examples, first.shape, dtype).copy_(part)
 
     def _targets(self, call: Any) -> Any:
-        labels = _view(call.labels, call.examples, self._example[1].shape, self._label_type)
+        labels = _tensor_view(call.labels, call.examples, self._example[1].shape, self._label_type)
         return labels.float() if labels.is_floating_point() else labels.clone()
 
     def _warn_of_padding(self, call: Any) -> None:
@@ -198,8 +199,9 @@ class StageCalls:
             raise UsageError("loss(output, target) has to return one number, the mean over the examples")
         return loss
 
-    def _score(self, call: Any) -> None:
-        output, targets = _view(call.input, call.examples, self._outlines[-1].output).clone(), self._targets(call)
+    def _score_outputs(self, call: Any) -> None:
+        output = _tensor_view(call.input, call.examples, self._outlines[-1].output).clone()
+        targets = self._targets(call)
         with torch.no_grad():
             call.loss = float(self._mean_loss(output, call))
             axis = self._axis_of_classes(output, targets)

@@ -23,14 +23,14 @@ class Outline(NamedTuple):
     output: tuple[int, ...]
 
 
-def _module_of(maker: Maker, index: int) -> Any:
+def _build_module(maker: Maker, index: int) -> Any:
     module = maker if isinstance(maker, torch.nn.Module) or not callable(maker) else maker()
     if not isinstance(module, torch.nn.Module):
         raise UsageError(f"stage {index} is a {type(module).__name__}; expected a module, or a function that makes one")
     return module
 
 
-def _values_of(module: Any, index: int) -> list[tuple[Spec, Any]]:
+def _float_state(module: Any, index: int) -> list[tuple[Spec, Any]]:
     """Returns the floats of the state_dict of torch.nn.Sequential(*stages). Counters stay in the module."""
     roles, values = roles_of(module), []
     for name, tensor in tensors_of(module).items():
@@ -45,7 +45,7 @@ def _values_of(module: Any, index: int) -> list[tuple[Spec, Any]]:
 
 
 @contextlib.contextmanager
-def _evaluating(module: Any) -> Iterator[None]:
+def _evaluation_mode(module: Any) -> Iterator[None]:
     modes = [(part, part.training) for part in module.modules()]
     module.eval()
     try:
@@ -56,16 +56,16 @@ def _evaluating(module: Any) -> Iterator[None]:
             part.training = mode
 
 
-def _outline(module: Any, index: int, example: Any) -> Outline:
-    with _evaluating(module):
+def _outline_stage(module: Any, index: int, example: Any) -> Outline:
+    with _evaluation_mode(module):
         outputs = [module(torch.stack([example] * count)) for count in (2, 3)]
     if not all(isinstance(output, torch.Tensor) and output.dtype is torch.float32
                and output.shape == (count, *outputs[0].shape[1:]) for count, output in zip((2, 3), outputs)):
         raise UsageError(f"stage {index} has to return one float32 tensor, with the examples on its first axis")
-    return Outline([spec for spec, _ in _values_of(module, index)], tuple(example.shape), tuple(outputs[0].shape[1:]))
+    return Outline([spec for spec, _ in _float_state(module, index)], tuple(example.shape), tuple(outputs[0].shape[1:]))
 
 
-def outlines_of(makers: Sequence[Maker], example: Any) -> list[Outline]:
+def outline_stages(makers: Sequence[Maker], example: Any) -> list[Outline]:
     """Returns each stage's Outline. Builds one stage at a time, without weights if it runs on the "meta" device."""
     outlines: list[Outline] = []
     seen: dict[int, tuple[Any, str]] = {}
@@ -73,12 +73,12 @@ def outlines_of(makers: Sequence[Maker], example: Any) -> list[Outline]:
         outline = None
         if not isinstance(maker, torch.nn.Module):
             with contextlib.suppress(Exception), torch.device("meta"):  # type: ignore[attr-defined, unused-ignore]
-                module = _module_of(maker, index)
-                outline = _outline(module, index, example.to("meta"))
+                module = _build_module(maker, index)
+                outline = _outline_stage(module, index, example.to("meta"))
         if outline is None:
-            module = _module_of(maker, index)
-            outline = _outline(module, index, example)
-        for spec, tensor in _values_of(module, index):
+            module = _build_module(maker, index)
+            outline = _outline_stage(module, index, example)
+        for spec, tensor in _float_state(module, index):
             earlier, name = seen.setdefault(id(tensor), (weakref.ref(tensor), spec.name))
             if earlier() is tensor and name != spec.name:
                 raise TensorError(f"tensors {name} and {spec.name} are tied across a cut; put both into one stage")
@@ -105,11 +105,11 @@ class Stage:
 
     def __init__(self, maker: Maker, index: int, outline: Outline, seed: int, copies: bool) -> None:
         torch.default_generator.manual_seed(seed)
-        self._module = _module_of(maker, index)
+        self._module = _build_module(maker, index)
         if copies or self._module is maker:
             self._module = copied(self._module)
         self._index = index
-        self._tensors = _values_of(self._module, index)
+        self._tensors = _float_state(self._module, index)
         if [spec for spec, _ in self._tensors] != outline.specs:
             raise TensorError(f"the function of stage {index} has made modules with different tensors")
         sizes = [tensor.numel() for _, tensor in self._tensors]
@@ -157,5 +157,5 @@ class Stage:
         return torch.full_like(x, -0.0) if x.grad is None else x.grad.add_(0.0)
 
     def predict(self, x: Any) -> Any:
-        with _evaluating(self._module):
+        with _evaluation_mode(self._module):
             return self._module(x.clone())

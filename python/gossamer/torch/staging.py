@@ -40,19 +40,19 @@ class Staged:
 
 def bytes_of(tensors: Sequence[Any]) -> bytes:
     staged = Staged(tensors)
-    return b"".join(copied(address, _size(tensor)) for tensor, address in zip(tensors, staged.addresses))
+    return b"".join(copied(address, _byte_count(tensor)) for tensor, address in zip(tensors, staged.addresses))
 
 
 def assign_bytes(tensors: Sequence[Any], data: bytes) -> None:
     """Writes bytes from bytes_of() into the tensors. Autograd does not notice the change."""
     staged, begin = Staged(tensors, reads=False), 0
     for tensor, address in zip(tensors, staged.addresses):
-        part = data[begin:begin + _size(tensor)]
+        part = data[begin:begin + _byte_count(tensor)]
         if address:
             ctypes.memmove(address, part, len(part))
         begin += len(part)
     staged.write_back()
 
 
-def _size(tensor: Any) -> int:
+def _byte_count(tensor: Any) -> int:
     return int(tensor.numel() * tensor.element_size())

@@ -110,12 +110,12 @@ class Batches:
         peer = self._peer
         if self._ddp is not peer.ddp:
             is_first = peer.ddp._progress.position.division != [peer.world_size, len(self)]  # or the length changed
-            self._ddp, self._divided = peer.ddp, self._divide()
+            self._ddp, self._divided = peer.ddp, self._distributed_loader()
             if is_first:
                 peer.ddp._progress.position.begin(epoch, taken, peer.world_size, len(self._divided))
         while self._divided.epoch < epoch:  # trainers stop after len() batches, before the loader ends its epoch
             self._divided._end_epoch()
         yield from self._divided
 
-    def _divide(self) -> Any:
+    def _distributed_loader(self) -> Any:
         return DistributedLoader(self._plain, self._peer.ddp, fixed_length=True)

@@ -18,7 +18,7 @@ from .member import Member
 from .staging import Staged
 
 
-class Hosts:
+class HostArrays:
     """Host addresses for tensors, each staged separately, so that a device needs no room for a second model."""
 
     def __init__(self, tensors: Iterable[Any], reads: bool = True) -> None:
@@ -31,7 +31,7 @@ class Hosts:
 
 
 @contextlib.contextmanager
-def naming_buffers(layout: Layout) -> Iterator[None]:
+def explain_buffer_errors(layout: Layout) -> Iterator[None]:
     """Adds the remedy to the error of a buffer that cannot be averaged."""
     try:
         yield
@@ -57,7 +57,7 @@ def gradients_of(tensors: list[Any], layout: Layout) -> list[Any]:
 
 def _terms_of_optimizer(net: Any, optimizer: Any) -> str:
     """Describes the optimizer's class and parameters for peers to compare, as its state is sent in their order."""
-    names = {id(tensor): name for name, tensor in adapters.named(net).items()}
+    names = {id(tensor): name for name, tensor in adapters.named_tensors(net).items()}
     lines = [f"the optimizer = {type(optimizer).__name__}"]
     for index, group in enumerate(optimizer.param_groups):
         for tensor in group["params"]:
@@ -73,7 +73,7 @@ class WholeMember(Member):
     def __init__(self, module: Any, optimizer: Any, config: Config, roles: Mapping[str, str] | None) -> None:
         self._module, self.layout = module, adapters.describe(module, roles)
         arrays = adapters.read(module, self.layout, with_frozen=True)
-        with naming_buffers(self.layout):
+        with explain_buffer_errors(self.layout):
             self.peer = Peer(config, self.layout, arrays, _terms_of_optimizer(module, optimizer))
         self.parameters = [tensor for spec, tensor in zip(self.layout.sent, self.tensors()) if spec.role == "parameter"]
         self.buckets = [list(range(len(self.parameters)))]
@@ -86,12 +86,12 @@ class WholeMember(Member):
 
     def tensors(self) -> list[Any]:
         """Returns one tensor per entry of layout.sent. A module may replace its buffers, so this is for one step."""
-        named = adapters.named(self._module)
+        named = adapters.named_tensors(self._module)
         for name in self.layout.frozen:
             if getattr(named.get(name), "requires_grad", False):
                 raise TensorError(f"tensor {name}: was frozen when data_parallel() was called; to train it later, pass "
                                   f"roles={{{name!r}: 'parameter'}}")
-        self._tensors = adapters.matched(named, self.layout)
+        self._tensors = adapters.match_tensors(named, self.layout)
         return self._tensors
 
     def add(self, bucket: int, weight: float, scale: float = 1, is_overlapped: bool = False) -> None:
@@ -99,9 +99,9 @@ class WholeMember(Member):
 
     def end(self, terms: str = "", is_void: bool = False) -> None:
         model, is_void = self._staged_model(), is_void or self.has_overflow
-        gradients = Hosts([] if self.is_local else gradients_of(self._tensors, self.layout))
+        gradients = HostArrays([] if self.is_local else gradients_of(self._tensors, self.layout))
         try:
-            with naming_buffers(self.layout):
+            with explain_buffer_errors(self.layout):
                 self.peer.start(model.addresses, gradients.addresses, 0 if is_void else self._weight, self.loss,
                                 "" if self.is_local else terms, is_void)
         except NumberError as error:
@@ -128,18 +128,18 @@ class WholeMember(Member):
         self.has_overflow = news.is_void
         return news._replace(is_void=False)  # the step is skipped, not repeated
 
-    def _staged_model(self) -> Hosts:
-        return Hosts(self._tensors)
+    def _staged_model(self) -> HostArrays:
+        return HostArrays(self._tensors)
 
     def _other_tensors(self) -> dict[str, Any]:
         return {}
 
-    def _adopt(self, news: News) -> Any:
+    def _adopt_state(self, news: News) -> Any:
         *_, state = states.loads(news.state)
-        self._load(news, True)
+        self._load_means(news, True)
         return state
 
-    def _load(self, news: News, takes_buffers: bool) -> None:
+    def _load_means(self, news: News, takes_buffers: bool) -> None:
         means, pairs = [], list(zip(self.layout.sent, self._tensors))
         if not self.is_local and not self.has_overflow:
             for (spec, tensor), is_used in zip(pairs, news.has_gradient):
@@ -149,7 +149,7 @@ class WholeMember(Member):
         keeps_parameters = news.event != ADOPTED and not self.is_local
         written = [None if self.has_overflow or (keeps_parameters and spec.role == "parameter") else tensor
                    for spec, tensor in pairs]
-        model, gradients = Hosts(written, reads=False), Hosts(means, reads=False)
+        model, gradients = HostArrays(written, reads=False), HostArrays(means, reads=False)
         self.peer.load(model.addresses, gradients.addresses)
         model.write_back()
         gradients.write_back()

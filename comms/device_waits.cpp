@@ -53,8 +53,8 @@ bool DeviceWaits::begin(const Parcel& request, Time arrived) {
   if (times_.finishes_late_work) request_.sent = std::max(request_.sent, trained_[request_.client]);
   turn_ = times_.turn(request_);
   if (!turn_.gives_up) return true;
-  add(Message::Kind::gives_up, *turn_.gives_up);
-  if (times_.answers_first) add(Message::Kind::asks_for_model, *turn_.gives_up);
+  queue_message(Message::Kind::gives_up, *turn_.gives_up);
+  if (times_.answers_first) queue_message(Message::Kind::asks_for_model, *turn_.gives_up);
   return false;
 }
 
@@ -70,14 +70,14 @@ void DeviceWaits::hold(Parcel answer) {
   const Seconds arrives =
       (times_.answers_first ? turn_.has_model : trained) + times_.upload(bytes, client, request_.round);
   requests_[client] = std::max(arrives, trained) + times_.upload(kFrameHeaderBytes, client, request_.round);
-  add(Message::Kind::answer, arrives, std::move(answer));
+  queue_message(Message::Kind::answer, arrives, std::move(answer));
 }
 
-void DeviceWaits::hold_skip() { add(Message::Kind::gives_up, turn_.has_model + turn_.training); }
+void DeviceWaits::hold_skip() { queue_message(Message::Kind::gives_up, turn_.has_model + turn_.training); }
 
 void DeviceWaits::hold_request(ClientId client) {
-  const Time due = origin_ ? time_of(requests_[client]) : Time{};
-  held_.emplace(due, Held{{Message::Kind::asks_for_model, client}, {}, {}});
+  const Time due = origin_ ? to_time_point(requests_[client]) : Time{};
+  held_.emplace(due, HeldMessage{{Message::Kind::asks_for_model, client}, {}, {}});
 }
 
 bool DeviceWaits::call_off(ClientId client, Round round) {
@@ -105,21 +105,23 @@ DeviceWaits::Time DeviceWaits::next_due(Time latest) const {
 std::optional<DeviceWaits::Message> DeviceWaits::take_due(Time now) {
   if (held_.empty() || held_.begin()->first > now) return std::nullopt;
   auto next = held_.extract(held_.begin());
-  Held& held = next.mapped();
+  HeldMessage& held = next.mapped();
   if (held.message.kind == Message::Kind::answer) {
     Notes& notes = held.message.answer.first.header.notes;
     report_device_times(held.turn, notes);
-    notes.set(EmulationNote{std::max(0.0, seconds_between(time_of(held.request.sent), next.key())),
+    notes.set(EmulationNote{std::max(0.0, seconds_between(to_time_point(held.request.sent), next.key())),
                             seconds_between(next.key(), now)});
   }
   return std::move(held.message);
 }
 
-void DeviceWaits::add(Message::Kind kind, Seconds due, Parcel answer) {
-  held_.emplace(time_of(due),
-                Held{{kind, request_.client, request_.round, std::move(answer)}, request_, turn_});
+void DeviceWaits::queue_message(Message::Kind kind, Seconds due, Parcel answer) {
+  held_.emplace(to_time_point(due),
+                HeldMessage{{kind, request_.client, request_.round, std::move(answer)}, request_, turn_});
 }
 
-DeviceWaits::Time DeviceWaits::time_of(Seconds seconds) const { return *origin_ + duration_of(seconds); }
+DeviceWaits::Time DeviceWaits::to_time_point(Seconds seconds) const {
+  return *origin_ + duration_of(seconds);
+}
 
 }  // namespace gossamer

@@ -70,14 +70,14 @@ class DeviceWaits {
   std::optional<Message> take_due(Time now);
 
  private:
-  struct Held {
+  struct HeldMessage {
     Message message;
     DeviceTimes::Request request;
     DeviceTimes::Turn turn;
   };
 
-  void add(Message::Kind kind, Seconds due, Parcel answer = {});
-  Time time_of(Seconds seconds) const;
+  void queue_message(Message::Kind kind, Seconds due, Parcel answer = {});
+  Time to_time_point(Seconds seconds) const;
 
   DeviceTimes times_;
   std::optional<Time> origin_;
@@ -85,7 +85,7 @@ class DeviceWaits {
   DeviceTimes::Turn turn_;
   std::map<ClientId, Seconds> trained_;   // the end of each client's last training
   std::map<ClientId, Seconds> requests_;  // when each client's next request for a model arrives
-  std::multimap<Time, Held> held_;
+  std::multimap<Time, HeldMessage> held_;
 };
 
 }  // namespace gossamer

@@ -20,7 +20,7 @@ MpiWatch::MpiWatch(Rank self, int world_size) : watcher_(self == 0 ? 1 : 0), is_
   int length = 0;
   check_mpi(MPI_Get_processor_name(host_.data(), &length), "MPI_Get_processor_name");
   for (Rank rank = 0; rank < world_size; ++rank) {
-    if (self == (rank == 0 ? 1 : 0)) silent_.hear(rank, "an unknown host");
+    if (self == (rank == 0 ? 1 : 0)) silent_.record_heartbeat(rank, "an unknown host");
   }
   beat();
 }
@@ -34,7 +34,7 @@ void MpiWatch::beat() {
               "MPI_Issend");
   listen();
   const std::chrono::duration<double> gap = now - std::exchange(last_beat_, now);
-  if (const std::string warning = silent_.pass(gap.count()); !warning.empty()) log_warning(warning);
+  if (const std::string warning = silent_.advance_clock(gap.count()); !warning.empty()) log_warning(warning);
 }
 
 void MpiWatch::listen() {
@@ -47,7 +47,7 @@ void MpiWatch::listen() {
     Host host{};
     check_mpi(MPI_Mrecv(host.data(), sizeof host, MPI_CHAR, &message, MPI_STATUS_IGNORE), "MPI_Mrecv");
     host.back() = 0;
-    silent_.hear(status.MPI_SOURCE, host.data());
+    silent_.record_heartbeat(status.MPI_SOURCE, host.data());
   }
 }
 

@@ -28,7 +28,7 @@ Round PeerPace::grant_after(Round version) const noexcept {
 }
 
 // Private asynchronous peers resume near their last grant, since each grant of a resumed run costs budget.
-Round PeerPace::clock_at(Round version) const noexcept {
+Round PeerPace::completed_rounds_at(Round version) const noexcept {
   return !has_common_rounds_ && is_private_ ? version + version / 4 : version;
 }
 

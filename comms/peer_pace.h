@@ -23,7 +23,7 @@ class PeerPace {
   // counts their releases by them.
   bool obeys_grants() const noexcept { return has_common_rounds_ || is_private_; }
   // Returns how many rounds training may run ahead of the all-reduces.
-  Round lag() const noexcept { return exchanges_together_ ? staleness_ : 0; }
+  Round max_rounds_ahead() const noexcept { return exchanges_together_ ? staleness_ : 0; }
   // Returns the number of backup workers: the peers for which a round does not wait.
   std::int64_t backups() const noexcept { return backups_; }
 
@@ -31,7 +31,7 @@ class PeerPace {
   Round grant_after(Round version) const noexcept;
   Round last_grant() const noexcept { return grant_after(rounds_ - 1); }
   // Returns how many rounds each peer counts as completed if the run begins or resumes at `version`.
-  Round clock_at(Round version) const noexcept;
+  Round completed_rounds_at(Round version) const noexcept;
 
  private:
   bool has_common_rounds_, exchanges_together_, is_private_;

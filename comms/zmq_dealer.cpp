@@ -95,7 +95,7 @@ class DealerWire final : public Wire {
       } else if (event->kind == ZMQ_EVENT_HANDSHAKE_SUCCEEDED) {
         connected_ = is_greeted_ = was_ever_greeted_ = true;
         back_off_ = settings_.reconnect_min;
-        route_.keep(address_);
+        route_.prefer_address(address_);
         first_failure_.reset();
         last_failure_.clear();
         findings_.clear();
@@ -105,7 +105,7 @@ class DealerWire final : public Wire {
         broken_ = true;
       }
     }
-    if (is_connecting_ && !is_greeted_ && !route_.has_relay()) diagnose();
+    if (is_connecting_ && !is_greeted_ && !route_.has_relay()) diagnose_connection();
   }
 
   void report_losses(const Sink& sink) override {
@@ -120,7 +120,7 @@ class DealerWire final : public Wire {
   }
 
  private:
-  struct Finding {
+  struct Diagnosis {
     std::string cause, logged;
     Clock::time_point next_probe;
   };
@@ -148,7 +148,7 @@ class DealerWire final : public Wire {
 
   void connect_if_due() {
     if (is_connecting_ || Clock::now() < next_attempt_) return;
-    const std::optional<ZmqAddress> address = route_.next();
+    const std::optional<ZmqAddress> address = route_.next_address();
     if (route_has_failed() && !address) return back_off();
     address_ = address.value_or(address_);
     if (!route_.has_relay()) last_failure_.clear();  // the name is known now
@@ -177,23 +177,23 @@ class DealerWire final : public Wire {
 
   // Probes why an attempt has failed or hangs, which libzmq does not tell. Clients often start before their
   // server, so the cause is logged only after a while.
-  void diagnose() {
+  void diagnose_connection() {
     constexpr std::chrono::milliseconds kHiccup{250}, kHanging{1'000}, kBetweenProbes{10'000};
     const auto now = Clock::now();
     if (now < (broken_ ? down_since_ + kHiccup : next_attempt_ + kHanging)) return;
-    Finding& finding = findings_[address_.text];
+    Diagnosis& finding = findings_[address_.text];
     if (now >= finding.next_probe) {
-      const std::optional<LinkFailure> failure = find_obstacle(address_);
+      const std::optional<LinkFailure> failure = probe_for_link_failure(address_);
       finding.cause = failure ? failure->reason : "";
       finding.next_probe = now + kBetweenProbes;
       // Give up this address now: libzmq would wait half a minute for another program's greeting.
       if (failure && failure->step == LinkStep::server) broken_ = true;
     }
     if (finding.cause.empty() || now - down_since_ < settings_.limits.heartbeat_timeout) return;
-    if (std::exchange(finding.logged, finding.cause) != finding.cause) warn_of(finding.cause);
+    if (std::exchange(finding.logged, finding.cause) != finding.cause) warn_unreachable(finding.cause);
   }
 
-  void warn_of(const std::string& cause) const {
+  void warn_unreachable(const std::string& cause) const {
     log_warning("cannot reach the server at " + endpoint_ + ", and trying again: " + cause);
   }
 
@@ -203,7 +203,7 @@ class DealerWire final : public Wire {
     if (!failure) return false;
     if (failure->is_lasting && !was_ever_greeted_)
       throw ConfigError("server.connect = " + endpoint_ + ": " + failure->reason);
-    if (std::exchange(last_failure_, failure->reason) != failure->reason) warn_of(failure->reason);
+    if (std::exchange(last_failure_, failure->reason) != failure->reason) warn_unreachable(failure->reason);
     return true;
   }
 
@@ -254,7 +254,7 @@ class DealerWire final : public Wire {
   Clock::time_point next_attempt_{};
   Clock::time_point next_question_{};
   Clock::time_point down_since_ = Clock::now();
-  std::map<std::string, Finding> findings_;  // by address, since the last handshake
+  std::map<std::string, Diagnosis> findings_;  // by address, since the last handshake
   std::chrono::milliseconds back_off_ = settings_.reconnect_min;
   int fd_ = -1;
   bool is_connecting_ = false;

@@ -22,19 +22,19 @@ struct SentPartOwner {
   std::shared_ptr<const Departure> departure;
 };
 
-void release_kept(void*, void* kept) {
+void release_sent_part(void*, void* kept) {
   std::unique_ptr<SentPartOwner>(static_cast<SentPartOwner*>(kept)).reset();
 }
 
 // The parts of one received message. Parts beyond the second are counted and dropped.
-struct Parts {
+struct MessageParts {
   zmq::message_t header;
   zmq::message_t payload;
   std::size_t count = 0;
 };
 
-Parts receive_parts(zmq::socket_t& socket, zmq::message_t first) {
-  Parts parts;
+MessageParts receive_parts(zmq::socket_t& socket, zmq::message_t first) {
+  MessageParts parts;
   parts.header = std::move(first);
   parts.count = 1;
   for (bool more = parts.header.more(); more; ++parts.count) {
@@ -47,7 +47,7 @@ Parts receive_parts(zmq::socket_t& socket, zmq::message_t first) {
 }
 
 // Decodes a message's parts into a frame. An empty payload has no part of its own.
-Result<Frame> decode(Parts parts, std::uint64_t max_payload_bytes) {
+Result<Frame> decode_parts(MessageParts parts, std::uint64_t max_payload_bytes) {
   if (parts.count > 2) {
     return Fault{FaultKind::malformed, "message of " + std::to_string(parts.count) + " parts"};
   }
@@ -83,15 +83,15 @@ std::vector<zmq::message_t> parts_of(const Outgoing& outgoing) {
     last = kept->payload.bytes;
   }
   // libzmq takes a mutable pointer and does not write through it on tcp and ipc.
-  parts.emplace_back(const_cast<std::byte*>(last.data()), last.size(), release_kept, kept.get());
-  (void)kept.release();  // now libzmq's, until release_kept()
+  parts.emplace_back(const_cast<std::byte*>(last.data()), last.size(), release_sent_part, kept.get());
+  (void)kept.release();  // now libzmq's, until release_sent_part()
   return parts;
 }
 
 Received receive_frame(zmq::socket_t& socket, zmq::message_t first, std::uint64_t max_payload_bytes) {
-  Parts parts = receive_parts(socket, std::move(first));
+  MessageParts parts = receive_parts(socket, std::move(first));
   const bool is_long = parts.payload.size() >= kFirstPart;
-  return {decode(std::move(parts), max_payload_bytes), is_long};
+  return {decode_parts(std::move(parts), max_payload_bytes), is_long};
 }
 
 // libzmq's own heartbeats stay off: they take a peer for dead in the middle of a long message, and in

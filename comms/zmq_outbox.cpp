@@ -11,7 +11,7 @@ bool ZmqOutbox::write(Wire& wire, const Told& told) {
     std::size_t written = 0;
     Progress progress = write_between(wire, waiting);
     while (progress == Progress::done && !waiting.frames.empty()) {
-      progress = write_first(wire, waiting);
+      progress = write_first_queued(wire, waiting);
       if (progress != Progress::done) break;
       waiting.frames.pop_front();
       ++written;
@@ -34,7 +34,7 @@ ZmqOutbox::Progress ZmqOutbox::write_between(Wire& wire, Queue& queue) {
   return Progress::done;
 }
 
-ZmqOutbox::Progress ZmqOutbox::write_first(Wire& wire, Queue& queue) {
+ZmqOutbox::Progress ZmqOutbox::write_first_queued(Wire& wire, Queue& queue) {
   const Outgoing& first = queue.frames.front();
   const auto progress = [](Sent sent) {
     return sent == Sent::yes ? Progress::done : sent == Sent::gone ? Progress::gone : Progress::blocked;

@@ -36,7 +36,7 @@ class ZmqOutbox {
   };
   enum class Progress { done, waits, blocked, gone };
   static Progress write_between(Wire& wire, Queue& queue);
-  Progress write_first(Wire& wire, Queue& queue);
+  Progress write_first_queued(Wire& wire, Queue& queue);
 
   std::map<Rank, Queue> queues_;
   std::shared_ptr<const void> group_ = std::make_shared<char>();

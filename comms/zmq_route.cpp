@@ -48,7 +48,7 @@ bool becomes_ready(const Descriptor& socket, decltype(pollfd::events) events) {
 }
 
 // Connects with a short timeout. Returns 0, or an errno.
-int connect_briefly(const Descriptor& socket, const addrinfo& to) {
+int connect_with_timeout(const Descriptor& socket, const addrinfo& to) {
   if (socket.get() < 0 || (::connect(socket.get(), to.ai_addr, to.ai_addrlen) != 0 && errno != EINPROGRESS))
     return errno;
   int error = ETIMEDOUT;
@@ -58,7 +58,7 @@ int connect_briefly(const Descriptor& socket, const addrinfo& to) {
 }
 
 // Returns a server's first bytes. A ZeroMQ server speaks first; a web server only after a request.
-std::string first_bytes_from(const Descriptor& socket) {
+std::string read_first_bytes(const Descriptor& socket) {
   constexpr std::string_view kRequest = "HEAD / HTTP/1.0\r\n\r\n";
   if (!becomes_ready(socket, POLLIN)) ::send(socket.get(), kRequest.data(), kRequest.size(), MSG_NOSIGNAL);
   std::array<char, 16> bytes{};
@@ -66,7 +66,7 @@ std::string first_bytes_from(const Descriptor& socket) {
   return {bytes.data(), count > 0 ? static_cast<std::size_t>(count) : 0};
 }
 
-std::deque<ZmqAddress> addresses_of(const std::string& name, const std::string& port) {
+std::deque<ZmqAddress> resolve_addresses(const std::string& name, const std::string& port) {
   if (name == "localhost")
     return {{"tcp://127.0.0.1:" + port, true, false}, {"tcp://[::1]:" + port, true, true}};
   const AddressList found = resolve_host(name, "0", 0);
@@ -81,10 +81,10 @@ std::deque<ZmqAddress> addresses_of(const std::string& name, const std::string& 
 
 }  // namespace
 
-ZmqAddress bindable(const ZmqAddress& address) {
+ZmqAddress bindable_address(const ZmqAddress& address) {
   const std::string host = tcp_host_of(address.text);
   if (!is_host_name(host) || if_nametoindex(host.c_str()) != 0) return address;
-  for (const ZmqAddress& one : addresses_of(host, tcp_port_of(address.text))) {
+  for (const ZmqAddress& one : resolve_addresses(host, tcp_port_of(address.text))) {
     const AddressList own = resolve_host(tcp_host_of(one.text), "0", AI_NUMERICHOST);
     if (!own) continue;
     const Descriptor socket(::socket(own->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
@@ -93,19 +93,19 @@ ZmqAddress bindable(const ZmqAddress& address) {
   return address;
 }
 
-std::optional<LinkFailure> find_obstacle(const ZmqAddress& address) {
+std::optional<LinkFailure> probe_for_link_failure(const ZmqAddress& address) {
   const AddressList to = resolve_host(tcp_host_of(address.text), tcp_port_of(address.text), AI_NUMERICHOST);
   if (!to) return std::nullopt;
   const auto failure = [&](LinkStep step, const std::string& cause) {
     return LinkFailure{step, address.text.substr(6) + ": " + cause};
   };
   const Descriptor socket(::socket(to->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
-  if (const int error = connect_briefly(socket, *to); error != 0)
+  if (const int error = connect_with_timeout(socket, *to); error != 0)
     return failure(LinkStep::connection,
                    in_lower_case(std::generic_category().message(error)) +
                        (error == ECONNREFUSED ? "; check the port, and that the server runs"
                                               : "; check the address and the firewall"));
-  const std::string answer = first_bytes_from(socket);
+  const std::string answer = read_first_bytes(socket);
   if (answer.starts_with('\xff')) return std::nullopt;
   if (answer.empty())
     return failure(
@@ -125,9 +125,9 @@ ZmqRoute::ZmqRoute(const ZmqClientSettings& settings) {
     name_ = host;
 }
 
-std::optional<ZmqAddress> ZmqRoute::next() {
+std::optional<ZmqAddress> ZmqRoute::next_address() {
   if (untried_.empty())
-    untried_ = has_name() ? addresses_of(name_, tcp_port_of(server_)) : std::deque{address_};
+    untried_ = has_name() ? resolve_addresses(name_, tcp_port_of(server_)) : std::deque{address_};
   is_unknown_ = untried_.empty();
   if (is_unknown_) return std::nullopt;
   ZmqAddress address = std::move(untried_.front());

@@ -11,11 +11,11 @@
 namespace gossamer {
 
 // Returns the address for a listening socket. A host name becomes its first address on this machine.
-ZmqAddress bindable(const ZmqAddress& address);
+ZmqAddress bindable_address(const ZmqAddress& address);
 
 // Connects once, and returns why no ZeroMQ server answers there, with the remedy. Not set if one does, or
 // if the address is not numeric. Takes up to 1.5 s.
-std::optional<LinkFailure> find_obstacle(const ZmqAddress& address);
+std::optional<LinkFailure> probe_for_link_failure(const ZmqAddress& address);
 
 // The addresses to which a client's socket connects: each of a host name's in turn, or its relay's.
 class ZmqRoute {
@@ -25,16 +25,16 @@ class ZmqRoute {
 
   // Returns the server's address for messages.
   const std::string& server() const noexcept { return server_; }
-  // Returns whether the server has a host name, so that next() may wait for DNS.
+  // Returns whether the server has a host name, so that next_address() may wait for DNS.
   bool has_name() const noexcept { return !name_.empty(); }
 
   bool has_relay() const noexcept { return relay_ != nullptr; }
 
   // Returns the next address to try; nothing if the host name is unknown.
-  std::optional<ZmqAddress> next();
+  std::optional<ZmqAddress> next_address();
   bool has_untried() const noexcept { return !untried_.empty(); }
   // Makes an address that has reached the server the next one to try.
-  void keep(const ZmqAddress& address) { untried_ = {address}; }
+  void prefer_address(const ZmqAddress& address) { untried_ = {address}; }
   // Returns, once, why the last attempt failed outside libzmq: in DNS or in the relay.
   std::optional<LinkFailure> take_failure();
 

@@ -53,7 +53,7 @@ class RouterWire final : public Wire {
                          ? std::optional(parse_web_address("server.listen", settings.listen))
                          : std::nullopt;
     const ZmqAddress address =
-        bindable(parse_zmq_address("server.listen", web ? "tcp://127.0.0.1:*" : settings.listen));
+        bindable_address(parse_zmq_address("server.listen", web ? "tcp://127.0.0.1:*" : settings.listen));
     if (web && !zap_ && !settings.insecure) {
       throw ConfigError(
           "server.listen = " + settings.listen +
@@ -94,7 +94,7 @@ class RouterWire final : public Wire {
   Sent write(const Outgoing& outgoing) override {
     const auto peer = peers_.find(outgoing.to);
     if (peer == peers_.end()) return Sent::gone;
-    const Sent sent = write_to(peer->second.name, outgoing);
+    const Sent sent = write_to_peer(peer->second.name, outgoing);
     if (sent == Sent::gone) lost_.insert(outgoing.to);
     return sent;
   }
@@ -156,7 +156,7 @@ class RouterWire final : public Wire {
     if (!frame && rank < 0 && settings_.limits.resume_timeout.count() > 0) {
       // The lost frame may have opened a session, so later ones must not pass for a peer without one.
       watch_.end(fd);
-      retire(name);
+      retire_routing_id(name);
     }
     if (!frame) {
       sink(Fault{FaultKind::malformed, from + ": " + frame.fault().reason, rank});
@@ -193,7 +193,7 @@ class RouterWire final : public Wire {
     }
     if (zap_) {
       zap_->answer();
-      if (zap_->keys().refresh(AdmittedKeys::Clock::now())) end_revoked();
+      if (zap_->keys().refresh(AdmittedKeys::Clock::now())) disconnect_revoked_peers();
     }
   }
 
@@ -212,7 +212,7 @@ class RouterWire final : public Wire {
     std::string key{};    // the public key, with CURVE
   };
 
-  Sent write_to(const std::string& name, const Outgoing& outgoing) {
+  Sent write_to_peer(const std::string& name, const Outgoing& outgoing) {
     try {
       const auto more = zmq::send_flags::sndmore | zmq::send_flags::dontwait;
       if (!socket_.send(zmq::buffer(name), more)) return Sent::blocked;
@@ -237,11 +237,12 @@ class RouterWire final : public Wire {
     if (!objection) return true;
     zap_->refusals().warn("refused a client at " + peer.address + ": " + *objection);
     if (header.type == FrameType::hello)
-      static_cast<void>(write_to(peer.name, {-1, encode_text(FrameType::refuse, 0, 0, *objection), nullptr}));
+      static_cast<void>(
+          write_to_peer(peer.name, {-1, encode_text(FrameType::refuse, 0, 0, *objection), nullptr}));
     return false;
   }
 
-  void end_revoked() {
+  void disconnect_revoked_peers() {
     for (const auto& [rank, peer] : peers_) {
       if (zap_->keys().has(peer.key)) continue;
       zap_->refusals().warn("ended the connection from " + peer.address + ": its key " + peer.key +
@@ -262,7 +263,7 @@ class RouterWire final : public Wire {
 
   // Remembers a lost peer's name: after an error libzmq reports the end of a connection before its last
   // messages, which must not pass for a new peer's. libzmq's names begin with a zero and are never reused.
-  void retire(const std::string& name) {
+  void retire_routing_id(const std::string& name) {
     if (!name.starts_with('\0') || !retired_.insert(name).second) return;
     retirement_order_.push_back(name);
     if (retirement_order_.size() <= kMostRetired) return;
@@ -270,11 +271,11 @@ class RouterWire final : public Wire {
     retirement_order_.pop_front();
   }
 
-  std::optional<Peer> forget(Rank rank) {
+  std::optional<Peer> remove_peer(Rank rank) {
     auto peer = peers_.extract(rank);
     if (!peer) return std::nullopt;
     ranks_.erase(peer.mapped().name);
-    retire(peer.mapped().name);
+    retire_routing_id(peer.mapped().name);
     if (const auto holder = holders_.find(peer.mapped().fd);
         holder != holders_.end() && holder->second == rank)
       holders_.erase(holder);
@@ -283,7 +284,7 @@ class RouterWire final : public Wire {
 
   void report_loss(Rank rank, const Sink& sink) {
     const std::string reason = loss_of(rank);
-    if (forget(rank)) sink(Fault{FaultKind::disconnected, reason, rank});
+    if (remove_peer(rank)) sink(Fault{FaultKind::disconnected, reason, rank});
     timed_out_.erase(rank);
   }
 

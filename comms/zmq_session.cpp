@@ -82,9 +82,9 @@ bool Session::send_word(Wire& wire, Frame word) {
   return true;
 }
 
-Result<bool> Session::hear(const Frame& frame) {
+Result<bool> Session::handle_frame(const Frame& frame) {
   seems_stuck_ = false;
-  if (stamp_) return take_stamped(frame);
+  if (stamp_) return handle_stamped_frame(frame);
   position_ += length_on_wire(frame);
   const FrameHeader& header = frame.header;
   // A refusal has no number if it comes from the wire itself, or from a release without sessions.
@@ -92,13 +92,13 @@ Result<bool> Session::hear(const Frame& frame) {
   if (header.type != FrameType::heartbeat) return malformed("a message without its number");
   const SessionWord word = session_word(header);
   if (word != SessionWord::none) own_bytes_ += kFrameHeaderBytes;
-  if (word == SessionWord::open) return take_open(header);
+  if (word == SessionWord::open) return handle_open_frame(header);
   if (!is_open_) return malformed("the session was not opened");
   if (word == SessionWord::none) {
     breaks_ = 0;  // a heartbeat follows all repeated messages
     return true;
   }
-  if (static_cast<std::uint64_t>(header.round) > next_ || !confirm(header.round))
+  if (static_cast<std::uint64_t>(header.round) > next_ || !drop_confirmed(header.round))
     return malformed("a receipt for messages that were not sent");
   if (word != SessionWord::stamp) return false;
   if (header.sequence != received_) return malformed("a message is missing");
@@ -106,15 +106,16 @@ Result<bool> Session::hear(const Frame& frame) {
   return false;
 }
 
-Result<bool> Session::take_open(const FrameHeader& open) {
-  if (is_open_ || open.run_id != id_ || !confirm(open.round)) return malformed("another session was opened");
+Result<bool> Session::handle_open_frame(const FrameHeader& open) {
+  if (is_open_ || open.run_id != id_ || !drop_confirmed(open.round))
+    return malformed("another session was opened");
   if (!may_send_) next_ = first_;
   next_ = std::max(next_, first_);
   is_open_ = was_open_ = may_send_ = true;
   return false;
 }
 
-Result<bool> Session::take_stamped(const Frame& frame) {
+Result<bool> Session::handle_stamped_frame(const Frame& frame) {
   const FrameHeader stamp = stamp_.value_or(FrameHeader{});
   const auto length = static_cast<std::uint64_t>(stamp.client);
   const bool is_skipped = session_word(frame.header) == SessionWord::skipped;
@@ -128,7 +129,7 @@ Result<bool> Session::take_stamped(const Frame& frame) {
   return !is_skipped;
 }
 
-bool Session::confirm(Round received) {
+bool Session::drop_confirmed(Round received) {
   const auto count = static_cast<std::uint64_t>(received);
   if (count < first_ || count > written_) return false;
   for (; first_ < count; ++first_) {

@@ -35,9 +35,9 @@ class Session {
   // Returns whether both ends have sent `open` on the current connection.
   bool is_open() const noexcept { return is_open_; }
   // Returns how many connections were lost since anything last arrived.
-  int breaks() const noexcept { return breaks_; }
+  int lost_connections() const noexcept { return breaks_; }
   // Returns how many messages the other end has not confirmed.
-  std::size_t kept() const noexcept { return kept_.size(); }
+  std::size_t unconfirmed_count() const noexcept { return kept_.size(); }
 
   void attach(Rank connection);
   void detach();
@@ -49,7 +49,7 @@ class Session {
   void write_heartbeat(Wire& wire, const Frame& heartbeat);
 
   // Takes a received frame, and returns whether it is for the caller. A fault makes the connection useless.
-  Result<bool> hear(const Frame& frame);
+  Result<bool> handle_frame(const Frame& frame);
   bool expects_message() const noexcept { return stamp_.has_value(); }
   // Returns whether libzmq waits for more bytes than the announced message has, at two calls in a row.
   // `bytes_read` counts all bytes read from the current connection.
@@ -62,9 +62,9 @@ class Session {
   std::uint64_t length_on_wire(const Frame& frame) const noexcept;
   std::uint64_t checksum(const Frame& frame) const noexcept;
   bool send_word(Wire& wire, Frame word);
-  bool confirm(Round received);
-  Result<bool> take_open(const FrameHeader& open);
-  Result<bool> take_stamped(const Frame& frame);
+  bool drop_confirmed(Round received);
+  Result<bool> handle_open_frame(const FrameHeader& open);
+  Result<bool> handle_stamped_frame(const Frame& frame);
 
   std::uint64_t id_;
   bool has_keys_;

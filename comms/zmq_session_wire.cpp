@@ -71,11 +71,11 @@ class SessionWire final : public Wire {
     Session& session = found->second.session;
     if (outgoing.frame.header.type == FrameType::heartbeat) {
       session.write_heartbeat(*wire_, outgoing.frame);
-    } else if (session.kept() >= limits_.queue_frames) {
+    } else if (session.unconfirmed_count() >= limits_.queue_frames) {
       return Sent::blocked;
     } else {
       session.add(outgoing);
-      note_name(found->second, outgoing.frame.header);
+      record_peer_name(found->second, outgoing.frame.header);
     }
     if (!session.write(*wire_)) due_.insert(outgoing.to);
     own_bytes_ += session.take_own_bytes();
@@ -85,7 +85,7 @@ class SessionWire final : public Wire {
   void end(Rank rank) override {
     if (const auto plain = sessionless_.find(rank); plain != sessionless_.end())
       return wire_->end(plain->second);
-    if (peers_.contains(rank)) finish(rank);
+    if (peers_.contains(rank)) end_session(rank);
   }
 
   bool read(const Sink& sink) override {
@@ -94,7 +94,7 @@ class SessionWire final : public Wire {
 
   void note_events() override {
     wire_->note_events();
-    write_due();
+    write_due_frames();
   }
 
   void report_losses(const Sink& sink) override {
@@ -102,12 +102,12 @@ class SessionWire final : public Wire {
     const Clock::time_point now = Clock::now();
     if (now >= next_check_) check_progress(now, sink);
     for (const auto& [rank, until] : std::map(broken_)) {
-      if (now >= until && !waits_longer(rank, now - until)) finish(rank);
+      if (now >= until && !extends_wait(rank, now - until)) end_session(rank);
     }
     for (Fault& loss : std::exchange(losses_, {})) sink(std::move(loss));
     if (!is_server_ && peers_.empty()) begin_client_session();
     if (!is_server_ && !connections_.contains(0)) attach(0, 0);
-    write_due();
+    write_due_frames();
   }
 
  private:
@@ -121,7 +121,7 @@ class SessionWire final : public Wire {
   // Marks an entry of connections_ whose further frames are ignored.
   static constexpr Rank kAbandoned = -1;
 
-  void note_name(Peer& peer, const FrameHeader& header) const {
+  void record_peer_name(Peer& peer, const FrameHeader& header) const {
     const bool has_id = header.type == FrameType::hello || header.type == FrameType::welcome;
     using Kind = NeededPeers::Kind;
     const NeededPeers& needed = limits_.needed;
@@ -132,7 +132,7 @@ class SessionWire final : public Wire {
     peer.needed += std::to_string(header.client - needed.first);
   }
 
-  bool waits_longer(Rank rank, Clock::duration overdue) {
+  bool extends_wait(Rank rank, Clock::duration overdue) {
     Peer& peer = peers_.at(rank);
     if (peer.needed.empty() || limits_.resume_timeout + overdue >= limits_.heartbeat_timeout) return false;
     const auto connected = std::ssize(peers_) - std::ssize(broken_);
@@ -155,7 +155,7 @@ class SessionWire final : public Wire {
     due_.insert(rank);
   }
 
-  void abandon(Rank connection) {
+  void abandon_connection(Rank connection) {
     connections_[connection] = kAbandoned;
     wire_->end(connection);
   }
@@ -176,7 +176,7 @@ class SessionWire final : public Wire {
     }
   }
 
-  void write_due() {
+  void write_due_frames() {
     if (Clock::now() >= receipts_at_) {
       due_.merge(std::exchange(owed_receipts_, {}));
       receipts_at_ = Clock::time_point::max();
@@ -193,19 +193,20 @@ class SessionWire final : public Wire {
   void route_frame(Result<Message> item, const Sink& sink) {
     const Rank connection = item ? item.value().from : item.fault().peer;
     const auto known = connections_.find(connection);
-    if (!item && item.fault().kind == FaultKind::disconnected) return lose(item.fault(), sink);
+    if (!item && item.fault().kind == FaultKind::disconnected)
+      return handle_connection_loss(item.fault(), sink);
     if (known == connections_.end()) return accept_connection(std::move(item), sink);
     const Rank rank = known->second;
     if (rank == kAbandoned) return;
     if (sessionless_.contains(rank)) return forward_sessionless(std::move(item), rank, sink);
     if (!item) return replace_connection(rank, item.fault().reason, sink);
     if (session_word(item.value().frame.header) == SessionWord::close) {
-      finish(rank);
+      end_session(rank);
       if (is_server_) losses_.back().reason += ", since the client has closed it";
       if (is_server_) losses_.back().code = FailureCode::closed;
       return;
     }
-    hear(rank, std::move(item).value(), sink);
+    handle_message(rank, std::move(item).value(), sink);
   }
 
   static void forward_sessionless(Result<Message> item, Rank rank, const Sink& sink) {
@@ -226,7 +227,7 @@ class SessionWire final : public Wire {
       sessionless_[last_rank_] = connection;
       return forward_sessionless(std::move(item), last_rank_, sink);
     }
-    if (word != SessionWord::open) return abandon(connection);
+    if (word != SessionWord::open) return abandon_connection(connection);
     auto session = ranks_.find(header.run_id);
     if (session == ranks_.end() && header.sequence != 0) {
       connections_[connection] = kAbandoned;  // the client will end the connection
@@ -239,16 +240,16 @@ class SessionWire final : public Wire {
     const Rank rank = session->second;
     // The client may know of a break before this end does.
     if (const auto old = peers_.at(rank).session.connection()) {
-      abandon(*old);
-      if (!wait_for_return(rank, sink)) return abandon(connection);
+      abandon_connection(*old);
+      if (!wait_for_return(rank, sink)) return abandon_connection(connection);
     }
     attach(rank, connection);
-    hear(rank, std::move(item).value(), sink);
+    handle_message(rank, std::move(item).value(), sink);
   }
 
-  void hear(Rank rank, Message message, const Sink& sink) {
+  void handle_message(Rank rank, Message message, const Sink& sink) {
     Peer& peer = peers_.at(rank);
-    const Result<bool> is_for_caller = peer.session.hear(message.frame);
+    const Result<bool> is_for_caller = peer.session.handle_frame(message.frame);
     if (!is_for_caller) return replace_connection(rank, is_for_caller.fault().reason, sink);
     if (message.frame.header.type == FrameType::chunk || peer.session.expects_message()) {
       owed_receipts_.insert(rank);
@@ -263,7 +264,7 @@ class SessionWire final : public Wire {
       peer.damage.clear();
       peer.is_awaited = false;
     }
-    note_name(peer, message.frame.header);
+    record_peer_name(peer, message.frame.header);
     message.from = rank;
     if (is_for_caller.value()) sink(std::move(message));
   }
@@ -272,17 +273,17 @@ class SessionWire final : public Wire {
   void replace_connection(Rank rank, const std::string& damage, const Sink& sink) {
     Peer& peer = peers_.at(rank);
     peer.damage = damage;
-    if (const auto connection = peer.session.connection()) abandon(*connection);
+    if (const auto connection = peer.session.connection()) abandon_connection(*connection);
     wait_for_return(rank, sink);
   }
 
-  void lose(const Fault& loss, const Sink& sink) {
+  void handle_connection_loss(const Fault& loss, const Sink& sink) {
     const auto connection = connections_.extract(loss.peer);
     if (!connection || connection.mapped() == kAbandoned) return;
     const Rank rank = connection.mapped();
     if (sessionless_.erase(rank) > 0) return sink(Fault{loss.kind, loss.reason, rank});
     peers_.at(rank).loss = loss.reason;
-    if (wait_for_return(rank, sink) && wire_->has_timed_out(loss.peer)) finish(rank);
+    if (wait_for_return(rank, sink) && wire_->has_timed_out(loss.peer)) end_session(rank);
   }
 
   // Detaches a session to await a new connection. Returns false if the session is over instead.
@@ -290,21 +291,21 @@ class SessionWire final : public Wire {
     Peer& peer = peers_.at(rank);
     peer.session.detach();
     broken_.try_emplace(rank, Clock::now() + limits_.resume_timeout);
-    if (peer.session.breaks() <= kMostBreaks) return true;
-    const std::string times = " " + std::to_string(peer.session.breaks()) + " times in a row";
+    if (peer.session.lost_connections() <= kMostBreaks) return true;
+    const std::string times = " " + std::to_string(peer.session.lost_connections()) + " times in a row";
     if (!peer.damage.empty()) sink(Fault{FaultKind::malformed, peer.damage + "," + times, rank});
     peer.loss = "the connection broke" + times + (peer.damage.empty() ? "" : ": " + peer.damage);
-    finish(rank);
+    end_session(rank);
     return false;
   }
 
-  void finish(Rank rank) {
+  void end_session(Rank rank) {
     const auto ended = peers_.extract(rank);
     const Peer& peer = ended.mapped();
     const auto connection = peer.session.connection();
     const std::string loss = connection ? wire_->loss_of(*connection) : peer.loss;
     losses_.push_back({FaultKind::disconnected, loss.empty() ? peer.damage : loss, rank});
-    if (connection) abandon(*connection);
+    if (connection) abandon_connection(*connection);
     ranks_.erase(peer.session.id());
     broken_.erase(rank);
   }

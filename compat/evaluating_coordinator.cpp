@@ -48,13 +48,13 @@ Actions EvaluatingCoordinator::hold_commit(Actions actions, Seconds now) {
   const Commit& commit = std::get<Commit>(*found);
   const Round round = commit.metrics.round;
   if (round % every_ != 0 && round != rounds_ && !commit.last) return actions;
-  Actions asks = evaluate(commit, now);
+  Actions asks = begin_evaluation(commit, now);
   actions.erase(found);
   std::ranges::move(asks, std::back_inserter(actions));
   return actions;
 }
 
-Actions EvaluatingCoordinator::evaluate(Commit commit, Seconds now) {
+Actions EvaluatingCoordinator::begin_evaluation(Commit commit, Seconds now) {
   held_ = std::move(commit);
   const std::vector<ClientId> here = present();
   phase_.open(held_->metrics.round, WorkTerms::kEvaluate, {here.begin(), here.end()},

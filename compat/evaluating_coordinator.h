@@ -25,7 +25,7 @@ class EvaluatingCoordinator final : public WrappingCoordinator {
  private:
   // Holds back a commit whose model is to be evaluated.
   Actions hold_commit(Actions actions, Seconds now);
-  Actions evaluate(Commit commit, Seconds now);
+  Actions begin_evaluation(Commit commit, Seconds now);
   Actions end_evaluation();
 
   const std::unique_ptr<Compressor> down_;

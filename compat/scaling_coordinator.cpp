@@ -55,12 +55,12 @@ Actions ScalingCoordinator::hold_unscaled_work(Actions actions, Seconds now) {
   if (all_know) return actions;
   held_ = std::move(actions);
   since_ = now;
-  if (scale_.empty()) return ask(WorkTerms::kMeasure, {}, now);
-  return ask(WorkTerms::kScale, brief_of_scale(scale_).content, now);
+  if (scale_.empty()) return ask_clients(WorkTerms::kMeasure, {}, now);
+  return ask_clients(WorkTerms::kScale, brief_of_scale(scale_).content, now);
 }
 
 // Polls the connected clients that do not know the scale yet.
-Actions ScalingCoordinator::ask(std::int64_t task, Compressed content, Seconds now) {
+Actions ScalingCoordinator::ask_clients(std::int64_t task, Compressed content, Seconds now) {
   asked_.clear();
   const ClientId first = children().first;
   for (ClientId client = first; client < first + population(); ++client) {
@@ -79,17 +79,17 @@ Actions ScalingCoordinator::end_phase(Seconds now) {
     if (!scale_.empty()) {
       announced_ = true;
       actions.emplace_back(Scaled{scale_});
-      std::ranges::move(ask(WorkTerms::kScale, brief_of_scale(scale_).content, now),
+      std::ranges::move(ask_clients(WorkTerms::kScale, brief_of_scale(scale_).content, now),
                         std::back_inserter(actions));
       return std::move(actions);
     }
   }
   clients_with_scale_.insert(asked_.begin(), asked_.end());
-  std::ranges::move(release(now), std::back_inserter(actions));
+  std::ranges::move(release_held_work(now), std::back_inserter(actions));
   return std::move(actions);
 }
 
-Actions ScalingCoordinator::release(Seconds now) {
+Actions ScalingCoordinator::release_held_work(Seconds now) {
   Actions actions = std::exchange(held_, {});
   if (scale_.empty()) {
     actions.clear();

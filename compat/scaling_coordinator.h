@@ -28,9 +28,9 @@ class ScalingCoordinator final : public WrappingCoordinator {
  private:
   // Holds back actions that send a model to a client that does not know the scale.
   Actions hold_unscaled_work(Actions actions, Seconds now);
-  Actions ask(std::int64_t task, Compressed content, Seconds now);
+  Actions ask_clients(std::int64_t task, Compressed content, Seconds now);
   Actions end_phase(Seconds now);
-  Actions release(Seconds now);
+  Actions release_held_work(Seconds now);
 
   const std::size_t features_;
   std::vector<float> scale_;               // means and deviations; empty until they are known

@@ -19,8 +19,8 @@ NumberSums& NumberSums::operator+=(const NumberSums& part) noexcept {
 bool Evaluation::has_all_scores() const noexcept {
   if (scores.size() < 2 || scores.size() != classes.size()) return false;
   for (std::size_t c = scores.size() == 2 ? 1 : 0; c < scores.size(); ++c) {
-    if (count_of(scores[c].positives) != classes[c].examples ||
-        count_of(scores[c].negatives) != count - classes[c].examples)
+    if (example_count(scores[c].positives) != classes[c].examples ||
+        example_count(scores[c].negatives) != count - classes[c].examples)
       return false;
   }
   return true;

@@ -24,7 +24,7 @@ void PeerProtocol::share_model(ClientId client) {
   const Round round = peer.completed + 1;
   peer.own = private_model(peer).share();
   const Compressed content =
-      copies_ ? copies_->next(client, peer.own, round) : encoded(peer.own, client, client, round);
+      copies_ ? copies_->next(client, peer.own, round) : encode_values(peer.own, client, client, round);
   for (const MixingWeight& entry : peer.row) {
     if (entry.peer != client)
       send(copies_ ? FrameType::difference : FrameType::share, {client, entry.peer, round, 0, content});
@@ -32,20 +32,20 @@ void PeerProtocol::share_model(ClientId client) {
 }
 
 // Applies a Gaia centre's update, and sends its significant changes to all other centres.
-void PeerProtocol::publish(ClientId client, FloatBuffer update) {
+void PeerProtocol::publish_update(ClientId client, FloatBuffer update) {
   Peer& peer = peers_.at(client);
   const Compressed content = peer.centre->publish(std::move(update), peer.model);
   for (ClientId other = 0; other < population_; ++other) {
     if (other != client) send(FrameType::difference, {client, other, peer.completed + 1, 0, content});
   }
-  if (!lockstep_) return complete(client);
+  if (!lockstep_) return complete_round(client);
   peer.waits_for_models = true;
-  use_models(client);
+  mix_arrived_models(client);
 }
 
 // Uses the neighbours' models once all that are not lost have arrived: the peer learns from them in this
 // round (codistillation), or mixes them after its step.
-void PeerProtocol::use_models(ClientId client) {
+void PeerProtocol::mix_arrived_models(ClientId client) {
   Peer& peer = peers_.at(client);
   if (!peer.waits_for_models) return;
   const auto& arrived = peer.arrived[peer.completed + 1];
@@ -68,9 +68,10 @@ void PeerProtocol::mix(ClientId client, const std::map<ClientId, Compressed>& ar
   if (peer.centre) {
     for (const auto& [from, content] : arrived) {
       const PeerShare share{from, client, peer.completed + 1, 0, content};
-      if (const auto taken = peer.centre->take(share, peer.model); !taken) drop(share, taken.fault().reason);
+      if (const auto taken = peer.centre->apply_share(share, peer.model); !taken)
+        drop_share(share, taken.fault().reason);
     }
-    return complete(client);
+    return complete_round(client);
   }
   const auto self = static_cast<Rank>(client);
   const std::size_t malformed = copies_ ? approach_copies(peer, self, arrived)
@@ -82,7 +83,7 @@ void PeerProtocol::mix(ClientId client, const std::map<ClientId, Compressed>& ar
                                std::to_string(malformed) + " malformed models of its neighbours"});
   if (overlaps_) peer.model.add(std::exchange(peer.update, {}));
   peer.own = {};
-  complete(client);
+  complete_round(client);
 }
 
 // Adds the differences to the public copies and mixes those. Returns how many were malformed.
@@ -139,23 +140,23 @@ void PeerProtocol::gossip_with_partner(ClientId client, bool line_is_free) {
   const Round round = peer.completed + 1;
   const GossipMethod method = plan_->settings().method;
   const bool asks = method == GossipMethod::pairwise;
-  if (is_codistillation_ && round + 1 < first_distillation_round_) return complete(client);
+  if (is_codistillation_ && round + 1 < first_distillation_round_) return complete_round(client);
   const auto other = plan_->partner(static_cast<Rank>(client), round,
                                     [this](Rank candidate) { return !lost_.contains(candidate); });
   // One-way messages need a free link: if training is faster than the link, models would pile up.
-  if (!other || !(asks || line_is_free)) return complete(client);
+  if (!other || !(asks || line_is_free)) return complete_round(client);
   const double weight = method == GossipMethod::go_sgd ? peer.model.halve_weight() : 0;
-  const Compressed content =
-      encoded(peer.references ? peer.references->difference(*other, private_model(peer)) : peer.model.share(),
-              client, *other, round);
+  const Compressed content = encode_values(
+      peer.references ? peer.references->difference(*other, private_model(peer)) : peer.model.share(), client,
+      *other, round);
   send(FrameType::share, {client, *other, round, weight, content});
   if (peer.references) peer.asked = content;
-  if (!asks) return complete(client);
+  if (!asks) return complete_round(client);
   note_statistics(peer);
   peer.waits_for = *other;
 }
 
-void PeerProtocol::take(FrameType type, PeerShare share) {
+void PeerProtocol::handle_share(FrameType type, PeerShare share) {
   const auto found = peers_.find(share.to);
   if (!plan_ || found == peers_.end()) return;
   Peer& peer = found->second;
@@ -165,71 +166,73 @@ void PeerProtocol::take(FrameType type, PeerShare share) {
     if (std::ssize(early_messages_) < (ahead + 1) * population_ * std::ssize(peers_))
       early_messages_.emplace_back(type, std::move(share));
   } else if (copies_ && type == FrameType::share) {
-    take_copy(share);
+    handle_copy(share);
   } else if (!lockstep_) {
-    take_async_message(type, share);
+    handle_async_message(type, share);
   } else if (share.round > peer.completed && share.round <= peer.completed + kRoundsAhead) {
     peer.arrived[share.round].try_emplace(share.from, std::move(share.content));
-    use_models(share.to);
+    mix_arrived_models(share.to);
   }
 }
 
-void PeerProtocol::take_copy(const PeerShare& share) {
+void PeerProtocol::handle_copy(const PeerShare& share) {
   Peer& peer = peers_.at(share.to);
   peer.bytes.received += wire_bytes(share.content);
   const auto row = plan_->row(static_cast<Rank>(share.to), share.round);
   const bool is_neighbour = std::ranges::find(row, share.from, &MixingWeight::peer) != row.end();
-  if (!is_neighbour || share.round != peer.completed) return drop(share, "a copy that nobody waits for");
+  if (!is_neighbour || share.round != peer.completed)
+    return drop_share(share, "a copy that nobody waits for");
   if (const auto held = copies_->hold(share.from, share.content, share.round); !held)
-    drop(share, held.fault().reason);
+    drop_share(share, held.fault().reason);
 }
 
-void PeerProtocol::take_async_message(FrameType type, const PeerShare& share) {
+void PeerProtocol::handle_async_message(FrameType type, const PeerShare& share) {
   Peer& peer = peers_.at(share.to);
   peer.bytes.received += wire_bytes(share.content);
   if (!is_codistillation_) ++peer.mixes;
   if (peer.centre) {
-    if (const auto taken = peer.centre->take(share, peer.model); !taken) drop(share, taken.fault().reason);
+    if (const auto taken = peer.centre->apply_share(share, peer.model); !taken)
+      drop_share(share, taken.fault().reason);
     return start_round_if_granted(share.to);
   }
-  if (type == FrameType::difference) return take_answer(share);
+  if (type == FrameType::difference) return handle_answer(share);
   if (is_codistillation_) {
     peer.teachers.insert_or_assign(share.from, share.content);
     return;
   }
   if (plan_->settings().method == GossipMethod::go_sgd) {
     const auto absorbed = peer.model.absorb(share.content, share.weight, *down_);
-    if (!absorbed) drop(share, absorbed.fault().reason);
+    if (!absorbed) drop_share(share, absorbed.fault().reason);
     return;
   }
-  run_or_remove(share.to, [&] { answer(share); });
+  run_or_remove_peer(share.to, [&] { answer_share(share); });
 }
 
-void PeerProtocol::answer(const PeerShare& share) {
+void PeerProtocol::answer_share(const PeerShare& share) {
   Peer& peer = peers_.at(share.to);
   Result<SharedFloats> values = peer.references ? peer.references->difference(share.from, private_model(peer))
                                                 : peer.model.half_difference(share.content, *down_);
-  if (!values) return drop(share, values.fault().reason);
-  const Compressed own = encoded(std::move(values).value(), share.to, share.from, share.round);
+  if (!values) return drop_share(share, values.fault().reason);
+  const Compressed own = encode_values(std::move(values).value(), share.to, share.from, share.round);
   const auto taken = peer.references ? exchange_differences(share.to, share.from, own, share.content)
                                      : peer.model.take(own, *down_);
-  if (!taken) return drop(share, taken.fault().reason);
+  if (!taken) return drop_share(share, taken.fault().reason);
   send(FrameType::difference, {share.to, share.from, share.round, 0, own});
 }
 
-void PeerProtocol::take_answer(const PeerShare& share) {
+void PeerProtocol::handle_answer(const PeerShare& share) {
   Peer& peer = peers_.at(share.to);
   if (peer.waits_for != share.from || share.round != peer.completed + 1)
-    return drop(share, "an answer that was not asked for");
+    return drop_share(share, "an answer that was not asked for");
   peer.model.set_last(peer.statistics);
   const auto given = peer.references ? exchange_differences(share.to, share.from, peer.asked, share.content)
                                      : peer.model.give(share.content, *down_);
-  if (!given) drop(share, given.fault().reason);
-  complete(share.to);
+  if (!given) drop_share(share, given.fault().reason);
+  complete_round(share.to);
 }
 
 // Compresses a gossip message. `to` is `from` if all neighbours get the same one.
-Compressed PeerProtocol::encoded(SharedFloats values, ClientId from, ClientId to, Round round) const {
+Compressed PeerProtocol::encode_values(SharedFloats values, ClientId from, ClientId to, Round round) const {
   Rng rng = message_rng(seed_, from, to, round);
   FloatBuffer state(down_->state_floats(), 0.0F);
   return down_->compress(std::move(values), state, {round}, rng);
@@ -241,7 +244,7 @@ void PeerProtocol::send(FrameType type, PeerShare share) {
   actions_.emplace_back(Send{type, std::move(share)});
 }
 
-void PeerProtocol::drop(const PeerShare& share, const std::string& reason) {
+void PeerProtocol::drop_share(const PeerShare& share, const std::string& reason) {
   actions_.emplace_back(Warn{"dropped what client " + std::to_string(share.from) + " sent to client " +
                              std::to_string(share.to) + ": " + reason});
 }

@@ -59,7 +59,7 @@ PeerProtocol::PeerProtocol(const Options& options, const ParameterLayout& layout
       first_distillation_round_(is_codistillation_ ? first_lesson(options)
                                                    : std::numeric_limits<Round>::max()) {
   for (const TensorSpec& tensor : layout.tensors()) {
-    if ((!lockstep_ || pace_.lag() > 0) && tensor.role == TensorRole::buffer)
+    if ((!lockstep_ || pace_.max_rounds_ahead() > 0) && tensor.role == TensorRole::buffer)
       statistics_ = std::max(statistics_, floats_ - tensor.offset);
   }
   if (has_line_search(options)) search_ = std::make_shared<PeerSearch>(options, trained_floats_);
@@ -92,7 +92,7 @@ PeerProtocol::Actions PeerProtocol::heard(const Frame& frame) {
   Peer& peer = found->second;
   switch (header.type) {
     case FrameType::model:
-      if (!peer.has_model || is_elastic_) begin(header.client, frame);
+      if (!peer.has_model || is_elastic_) begin_peer(header.client, frame);
       break;
     case FrameType::grant:
       peer.granted =
@@ -107,7 +107,7 @@ PeerProtocol::Actions PeerProtocol::heard(const Frame& frame) {
       if (lockstep_ && peer.completed < header.round) {
         peer.shown.insert(header.round);
       } else {
-        show(header.client);
+        report_state(header.client);
         is_done_ = !lockstep_ && header.round >= rounds_;
       }
       break;
@@ -133,11 +133,11 @@ PeerProtocol::Actions PeerProtocol::lost(ClientId client) {
   for (const ClientId id : waiting) {
     if (!peers_.contains(id)) continue;
     if (lockstep_) {
-      use_models(id);
+      mix_arrived_models(id);
     } else if (peers_.at(id).centre) {
       start_round_if_granted(id);
     } else {
-      complete(id);
+      complete_round(id);
     }
   }
   return take_actions();
@@ -157,7 +157,7 @@ PeerProtocol::Actions PeerProtocol::trained(ClientId client, PrivateUpdate updat
   }
   if (search_) {
     if (!search_->is_open()) peer.info = update.info;
-    sum_for_search(client, search_->term_of(update.info, update.values));
+    sum_for_search(client, search_->all_reduce_input(update.info, update.values));
     return take_actions();
   }
   peer.info = update.info;
@@ -168,14 +168,14 @@ PeerProtocol::Actions PeerProtocol::trained(ClientId client, PrivateUpdate updat
     // A peer that took no step would only shrink the mean. A private peer must not reveal that.
     if (!is_private_ && peer.info.samples == 0) peer.info.weight = 0;
   }
-  run_or_remove(client, [&] {
+  run_or_remove_peer(client, [&] {
     if (exchanges_gradients_ || (is_codistillation_ && lockstep_)) {
       peer.model.add(update.values);
-      complete(client, exchanged);
+      complete_round(client, exchanged);
     } else if (!plan_) {
       begin_sum(client, update.values);
     } else if (peer.centre) {
-      publish(client, std::move(update.values));
+      publish_update(client, std::move(update.values));
     } else if (!lockstep_) {
       peer.model.set_last(peer.statistics);
       peer.model.add(update.values);
@@ -188,7 +188,7 @@ PeerProtocol::Actions PeerProtocol::trained(ClientId client, PrivateUpdate updat
         peer.model.add(update.values);
         share_model(client);
       }
-      use_models(client);
+      mix_arrived_models(client);
     }
   });
   return take_actions();
@@ -206,7 +206,7 @@ PeerProtocol::Actions PeerProtocol::failed(ClientId client, const std::string& r
 PeerProtocol::Actions PeerProtocol::failed(ClientId client, const Fault& fault) {
   if (!search_ || !search_->is_open() || fault.code != FailureCode::diverged)
     return failed(client, fault.reason);
-  sum_for_search(client, search_->overflow());
+  sum_for_search(client, search_->overflow_input());
   return take_actions();
 }
 
@@ -219,16 +219,16 @@ void PeerProtocol::sum_for_search(ClientId client, FloatBuffer term) {
 void PeerProtocol::continue_search(ClientId client, ExchangeBytes exchanged) {
   Peer& peer = peers_.at(client);
   peer.bytes += exchanged;
-  search_->summed(client, peer.sums, peer.model.values());
+  search_->apply_sums(client, peer.sums, peer.model.values());
   if (search_->is_open()) {
     actions_.emplace_back(Train{client, peer.completed + 1, search_->point(), nullptr});
     return;
   }
   peer.model.set_last(search_->point().values);
   // The recorder could not know that this round is the last.
-  if (has_ended_search() && client <= PeerSearch::keeper_among(population_))
+  if (has_ended_search() && client <= PeerSearch::state_keeper(population_))
     peer.shown.insert(peer.completed + 1);
-  complete(client);
+  complete_round(client);
 }
 
 bool PeerProtocol::has_ended_search() const { return search_ && search_->report().end != SearchEnd::none; }
@@ -250,7 +250,7 @@ void PeerProtocol::begin_sum(ClientId client, std::span<const float> update) {
 
 PeerProtocol::Actions PeerProtocol::summed(ClientId client, ExchangeBytes exchanged) {
   if (search_) {
-    if (removed_peers_.empty()) run_or_remove(client, [&] { continue_search(client, exchanged); });
+    if (removed_peers_.empty()) run_or_remove_peer(client, [&] { continue_search(client, exchanged); });
     return take_actions();
   }
   Peer& peer = peers_.at(client);
@@ -259,16 +259,16 @@ PeerProtocol::Actions PeerProtocol::summed(ClientId client, ExchangeBytes exchan
   }
   peer.model.add_mean(peer.sums);
   if (peer.stale) {
-    peer.stale->summed(peer.model.share());
+    peer.stale->set_summed_model(peer.model.share());
     peer.state = std::move(peer.later_states.front());
     peer.later_states.pop_front();
   }
-  complete(client, exchanged);
+  complete_round(client, exchanged);
   return take_actions();
 }
 
 PeerProtocol::Actions PeerProtocol::arrived(FrameType type, PeerShare share) {
-  take(type, std::move(share));
+  handle_share(type, std::move(share));
   return take_actions();
 }
 
@@ -284,7 +284,7 @@ bool PeerProtocol::has_completed_run() const {
   return std::ranges::all_of(peers_, [&](const auto& entry) { return entry.second.completed >= rounds_; });
 }
 
-void PeerProtocol::run_or_remove(ClientId client, const std::function<void()>& step) {
+void PeerProtocol::run_or_remove_peer(ClientId client, const std::function<void()>& step) {
   try {
     step();
   } catch (const RunError& error) {
@@ -302,9 +302,9 @@ void PeerProtocol::leave(ClientId client, const std::string& reason) {
   begin_rounds();  // other peers of this process may have waited for this one
 }
 
-void PeerProtocol::begin(ClientId client, const Frame& model) {
+void PeerProtocol::begin_peer(ClientId client, const Frame& model) {
   Peer& peer = peers_.at(client);
-  peer.completed = pace_.clock_at(model.header.round);
+  peer.completed = pace_.completed_rounds_at(model.header.round);
   peer.granted = std::max(peer.granted, peer.completed);  // a newcomer's grant may come before its model
   FloatBuffer values;
   if (const auto restored = restore(client, model, values); !restored)
@@ -313,12 +313,12 @@ void PeerProtocol::begin(ClientId client, const Frame& model) {
   peer.has_model = true;
   peer.is_at_work = false;
   peer.recorded = std::max(peer.recorded, std::min(model.header.round, rounds_));
-  if (pace_.lag() > 0) {
-    peer.stale.emplace(pace_.lag(), statistics_, peer.completed, peer.model.share());
+  if (pace_.max_rounds_ahead() > 0) {
+    peer.stale.emplace(pace_.max_rounds_ahead(), statistics_, peer.completed, peer.model.share());
     peer.later_states = {peer.state};
   }
   if (copies_) init_public_copies(client, peer.completed);
-  for (auto& [type, share] : std::exchange(early_messages_, {})) take(type, std::move(share));
+  for (auto& [type, share] : std::exchange(early_messages_, {})) handle_share(type, std::move(share));
   if (peers_.contains(client)) start_round_if_granted(client);
 }
 
@@ -366,10 +366,10 @@ std::vector<std::span<const float>> PeerProtocol::exchange_state_of(ClientId cli
   return kept;
 }
 
-void PeerProtocol::show(ClientId client) {
+void PeerProtocol::report_state(ClientId client) {
   const Peer& peer = peers_.at(client);
   SharedFloats shown = peer.model.share();
-  const bool keeps_search = search_ && client == PeerSearch::keeper_among(population_);
+  const bool keeps_search = search_ && client == PeerSearch::state_keeper(population_);
   if (const auto kept = exchange_state_of(client); !kept.empty() || keeps_state_ || keeps_search) {
     FloatBuffer all(shown.values.begin(), shown.values.end());
     for (const auto part : kept) all.insert(all.end(), part.begin(), part.end());
@@ -393,18 +393,18 @@ void PeerProtocol::start_round_if_granted(ClientId client) {
 
 // Starts the next all-reduce or round of a peer that trains ahead. One of each may run at once.
 void PeerProtocol::advance_stale_rounds(ClientId client) {
-  run_or_remove(client, [&] {
+  run_or_remove_peer(client, [&] {
     Peer& peer = peers_.at(client);
     StaleRounds& stale = *peer.stale;
-    if (!peer.is_at_work && stale.trained() > peer.completed) {
+    if (!peer.is_at_work && stale.trained_rounds() > peer.completed) {
       const StaleRounds::Unsummed update = stale.unsummed();
       peer.is_at_work = true;
       peer.info = update.info;
       peer.training.staleness = static_cast<std::uint32_t>(stale.staleness_of(peer.completed + 1));
       begin_sum(client, update.values);
     }
-    if (stale.trained() < peer.granted && stale.may_train())
-      actions_.emplace_back(Train{client, stale.trained() + 1, stale.begin_round(),
+    if (stale.trained_rounds() < peer.granted && stale.may_train())
+      actions_.emplace_back(Train{client, stale.trained_rounds() + 1, stale.begin_round(),
                                   keeps_state_ ? &peer.later_states.back() : nullptr});
   });
 }
@@ -413,7 +413,7 @@ void PeerProtocol::advance_stale_rounds(ClientId client) {
 void PeerProtocol::begin_rounds() {
   if (lockstep_ && ready_.size() < peers_.size()) return;
   for (const ClientId client : std::exchange(ready_, {})) {
-    run_or_remove(client, [&] {
+    run_or_remove_peer(client, [&] {
       Peer& peer = peers_.at(client);
       const Round round = peer.completed + 1;
       peer.is_at_work = true;
@@ -422,7 +422,7 @@ void PeerProtocol::begin_rounds() {
       if (overlaps_ || (learns && lockstep_)) share_model(client);
       if (learns && lockstep_) {
         peer.waits_for_models = true;
-        use_models(client);
+        mix_arrived_models(client);
       } else {
         begin_training(client, learns ? peer.teachers : std::map<ClientId, Compressed>{});
       }
@@ -440,7 +440,7 @@ void PeerProtocol::begin_training(ClientId client, const std::map<ClientId, Comp
   actions_.emplace_back(std::move(work));
 }
 
-void PeerProtocol::complete(ClientId client, ExchangeBytes exchanged) {
+void PeerProtocol::complete_round(ClientId client, ExchangeBytes exchanged) {
   Peer& peer = peers_.at(client);
   ++peer.completed;
   peer.is_at_work = peer.waits_for_models = false;
@@ -451,7 +451,7 @@ void PeerProtocol::complete(ClientId client, ExchangeBytes exchanged) {
   report.training = std::exchange(peer.training, {});
   if (search_) report.search = search_->report();
   actions_.emplace_back(Tell{encode_report(run_id_, report)});
-  if (peer.shown.erase(peer.completed) > 0) show(client);
+  if (peer.shown.erase(peer.completed) > 0) report_state(client);
   start_round_if_granted(client);
 }
 

@@ -146,9 +146,9 @@ class PeerProtocol {
 
   Actions take_actions() { return std::exchange(actions_, {}); }
   // Runs `step`, and removes the peer if its values are not finite and so cannot be compressed.
-  void run_or_remove(ClientId client, const std::function<void()>& step);
+  void run_or_remove_peer(ClientId client, const std::function<void()>& step);
   void leave(ClientId client, const std::string& reason);
-  void begin(ClientId client, const Frame& model);
+  void begin_peer(ClientId client, const Frame& model);
   Result<std::monostate> restore(ClientId client, const Frame& model, FloatBuffer& values);
   void start_round_if_granted(ClientId client);
   void advance_stale_rounds(ClientId client);
@@ -158,15 +158,15 @@ class PeerProtocol {
   void sum_for_search(ClientId client, FloatBuffer term);
   void continue_search(ClientId client, ExchangeBytes exchanged);
   bool has_ended_search() const;
-  void complete(ClientId client, ExchangeBytes exchanged = {});
+  void complete_round(ClientId client, ExchangeBytes exchanged = {});
   std::vector<std::span<const float>> exchange_state_of(ClientId client) const;
-  void show(ClientId client);
+  void report_state(ClientId client);
 
   // Gossip, in peer_gossip.cpp.
   void init_public_copies(ClientId client, Round round);
   void share_model(ClientId client);
-  void publish(ClientId client, FloatBuffer update);
-  void use_models(ClientId client);
+  void publish_update(ClientId client, FloatBuffer update);
+  void mix_arrived_models(ClientId client);
   void mix(ClientId client, const std::map<ClientId, Compressed>& arrived);
   std::size_t approach_copies(Peer& peer, Rank self, const std::map<ClientId, Compressed>& arrived);
   static PeerModel private_model(const Peer& peer);
@@ -175,14 +175,14 @@ class PeerProtocol {
                                               const Compressed& theirs);
   void note_statistics(Peer& peer) const;
   void gossip_with_partner(ClientId client, bool line_is_free);
-  void take(FrameType type, PeerShare share);
-  void take_copy(const PeerShare& share);
-  void take_async_message(FrameType type, const PeerShare& share);
-  void take_answer(const PeerShare& share);
-  void answer(const PeerShare& share);
-  Compressed encoded(SharedFloats values, ClientId from, ClientId to, Round round) const;
+  void handle_share(FrameType type, PeerShare share);
+  void handle_copy(const PeerShare& share);
+  void handle_async_message(FrameType type, const PeerShare& share);
+  void handle_answer(const PeerShare& share);
+  void answer_share(const PeerShare& share);
+  Compressed encode_values(SharedFloats values, ClientId from, ClientId to, Round round) const;
   void send(FrameType type, PeerShare share);
-  void drop(const PeerShare& share, const std::string& reason);
+  void drop_share(const PeerShare& share, const std::string& reason);
 
   const std::uint64_t run_id_, seed_;
   const std::size_t floats_, trained_floats_, frozen_floats_, optimizer_floats_;

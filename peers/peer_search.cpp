@@ -21,7 +21,7 @@ PeerSearch::PeerSearch(const Options& options, std::size_t parameters)
 
 // The vector has the weighted update, the weighted loss, and the weight. A trial point's loss is relative to
 // the current model's, or the rounding of a long sum of floats would hide a small gain.
-FloatBuffer PeerSearch::term_of(const UpdateInfo& info, std::span<const float> update) {
+FloatBuffer PeerSearch::all_reduce_input(const UpdateInfo& info, std::span<const float> update) {
   const double weight = uniform_weights_ && info.weight > 0 ? 1 : info.weight;
   double& at_model = losses_[info.client];
   if (!is_open()) at_model = info.train_loss;
@@ -31,12 +31,12 @@ FloatBuffer PeerSearch::term_of(const UpdateInfo& info, std::span<const float> u
   return term;
 }
 
-FloatBuffer PeerSearch::overflow() const {
+FloatBuffer PeerSearch::overflow_input() const {
   FloatBuffer term(parameters_ + 2, std::numeric_limits<float>::infinity());
   return term;
 }
 
-void PeerSearch::summed(ClientId client, std::span<const float> sums, std::span<const float> model) {
+void PeerSearch::apply_sums(ClientId client, std::span<const float> sums, std::span<const float> model) {
   if (client != losses_.begin()->first) return;
   const auto weight = static_cast<double>(sums.back());
   PooledLoss pooled{PooledLoss::kBeyondFloats, std::vector<double>(parameters_)};
@@ -49,7 +49,7 @@ void PeerSearch::summed(ClientId client, std::span<const float> sums, std::span<
   if (is_open()) {
     ++exchanges_;
     pooled.loss += pooled_loss_;
-    return search_.hear(pooled);
+    return search_.report_loss(pooled);
   }
   exchanges_ = 1;
   pooled_loss_ = pooled.loss;

@@ -19,12 +19,12 @@ class PeerSearch {
   PeerSearch(const Options& options, std::size_t parameters);
 
   // Returns a peer's all-reduce vector, from its update at the current model or, if is_open(), at point().
-  FloatBuffer term_of(const UpdateInfo& info, std::span<const float> update);
+  FloatBuffer all_reduce_input(const UpdateInfo& info, std::span<const float> update);
   // Returns the all-reduce vector of a peer whose values at point() are not finite.
-  FloatBuffer overflow() const;
+  FloatBuffer overflow_input() const;
   // Takes an all-reduce's result, once per local peer, the lowest id first. Throws RunError if the result at
   // the current model is not finite.
-  void summed(ClientId client, std::span<const float> sums, std::span<const float> model);
+  void apply_sums(ClientId client, std::span<const float> sums, std::span<const float> model);
 
   // These three forward to LineSearch.
   bool is_open() const noexcept { return search_.is_open(); }
@@ -35,7 +35,7 @@ class PeerSearch {
   void append_state(FloatBuffer& model) const;
   Result<std::monostate> restore(std::span<const float> state);
   // Returns the one peer that reports the search's large, shared state: one that evaluations do not ask.
-  static ClientId keeper_among(std::int64_t population) noexcept { return population > 1 ? 1 : 0; }
+  static ClientId state_keeper(std::int64_t population) noexcept { return population > 1 ? 1 : 0; }
 
  private:
   LineSearch search_;

@@ -18,7 +18,7 @@ std::size_t optimizer_floats(const Options& options, const ParameterLayout& layo
 std::size_t most_peer_floats(const Options& options, const ParameterLayout& layout);
 // Returns whether a peer's state has more than its model: momentum, residuals, or in gossip of differences
 // its neighbours' copy of its model.
-bool peers_show_more(const Options& options);
+bool has_extra_peer_state(const Options& options);
 // Returns the largest number of floats in the state of a peer whose model is one tensor of `floats`.
 std::size_t most_peer_floats(const Options& options, std::size_t floats);
 

@@ -23,11 +23,11 @@ class StaleRounds {
   // make a variance negative.
   StaleRounds(Round lag, std::size_t statistics, Round round, SharedFloats model);
 
-  Round trained() const noexcept { return trained_; }
+  Round trained_rounds() const noexcept { return trained_; }
   // Returns how many earlier all-reduces are missing from the model that this round begins with.
   Round staleness_of(Round round) const noexcept;
   // Returns whether no round is being trained, and the next round's model is available.
-  bool may_train() const { return !is_training_ && models_.contains(base()); }
+  bool may_train() const { return !is_training_ && models_.contains(base_round()); }
   // Returns the model that the next round begins with.
   SharedFloats begin_round();
   void end_round(const UpdateInfo& info, FloatBuffer update);
@@ -35,16 +35,17 @@ class StaleRounds {
   // Returns the update for the next all-reduce. Requires a round that is trained and not summed.
   Unsummed unsummed() const;
   // Takes the model that results from the all-reduce of unsummed().
-  void summed(SharedFloats model);
+  void set_summed_model(SharedFloats model);
 
  private:
-  Round base() const noexcept;
+  Round base_round() const noexcept;
 
   Round lag_, first_, trained_;
   std::size_t parameters_;  // the floats before the statistics
   bool is_training_ = false;
-  std::map<Round, SharedFloats> models_;  // the summed models from round base() on
-  std::map<Round, Unsummed> updates_;     // the updates from round base() on, with the statistics as values
+  std::map<Round, SharedFloats> models_;  // the summed models from round base_round() on
+  std::map<Round, Unsummed>
+      updates_;  // the updates from round base_round() on, with the statistics as values
 };
 
 }  // namespace gossamer

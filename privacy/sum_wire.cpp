@@ -27,7 +27,7 @@ Result<SumRequest> SumRequest::decode(const SharedBytes& payload) {
   const secure_sum::ByteSpan parts = payload.bytes.first(payload.size() - own_bytes(0));
   secure_sum::Cursor lengths(payload.bytes.last(own_bytes(0)));
   const std::size_t invitation = lengths.get<std::uint32_t>(), own = lengths.get<std::uint32_t>();
-  auto bounds = invitation + own <= parts.size() ? bounds_in(parts.last(own)) : std::nullopt;
+  auto bounds = invitation + own <= parts.size() ? parse_bounds(parts.last(own)) : std::nullopt;
   if (!bounds) return malformed("a request with invalid terms of a secure aggregation");
   const std::size_t content = parts.size() - own - invitation;
   // The invitation is a copy, since it is needed for longer than the model.

@@ -40,7 +40,7 @@ void append_moments(long double count, long double mean, long double squares, An
 }
 
 std::pair<double, double> take_mean_and_squares(long double count, PooledTotals& totals) {
-  const long double sum = kMomentDigits.take(totals), squares = kMomentDigits.take(totals);
+  const long double sum = kMomentDigits.read_sum(totals), squares = kMomentDigits.read_sum(totals);
   if (count <= 0) return {0, 0};
   return {static_cast<double>(sum / count), static_cast<double>(std::max(0.0L, squares - sum * sum / count))};
 }
@@ -55,7 +55,7 @@ void append_any_number(double value, AnswerTotals& totals) {
 
 double take_any_number(PooledTotals& totals) {
   const bool is_finite = take_count(totals) == 0;
-  const auto sum = static_cast<double>(kMomentDigits.take(totals));
+  const auto sum = static_cast<double>(kMomentDigits.read_sum(totals));
   return is_finite ? sum : std::numeric_limits<double>::quiet_NaN();
 }
 
@@ -119,7 +119,7 @@ Result<CompressedUpdate> pooled_evaluation(PooledTotals totals, std::size_t clas
   const auto count = static_cast<double>(all.count);
   all.has_loss = take_count(totals) == 0;
   all.has_accuracy = take_count(totals) == 0;
-  all.correct = static_cast<double>(std::clamp<long double>(kMomentDigits.take(totals), 0, count));
+  all.correct = static_cast<double>(std::clamp<long double>(kMomentDigits.read_sum(totals), 0, count));
   all.loss_sum = take_any_number(totals);
   const auto [mean, squares] = take_mean_and_squares(count, totals);
   const NumberSums numbers{count, mean, squares, take_any_number(totals), take_any_number(totals)};
@@ -169,13 +169,13 @@ Result<CompressedUpdate> pooled_gradient(PooledTotals totals, std::size_t floats
   CompressedUpdate answer;
   if (take_count(totals) != 0) return answer;
   answer.info.samples = static_cast<std::int64_t>(take_count(totals));
-  answer.info.weight = static_cast<double>(kGradientDigits.take(totals));
-  const long double weight = kGradientDigits.take(totals);
+  answer.info.weight = static_cast<double>(kGradientDigits.read_sum(totals));
+  const long double weight = kGradientDigits.read_sum(totals);
   if (weight < 1 || answer.info.weight <= 0 || answer.info.samples < 0)
     return malformed("a sum of gradients without weight");
-  answer.info.train_loss = static_cast<double>(kGradientDigits.take(totals) / weight);
+  answer.info.train_loss = static_cast<double>(kGradientDigits.read_sum(totals) / weight);
   FloatBuffer mean(floats);
-  for (float& value : mean) value = static_cast<float>(kGradientDigits.take(totals) / weight);
+  for (float& value : mean) value = static_cast<float>(kGradientDigits.read_sum(totals) / weight);
   const SharedFloats shared = SharedFloats::of(std::move(mean));
   answer.content = {floats, {shared.owner, std::as_bytes(shared.values)}};
   return answer;
@@ -208,7 +208,7 @@ Result<std::vector<std::uint64_t>> SummedAnswers::totals_of(const CompressedUpda
   return gradient_totals(answer, size_, uniform_);
 }
 
-Result<CompressedUpdate> SummedAnswers::pooled(std::span<const std::uint64_t> totals) const {
+Result<CompressedUpdate> SummedAnswers::decode_sum(std::span<const std::uint64_t> totals) const {
   if (totals.size() != shape().totals) return malformed("a sum of another length");
   if (task_ == WorkTerms::kMeasure) return pooled_features(totals, size_);
   if (task_ == WorkTerms::kEvaluate) return pooled_evaluation(totals, size_);

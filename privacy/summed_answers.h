@@ -28,8 +28,8 @@ class SummedAnswers {
   Result<std::vector<std::uint64_t>> totals_of(const CompressedUpdate& answer) const;
   // Decodes a sum. Fails if the totals cannot come from honest clients. Gradients give their mean and the
   // mean loss, with the summed weight and samples; after an overflow the payload is empty.
-  Result<CompressedUpdate> pooled(std::span<const std::uint64_t> totals) const;
-  // Returns whether pooled(), which must have succeeded, omits any named metrics.
+  Result<CompressedUpdate> decode_sum(std::span<const std::uint64_t> totals) const;
+  // Returns whether decode_sum(), which must have succeeded, omits any named metrics.
   bool loses_names(std::span<const std::uint64_t> totals) const;
 
  private:

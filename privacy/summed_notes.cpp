@@ -48,7 +48,7 @@ void change_cells(std::span<std::uint64_t> table, std::string_view name, std::sp
 }
 
 // Returns the name in a cell if all its reports have the same one; otherwise "".
-std::string only_name_in(std::span<const std::uint64_t> cell) {
+std::string sole_name_of_cell(std::span<const std::uint64_t> cell) {
   const std::uint64_t reports = cell.front();
   if (reports == 0) return {};
   std::array<char, kNameWords * kNameWordBytes + 1> letters{};
@@ -73,14 +73,14 @@ ReadNames read_names(std::span<const std::uint64_t> totals) {
   bool has_found = true;
   for (std::size_t pass = 0; std::exchange(has_found, false) && pass < kNameRows * kNameColumns; ++pass) {
     for (std::size_t at = 0; at < table.size(); at += kCellTotals) {
-      const std::string name = only_name_in(std::span(table).subspan(at, kCellTotals));
+      const std::string name = sole_name_of_cell(std::span(table).subspan(at, kCellTotals));
       if (name.empty()) continue;
       has_found = true;
       const std::vector<std::uint64_t> cell(&table[at], &table[at] + kCellTotals);
       change_cells(table, name, cell, std::minus());
       auto numbers = std::span(cell).subspan(kCellHead);
-      const auto sum = static_cast<double>(kNoteNumber.take(numbers));
-      const NamedMetrics found{{name, {sum, static_cast<double>(kNoteNumber.take(numbers))}}};
+      const auto sum = static_cast<double>(kNoteNumber.read_sum(numbers));
+      const NamedMetrics found{{name, {sum, static_cast<double>(kNoteNumber.read_sum(numbers))}}};
       if (found.at(name).weight > 0 && !refusal_of_names(found)) add_named_metrics(read.metrics, found);
       read.is_complete = read.is_complete && read.metrics.contains(name);
     }
@@ -128,8 +128,8 @@ void SummedNotes::append(const UpdateInfo& info, std::vector<std::uint64_t>& tot
 SummedNotes::Sums SummedNotes::read(std::span<const std::uint64_t> totals) const {
   Sums sums;
   if (has_steps_) {
-    const auto examples = static_cast<double>(kNoteNumber.take(totals));
-    const auto weighted_steps = static_cast<double>(kNoteNumber.take(totals));
+    const auto examples = static_cast<double>(kNoteNumber.read_sum(totals));
+    const auto weighted_steps = static_cast<double>(kNoteNumber.read_sum(totals));
     if (examples > 0 && weighted_steps > 0) sums.denominator = examples * (examples / weighted_steps);
   }
   ReadNames read = read_names(totals);

@@ -55,10 +55,10 @@ std::string PeerLoop::run(PeerCoordinator& coordinator, RunKeeper& keeper,
 
 void PeerLoop::handle_frame(const Frame& frame) {
   if (frame.header.type == FrameType::grant) granted_.try_emplace(frame.header.round, now_);
-  take(protocol_.heard(frame));
+  queue_actions(protocol_.heard(frame));
 }
 
-void PeerLoop::take(PeerProtocol::Actions actions) {
+void PeerLoop::queue_actions(PeerProtocol::Actions actions) {
   std::ranges::move(actions, std::back_inserter(actions_));
 }
 
@@ -77,7 +77,7 @@ void PeerLoop::perform(const PeerProtocol::Train& work) {
   granted_.erase(granted_.begin(), granted_.lower_bound(work.round));
   const auto i = static_cast<std::size_t>(work.client);
   round_[i] = work.round;
-  began_[i] = beginning_of(work);
+  began_[i] = start_time_of(work);
   began_[i] += devices_.waiting_seconds(work.client, began_[i]);
   ready_[i] = began_[i] + devices_.training_seconds(peers_.examples(work.client), work.client, work.round);
   if (pace_.backups() > 0) {
@@ -92,11 +92,11 @@ void PeerLoop::perform(const PeerProtocol::Train& work) {
   }
 }
 
-Seconds PeerLoop::beginning_of(const PeerProtocol::Train& work) {
+Seconds PeerLoop::start_time_of(const PeerProtocol::Train& work) {
   if (!lockstep_) return now_;
   const auto i = static_cast<std::size_t>(work.client);
   // A trial of a line search follows an all-reduce of its own round.
-  const Round needed = summed_.contains(work.round) ? work.round : work.round - 1 - pace_.lag();
+  const Round needed = summed_.contains(work.round) ? work.round : work.round - 1 - pace_.max_rounds_ahead();
   summed_.erase(summed_.begin(), summed_.lower_bound(needed));
   const Seconds has_model = summed_.contains(needed) ? summed_.at(needed)[i] : 0;
   return std::max({ready_[i], granted_.at(work.round), has_model});
@@ -145,19 +145,19 @@ void PeerLoop::end_training(ClientId client) {
     protocol_.stopped_early(client);
   }
   summing_[i] = std::max(summing_[i], ready_[i]);
-  if (!update) return take(protocol_.failed(client, update.fault()));
-  take(protocol_.trained(client, std::move(update).value(), peers_.take_bytes(client),
-                         lockstep_ || wires_.is_free(client, now_)));
+  if (!update) return queue_actions(protocol_.failed(client, update.fault()));
+  queue_actions(protocol_.trained(client, std::move(update).value(), peers_.take_bytes(client),
+                                  lockstep_ || wires_.is_free(client, now_)));
 }
 
 void PeerLoop::advance_lockstep() {
   if (!sums_.empty()) {
-    sum();
+    run_all_reduce();
   } else if (!trainers_.empty()) {
     if (!held_.empty()) begin_with_backups();
     if (peers_.exchanges_gradients()) time_steps(peers_.wait_for_all());
     for (const ClientId client : std::exchange(trainers_, {})) end_training(client);
-    pass_time(ready_);
+    advance_clocks(ready_);
   } else if (!sent_.empty()) {
     deliver();
   } else {
@@ -165,7 +165,7 @@ void PeerLoop::advance_lockstep() {
   }
 }
 
-void PeerLoop::pass_time(const std::vector<Seconds>& clocks) {
+void PeerLoop::advance_clocks(const std::vector<Seconds>& clocks) {
   now_ = std::max(now_, std::ranges::max(clocks));
 }
 
@@ -180,11 +180,12 @@ void PeerLoop::deliver() {
         {share.from, share.to, wire_bytes(share.content), overlaps_ ? began_[from] : ready_[from]});
   }
   wires_.deliver(std::move(messages), common_round(), ready_);
-  pass_time(ready_);
-  for (auto& [type, share] : std::exchange(sent_, {})) take(protocol_.arrived(type, std::move(share)));
+  advance_clocks(ready_);
+  for (auto& [type, share] : std::exchange(sent_, {}))
+    queue_actions(protocol_.arrived(type, std::move(share)));
 }
 
-void PeerLoop::sum() {
+void PeerLoop::run_all_reduce() {
   const auto sums = std::exchange(sums_, {});
   std::vector<ExchangeBytes> bytes;
   if (sums.front().mean) {
@@ -201,8 +202,8 @@ void PeerLoop::sum() {
     wires_.all_reduce(*topology_, count, common_round(), summing_);
   }
   summed_[sums.front().context.round] = summing_;
-  pass_time(summing_);
-  for (std::size_t i = 0; i < sums.size(); ++i) take(protocol_.summed(sums[i].client, bytes[i]));
+  advance_clocks(summing_);
+  for (std::size_t i = 0; i < sums.size(); ++i) queue_actions(protocol_.summed(sums[i].client, bytes[i]));
 }
 
 std::vector<ExchangeBytes> PeerLoop::exchange_messages(const std::vector<PeerProtocol::Sum>& sums) {
@@ -246,7 +247,7 @@ void PeerLoop::advance_async() {
   auto next = events_.extract(events_.begin());
   now_ = std::max(now_, next.key().first);
   if (auto* const message = std::get_if<PeerProtocol::Send>(&next.mapped())) {
-    take(protocol_.arrived(message->type, std::move(message->share)));
+    queue_actions(protocol_.arrived(message->type, std::move(message->share)));
   } else {
     end_training(std::get<ClientId>(next.mapped()));
   }

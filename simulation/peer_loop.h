@@ -33,7 +33,7 @@ class PeerLoop {
 
  private:
   void handle_frame(const Frame& frame);
-  void take(PeerProtocol::Actions actions);
+  void queue_actions(PeerProtocol::Actions actions);
   void perform_all();
   void perform(const PeerProtocol::Train& work);
   void perform(PeerProtocol::Send& message);
@@ -42,15 +42,15 @@ class PeerLoop {
   void perform(const PeerProtocol::Leave& farewell) { recorder_->leave(farewell.client, farewell.reason); }
   static void perform(const PeerProtocol::Warn& warning);
 
-  Seconds beginning_of(const PeerProtocol::Train& work);
+  Seconds start_time_of(const PeerProtocol::Train& work);
   void begin_with_backups();
   void end_training(ClientId client);
   // Advances a lockstep run, in which all peers are in one phase: training, then messages or an all-reduce.
   void advance_lockstep();
-  void pass_time(const std::vector<Seconds>& clocks);
+  void advance_clocks(const std::vector<Seconds>& clocks);
   Round common_round() const;
   void deliver();
-  void sum();
+  void run_all_reduce();
   std::vector<ExchangeBytes> exchange_messages(const std::vector<PeerProtocol::Sum>& sums);
   void time_steps(VirtualPeers::StepExchange floats);
   // Advances an asynchronous run, one event after the other.

@@ -36,12 +36,12 @@ void PooledClients::begin(Work work, const Parcel& model) {
     auto received = pass_through(model);
     if (received) received = worker.take_part(received.value(), state ? &*state : nullptr);
     const bool grown = state && bytes_of(*state) != bytes;
-    return Trained{model.header().client, std::move(state), grown, std::move(received)};
+    return TrainedWork{model.header().client, std::move(state), grown, std::move(received)};
   });
 }
 
 Result<Parcel> PooledClients::outcome(Work work) {
-  Trained trained = training_[work].get();
+  TrainedWork trained = training_[work].get();
   // Copy a grown state into this thread's heap: each thread's heap keeps the memory that is freed in it.
   if (trained.grown) *trained.state = ClientState(*trained.state);
   keep(work, trained.client, std::move(trained.state));
@@ -50,7 +50,7 @@ Result<Parcel> PooledClients::outcome(Work work) {
 
 void PooledClients::go_on(Work work, const FrameHeader& model) {
   // Borrow only the states that are being worked on, not those of all clients that wait for a thread.
-  while (keeps_state_ && !borrowed_.empty() && borrowed_.size() >= ahead()) give_back(borrowed_.front());
+  while (keeps_state_ && !borrowed_.empty() && borrowed_.size() >= ahead()) return_state(borrowed_.front());
   ClientState* state = nullptr;
   if (keeps_state_) {
     state = &states().borrow(model.client);
@@ -60,12 +60,12 @@ void PooledClients::go_on(Work work, const FrameHeader& model) {
 }
 
 void PooledClients::wait(Work work) {
-  const auto borrowed = std::ranges::find(borrowed_, work, &Borrowed::work);
-  if (borrowed != borrowed_.end()) give_back(*borrowed);
+  const auto borrowed = std::ranges::find(borrowed_, work, &BorrowedState::work);
+  if (borrowed != borrowed_.end()) return_state(*borrowed);
   continued_training_[work].get();
 }
 
-void PooledClients::give_back(Borrowed borrowed) {
+void PooledClients::return_state(BorrowedState borrowed) {
   continued_training_[borrowed.work].wait();
   std::erase(borrowed_, borrowed);
   states().release(borrowed.client);

@@ -32,27 +32,27 @@ class PooledClients final : public SimulatedClients {
   void wait(Work work) override;
 
  private:
-  struct Trained {
+  struct TrainedWork {
     ClientId client;
     std::optional<ClientState> state;  // the client's state after the work
     bool grown;                        // the state was resized, in the worker thread's heap
     Result<Parcel> update;
   };
-  struct Borrowed {
+  struct BorrowedState {
     Work work;
     ClientId client;
-    bool operator==(const Borrowed&) const = default;
+    bool operator==(const BorrowedState&) const = default;
   };
 
   // Returns a borrowed state to the store, after waiting for its work.
-  void give_back(Borrowed borrowed);
+  void return_state(BorrowedState borrowed);
 
   const FederatedData& data_;
   TrainerPool& pool_;
   const bool keeps_state_;
-  std::vector<std::future<Trained>> training_;  // indexed by Work
+  std::vector<std::future<TrainedWork>> training_;  // indexed by Work
   std::vector<std::future<void>> continued_training_;
-  std::deque<Borrowed> borrowed_;  // states of clients that train on after answering, oldest first
+  std::deque<BorrowedState> borrowed_;  // states of clients that train on after answering, oldest first
 };
 
 }  // namespace gossamer

@@ -23,7 +23,7 @@ std::byte* map_lane(int fd, std::size_t bytes) {
 }
 
 // A peer names the descriptor, so the file is identified before it is opened. Returns -1 for any other.
-int open_offered(MemoryOffer offer, std::size_t bytes) {
+int open_offered_memory(MemoryOffer offer, std::size_t bytes) {
   const std::string theirs =
       "/proc/" + std::to_string(offer.process) + "/fd/" + std::to_string(offer.descriptor);
   const int found = ::open(theirs.c_str(), O_PATH | O_CLOEXEC);
@@ -46,7 +46,7 @@ std::unique_ptr<SharedLane> SharedLane::create(const LinkSettings& settings) {
   const std::uint64_t nonce = std::uint64_t{entropy()} << 32U | entropy();
   const int fd = memfd_create(lane_name(nonce).c_str(), MFD_CLOEXEC | MFD_ALLOW_SEALING);
   if (fd < 0) return nullptr;
-  const std::size_t bytes = bytes_for(settings);
+  const std::size_t bytes = mapping_bytes(settings);
   const bool is_ready = fchmod(fd, 0600) == 0 && ftruncate(fd, static_cast<off_t>(bytes)) == 0 &&
                         fcntl(fd, F_ADD_SEALS, kLaneSeals) == 0;
   if (std::byte* const memory = is_ready ? map_lane(fd, bytes) : nullptr)
@@ -56,20 +56,20 @@ std::unique_ptr<SharedLane> SharedLane::create(const LinkSettings& settings) {
 }
 
 std::unique_ptr<SharedLane> SharedLane::open(MemoryOffer offer, const LinkSettings& settings) {
-  const int fd = open_offered(offer, bytes_for(settings));
+  const int fd = open_offered_memory(offer, mapping_bytes(settings));
   if (fd < 0) return nullptr;
-  std::byte* const memory = map_lane(fd, bytes_for(settings));
+  std::byte* const memory = map_lane(fd, mapping_bytes(settings));
   ::close(fd);
   return std::unique_ptr<SharedLane>(memory == nullptr ? nullptr
                                                        : new SharedLane(memory, settings, -1, offer.nonce));
 }
 
-std::size_t SharedLane::bytes_for(const LinkSettings& settings) noexcept {
+std::size_t SharedLane::mapping_bytes(const LinkSettings& settings) noexcept {
   return 2 * sizeof(End) + SegmentQueue::memory_for(settings.segment_bytes, settings.segments);
 }
 
 SharedLane::SharedLane(std::byte* memory, const LinkSettings& settings, int fd, std::uint64_t nonce) noexcept
-    : memory_(memory, bytes_for(settings)),
+    : memory_(memory, mapping_bytes(settings)),
       fd_(fd),
       nonce_(nonce),
       own_(reinterpret_cast<End*>(memory)[fd < 0 ? 1 : 0]),

@@ -37,7 +37,7 @@ class SharedLane {
   struct alignas(64) End {
     std::atomic<std::uint64_t> moves, sleeps;
   };
-  static std::size_t bytes_for(const LinkSettings& settings) noexcept;
+  static std::size_t mapping_bytes(const LinkSettings& settings) noexcept;
   SharedLane(std::byte* memory, const LinkSettings& settings, int fd, std::uint64_t nonce) noexcept;
 
   std::span<std::byte> memory_;

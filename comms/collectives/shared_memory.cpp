@@ -20,7 +20,7 @@ std::byte* map_shared(int fd, std::size_t bytes) {
 }
 
 // Allocates the file's pages now: a file that is only extended would find out later that there is no room.
-bool reserve(int fd, std::size_t bytes) {
+bool allocate_file_pages(int fd, std::size_t bytes) {
   int error = EINTR;
   while (error == EINTR) error = posix_fallocate(fd, 0, static_cast<off_t>(bytes));
   return error == 0;
@@ -34,7 +34,7 @@ std::optional<SharedMemory> SharedMemory::create(std::size_t bytes) {
   const std::string name = name_of_memory(key);
   const int fd = shm_open(name.c_str(), O_CREAT | O_EXCL | O_RDWR, 0600);
   if (fd < 0) return std::nullopt;
-  std::byte* const data = reserve(fd, bytes) ? map_shared(fd, bytes) : nullptr;
+  std::byte* const data = allocate_file_pages(fd, bytes) ? map_shared(fd, bytes) : nullptr;
   ::close(fd);
   if (data != nullptr) return SharedMemory(key, data, bytes, true);
   shm_unlink(name.c_str());

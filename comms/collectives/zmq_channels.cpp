@@ -29,7 +29,7 @@ ZmqChannel::Sent SocketChannel::send(std::span<const std::byte> segment, bool st
   const bool copies = resends || !stays || segment.size() < kWorthNotCopying;
   zmq::message_t payload =
       copies ? zmq::message_t(segment.data(), segment.size())
-             : zmq::message_t(const_cast<std::byte*>(segment.data()), segment.size(), release, this);
+             : zmq::message_t(const_cast<std::byte*>(segment.data()), segment.size(), count_released, this);
   if (resends) kept_.emplace_back().copy(payload);
   (void)socket_.send(payload, zmq::send_flags::dontwait);
   ++sent_;
@@ -73,7 +73,7 @@ void SocketChannel::take(const SegmentHeader& header, zmq::message_t payload) {
   }
 }
 
-void SocketChannel::release(void*, void* channel) {
+void SocketChannel::count_released(void*, void* channel) {
   auto* const self = static_cast<SocketChannel*>(channel);
   self->released_.fetch_add(1);
   if (self->context_.awaits_release.exchange(false)) self->context_.bell.ring();

@@ -67,7 +67,7 @@ class SocketChannel final : public ZmqChannel {
   std::optional<std::pair<Link::Clock::time_point, std::uint64_t>> expected;
 
  private:
-  static void release(void*, void* channel);
+  static void count_released(void*, void* channel);
   bool send_header(SegmentHeader header, zmq::send_flags flags);
   bool has_next() const noexcept { return !arrived_.empty() && !arrived_.front().empty(); }
   std::uint64_t checksum(std::span<const std::byte> segment) const;

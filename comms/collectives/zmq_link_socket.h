@@ -22,7 +22,7 @@ struct ZmqEndpoint::Socket {
         in(context, zmq::socket_type::pull),
         monitor(context, in, ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_DISCONNECTED),
         watch(given.heartbeat_timeout) {
-    const ZmqAddress parsed = bindable(parse_zmq_address("listen", settings.listen));
+    const ZmqAddress parsed = bindable_address(parse_zmq_address("listen", settings.listen));
     if (!parsed.loopback && !zap && !settings.insecure) {
       throw ConfigError("listen = " + settings.listen +
                         ": listening beyond loopback needs security.key_file and security.clients (gossamer "

@@ -8,14 +8,14 @@ namespace {
 
 class ZmqLinkSource final : public LinkSource {
  public:
-  using Wrap = std::function<std::unique_ptr<Link>(std::unique_ptr<Link>)>;
+  using WrapLink = std::function<std::unique_ptr<Link>(std::unique_ptr<Link>)>;
 
-  ZmqLinkSource(ZmqLinkSettings settings, Wrap wrap)
+  ZmqLinkSource(ZmqLinkSettings settings, WrapLink wrap)
       : settings_(std::move(settings)), wrap_(std::move(wrap)) {
     settings_.resends = true;
     settings_.linger = {};  // a link is dropped when its membership is over
     settings_.while_meeting = [this] {
-      if (!is_wanted_()) throw Unwanted{};
+      if (!is_wanted_()) throw ConnectCancelled{};
     };
   }
 
@@ -30,16 +30,16 @@ class ZmqLinkSource final : public LinkSource {
                                      Link::Clock::now() + settings_.heartbeat_timeout);
       if (!link) return link.fault();
       return wrap_(std::move(link).value());
-    } catch (const Unwanted&) {
+    } catch (const ConnectCancelled&) {
       return Fault{FaultKind::failed, "the link is not wanted any more"};
     }
   }
 
  private:
-  struct Unwanted {};
+  struct ConnectCancelled {};
 
   ZmqLinkSettings settings_;
-  Wrap wrap_;
+  WrapLink wrap_;
   std::function<bool()> is_wanted_;
   std::optional<ZmqEndpoint> endpoint_;
 };

@@ -28,20 +28,20 @@ class DescribingTransport final : public ForwardingTransport {
         answered_.erase(message.fault().peer);
         flood_.forget(message.fault().peer);
       }
-      if (!message || !is_question(message.value().frame)) return message;
-      answer(message.value());
+      if (!message || !is_description_request(message.value().frame)) return message;
+      send_description(message.value());
       if (Clock::now() >= deadline) return Fault{FaultKind::timeout, "no frame"};
     }
   }
 
  private:
-  static bool is_question(const Frame& frame) {
+  static bool is_description_request(const Frame& frame) {
     if (frame.header.type != FrameType::hello) return false;
     const Result<Hello> hello = decode_hello(frame);
     return hello && hello.value() == kDescriptionQuestion;
   }
 
-  void answer(const Message& question) {
+  void send_description(const Message& question) {
     if (!flood_.admits_other(question.from, question.frame.payload.size(), question.arrived)) {
       floods_.warn(std::string("ended a connection: ") + FloodGuard::kReason);
       disconnect(question.from);

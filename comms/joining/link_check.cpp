@@ -9,8 +9,8 @@ namespace {
 
 constexpr std::chrono::seconds kLinkStepTimeout{10};
 
-std::optional<LinkFailure> try_keys(zmq::context_t& context, const ZmqAddress& address,
-                                    const ZmqClientKeys& keys) {
+std::optional<LinkFailure> try_key_handshake(zmq::context_t& context, const ZmqAddress& address,
+                                             const ZmqClientKeys& keys) {
   zmq::socket_t socket(context, zmq::socket_type::dealer);
   ZmqMonitor monitor(
       context, socket,
@@ -44,7 +44,7 @@ std::optional<LinkFailure> try_link(const ZmqClientSettings& settings) {
   std::optional<ZmqAddress> address;
   std::optional<bool> has_keys;
   do {
-    address = route.next();
+    address = route.next_address();
     if (address) has_keys = server_has_keys(context, *address, kLinkStepTimeout);
   } while (!has_keys && route.has_untried());
   if (!address || !has_keys)
@@ -52,7 +52,7 @@ std::optional<LinkFailure> try_link(const ZmqClientSettings& settings) {
                        "no Gossamer server answers at " + settings.connect +
                            "; check the port, and use wss:// if a web server or an ingress is there"};
   if (*has_keys != settings.keys.has_value()) return LinkFailure{LinkStep::key, mismatch_of_keys(!*has_keys)};
-  return settings.keys ? try_keys(context, *address, *settings.keys) : std::nullopt;
+  return settings.keys ? try_key_handshake(context, *address, *settings.keys) : std::nullopt;
 }
 
 }  // namespace gossamer

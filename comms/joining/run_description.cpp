@@ -29,7 +29,7 @@ TensorSpec read_described_tensor(ControlReader& reader, std::size_t offset) {
       static_cast<TensorRole>(read_at_most(reader, static_cast<std::uint64_t>(TensorRole::companion)));
   tensor.personal = read_at_most(reader, 1) == 1;
   tensor.type = static_cast<TensorType>(read_at_most(reader, kTensorTypes - 1));
-  tensor.shape.resize(read_at_most(reader, reader.left() / kNumberBytes));
+  tensor.shape.resize(read_at_most(reader, reader.bytes_left() / kNumberBytes));
   const std::uint64_t room = kMostDescribedFloats - std::min<std::uint64_t>(offset, kMostDescribedFloats);
   for (std::int64_t& extent : tensor.shape) {
     extent = static_cast<std::int64_t>(read_at_most(reader, room / std::max<std::size_t>(tensor.size, 1)));
@@ -41,18 +41,18 @@ TensorSpec read_described_tensor(ControlReader& reader, std::size_t offset) {
 void read_description(ControlReader& reader, RunDescription& description) {
   reader(description.digest, description.layout_fingerprint, description.max_payload);
   description.tensors_only = read_at_most(reader, 1) == 1;
-  for (auto left = read_at_most(reader, reader.left() / (2 * kNumberBytes)); left > 0; --left) {
+  for (auto left = read_at_most(reader, reader.bytes_left() / (2 * kNumberBytes)); left > 0; --left) {
     std::string key;
     reader(key);
     reader(description.keys[key]);
   }
-  description.tensors.resize(read_at_most(reader, reader.left() / (5 * kNumberBytes)));
+  description.tensors.resize(read_at_most(reader, reader.bytes_left() / (5 * kNumberBytes)));
   std::size_t floats = 0;
   for (TensorSpec& tensor : description.tensors) {
     tensor = read_described_tensor(reader, floats);
     floats += tensor.size;
   }
-  if (reader.left() > 0) throw cereal::Exception("it is too long");
+  if (reader.bytes_left() > 0) throw cereal::Exception("it is too long");
 }
 
 }  // namespace

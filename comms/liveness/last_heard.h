@@ -9,7 +9,7 @@ namespace gossamer {
 // Records when each rank was last heard, in the caller's time.
 class LastHeard {
  public:
-  void hear(Rank rank, Seconds now) { heard_at_[rank] = now; }
+  void record_message(Rank rank, Seconds now) { heard_at_[rank] = now; }
   // Returns the ranks that have been silent for `least` or longer, each with the length of its silence.
   std::map<Rank, Seconds> silent_for(Seconds least, Seconds now) const {
     std::map<Rank, Seconds> silent;

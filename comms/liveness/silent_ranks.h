@@ -17,16 +17,16 @@ class SilentRanks {
   static constexpr int kPromptWarnings = 3;  // per rank, so that long rounds do not fill the log
 
   // Notes a heartbeat, and watches the rank from now on.
-  void hear(Rank rank, std::string host) {
+  void record_heartbeat(Rank rank, std::string host) {
     State& state = ranks_[rank];
     state.host = std::move(host);
-    heard_.hear(rank, now_);
+    heard_.record_message(rank, now_);
     if (state.warnings < kPromptWarnings) state.quiet_until = 0;
   }
 
   // Advances the time by `gap`, and returns a warning or an empty string. A gap counts for at most 2 s, since
   // a longer one was the caller's own work.
-  std::string pass(Seconds gap) {
+  std::string advance_clock(Seconds gap) {
     constexpr int kMostNames = 8;
     now_ += std::min<Seconds>(gap, 2);
     std::string names;

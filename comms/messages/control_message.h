@@ -37,7 +37,7 @@ class ControlReader final : public cereal::InputArchive<ControlReader, cereal::A
     bytes_ = bytes_.subspan(size);
   }
   std::span<const std::byte> rest() const noexcept { return bytes_; }
-  std::size_t left() const noexcept { return bytes_.size(); }
+  std::size_t bytes_left() const noexcept { return bytes_.size(); }
 
  private:
   std::span<const std::byte> bytes_;
@@ -78,7 +78,7 @@ void CEREAL_SAVE_FUNCTION_NAME(ControlWriter& archive, const cereal::SizeTag<T>&
 template <class T>
 void CEREAL_LOAD_FUNCTION_NAME(ControlReader& archive, cereal::SizeTag<T>& tag) {
   archive(tag.size);
-  if (tag.size > archive.left()) throw cereal::Exception("a list is longer than the message");
+  if (tag.size > archive.bytes_left()) throw cereal::Exception("a list is longer than the message");
 }
 
 // Bounds a list's memory before cereal reads it: an element must take at least a quarter of its memory on the
@@ -87,9 +87,9 @@ template <class T>
 void prologue(ControlReader& archive, const std::vector<T>& /*list*/) {
   constexpr std::size_t kMostGrowth = 4;
   cereal::size_type size = 0;
-  if (archive.left() < sizeof size) return;
+  if (archive.bytes_left() < sizeof size) return;
   std::memcpy(&size, archive.rest().data(), sizeof size);
-  if (size > kMostGrowth * archive.left() / sizeof(T))
+  if (size > kMostGrowth * archive.bytes_left() / sizeof(T))
     throw cereal::Exception("a list is longer than the message");
 }
 
@@ -121,7 +121,7 @@ Result<Message> decode_control(const Frame& frame, FrameType type, std::size_t m
   } catch (const cereal::Exception& error) {
     return malformed(std::string("an invalid control message: ") + error.what());
   }
-  if (archive.left() > 0) return malformed("an invalid control message: it is too long");
+  if (archive.bytes_left() > 0) return malformed("an invalid control message: it is too long");
   return message;
 }
 

@@ -72,7 +72,7 @@ std::optional<Fault> IncomingPayloads::begin(Rank from, Frame beginning, Clock::
     Incoming& incoming = started_[from] = std::move(*kept);
     kept_.erase(kept);
     incoming.header = beginning.header;
-    ask(from, incoming);
+    request_parts(from, incoming);
     return std::nullopt;
   }
   if (!waiting_.empty() || !make_room(beginning.header.payload_bytes)) {
@@ -80,11 +80,11 @@ std::optional<Fault> IncomingPayloads::begin(Rank from, Frame beginning, Clock::
     waiting_.emplace_back(from, beginning.header);
     return std::nullopt;
   }
-  Incoming& incoming = start(from, beginning.header);
+  Incoming& incoming = start_transfer(from, beginning.header);
   incoming.place->write(0, beginning.payload.bytes);
   incoming.seen.add(beginning.payload.bytes);
   incoming.arrived = beginning.payload.size();
-  ask(from, incoming);
+  request_parts(from, incoming);
   return std::nullopt;
 }
 
@@ -95,7 +95,7 @@ Result<std::optional<Frame>> IncomingPayloads::add(Rank from, const Frame& chunk
       found != started_.end() && !bytes.empty() && chunk.header.sequence == found->second.arrived &&
       bytes.size() == std::min<std::uint64_t>(kChunk, found->second.asked - chunk.header.sequence);
   if (!fits) {
-    drop(from);
+    drop_transfer(from);
     return Fault{FaultKind::malformed, "a chunk that was not asked for", from};
   }
   Incoming& incoming = found->second;
@@ -103,7 +103,7 @@ Result<std::optional<Frame>> IncomingPayloads::add(Rank from, const Frame& chunk
   incoming.place->write(incoming.arrived, bytes);
   incoming.arrived += bytes.size();
   if (incoming.arrived < incoming.header.payload_bytes) {
-    ask(from, incoming);
+    request_parts(from, incoming);
     return std::optional<Frame>{};
   }
   const Scan seen = incoming.seen.result();
@@ -112,7 +112,7 @@ Result<std::optional<Frame>> IncomingPayloads::add(Rank from, const Frame& chunk
   payload.finite = seen.finite;
   bytes_ -= header.payload_bytes;
   started_.erase(found);
-  start_waiting();
+  start_queued_transfers();
   if (seen.checksum != header.payload_checksum)
     return Fault{FaultKind::malformed, "payload checksum is wrong", from};
   return std::optional<Frame>{Frame{header, std::move(payload)}};
@@ -134,7 +134,7 @@ void IncomingPayloads::lose(Rank from, Clock::time_point now) {
     });
     kept_.push_back(std::move(incoming));
   }
-  start_waiting();
+  start_queued_transfers();
 }
 
 void IncomingPayloads::forget_old(Clock::time_point now) {
@@ -173,7 +173,7 @@ bool IncomingPayloads::make_room(std::uint64_t bytes) {
   return fits();
 }
 
-void IncomingPayloads::ask(Rank from, Incoming& incoming) {
+void IncomingPayloads::request_parts(Rank from, Incoming& incoming) {
   incoming.waited = {};
   const std::uint64_t size = incoming.header.payload_bytes;
   const bool is_new = incoming.asked == 0;
@@ -183,7 +183,7 @@ void IncomingPayloads::ask(Rank from, Incoming& incoming) {
   wants_.emplace_back(from, make_frame(want, {}));
 }
 
-IncomingPayloads::Incoming& IncomingPayloads::start(Rank from, const FrameHeader& header) {
+IncomingPayloads::Incoming& IncomingPayloads::start_transfer(Rank from, const FrameHeader& header) {
   Incoming& incoming = started_[from];
   incoming.header = header;
   if (choose_) incoming.place = choose_(header);
@@ -192,17 +192,17 @@ IncomingPayloads::Incoming& IncomingPayloads::start(Rank from, const FrameHeader
   return incoming;
 }
 
-void IncomingPayloads::start_waiting() {
+void IncomingPayloads::start_queued_transfers() {
   while (!waiting_.empty() && make_room(waiting_.front().second.payload_bytes)) {
     const auto [from, header] = std::move(waiting_.front());
     waiting_.pop_front();
-    ask(from, start(from, header));
+    request_parts(from, start_transfer(from, header));
   }
 }
 
-void IncomingPayloads::drop(Rank from) {
+void IncomingPayloads::drop_transfer(Rank from) {
   if (const auto dropped = started_.extract(from)) bytes_ -= dropped.mapped().header.payload_bytes;
-  start_waiting();
+  start_queued_transfers();
 }
 
 }  // namespace gossamer

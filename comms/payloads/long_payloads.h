@@ -102,10 +102,10 @@ class IncomingPayloads {
   };
 
   bool make_room(std::uint64_t bytes);
-  Incoming& start(Rank from, const FrameHeader& header);
-  void start_waiting();
-  void ask(Rank from, Incoming& incoming);
-  void drop(Rank from);
+  Incoming& start_transfer(Rank from, const FrameHeader& header);
+  void start_queued_transfers();
+  void request_parts(Rank from, Incoming& incoming);
+  void drop_transfer(Rank from);
 
   std::uint64_t most_bytes_;
   ChoosePlace choose_;

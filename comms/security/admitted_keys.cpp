@@ -19,12 +19,12 @@ namespace fs = std::filesystem;
 constexpr std::chrono::seconds kScanInterval{1};
 constexpr ClientId kServer = -1;
 
-std::int64_t nanoseconds(const timespec& time) {
+std::int64_t to_nanoseconds(const timespec& time) {
   return std::int64_t{time.tv_sec} * 1'000'000'000 + time.tv_nsec;
 }
 
 // Parses the client id in a file's name without its extension.
-std::optional<ClientId> client_id_in(const std::string& name) {
+std::optional<ClientId> parse_client_id(const std::string& name) {
   const ClientId client = parse_number<ClientId>(name).value_or(-1);
   if (client < 0 || std::to_string(client) != name) return std::nullopt;  // 03 would be a second 3
   return client;
@@ -47,7 +47,7 @@ bool AdmittedKeys::refresh(Clock::time_point now) {
 bool AdmittedKeys::admits(const std::string& public_key) {
   if (has(public_key)) return true;
   struct stat status {};
-  if (::stat(folder_.c_str(), &status) != 0 || nanoseconds(status.st_mtim) == folder_changed_ns_)
+  if (::stat(folder_.c_str(), &status) != 0 || to_nanoseconds(status.st_mtim) == folder_changed_ns_)
     return false;
   rescan(false);
   return has(public_key);
@@ -98,18 +98,18 @@ bool AdmittedKeys::rescan(bool strict) {
     return false;
   }
   is_missing_ = false;
-  folder_changed_ns_ = nanoseconds(status.st_mtim);
+  folder_changed_ns_ = to_nanoseconds(status.st_mtim);
   std::map<ClientId, File> files;
   for (; entries != fs::directory_iterator(); entries.increment(error)) {
     const fs::path& path = entries->path();
     if (path.extension() != ".pub" || ::stat(path.c_str(), &status) != 0) continue;
-    const auto client = client_id_in(path.stem().string());
+    const auto client = parse_client_id(path.stem().string());
     if (!client) {
       if (warned_names_.insert(path.string()).second)
         warn(path.string() + " is not named after a client's number, like 3.pub");
       continue;
     }
-    File file{nanoseconds(status.st_ctim), status.st_ino, {}};
+    File file{to_nanoseconds(status.st_ctim), status.st_ino, {}};
     const auto known = files_.find(*client);
     if (known != files_.end() && known->second.changed_ns == file.changed_ns &&
         known->second.inode == file.inode) {
@@ -127,11 +127,11 @@ bool AdmittedKeys::rescan(bool strict) {
   if (error) return false;  // a partial listing would lock the other clients out
   if (!strict && files == files_) return false;
   files_ = std::move(files);
-  assign(strict);
+  assign_keys_to_clients(strict);
   return true;
 }
 
-void AdmittedKeys::assign(bool strict) {
+void AdmittedKeys::assign_keys_to_clients(bool strict) {
   owners_.clear();
   owners_.emplace(server_key_, kServer);
   for (const auto& [client, file] : files_) {

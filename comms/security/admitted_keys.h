@@ -48,7 +48,7 @@ class AdmittedKeys {
   };
 
   bool rescan(bool strict);
-  void assign(bool strict);
+  void assign_keys_to_clients(bool strict);
 
   std::filesystem::path folder_;
   std::string server_key_;

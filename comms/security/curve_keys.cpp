@@ -25,26 +25,26 @@ constexpr mode_t kForTheOwner = 0600;
 
 using KeyText = std::array<char, kCurveKeyCharacters + 1>;
 
-std::string text_of(const KeyText& key) { return {key.data(), kCurveKeyCharacters}; }
+std::string key_to_string(const KeyText& key) { return {key.data(), kCurveKeyCharacters}; }
 
-[[noreturn]] void cannot_write(const fs::path& path, int error) {
+[[noreturn]] void throw_write_error(const fs::path& path, int error) {
   throw RunError("cannot write " + path.string() + ": " + std::generic_category().message(error));
 }
 
 // Writes a key to a new file; never overwrites one.
 void write_key(const fs::path& path, mode_t mode, const std::string& key) {
   Descriptor file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode));
-  if (file.get() < 0) cannot_write(path, errno);
+  if (file.get() < 0) throw_write_error(path, errno);
   const std::string line = key + '\n';
   errno = ENOSPC;  // the error to report for a partial write
   const bool written = ::write(file.get(), line.data(), line.size()) == static_cast<ssize_t>(line.size());
   if (written && ::fsync(file.get()) == 0 && file.close()) return;
   const int error = errno;
   ::unlink(path.c_str());
-  cannot_write(path, error);
+  throw_write_error(path, error);
 }
 
-bool fill_pair(const fs::path& public_file, const fs::path& secret_file) {
+bool create_pair_if_missing(const fs::path& public_file, const fs::path& secret_file) {
   if (fs::exists(public_file) || fs::exists(secret_file)) return false;
   const CurvePair pair = make_curve_pair();
   write_key(secret_file, kForTheOwner, pair.secret_key);
@@ -64,14 +64,14 @@ CurvePair make_curve_pair() {
   KeyText secret_key{};
   if (zmq_curve_keypair(public_key.data(), secret_key.data()) != 0)
     throw TransportError("this build of libzmq has no CURVE, which keys need");
-  return {text_of(public_key), text_of(secret_key)};
+  return {key_to_string(public_key), key_to_string(secret_key)};
 }
 
 CurvePair curve_pair_of(const std::string& secret_key) {
   KeyText public_key{};
   if (zmq_curve_public(public_key.data(), secret_key.c_str()) != 0)
     throw TransportError("this build of libzmq has no CURVE, which keys need");
-  return {text_of(public_key), secret_key};
+  return {key_to_string(public_key), secret_key};
 }
 
 bool is_curve_key(const std::string& text) {
@@ -109,10 +109,10 @@ std::int64_t KeyFolder::fill(std::int64_t clients) const {
   make_folder(path_);
   make_folder(this->clients());
   const fs::path secret = server_secret().parent_path();
-  if (::mkdir(secret.c_str(), 0700) != 0 && errno != EEXIST) cannot_write(secret, errno);
-  std::int64_t made = fill_pair(server_public(), server_secret()) ? 1 : 0;
+  if (::mkdir(secret.c_str(), 0700) != 0 && errno != EEXIST) throw_write_error(secret, errno);
+  std::int64_t made = create_pair_if_missing(server_public(), server_secret()) ? 1 : 0;
   for (ClientId client = 0; client < clients; ++client) {
-    if (fill_pair(public_key_file(this->clients(), client), client_secret(client))) ++made;
+    if (create_pair_if_missing(public_key_file(this->clients(), client), client_secret(client))) ++made;
   }
   return made;
 }

@@ -30,7 +30,7 @@ std::vector<zmq::message_t> receive_all(zmq::socket_t& socket, zmq::message_t fi
 }
 
 // Returns the public key in a ZAP request; empty if the request is not about a CURVE key.
-std::string key_in(const std::vector<zmq::message_t>& request) {
+std::string public_key_of_request(const std::vector<zmq::message_t>& request) {
   if (request.size() != kRequestParts || request[kMechanismPart].to_string_view() != "CURVE" ||
       request[kKeyPart].size() != kKeyBytes)
     return {};
@@ -52,7 +52,7 @@ void ZapHandler::answer() {
   zmq::message_t first;
   while (socket_.recv(first, zmq::recv_flags::dontwait)) {
     const auto request = receive_all(socket_, std::move(first));
-    const std::string public_key = key_in(request);
+    const std::string public_key = public_key_of_request(request);
     const bool admitted = !public_key.empty() && keys_.admits(public_key);
     if (!admitted && request.size() > kAddressPart)
       refusals_.warn("refused a connection from " + request[kAddressPart].to_string() + ": its key " +

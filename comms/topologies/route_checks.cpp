@@ -11,7 +11,7 @@ namespace gossamer {
 namespace {
 
 // A topology that has just one of another's collectives, for vectors of any length.
-struct OneCollective final : Topology {
+struct SingleCollectiveTopology final : Topology {
   std::vector<Routes> all_reduce_routes(Rank self, int) const override {
     Routes routes = of_ranks[self];
     routes.max_count = std::numeric_limits<std::size_t>::max();
@@ -20,27 +20,27 @@ struct OneCollective final : Topology {
   std::vector<Routes> of_ranks;
 };
 
-void require_of_routes(bool holds, const char* fault) {
+void require_route_rule(bool holds, const char* fault) {
   if (!holds) throw std::logic_error(fault);
 }
 
 void check_route_numbers(const std::vector<Routes>& of_ranks) {
   for (Rank self = 0; self < std::ssize(of_ranks); ++self) {
     const Routes& routes = of_ranks[self];
-    require_of_routes(routes.chunks > 0 && routes.max_count == of_ranks[0].max_count,
-                      "routes need a chunk, and one max_count at all ranks");
+    require_route_rule(routes.chunks > 0 && routes.max_count == of_ranks[0].max_count,
+                       "routes need a chunk, and one max_count at all ranks");
     for (const Stage& stage : routes.stages) {
       for (const Send& send : stage.sends) {
-        require_of_routes(send.to != self && send.to >= 0 && send.to < std::ssize(of_ranks),
-                          "a rank sends to itself, or to one that does not exist");
-        require_of_routes(send.chunk >= 0 && send.chunk < routes.chunks, "a sent chunk does not exist");
+        require_route_rule(send.to != self && send.to >= 0 && send.to < std::ssize(of_ranks),
+                           "a rank sends to itself, or to one that does not exist");
+        require_route_rule(send.chunk >= 0 && send.chunk < routes.chunks, "a sent chunk does not exist");
       }
     }
   }
 }
 
 // Runs and checks one collective. A gather is tested as a sum of vectors that are zero outside their chunk.
-void try_collective(const OneCollective& collective, bool gathers) {
+void try_collective(const SingleCollectiveTopology& collective, bool gathers) {
   check_route_numbers(collective.of_ranks);
   const std::size_t ranks = collective.of_ranks.size(), width = 2 * chunk_size(1, 1);
   const std::size_t count = width * (gathers ? ranks : collective.of_ranks[0].chunks);
@@ -54,12 +54,12 @@ void try_collective(const OneCollective& collective, bool gathers) {
   }
   all_reduce_in_process(collective, std::vector<std::span<float>>(vectors.begin(), vectors.end()));
   for (const std::vector<float>& vector : vectors) {
-    require_of_routes(
+    require_route_rule(
         std::ranges::equal(vector, sums, [](float a, double b) { return std::abs(a - b) < 0.05; }),
         gathers ? "gather_routes() does not give every rank all chunks"
                 : "all_reduce_routes() does not give every rank the sum");
-    require_of_routes(vector == vectors[0],
-                      "ranks add in different orders, so their models would drift apart");
+    require_route_rule(vector == vectors[0],
+                       "ranks add in different orders, so their models would drift apart");
   }
 }
 
@@ -69,11 +69,11 @@ std::optional<std::string> fault_of_routes(const Topology& topology, int world_s
   constexpr int kMostTriedRanks = 256;
   try {
     const std::vector<Routes> first = topology.all_reduce_routes(0, world_size);
-    require_of_routes(!first.empty() && first.back().max_count == Routes().max_count,
-                      "all_reduce_routes() has no routes without a max_count");
+    require_route_rule(!first.empty() && first.back().max_count == Routes().max_count,
+                       "all_reduce_routes() has no routes without a max_count");
     for (std::size_t i = 0; i <= first.size() && world_size <= kMostTriedRanks; ++i) {
       const bool gathers = i == first.size();
-      OneCollective collective;
+      SingleCollectiveTopology collective;
       for (Rank rank = 0; rank < world_size; ++rank)
         collective.of_ranks.push_back(gathers ? topology.gather_routes(rank, world_size)
                                               : topology.all_reduce_routes(rank, world_size).at(i));

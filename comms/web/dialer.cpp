@@ -17,7 +17,7 @@ namespace {
 
 constexpr std::chrono::seconds kAddressTimeout{5}, kStepTimeout{20};
 
-std::string in_base64(const std::string& text) {
+std::string encode_base64(const std::string& text) {
   std::vector<unsigned char> letters(text.size() / 3 * 4 + 5);
   const int length = EVP_EncodeBlock(letters.data(), reinterpret_cast<const unsigned char*>(text.data()),
                                      static_cast<int>(text.size()));
@@ -77,7 +77,7 @@ class Dialer : public std::enable_shared_from_this<Dialer> {
     tunnel_->close_after(kStepTimeout);
     request_ = "CONNECT " + server_ + " HTTP/1.1\r\nHost: " + server_ + "\r\n";
     if (const std::string& credentials = route_.proxy->credentials; !credentials.empty())
-      request_ += "Proxy-Authorization: Basic " + in_base64(credentials) + "\r\n";
+      request_ += "Proxy-Authorization: Basic " + encode_base64(credentials) + "\r\n";
     request_ += "\r\n";
     answer_.skip(true);
     const TlsStream::Done answered = [self = shared_from_this()](NetError error, std::size_t) {
@@ -124,18 +124,18 @@ class Dialer : public std::enable_shared_from_this<Dialer> {
   void start_tls() {
     tunnel_->close_after(kStepTimeout);
     if (route_.server.scheme == "tcp") return done_(std::nullopt);
-    if (!route_.tls) return upgrade();
+    if (!route_.tls) return upgrade_to_websocket();
     tunnel_->stream().start_tls(route_.tls, route_.server.name(),
                                 [self = shared_from_this()](NetError error, std::size_t) {
-                                  error ? self->explain_tls() : self->upgrade();
+                                  error ? self->fail_with_tls_error() : self->upgrade_to_websocket();
                                 });
   }
 
-  void explain_tls() {
+  void fail_with_tls_error() {
     constexpr const char* kGiveCa =
         "; give the certificate of its CA, or of an inspecting proxy's, as security.ca_file";
     const std::string certificate = "the certificate of " + route_.server.host;
-    switch (const auto verdict = tunnel_->stream().verdict()) {
+    switch (const auto verdict = tunnel_->stream().verify_result()) {
       case X509_V_OK:
         return fail(LinkStep::tls, server_ +
                                        " does not complete a TLS handshake; check the port, and whether "
@@ -166,16 +166,16 @@ class Dialer : public std::enable_shared_from_this<Dialer> {
     }
   }
 
-  void upgrade() {
+  void upgrade_to_websocket() {
     const bool is_default = route_.server.port == (route_.tls ? "443" : "80");
     const std::string host = is_default ? server_.substr(0, server_.rfind(':')) : server_;
     tunnel_->web().async_handshake(upgraded_, host, route_.server.target,
                                    [self = shared_from_this()](NetError error) {
-                                     error ? self->explain_upgrade(error) : self->done_(std::nullopt);
+                                     error ? self->fail_with_upgrade_error(error) : self->done_(std::nullopt);
                                    });
   }
 
-  void explain_upgrade(NetError error) {
+  void fail_with_upgrade_error(NetError error) {
     if (error != beast::websocket::error::upgrade_declined)
       return fail(
           LinkStep::websocket,

@@ -57,9 +57,9 @@ Tcp::endpoint own_endpoint(asio::io_context& io, const WebAddress& address) {
 class ListeningRelay final : public Relay {
  public:
   // A callback that turns a new connection into a tunnel.
-  using Open = std::function<std::shared_ptr<Tunnel>(Tcp::socket, ListeningRelay&)>;
+  using OpenTunnel = std::function<std::shared_ptr<Tunnel>(Tcp::socket, ListeningRelay&)>;
 
-  ListeningRelay(WebAddress address, Open open) : open_(std::move(open)) {
+  ListeningRelay(WebAddress address, OpenTunnel open) : open_(std::move(open)) {
     acceptor_ = Tcp::acceptor(io_, own_endpoint(io_, address));
     listener_ = acceptor_.native_handle();
     close_on_exec(listener_);
@@ -84,7 +84,7 @@ class ListeningRelay final : public Relay {
     return std::exchange(failure_, std::nullopt);
   }
 
-  void note(std::optional<LinkFailure> failure) {
+  void record_failure(std::optional<LinkFailure> failure) {
     const std::lock_guard lock(mutex_);
     failure_ = std::move(failure);
   }
@@ -95,7 +95,7 @@ class ListeningRelay final : public Relay {
       io_.run();
       acceptor_.close();
       for (const auto& weak : tunnels_) {
-        if (const auto tunnel = weak.lock(); tunnel && !tunnel->is_carrying()) tunnel->close();
+        if (const auto tunnel = weak.lock(); tunnel && !tunnel->is_forwarding()) tunnel->close();
       }
       io_.restart();
       io_.run_for(kDrainTimeout);
@@ -107,7 +107,7 @@ class ListeningRelay final : public Relay {
   void accept() {
     acceptor_.async_accept([this](NetError error, Tcp::socket socket) {
       if (!acceptor_.is_open()) return;
-      make_room(error ? 1 : kMostUnadmitted);
+      evict_oldest_unadmitted(error ? 1 : kMostUnadmitted);
       if (!error) tunnels_.push_back(open_(std::move(socket), *this));
       // Pause after an error: without a free descriptor, the next attempt would fail at once.
       pause_.expires_after(std::chrono::milliseconds(error ? 100 : 0));
@@ -116,7 +116,7 @@ class ListeningRelay final : public Relay {
   }
 
   // Closes the oldest unadmitted connection if there are too many: a real site is admitted in a moment.
-  void make_room(std::ptrdiff_t most_unadmitted) {
+  void evict_oldest_unadmitted(std::ptrdiff_t most_unadmitted) {
     std::erase_if(tunnels_, [](const auto& weak) {
       const auto tunnel = weak.lock();
       return !tunnel || tunnel->bytes_sent() > kMostHandshakeBytes;
@@ -126,7 +126,7 @@ class ListeningRelay final : public Relay {
     tunnels_.pop_front();
   }
 
-  Open open_;  // outlives the pending operations
+  OpenTunnel open_;  // outlives the pending operations
   asio::io_context io_{1};
   Tcp::acceptor acceptor_{io_};
   asio::steady_timer pause_{io_};
@@ -157,7 +157,7 @@ struct ServerHandshake : std::enable_shared_from_this<ServerHandshake> {
 
   void connect() const {
     tunnel->local().async_connect({asio::ip::address_v4::loopback(), port}, [held = tunnel](NetError error) {
-      if (!error) held->carry();
+      if (!error) held->start_forwarding();
     });
   }
 
@@ -167,7 +167,7 @@ struct ServerHandshake : std::enable_shared_from_this<ServerHandshake> {
   http::request_parser<http::empty_body> request;
 };
 
-std::unique_ptr<Relay> make_relay(const WebAddress& listen, ListeningRelay::Open open) {
+std::unique_ptr<Relay> make_relay(const WebAddress& listen, ListeningRelay::OpenTunnel open) {
   try {
     return std::make_unique<ListeningRelay>(listen, std::move(open));
   } catch (const boost::system::system_error& error) {
@@ -182,8 +182,8 @@ std::unique_ptr<Relay> make_client_relay(const WebAddress& server, const TlsFile
     Tcp::socket outer(local.get_executor());
     auto tunnel = std::make_shared<Tunnel>(std::move(outer), std::move(local));
     dial(*route, tunnel, [tunnel, &relay](std::optional<LinkFailure> failure) {
-      if (!failure) tunnel->carry();
-      relay.note(std::move(failure));
+      if (!failure) tunnel->start_forwarding();
+      relay.record_failure(std::move(failure));
     });
     return tunnel;
   };

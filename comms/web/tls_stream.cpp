@@ -83,10 +83,10 @@ TlsContext server_tls(const TlsFiles& files) {
 }
 
 ServerTls::ServerTls(TlsFiles files)
-    : files_(std::move(files)), times_(times()), context_(server_tls(files_)) {}
+    : files_(std::move(files)), times_(read_file_times()), context_(server_tls(files_)) {}
 
 const TlsContext& ServerTls::context() {
-  if (const Times now = times(); std::exchange(times_, now) != now) {
+  if (const FileTimes now = read_file_times(); std::exchange(times_, now) != now) {
     try {
       context_ = server_tls(files_);
     } catch (const Error& error) {
@@ -96,7 +96,7 @@ const TlsContext& ServerTls::context() {
   return context_;
 }
 
-ServerTls::Times ServerTls::times() const {
+ServerTls::FileTimes ServerTls::read_file_times() const {
   std::error_code ignored;
   return {std::filesystem::last_write_time(files_.certificate, ignored),
           std::filesystem::last_write_time(files_.certificate_key, ignored)};
@@ -114,8 +114,9 @@ void TlsStream::start_tls(const TlsContext& context, const std::string& host, Do
                SSL_set_tlsext_host_name(ssl_.get(), host.c_str()) == 1;
   }
   if (!is_ready) socket_.close(error);
-  repeat([this, call = host.empty() ? SSL_accept : SSL_connect](std::size_t&) { return call(ssl_.get()); },
-         std::move(done));
+  retry_until_done(
+      [this, call = host.empty() ? SSL_accept : SSL_connect](std::size_t&) { return call(ssl_.get()); },
+      std::move(done));
 }
 
 void TlsStream::read(asio::mutable_buffer into, Done done) {
@@ -127,7 +128,7 @@ void TlsStream::read(asio::mutable_buffer into, Done done) {
     }
     return 1;
   };
-  repeat(records, std::move(done));
+  retry_until_done(records, std::move(done));
 }
 
 void TlsStream::write(asio::const_buffer bytes, Done done) {
@@ -142,10 +143,10 @@ void TlsStream::write(asio::const_buffer bytes, Done done) {
     cork(0);
     return result;
   };
-  repeat(records, std::move(done));
+  retry_until_done(records, std::move(done));
 }
 
-void TlsStream::repeat(Call call, Done done) {
+void TlsStream::retry_until_done(SslCall call, Done done) {
   ERR_clear_error();
   std::size_t bytes = 0;
   int status = SSL_ERROR_SYSCALL;
@@ -158,7 +159,7 @@ void TlsStream::repeat(Call call, Done done) {
     return socket_.async_wait(
         status == SSL_ERROR_WANT_READ ? Tcp::socket::wait_read : Tcp::socket::wait_write,
         [this, call = std::move(call), done = std::move(done)](NetError) mutable {
-          repeat(std::move(call), std::move(done));
+          retry_until_done(std::move(call), std::move(done));
         });
   }
   const NetError error = status == SSL_ERROR_NONE ? NetError() : asio::error::connection_aborted;

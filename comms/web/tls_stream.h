@@ -30,11 +30,11 @@ class ServerTls {
   const TlsContext& context();
 
  private:
-  using Times = std::array<std::filesystem::file_time_type, 2>;
-  Times times() const;
+  using FileTimes = std::array<std::filesystem::file_time_type, 2>;
+  FileTimes read_file_times() const;
 
   TlsFiles files_;
-  Times times_;
+  FileTimes times_;
   TlsContext context_;
 };
 
@@ -53,28 +53,28 @@ class TlsStream {
   // Starts the TLS handshake. `host` is the name that a client expects in the certificate; empty at a server.
   void start_tls(const TlsContext& context, const std::string& host, Done done);
   // Returns X509_V_OK, or why the certificate was refused. Call after a client's start_tls().
-  long verdict() const { return SSL_get_verify_result(ssl_.get()); }  // NOLINT(google-runtime-int)
+  long verify_result() const { return SSL_get_verify_result(ssl_.get()); }  // NOLINT(google-runtime-int)
 
   template <class Buffers, class Handler>
   void async_read_some(const Buffers& buffers, Handler&& handler) {
-    read(first_of<asio::mutable_buffer>(buffers), copyable(std::forward<Handler>(handler)));
+    read(first_buffer<asio::mutable_buffer>(buffers), copyable_handler(std::forward<Handler>(handler)));
   }
 
   template <class Buffers, class Handler>
   void async_write_some(const Buffers& buffers, Handler&& handler) {
-    auto bytes = first_of<asio::const_buffer>(buffers);
+    auto bytes = first_buffer<asio::const_buffer>(buffers);
     // Gather short buffers, so that a WebSocket frame's header is not sent alone.
     if (bytes.size() < gathered_.size())
       bytes = asio::buffer(gathered_, asio::buffer_copy(asio::buffer(gathered_), buffers));
-    write(bytes, copyable(std::forward<Handler>(handler)));
+    write(bytes, copyable_handler(std::forward<Handler>(handler)));
   }
 
  private:
   // An OpenSSL call, which returns 1 on success and adds the bytes that it moved to its argument.
-  using Call = std::function<int(std::size_t&)>;
+  using SslCall = std::function<int(std::size_t&)>;
 
   template <class Buffer, class Buffers>
-  static Buffer first_of(const Buffers& buffers) {
+  static Buffer first_buffer(const Buffers& buffers) {
     for (auto at = asio::buffer_sequence_begin(buffers); at != asio::buffer_sequence_end(buffers); ++at) {
       if (const Buffer buffer(*at); buffer.size() > 0) return buffer;
     }
@@ -82,14 +82,14 @@ class TlsStream {
   }
 
   template <class Handler>
-  static Done copyable(Handler&& handler) {
+  static Done copyable_handler(Handler&& handler) {
     return [held = std::make_shared<std::decay_t<Handler>>(std::forward<Handler>(handler))](
                NetError error, std::size_t bytes) { (*held)(error, bytes); };
   }
 
   void read(asio::mutable_buffer into, Done done);
   void write(asio::const_buffer bytes, Done done);
-  void repeat(Call call, Done done);
+  void retry_until_done(SslCall call, Done done);
 
   Tcp::socket socket_;
   std::unique_ptr<SSL, decltype(&SSL_free)> ssl_{nullptr, SSL_free};

@@ -26,7 +26,7 @@ Tunnel::Tunnel(Tcp::socket outer, Tcp::socket local)
 
 Tunnel::~Tunnel() { close(); }
 
-void Tunnel::carry() {
+void Tunnel::start_forwarding() {
   timer_.expires_at(asio::steady_timer::time_point::max());
   for (Tcp::socket* socket : {&stream().socket(), &local_}) {
     NetError ignored;
@@ -35,8 +35,8 @@ void Tunnel::carry() {
   }
   inward_ = std::make_unique_for_overwrite<Buffer>();
   outward_ = std::make_unique_for_overwrite<Buffer>();
-  carry_inward();
-  carry_outward();
+  forward_inward();
+  forward_outward();
 }
 
 void Tunnel::close() {
@@ -50,29 +50,29 @@ void Tunnel::close_after(std::chrono::seconds time) {
     const auto self = weak.lock();
     if (!self || self->timer_.expiry() > asio::steady_timer::clock_type::now()) return;
     shut_down_socket(self->stream().socket());
-    if (self->is_carrying()) shut_down_socket(self->local_);
+    if (self->is_forwarding()) shut_down_socket(self->local_);
   });
 }
 
 // Both directions read on after a failed write: closing with unread bytes would destroy those in flight.
-void Tunnel::carry_inward() {
+void Tunnel::forward_inward() {
   const TlsStream::Done pass_on = [this, self = shared_from_this()](NetError error, std::size_t bytes) {
     if (error) return end_writing(local_);
     asio::async_write(local_, asio::buffer(*inward_, bytes), [this, self](NetError failure, std::size_t) {
       if (failure) end_writing(local_);
-      carry_inward();
+      forward_inward();
     });
   };
   web_.async_read_some(asio::buffer(*inward_), pass_on);
 }
 
-void Tunnel::carry_outward() {
+void Tunnel::forward_outward() {
   const TlsStream::Done pass_on = [this, self = shared_from_this()](NetError error, std::size_t bytes) {
     if (error) return end_writing(stream().socket());
     bytes_sent_ += bytes;
     web_.async_write(asio::buffer(*outward_, bytes), [this, self](NetError failure, std::size_t) {
       if (failure) end_writing(stream().socket());
-      carry_outward();
+      forward_outward();
     });
   };
   local_.async_read_some(asio::buffer(*outward_), pass_on);

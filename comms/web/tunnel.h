@@ -36,19 +36,20 @@ class Tunnel : public std::enable_shared_from_this<Tunnel> {
   Tcp::socket& local() noexcept { return local_; }
 
   // Starts forwarding once both sides are connected. Cancels close_after().
-  void carry();
+  void start_forwarding();
   void close();
-  // Closes the tunnel after `time`; before carry(), only its outer connection. Replaces an earlier call.
+  // Closes the tunnel after `time`; before start_forwarding(), only its outer connection. Replaces an earlier
+  // call.
   void close_after(std::chrono::seconds time);
 
-  bool is_carrying() const noexcept { return inward_ != nullptr; }
+  bool is_forwarding() const noexcept { return inward_ != nullptr; }
   std::uint64_t bytes_sent() const noexcept { return bytes_sent_; }
 
  private:
   using Buffer = std::array<char, std::size_t{1} << 18U>;
 
-  void carry_inward();
-  void carry_outward();
+  void forward_inward();
+  void forward_outward();
   void end_writing(Tcp::socket& socket);
 
   beast::websocket::stream<TlsStream, false> web_;

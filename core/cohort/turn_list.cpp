@@ -40,7 +40,7 @@ TurnList::TurnList(const Terms& terms)
 
 std::vector<ClientId> TurnList::cohort(Round round) const {
   std::vector<ClientId> cohort(static_cast<std::size_t>(terms_.size));
-  auto place = static_cast<std::size_t>(first_place(round));
+  auto place = static_cast<std::size_t>(first_list_index(round));
   for (ClientId& client : cohort) client = clients_[place++ % clients_.size()];
   std::ranges::sort(cohort);
   return cohort;
@@ -49,14 +49,14 @@ std::vector<ClientId> TurnList::cohort(Round round) const {
 bool TurnList::has_turn(ClientId client, Round round) const {
   if (client < 0 || client >= terms_.clients || round < 1) return false;
   const std::int64_t place = places_[static_cast<std::size_t>(client)];
-  return (place + terms_.clients - first_place(round)) % terms_.clients < terms_.size;
+  return (place + terms_.clients - first_list_index(round)) % terms_.clients < terms_.size;
 }
 
 Round TurnList::first_turn(ClientId client) const {
   return places_.at(static_cast<std::size_t>(client)) / terms_.size + 1;
 }
 
-std::int64_t TurnList::first_place(Round round) const {
+std::int64_t TurnList::first_list_index(Round round) const {
   return (round - 1) % terms_.clients * terms_.size % terms_.clients;
 }
 

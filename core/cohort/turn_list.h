@@ -34,7 +34,7 @@ class TurnList {
   Round first_turn(ClientId client) const;
 
  private:
-  std::int64_t first_place(Round round) const;
+  std::int64_t first_list_index(Round round) const;
 
   Terms terms_;
   std::vector<std::uint32_t> clients_;  // the client at each place of the circle

@@ -80,10 +80,10 @@ FollowedMetric followed_metric(const Options& options, bool is_of_loop) {
   metric.is_of_training =
       is_of_loop && (metric.name.starts_with(kTrainingPrefix) || (!is_of_test && never_evaluates(options)));
   if (text_or(options, "run.metric_direction", "auto") == "auto") {
-    metric.lower_is_better = has_word_of(metric.name, kLowerIsBetterWords);
+    metric.lower_is_better = has_listed_word(metric.name, kLowerIsBetterWords);
     // Negated names are ambiguous: a higher neg_log_loss is better, but a lower neg_log_likelihood.
-    if (has_word_of(metric.name, "neg negative minus inverse") ||
-        (!metric.lower_is_better && !has_word_of(metric.name, kHigherIsBetterWords)))
+    if (has_listed_word(metric.name, "neg negative minus inverse") ||
+        (!metric.lower_is_better && !has_listed_word(metric.name, kHigherIsBetterWords)))
       refuse_setting(
           options, "run.metric",
           "the name does not tell which values are better; give run.metric_direction = max or min");

@@ -59,7 +59,7 @@ void measure_classes(const Evaluation& evaluation, Measures& measures) {
       iou.add(static_cast<double>(correct) / static_cast<double>(examples + predicted - correct));
     }
     if (!has_scores || examples == 0 || examples == evaluation.count) continue;
-    const CurveAreas areas = areas_of(evaluation.scores[c]);
+    const CurveAreas areas = curve_areas(evaluation.scores[c]);
     auc.add(areas.auc);
     average_precision.add(areas.average_precision);
   }

@@ -30,7 +30,7 @@ void read_site_values(std::span<const std::byte> note, const NamedMetrics& named
   for (const auto& metric : named) names_end += 1 + metric.first.size() + sizeof(MetricSum);
   if (named.empty() || names_end == note.size()) return;
   for (auto rest = note.subspan(names_end + 1); !rest.empty();) {
-    const SiteValue site = SiteValue::take(rest);
+    const SiteValue site = SiteValue::read_from(rest);
     const std::string& name = std::next(named.begin(), site.metric)->first;
     if (round.named.contains(name)) round.site_named[site.client][name] = site.value;
   }
@@ -38,7 +38,7 @@ void read_site_values(std::span<const std::byte> note, const NamedMetrics& named
 
 }  // namespace
 
-bool has_word_of(std::string_view name, std::string_view list) {
+bool has_listed_word(std::string_view name, std::string_view list) {
   std::string letters = in_lower_case(name);
   std::ranges::replace_if(
       letters, [](char c) { return (c < 'a' || c > 'z') && (c < '0' || c > '9'); }, ' ');

@@ -15,7 +15,7 @@ namespace gossamer {
 enum class Reduction : std::uint8_t { mean, sum, min, max };
 
 // Returns whether one of the name's words, such as "dice" in "val_Dice", is in the blank-separated list.
-bool has_word_of(std::string_view name, std::string_view list);
+bool has_listed_word(std::string_view name, std::string_view list);
 
 // Combines the clients' values of a named metric into the round's value (run.reduce). A metric that is not
 // averaged has weight 1, at a client and in every total, so MetricSum::mean() is always its value.

@@ -26,7 +26,7 @@ bool has_finite_mean(const MetricSum& metric) {
 bool are_site_values(std::span<const std::byte> rest, std::size_t names) {
   if (rest.empty() || rest.size() % SiteValue::kBytes != 0) return false;
   while (!rest.empty()) {
-    const SiteValue site = SiteValue::take(rest);
+    const SiteValue site = SiteValue::read_from(rest);
     if (site.metric >= names || !std::isfinite(site.value)) return false;
   }
   return true;

@@ -46,16 +46,16 @@ float score_of_key(std::uint32_t key) noexcept {
   return std::bit_cast<float>((key & kScoreSign) != 0 ? key ^ kScoreSign : ~key);
 }
 
-std::int64_t count_of(const ScoreHistogram& histogram) noexcept {
+std::int64_t example_count(const ScoreHistogram& histogram) noexcept {
   std::int64_t count = 0;
   for (const ScoreBin& bin : histogram) count += bin.count;
   return count;
 }
 
-ScoreHistogram condensed(ScoreHistogram histogram) {
+ScoreHistogram condense_histogram(ScoreHistogram histogram) {
   constexpr std::int64_t kQuantiles = 512, kRanksPerWidth = 32;
   sort_descending(histogram);
-  const std::int64_t all = count_of(histogram), widest = std::max<std::int64_t>(1, all / kQuantiles);
+  const std::int64_t all = example_count(histogram), widest = std::max<std::int64_t>(1, all / kQuantiles);
   ScoreHistogram bins;
   auto median = histogram.begin();
   std::int64_t above_median = 0;
@@ -70,11 +70,11 @@ ScoreHistogram condensed(ScoreHistogram histogram) {
   return bins;
 }
 
-CurveAreas areas_of(const ClassScores& scores) {
+CurveAreas curve_areas(const ClassScores& scores) {
   ScoreHistogram positives = scores.positives, negatives = scores.negatives;
   sort_descending(positives);
   sort_descending(negatives);
-  const auto all_negatives = static_cast<double>(count_of(negatives));
+  const auto all_negatives = static_cast<double>(example_count(negatives));
   double found = 0, mistaken = 0, pairs = 0, precisions = 0;
   auto negative = negatives.begin();
   for (auto positive = positives.begin(); positive != positives.end();) {

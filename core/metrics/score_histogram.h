@@ -22,13 +22,13 @@ struct ClassScores {
   bool operator==(const ClassScores&) const = default;
 };
 
-std::int64_t count_of(const ScoreHistogram& histogram) noexcept;
+std::int64_t example_count(const ScoreHistogram& histogram) noexcept;
 
 // Returns at most kMostScoreBins bins with descending scores. Their bounds are quantiles, so the range of the
 // scores does not matter. Fewer than 1024 examples keep their scores. Otherwise a bin has at most 1/512 of
 // the examples, at its median score, which moves an AUC by at most 1/1024 per histogram. The highest scores
 // get finer bins, since the precision of a rare class depends on them. Requires fewer than 2^32 examples.
-ScoreHistogram condensed(ScoreHistogram histogram);
+ScoreHistogram condense_histogram(ScoreHistogram histogram);
 inline constexpr std::size_t kMostScoreBins = 2048;
 
 struct CurveAreas {
@@ -36,7 +36,7 @@ struct CurveAreas {
   double average_precision = 0;
 };
 // Returns the areas under the ROC and precision-recall curves. Requires positives and negatives.
-CurveAreas areas_of(const ClassScores& scores);
+CurveAreas curve_areas(const ClassScores& scores);
 
 // Convert a score to an integer with the same order, and back. +0 and -0 give the same integer.
 std::uint32_t key_of_score(float score) noexcept;

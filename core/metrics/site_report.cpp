@@ -18,7 +18,7 @@ constexpr std::uint64_t kAboveAllScores = std::uint64_t{1} << 32U;
 constexpr std::uint64_t kLebMore = 0x80;
 constexpr std::size_t kMostLebBytes = 5;
 
-void put_leb(ByteBuffer& bytes, std::uint64_t value) {
+void put_leb128(ByteBuffer& bytes, std::uint64_t value) {
   for (; value >= kLebMore; value /= kLebMore)
     bytes.push_back(static_cast<std::byte>(value % kLebMore + kLebMore));
   bytes.push_back(static_cast<std::byte>(value));
@@ -29,12 +29,12 @@ void put_raw(ByteBuffer& bytes, std::span<const std::byte> more) {
 }
 
 void put_histogram(ByteBuffer& bytes, const ScoreHistogram& bins) {
-  put_leb(bytes, bins.size());
+  put_leb128(bytes, bins.size());
   std::uint64_t previous = kAboveAllScores;
   for (const ScoreBin& bin : bins) {
     const std::uint64_t key = key_of_score(bin.score);
-    put_leb(bytes, 2 * (previous - key) + (bin.count > 1 ? 1 : 0));
-    if (bin.count > 1) put_leb(bytes, bin.count);
+    put_leb128(bytes, 2 * (previous - key) + (bin.count > 1 ? 1 : 0));
+    if (bin.count > 1) put_leb128(bytes, bin.count);
     previous = key;
   }
 }
@@ -47,17 +47,17 @@ class ReportReader {
   void require(bool holds) noexcept { is_valid_ = is_valid_ && holds; }
   bool is_valid_and_done() const noexcept { return is_valid_ && rest_.empty(); }
 
-  std::span<const std::byte> bytes(std::size_t count) {
+  std::span<const std::byte> read_bytes(std::size_t count) {
     require(count <= rest_.size());
     if (!is_valid_) return {};
     const auto taken = rest_.first(count);
     rest_ = rest_.subspan(count);
     return taken;
   }
-  std::int64_t integer(std::int64_t most) {
+  std::int64_t read_integer(std::int64_t most) {
     std::uint64_t value = 0;
     for (std::size_t i = 0; i < kMostLebBytes; ++i) {
-      const auto next = bytes(1);
+      const auto next = read_bytes(1);
       if (next.empty()) break;
       const auto byte = static_cast<std::uint64_t>(next[0]);
       value |= (byte % kLebMore) << (7 * i);
@@ -68,20 +68,21 @@ class ReportReader {
     require(false);
     return 0;
   }
-  double real() {
+  double read_double() {
     double value = 0;
-    if (const auto read = bytes(sizeof value); !read.empty()) std::memcpy(&value, read.data(), sizeof value);
+    if (const auto read = read_bytes(sizeof value); !read.empty())
+      std::memcpy(&value, read.data(), sizeof value);
     return value;
   }
-  ScoreHistogram histogram() {
+  ScoreHistogram read_histogram() {
     const auto room = static_cast<std::int64_t>(std::min(kMostScoreBins, rest_.size()));
-    ScoreHistogram bins(static_cast<std::size_t>(integer(room)));
+    ScoreHistogram bins(static_cast<std::size_t>(read_integer(room)));
     auto key = static_cast<std::int64_t>(kAboveAllScores);
     for (ScoreBin& bin : bins) {
-      const std::int64_t step = integer(2 * key + 1);
+      const std::int64_t step = read_integer(2 * key + 1);
       key -= step / 2;
       bin.score = score_of_key(static_cast<std::uint32_t>(key));
-      bin.count = static_cast<std::uint32_t>(step % 2 == 0 ? 1 : integer(SiteReport::kMostExamples));
+      bin.count = static_cast<std::uint32_t>(step % 2 == 0 ? 1 : read_integer(SiteReport::kMostExamples));
       require(step > 1 && bin.count > 0 && std::isfinite(bin.score));
     }
     return bins;
@@ -94,19 +95,20 @@ class ReportReader {
 
 void read_number_sums(ReportReader& reader, Evaluation& evaluation) {
   NumberSums& sums = evaluation.numbers;
-  sums = {static_cast<double>(evaluation.count), reader.real(), reader.real(), reader.real(), reader.real()};
+  sums = {static_cast<double>(evaluation.count), reader.read_double(), reader.read_double(),
+          reader.read_double(), reader.read_double()};
   // Errors that are not finite come from a model that diverged, which is not its client's fault.
   reader.require(std::isfinite(sums.mean) && std::isfinite(sums.squares) && sums.squares >= 0 &&
                  !(sums.squared_errors < 0) && !(sums.absolute_errors < 0));
 }
 
 void read_class_counts(ReportReader& reader, Evaluation& evaluation, std::int64_t most_classes) {
-  evaluation.classes.resize(static_cast<std::size_t>(reader.integer(most_classes)));
+  evaluation.classes.resize(static_cast<std::size_t>(reader.read_integer(most_classes)));
   ClassCounts all;
   for (ClassCounts& counts : evaluation.classes) {
-    counts.examples = reader.integer(evaluation.count - all.examples);
-    counts.predicted = reader.integer(evaluation.count - all.predicted);
-    counts.correct = reader.integer(std::min(counts.examples, counts.predicted));
+    counts.examples = reader.read_integer(evaluation.count - all.examples);
+    counts.predicted = reader.read_integer(evaluation.count - all.predicted);
+    counts.correct = reader.read_integer(std::min(counts.examples, counts.predicted));
     all = {all.examples + counts.examples, all.predicted + counts.predicted, all.correct + counts.correct};
   }
   reader.require(evaluation.classes.size() >= 2 && all.examples == evaluation.count &&
@@ -125,15 +127,15 @@ ReportKind report_kind(const Evaluation& evaluation) {
 ByteBuffer SiteReport::encode() const {
   ByteBuffer bytes;
   const std::string_view cut = std::string_view(name).substr(0, kMostNameBytes);
-  put_leb(bytes, cut.size());
+  put_leb128(bytes, cut.size());
   put_raw(bytes, std::as_bytes(std::span(cut.data(), cut.size())));
   const Evaluation scored = with_scores(evaluation);
   const ReportKind kind = report_kind(scored);
   const bool is_ranked = evaluation.ranked > 0 && evaluation.ranked == evaluation.count;
-  put_leb(bytes, static_cast<std::uint64_t>(kind) + (is_ranked ? kWithTopCount : 0));
-  if (is_ranked) put_leb(bytes, static_cast<std::uint64_t>(evaluation.in_top));
+  put_leb128(bytes, static_cast<std::uint64_t>(kind) + (is_ranked ? kWithTopCount : 0));
+  if (is_ranked) put_leb128(bytes, static_cast<std::uint64_t>(evaluation.in_top));
   if (kind == ReportKind::partial)
-    put_leb(bytes, (evaluation.has_loss ? 1U : 0U) + (evaluation.has_accuracy ? 2U : 0U));
+    put_leb128(bytes, (evaluation.has_loss ? 1U : 0U) + (evaluation.has_accuracy ? 2U : 0U));
   if (kind == ReportKind::totals || kind == ReportKind::partial) return bytes;
   if (kind == ReportKind::numbers) {
     const NumberSums& sums = evaluation.numbers;
@@ -141,15 +143,15 @@ ByteBuffer SiteReport::encode() const {
     put_raw(bytes, std::as_bytes(std::span(values)));
     return bytes;
   }
-  put_leb(bytes, evaluation.classes.size());
+  put_leb128(bytes, evaluation.classes.size());
   for (const ClassCounts& counts : evaluation.classes) {
     for (const std::int64_t count : {counts.examples, counts.predicted, counts.correct})
-      put_leb(bytes, static_cast<std::uint64_t>(count));
+      put_leb128(bytes, static_cast<std::uint64_t>(count));
   }
   if (kind == ReportKind::classes) return bytes;
   for (const ClassScores& scores : scored.scores) {
-    put_histogram(bytes, condensed(scores.positives));
-    put_histogram(bytes, condensed(scores.negatives));
+    put_histogram(bytes, condense_histogram(scores.positives));
+    put_histogram(bytes, condense_histogram(scores.negatives));
   }
   return bytes;
 }
@@ -161,17 +163,18 @@ Result<SiteReport> SiteReport::decode(const AccuracyReport& totals, std::span<co
     return malformed("an evaluation of " + std::to_string(sums.count) + " examples");
   if (payload.empty()) return report;
   ReportReader reader(payload);
-  for (const std::byte letter : reader.bytes(static_cast<std::size_t>(reader.integer(kMostNameBytes))))
+  for (const std::byte letter :
+       reader.read_bytes(static_cast<std::size_t>(reader.read_integer(kMostNameBytes))))
     report.name += static_cast<char>(letter);
-  const std::int64_t code = reader.integer(2 * kWithTopCount - 1);
+  const std::int64_t code = reader.read_integer(2 * kWithTopCount - 1);
   const auto kind = static_cast<ReportKind>(code % kWithTopCount);
   reader.require(kind <= ReportKind::partial);
   if (code >= kWithTopCount) {
     sums.ranked = sums.count;
-    sums.in_top = reader.integer(sums.count);
+    sums.in_top = reader.read_integer(sums.count);
   }
   if (kind == ReportKind::partial) {
-    const std::int64_t measured = reader.integer(2);
+    const std::int64_t measured = reader.read_integer(2);
     sums.has_loss = measured == 1;
     sums.has_accuracy = measured == 2;
   }
@@ -180,7 +183,7 @@ Result<SiteReport> SiteReport::decode(const AccuracyReport& totals, std::span<co
   if (kind == ReportKind::scores) {
     read_class_counts(reader, sums, Evaluation::kMostScoredClasses);
     sums.scores.resize(sums.classes.size());
-    for (ClassScores& scores : sums.scores) scores = {reader.histogram(), reader.histogram()};
+    for (ClassScores& scores : sums.scores) scores = {reader.read_histogram(), reader.read_histogram()};
     reader.require(sums.has_all_scores() && (sums.scores.size() != 2 || sums.scores[0] == ClassScores{}));
   }
   if (!reader.is_valid_and_done()) return malformed("an evaluation whose sums are invalid");

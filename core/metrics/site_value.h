@@ -22,7 +22,7 @@ struct SiteValue {
     note.append(reinterpret_cast<const char*>(&value), sizeof value);
   }
   // Reads a SiteValue from the front of `rest`, which must have at least kBytes, and advances `rest`.
-  static SiteValue take(std::span<const std::byte>& rest) {
+  static SiteValue read_from(std::span<const std::byte>& rest) {
     SiteValue site;
     std::memcpy(&site.client, rest.data(), sizeof site.client);
     site.metric = std::to_integer<std::uint8_t>(rest[sizeof site.client]);

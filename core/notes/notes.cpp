@@ -19,14 +19,14 @@
 namespace gossamer {
 namespace {
 
-struct Head {
+struct NoteHeader {
   std::uint16_t kind;
   std::uint16_t length;
 };
-static_assert(sizeof(Head) == Notes::kHeadBytes);
+static_assert(sizeof(NoteHeader) == Notes::kHeadBytes);
 
-Head head_of(std::span<const std::byte> bytes) {
-  Head head{};
+NoteHeader read_note_header(std::span<const std::byte> bytes) {
+  NoteHeader head{};
   std::memcpy(&head, bytes.data(), sizeof head);
   return head;
 }
@@ -34,8 +34,8 @@ Head head_of(std::span<const std::byte> bytes) {
 std::vector<std::byte> notes_without(NoteKind kind, std::span<const std::byte> rest) {
   std::vector<std::byte> others;
   while (!rest.empty()) {
-    const std::size_t size = Notes::kHeadBytes + head_of(rest).length;
-    if (head_of(rest).kind != static_cast<std::uint16_t>(kind))
+    const std::size_t size = Notes::kHeadBytes + read_note_header(rest).length;
+    if (read_note_header(rest).kind != static_cast<std::uint16_t>(kind))
       others.insert(others.end(), rest.begin(), rest.begin() + static_cast<std::ptrdiff_t>(size));
     rest = rest.subspan(size);
   }
@@ -61,9 +61,9 @@ Result<Notes> Notes::read(std::span<const std::byte> bytes) {
   Notes notes;
   notes.bytes_ = std::make_shared<const std::vector<std::byte>>(bytes.begin(), bytes.end());
   for (auto rest = notes.bytes(); !rest.empty();) {
-    if (rest.size() < kHeadBytes || rest.size() - kHeadBytes < head_of(rest).length)
+    if (rest.size() < kHeadBytes || rest.size() - kHeadBytes < read_note_header(rest).length)
       return malformed("a note that ends too early");
-    const Head head = head_of(rest);
+    const NoteHeader head = read_note_header(rest);
     const auto kind = static_cast<NoteKind>(head.kind);
     if (notes.find(kind).data() != rest.data() + kHeadBytes)
       return malformed("two notes of kind " + std::to_string(head.kind));
@@ -77,7 +77,7 @@ Result<Notes> Notes::read(std::span<const std::byte> bytes) {
 
 std::span<const std::byte> Notes::find(NoteKind kind) const noexcept {
   for (auto rest = bytes(); rest.size() >= kHeadBytes;) {
-    const Head head = head_of(rest);
+    const NoteHeader head = read_note_header(rest);
     rest = rest.subspan(kHeadBytes);
     if (rest.size() < head.length) break;
     if (head.kind == static_cast<std::uint16_t>(kind)) return rest.first(head.length);
@@ -88,7 +88,7 @@ std::span<const std::byte> Notes::find(NoteKind kind) const noexcept {
 
 void Notes::write(NoteKind kind, std::span<const std::byte> note) {
   std::vector<std::byte> next = notes_without(kind, bytes());
-  const Head head{static_cast<std::uint16_t>(kind), static_cast<std::uint16_t>(note.size())};
+  const NoteHeader head{static_cast<std::uint16_t>(kind), static_cast<std::uint16_t>(note.size())};
   const auto begin = std::as_bytes(std::span(&head, 1));
   next.insert(next.end(), begin.begin(), begin.end());
   next.insert(next.end(), note.begin(), note.end());

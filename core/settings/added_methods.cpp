@@ -9,7 +9,7 @@
 namespace gossamer {
 namespace {
 
-MethodTable<AddedMethod>& additions_to(const std::string& chooser) {
+MethodTable<AddedMethod>& added_method_table(const std::string& chooser) {
   static std::mutex mutex;
   static std::map<std::string, MethodTable<AddedMethod>> tables;
   const std::scoped_lock lock(mutex);
@@ -23,11 +23,11 @@ void add_method(const std::string& chooser, AddedMethod method) {
   const auto is_plain = [](unsigned char c) { return std::isalnum(c) != 0 || c == '_' || c == '-'; };
   if (name.empty() || !std::ranges::all_of(name, is_plain))
     throw std::invalid_argument(chooser + " = " + name + ": expected a name of letters, digits, _ and -");
-  additions_to(chooser).add(std::move(method));
+  added_method_table(chooser).add(std::move(method));
 }
 
 const std::vector<AddedMethod>& added_methods(const std::string& chooser) {
-  return additions_to(chooser).read();
+  return added_method_table(chooser).read();
 }
 
 const AddedMethod* find_added(const std::string& chooser, const std::string& name) {

@@ -12,7 +12,7 @@ namespace {
 
 // Returns whether a setting, or its section (listed with a dot), is local even without OptionSpec::local(),
 // which older programs that link the library do not call. The list is closed.
-bool is_older_local(const OptionSpec& spec) {
+bool is_implicitly_local(const OptionSpec& spec) {
   constexpr auto kNames = std::to_array<std::string_view>({"client.id",
                                                            "client.listen",
                                                            "client.server_timeout_s",
@@ -56,7 +56,7 @@ std::string_view name_of(Scope scope) noexcept {
 }
 
 bool is_in_digest(const OptionSpec& spec) {
-  return !spec.is_local && spec.scope != Scope::by_default && !is_older_local(spec);
+  return !spec.is_local && spec.scope != Scope::by_default && !is_implicitly_local(spec);
 }
 
 bool names_file(std::string_view key, std::string_view value) {

@@ -33,7 +33,7 @@ HeldMemory held_memory() {
   return {bytes(mapped), bytes(resident - std::min(resident, of_files)), bytes(data)};
 }
 
-MemoryRoom room_under(std::uint64_t limit, std::uint64_t held, std::string_view source) {
+MemoryRoom room_under_limit(std::uint64_t limit, std::uint64_t held, std::string_view source) {
   return {limit - std::min(limit, held), limit, source};
 }
 
@@ -54,10 +54,11 @@ MemoryRoom memory_room() {
   const HeldMemory held = held_memory();
   const std::uint64_t usable = usable_memory();
   const auto machine = static_cast<std::uint64_t>(sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE));
-  return std::min({room_under(usable, held.anonymous, usable < machine ? "the control group" : "the machine"),
-                   room_under(soft_limit(RLIMIT_AS), held.mapped, "ulimit -v"),
-                   room_under(soft_limit(RLIMIT_DATA), held.data, "ulimit -d")},
-                  [](const MemoryRoom& a, const MemoryRoom& b) { return a.free < b.free; });
+  return std::min(
+      {room_under_limit(usable, held.anonymous, usable < machine ? "the control group" : "the machine"),
+       room_under_limit(soft_limit(RLIMIT_AS), held.mapped, "ulimit -v"),
+       room_under_limit(soft_limit(RLIMIT_DATA), held.data, "ulimit -d")},
+      [](const MemoryRoom& a, const MemoryRoom& b) { return a.free < b.free; });
 }
 
 std::optional<std::string> memory_shortage(std::uint64_t bytes) {

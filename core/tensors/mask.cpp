@@ -10,7 +10,7 @@ namespace gossamer {
 namespace {
 
 // Returns flag ? kept : other by bit masks: compilers vectorise no such choice, and branches mispredict.
-inline float chosen_by_flag(std::uint8_t flag, float kept, float other) {
+inline float select_by_flag(std::uint8_t flag, float kept, float other) {
   const std::uint32_t bits = 0U - flag;
   return std::bit_cast<float>((std::bit_cast<std::uint32_t>(kept) & bits) |
                               (std::bit_cast<std::uint32_t>(other) & ~bits));
@@ -18,13 +18,13 @@ inline float chosen_by_flag(std::uint8_t flag, float kept, float other) {
 
 GOSSAMER_MULTIVERSION
 void clear_unflagged(const std::uint8_t* flags, float* __restrict values, std::size_t count) {
-  for (std::size_t i = 0; i < count; ++i) values[i] = chosen_by_flag(flags[i], values[i], 0);
+  for (std::size_t i = 0; i < count; ++i) values[i] = select_by_flag(flags[i], values[i], 0);
 }
 
 GOSSAMER_MULTIVERSION
 void restore_unflagged(const std::uint8_t* flags, const float* from, float* __restrict values,
                        std::size_t count) {
-  for (std::size_t i = 0; i < count; ++i) values[i] = chosen_by_flag(flags[i], values[i], from[i]);
+  for (std::size_t i = 0; i < count; ++i) values[i] = select_by_flag(flags[i], values[i], from[i]);
 }
 
 }  // namespace
@@ -49,7 +49,7 @@ FloatBuffer Mask::pack(std::span<const float> values) const {
 void Mask::unpack(std::span<const float> packed, std::span<float> values) const noexcept {
   std::size_t i = 0;
   for (std::size_t next = 0; next < kept_; next += flags_[i++])
-    values[i] = chosen_by_flag(flags_[i], packed[next], 0);
+    values[i] = select_by_flag(flags_[i], packed[next], 0);
   std::ranges::fill(values.subspan(i), 0.0F);
 }
 

@@ -120,7 +120,7 @@ void NarrowForm::for_each_part(const SharedBytes& payload, std::size_t begin, st
   }
 }
 
-bool NarrowForm::is_within(const SharedBytes& payload, Magnitude bound) const {
+bool NarrowForm::are_values_within(const SharedBytes& payload, Magnitude bound) const {
   if (payload.size() != bytes_) return false;
   bool all = true;
   for_each_part(payload, 0, floats_, [&](TensorType type, auto elements, std::size_t, std::size_t) {

@@ -25,8 +25,8 @@ class NarrowForm {
   std::size_t bytes() const noexcept { return bytes_; }
   // Returns the model in this form. A long model with an owner is rounded as it is read, without a copy.
   SharedBytes of(SharedFloats model) const;
-  bool is_model(const SharedBytes& payload) const { return is_within(payload, Magnitude::finite); }
-  bool is_update(const SharedBytes& payload) const { return is_within(payload, Magnitude::moderate); }
+  bool is_model(const SharedBytes& payload) const { return are_values_within(payload, Magnitude::finite); }
+  bool is_update(const SharedBytes& payload) const { return are_values_within(payload, Magnitude::moderate); }
 
   // Decode the floats from index `begin` on into `values`. Both require a valid payload.
   void read_model(const SharedBytes& payload, std::size_t begin, std::span<float> values) const;
@@ -43,7 +43,7 @@ class NarrowForm {
   };
   template <class Use>
   void for_each_part(const SharedBytes& payload, std::size_t begin, std::size_t size, const Use& use) const;
-  bool is_within(const SharedBytes& payload, Magnitude bound) const;
+  bool are_values_within(const SharedBytes& payload, Magnitude bound) const;
   void write(std::span<const float> model, std::size_t offset, std::span<std::byte> into) const;
 
   std::vector<TypedRun> runs_;

@@ -120,7 +120,7 @@ GOSSAMER_MULTIVERSION void subtract_from_elements(const std::byte* elements, con
 
 // Returns the bits of the largest magnitude. Without their signs, floats are ordered like their bits.
 template <class Bits>
-GOSSAMER_MULTIVERSION Bits largest_bits(const std::byte* elements, std::size_t count) {
+GOSSAMER_MULTIVERSION Bits max_magnitude_bits(const std::byte* elements, std::size_t count) {
   constexpr Bits kUnsigned = std::numeric_limits<Bits>::max();
   Bits largest = 0;
   for (std::size_t i = 0; i < count; ++i) {
@@ -131,7 +131,7 @@ GOSSAMER_MULTIVERSION Bits largest_bits(const std::byte* elements, std::size_t c
 }
 
 template <class Visit>
-auto with_elements(TensorType type, const Visit& visit) {
+auto visit_element_type(TensorType type, const Visit& visit) {
   switch (type) {
     case TensorType::bf16:
       return visit(Bf16Elements{});
@@ -183,7 +183,8 @@ std::optional<TensorType> tensor_type_named(std::string_view name) noexcept {
 }
 
 std::size_t element_bytes(TensorType type) noexcept {
-  return with_elements(type, []<class Elements>(Elements) { return sizeof(typename Elements::Element); });
+  return visit_element_type(type,
+                            []<class Elements>(Elements) { return sizeof(typename Elements::Element); });
 }
 
 std::optional<std::string> to_floats(TensorType type, std::span<const std::byte> elements,
@@ -197,7 +198,7 @@ std::optional<std::string> to_floats(TensorType type, std::span<const std::byte>
   if (type == TensorType::f16) widen_elements<F16Elements>(elements.data(), values.data(), values.size());
   if (type == TensorType::bf16 || type == TensorType::f16) return std::nullopt;
   const double limit = is_integer(type) ? kLargestExactInteger : std::numeric_limits<float>::max();
-  return with_elements(type, [&]<class Elements>(Elements) -> std::optional<std::string> {
+  return visit_element_type(type, [&]<class Elements>(Elements) -> std::optional<std::string> {
     for (std::size_t i = 0; i < values.size(); ++i) {
       const auto element = element_at<typename Elements::Element>(elements.data(), i);
       const auto value = static_cast<double>(Elements::value_of(element));
@@ -218,14 +219,14 @@ void from_floats(TensorType type, std::span<const float> values, std::span<std::
     if (!values.empty()) std::memmove(elements.data(), values.data(), elements.size());
     return;
   }
-  with_elements(type, [&]<class Elements>(Elements) {
+  visit_element_type(type, [&]<class Elements>(Elements) {
     round_elements<Elements>(values.data(), elements.data(), values.size());
   });
 }
 
 void round_to(TensorType type, std::span<float> values) noexcept {
   if (type == TensorType::f32 || type == TensorType::f64) return;
-  with_elements(type, [&]<class Elements>(Elements) {
+  visit_element_type(type, [&]<class Elements>(Elements) {
     for (float& value : values) value = static_cast<float>(Elements::value_of(Elements::nearest(value)));
   });
 }
@@ -234,14 +235,14 @@ bool are_all(Magnitude bound, TensorType type, std::span<const std::byte> elemen
   const std::int32_t limit =
       bound == Magnitude::finite ? kInfinityBits : std::bit_cast<std::int32_t>(0x1p103F);
   const std::size_t width = element_bytes(type), count = elements.size() / width;
-  if (type == TensorType::f32) return largest_bits<std::int32_t>(elements.data(), count) < limit;
-  if (type == TensorType::bf16) return largest_bits<std::int16_t>(elements.data(), count) < limit >> 16;
-  if (type == TensorType::f16) return largest_bits<std::int16_t>(elements.data(), count) < 0x7C00;
+  if (type == TensorType::f32) return max_magnitude_bits<std::int32_t>(elements.data(), count) < limit;
+  if (type == TensorType::bf16) return max_magnitude_bits<std::int16_t>(elements.data(), count) < limit >> 16;
+  if (type == TensorType::f16) return max_magnitude_bits<std::int16_t>(elements.data(), count) < 0x7C00;
   std::array<float, 1024> room{};
   for (std::size_t first = 0; first < count; first += room.size()) {
     const auto values = std::span(room).first(std::min(room.size(), count - first));
     if (to_floats(type, elements.subspan(first * width, values.size() * width), values) ||
-        largest_bits<std::int32_t>(std::as_bytes(values).data(), values.size()) >= limit)
+        max_magnitude_bits<std::int32_t>(std::as_bytes(values).data(), values.size()) >= limit)
       return false;
   }
   return true;
@@ -250,7 +251,7 @@ bool are_all(Magnitude bound, TensorType type, std::span<const std::byte> elemen
 void subtract_rounded(TensorType type, std::span<const std::byte> elements, std::span<const float> model,
                       std::span<float> difference) {
   require_element_per_float(type, elements.size(), difference.size());
-  with_elements(type, [&]<class Elements>(Elements) {
+  visit_element_type(type, [&]<class Elements>(Elements) {
     subtract_from_elements<Elements>(elements.data(), model.data(), difference.data(), difference.size());
   });
 }

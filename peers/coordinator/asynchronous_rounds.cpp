@@ -19,7 +19,7 @@ bool AsynchronousRounds::add_state(const FrameHeader& header, std::shared_ptr<Fl
 }
 
 RoundStep AsynchronousRounds::advance(PeerProgress& progress, PeerCheckpoints& checkpoints, Seconds) {
-  const Round round = progress.next();
+  const Round round = progress.next_round();
   const std::int64_t present = progress.members.present();
   if (!closing_) {
     // After the loss of slow peers, the others may lack the grants for a whole round.
@@ -32,15 +32,15 @@ RoundStep AsynchronousRounds::advance(PeerProgress& progress, PeerCheckpoints& c
     }
     if (all_wait && progress.granted == progress.last_grant && std::ssize(reports_) < present)
       progress.unpaid = round + 1;
-    if (checkpoints.is_due(round, progress)) return {checkpoints.senders(round, progress)};
+    if (checkpoints.is_due(round, progress)) return {checkpoints.state_senders(round, progress)};
     return {{}, std::exchange(closing_, std::nullopt)};
   }
-  std::vector<ClientId> missing = checkpoints.senders(round, progress);
+  std::vector<ClientId> missing = checkpoints.state_senders(round, progress);
   std::erase_if(missing, [&](ClientId client) { return closing_->states.contains(client); });
   if (!missing.empty()) {
     // An extra checkpoint does not hold up the round that follows.
     if (checkpoints.is_required(round, progress) || std::ssize(reports_) < present) return {};
-    checkpoints.give_up_extra(missing);
+    checkpoints.cancel_extra_checkpoints(missing);
   }
   return {{}, std::exchange(closing_, std::nullopt)};
 }

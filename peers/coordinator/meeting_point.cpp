@@ -57,11 +57,11 @@ std::string MeetingPoint::run(PeerCoordinator& coordinator, RunKeeper& keeper,
       recorder_->stop();
       continue;
     }
-    take(transport_.receive(Clock::now() + kDriverPoll));
-    if (!introduced_ && may_resume_with_fewer()) introduce();
+    handle_received(transport_.receive(Clock::now() + kDriverPoll));
+    if (!introduced_ && may_resume_with_fewer()) introduce_peers();
     if (memberships_) {
-      follow_recorder();
-      wait_for_enough(stopped);
+      sync_with_recorder();
+      wait_for_min_peers(stopped);
     }
     ping();
     if (!introduced_) {
@@ -69,7 +69,7 @@ std::string MeetingPoint::run(PeerCoordinator& coordinator, RunKeeper& keeper,
       connections_->wait_in_lobby(0, [&](ClientId client) { return connections_->has(client); });
     }
   }
-  if (min_peers_ > 0) see_newcomers_off();
+  if (min_peers_ > 0) dismiss_newcomers();
   static_cast<void>(transport_.flush(Clock::now() + kDriverFlush));
   if (!recorder_->end()->success) throw RunError(recorder_->end()->reason);
   return recorder_->end()->reason;
@@ -80,16 +80,16 @@ void MeetingPoint::start_clock() {
   clock_offset_ = run_keeper_->time_offset();
 }
 
-void MeetingPoint::take(Result<Message> received) {
+void MeetingPoint::handle_received(Result<Message> received) {
   std::visit(Overloaded{
                  [](std::monostate) {},
                  [&](const Connections::Applicant& applicant) { admit(applicant); },
                  [&](const Frame& frame) {
                    if (frame.header.type == FrameType::address) return note_address(frame);
-                   if (memberships_) memberships_->hear(frame);
+                   if (memberships_) memberships_->handle_frame(frame);
                    recorder_->take(frame);  // the recorder also counts the frame's bytes
                  },
-                 [&](const Connections::Lost& lost) { lose(lost); },
+                 [&](const Connections::Lost& lost) { handle_lost_peers(lost); },
                  [](const Connections::Garbled&) {},
              },
              connections_->take(std::move(received)));
@@ -121,10 +121,10 @@ void MeetingPoint::note_address(const Frame& frame) {
   addresses_[frame.header.client] = address;
   completed_.erase(frame.header.client);
   if (frame.header.round > 0) completed_[frame.header.client] = frame.header.round - 1;
-  if (std::ssize(addresses_) == coordinator_->population()) introduce();
+  if (std::ssize(addresses_) == coordinator_->population()) introduce_peers();
 }
 
-void MeetingPoint::introduce() {
+void MeetingPoint::introduce_peers() {
   introduced_ = true;
   if (min_peers_ > 0) return begin_memberships();
   std::vector<std::string> roster;
@@ -135,7 +135,7 @@ void MeetingPoint::introduce() {
   for (const ClientId client : peers) recorder_->join(client);
 }
 
-void MeetingPoint::lose(const Connections::Lost& lost) {
+void MeetingPoint::handle_lost_peers(const Connections::Lost& lost) {
   for (const ClientId client : lost.clients) {
     connections_->remove(client);
     addresses_.erase(client);
@@ -160,9 +160,9 @@ void MeetingPoint::look_into(const RunFolder& folder) {
   if (min_peers_ > 0) earlier_.emplace(folder, options_.flag("run.resume"));
 }
 
-bool MeetingPoint::peers_can_go_on() const {
+bool MeetingPoint::can_peers_continue() const {
   return earlier_ && std::ranges::any_of(completed_, [&](const auto& entry) {
-           return earlier_->lead_to(entry.second, coordinator_->version());
+           return earlier_->can_continue_at(entry.second, coordinator_->version());
          });
 }
 
@@ -174,7 +174,7 @@ bool MeetingPoint::may_resume_with_fewer() {
   if (!has_enough) return false;
   const double waited = seconds_since(*enough_since_);
   return waited >= options_.real(kPeersTimeout) ||
-         (waited >= options_.real("server.client_timeout_s") && peers_can_go_on());
+         (waited >= options_.real("server.client_timeout_s") && can_peers_continue());
 }
 
 // If the peers keep their model, the coordinator begins with their first membership.
@@ -189,9 +189,9 @@ void MeetingPoint::begin_memberships() {
       newcomers_.insert(client);
     }
   }
-  if (peers_can_go_on()) return memberships_->start_leader(min_peers_);
+  if (can_peers_continue()) return memberships_->start_leader(min_peers_);
   const Round version = coordinator_->version();
-  if (earlier_) earlier_->drop();
+  if (earlier_) earlier_->discard();
   entered_.insert(peers.begin(), peers.end());
   recorder_->begin(peers, version);
   memberships_->start_leader(min_peers_, membership::StateId{version, 0});
@@ -220,15 +220,15 @@ void MeetingPoint::forget(ClientId client, const std::string& reason, bool /*is_
 
 // A sum counts only once the round before it is recorded. Until then every member can show that round's
 // model.
-void MeetingPoint::follow_recorder() {
+void MeetingPoint::sync_with_recorder() {
   for (const ClientId client : std::set(entered_)) {
     if (!coordinator_->is_present(client)) memberships_->dismiss(client, "expelled");
   }
-  if (earlier_ && coordinator_->is_running()) earlier_->follow(*run_keeper_, *coordinator_);
-  memberships_->allow(coordinator_->version() + 1);
+  if (earlier_ && coordinator_->is_running()) earlier_->save_if_best(*run_keeper_, *coordinator_);
+  memberships_->allow_steps_to(coordinator_->version() + 1);
 }
 
-void MeetingPoint::wait_for_enough(bool is_stopped) {
+void MeetingPoint::wait_for_min_peers(bool is_stopped) {
   auto& wait = memberships_->wait(Clock::now());
   if (!wait || recorder_->end()) return;
   const std::string lack = memberships_->peers() >= min_peers_
@@ -249,7 +249,7 @@ void MeetingPoint::enter(const membership::Membership& formed) {
   const Round completed = formed.state.step;
   const bool goes_on = !coordinator_->is_running();
   if (goes_on) {
-    if (!earlier_->lead_to(completed, coordinator_->version()))
+    if (!earlier_->can_continue_at(completed, coordinator_->version()))
       return recorder_->fail(PeerCoordinator::kModelIsLost);
     log_info(std::to_string(members.size()) + " peers go on after round " + std::to_string(completed));
     const Round version = earlier_->record_again(completed, *coordinator_, *run_keeper_);
@@ -275,13 +275,13 @@ void MeetingPoint::tell(ClientId client, const Frame& frame) {
 }
 
 // Tells the peers that are not members that the run is over. The recorder has told the members.
-void MeetingPoint::see_newcomers_off() {
+void MeetingPoint::dismiss_newcomers() {
   const Finish& end = *recorder_->end();
   for (const ClientId client : connections_->clients()) {
     if (!coordinator_->is_present(client))
       connections_->send(client, encode_finish(run_id_, client, end.reason, end.success));
   }
-  if (earlier_) earlier_->end();
+  if (earlier_) earlier_->remove_files();
 }
 
 }  // namespace gossamer

@@ -33,22 +33,22 @@ class MeetingPoint : private MembershipHost::Owner {
  private:
   using Clock = Transport::Clock;
 
-  void take(Result<Message> received);
+  void handle_received(Result<Message> received);
   void admit(const Connections::Applicant& applicant);
   void note_address(const Frame& frame);
-  void introduce();
+  void introduce_peers();
   void start_clock();
-  void lose(const Connections::Lost& lost);
+  void handle_lost_peers(const Connections::Lost& lost);
   void ping();
 
   // The functions below serve topology.min_peers.
-  bool peers_can_go_on() const;
+  bool can_peers_continue() const;
   bool may_resume_with_fewer();
   void begin_memberships();
   void add_member(ClientId client);
-  void follow_recorder();
-  void wait_for_enough(bool is_stopped);
-  void see_newcomers_off();
+  void sync_with_recorder();
+  void wait_for_min_peers(bool is_stopped);
+  void dismiss_newcomers();
   void tell(ClientId client, const Frame& frame) override;
   void expel(ClientId client, const std::string& reason) override;
   void forget(ClientId client, const std::string& reason, bool is_loss) override;

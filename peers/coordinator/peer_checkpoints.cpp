@@ -19,14 +19,14 @@ std::string state_name(ClientId client) { return "peer " + std::to_string(client
 
 std::size_t count_savers(const Options& options) {
   const std::int64_t peers = options.integer("data.clients");
-  return static_cast<std::size_t>(has_line_search(options) ? PeerSearch::keeper_among(peers) + 1 : peers);
+  return static_cast<std::size_t>(has_line_search(options) ? PeerSearch::state_keeper(peers) + 1 : peers);
 }
 
 }  // namespace
 
 PeerCheckpoints::PeerCheckpoints(const Options& options, std::shared_ptr<const Parameters> initial)
     : share_model_(topologies().make(options)->kind() != TopologyKind::gossip),
-      has_own_state_(peers_show_more(options)),
+      has_own_state_(has_extra_peer_state(options)),
       codistils_(!share_model_ && options.text("topology.gossip.method") == "codistillation"),
       has_search_(has_line_search(options)),
       eval_every_(options.integer("run.eval_every")),
@@ -35,18 +35,18 @@ PeerCheckpoints::PeerCheckpoints(const Options& options, std::shared_ptr<const P
       savers_(count_savers(options)),
       model_(std::move(initial)) {}
 
-void PeerCheckpoints::plan_extra(Round round, const PeerProgress& progress) {
+void PeerCheckpoints::plan_extra_checkpoint(Round round, const PeerProgress& progress) {
   extra_rounds_.erase(extra_rounds_.begin(), extra_rounds_.upper_bound(progress.version));
   const bool is_wanted = extra_ == Extra::each_round || (extra_ == Extra::once && extra_rounds_.empty());
   if (is_wanted && overdue_.empty()) extra_rounds_.insert(round);
 }
 
-void PeerCheckpoints::give_up_extra(const std::vector<ClientId>& overdue) {
+void PeerCheckpoints::cancel_extra_checkpoints(const std::vector<ClientId>& overdue) {
   extra_rounds_.clear();
   overdue_.insert(overdue.begin(), overdue.end());
 }
 
-std::vector<ClientId> PeerCheckpoints::senders(Round round, const PeerProgress& progress) const {
+std::vector<ClientId> PeerCheckpoints::state_senders(Round round, const PeerProgress& progress) const {
   const bool saves = must_save(round, progress) || extra_rounds_.contains(round);
   std::vector<ClientId> peers = progress.participants(round);
   peers.resize(std::min(peers.size(), share_model_ && !(has_own_state_ && saves) ? 1 : savers_));
@@ -61,10 +61,10 @@ Result<std::shared_ptr<FloatBuffer>> PeerCheckpoints::decode(const Frame& state)
   return values;
 }
 
-std::optional<double> PeerCheckpoints::keep(const PeerStates& states, const PeerProgress& progress) {
+std::optional<double> PeerCheckpoints::keep_states(const PeerStates& states, const PeerProgress& progress) {
   states_round_ = progress.version;
   states_.clear();
-  for (const ClientId client : senders(states_round_, progress)) states_[client] = states.at(client);
+  for (const ClientId client : state_senders(states_round_, progress)) states_[client] = states.at(client);
   has_all_states_ = states_.size() == std::min(progress.participants(states_round_).size(), savers_);
   return derive_model();
 }

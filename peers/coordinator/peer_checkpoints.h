@@ -19,11 +19,11 @@ class PeerCheckpoints {
 
   PeerCheckpoints(const Options& options, std::shared_ptr<const Parameters> initial);
 
-  void set_extra(Extra extra) noexcept { extra_ = extra; }
-  // Makes `round` end with an extra checkpoint, if set_extra() asks for one.
-  void plan_extra(Round round, const PeerProgress& progress);
+  void set_extra_mode(Extra extra) noexcept { extra_ = extra; }
+  // Makes `round` end with an extra checkpoint, if set_extra_mode() asks for one.
+  void plan_extra_checkpoint(Round round, const PeerProgress& progress);
   // Cancels the extra checkpoints, and plans none until these peers have sent their states.
-  void give_up_extra(const std::vector<ClientId>& overdue);
+  void cancel_extra_checkpoints(const std::vector<ClientId>& overdue);
   // Returns whether this peer's state was requested for a cancelled checkpoint.
   bool take_overdue(ClientId client) { return overdue_.erase(client) > 0; }
 
@@ -36,15 +36,15 @@ class PeerCheckpoints {
   }
   // Returns the peers whose states are needed: all, or one if all have the same model and nothing else is
   // saved.
-  std::vector<ClientId> senders(Round round, const PeerProgress& progress) const;
+  std::vector<ClientId> state_senders(Round round, const PeerProgress& progress) const;
   std::vector<ClientId> senders_if_due(Round round, const PeerProgress& progress) const {
-    return is_due(round, progress) ? senders(round, progress) : std::vector<ClientId>{};
+    return is_due(round, progress) ? state_senders(round, progress) : std::vector<ClientId>{};
   }
 
   Result<std::shared_ptr<FloatBuffer>> decode(const Frame& state) const;
   // Keeps the states of the round that has just closed, and derives model(). Returns the peers' root mean
   // square distance from their mean, unless they share one model.
-  std::optional<double> keep(const PeerStates& states, const PeerProgress& progress);
+  std::optional<double> keep_states(const PeerStates& states, const PeerProgress& progress);
 
   bool peers_share_model() const noexcept { return share_model_; }
   const std::shared_ptr<const Parameters>& model() const noexcept { return model_; }
@@ -57,7 +57,7 @@ class PeerCheckpoints {
 
  private:
   bool must_save(Round round, const PeerProgress& progress) const {
-    return progress.ends_with(round) || schedule_.due(round);
+    return progress.is_final_round(round) || schedule_.due(round);
   }
   std::optional<double> derive_model();
 

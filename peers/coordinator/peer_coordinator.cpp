@@ -33,11 +33,11 @@ PeerCoordinator::PeerCoordinator(const Options& options, std::shared_ptr<const P
 }
 
 void PeerCoordinator::limit_grants(std::uint64_t grants) {
-  const Round clock = pace_.clock_at(version());
+  const Round clock = pace_.completed_rounds_at(version());
   if (std::cmp_greater_equal(grants, progress_.last_grant - clock)) return;
   progress_.last_grant = clock + static_cast<Round>(grants);
   if (synchronous() != nullptr || grants == 0)
-    progress_.unpaid = progress_.next() + static_cast<Round>(grants);
+    progress_.unpaid = progress_.next_round() + static_cast<Round>(grants);
 }
 
 PeerActions PeerCoordinator::joined(ClientId client, Seconds) {
@@ -56,8 +56,8 @@ PeerActions PeerCoordinator::begin(const std::vector<ClientId>& peers, Round ver
 PeerActions PeerCoordinator::start() {
   running_ = true;
   if (auto reason = reason_to_end()) return finish(true, std::move(*reason));
-  progress_.granted = pace_.clock_at(version());
-  if (asks_late()) checkpoints_.plan_extra(progress_.next(), progress_);
+  progress_.granted = pace_.completed_rounds_at(version());
+  if (asks_late()) checkpoints_.plan_extra_checkpoint(progress_.next_round(), progress_);
   return grant_rounds();
 }
 
@@ -133,7 +133,7 @@ PeerActions PeerCoordinator::committed(std::optional<double> accuracy, Seconds n
     return finish(true, "target_accuracy");
   if (auto reason = reason_to_end()) return finish(true, std::move(*reason));
   if (progress_.is_stopping && version() >= progress_.stop_round.value_or(0)) return finish(true, "signal");
-  if (asks_late()) checkpoints_.plan_extra(progress_.next(), progress_);
+  if (asks_late()) checkpoints_.plan_extra_checkpoint(progress_.next_round(), progress_);
   // Peers that need no grants learn the run's round from them.
   const bool grants = (pace_.obeys_grants() || has_rate_schedule(options_)) && !progress_.is_stopping;
   PeerActions actions = grants ? grant_rounds() : PeerActions{};
@@ -150,7 +150,7 @@ PeerActions PeerCoordinator::stop(Seconds) {
   if (synchronous() != nullptr) progress_.stop_round = round;
   if (synchronous() == nullptr || asks_late()) return {};
   // The grant may have asked for one peer's model, and the checkpoint needs every peer's state.
-  std::vector<ClientId> others = checkpoints_.senders(round, progress_);
+  std::vector<ClientId> others = checkpoints_.state_senders(round, progress_);
   others.erase(others.begin(), others.begin() + asked);
   if (others.empty()) return {};
   return {Show{round, std::move(others)}};
@@ -159,7 +159,7 @@ PeerActions PeerCoordinator::stop(Seconds) {
 std::optional<std::string> PeerCoordinator::reason_to_end() const {
   if (search_end_ != SearchEnd::none) return name_of(search_end_);
   if (version() >= progress_.last_round) return "rounds";
-  if (progress_.unpaid == progress_.next()) return RunKeeper::kOutOfBudget;
+  if (progress_.unpaid == progress_.next_round()) return RunKeeper::kOutOfBudget;
   return std::nullopt;
 }
 
@@ -168,7 +168,7 @@ PeerActions PeerCoordinator::grant_rounds() {
   while (progress_.granted < std::min(pace_.grant_after(version()), progress_.last_grant)) {
     Grant grant{++progress_.granted, progress_.members.here(), {}};
     if (!asks_late()) {
-      checkpoints_.plan_extra(grant.round, progress_);
+      checkpoints_.plan_extra_checkpoint(grant.round, progress_);
       grant.show = checkpoints_.senders_if_due(grant.round, progress_);
     }
     actions.emplace_back(std::move(grant));
@@ -180,12 +180,12 @@ PeerActions PeerCoordinator::advance(Seconds now) {
   if (committing_ || finished_ || progress_.members.present() == 0) return {};
   RoundStep step =
       std::visit([&](auto& rounds) { return rounds.advance(progress_, checkpoints_, now); }, rounds_);
-  if (step.complete) return {close(*step.complete, now)};
+  if (step.complete) return {close_round(*step.complete, now)};
   if (step.to_ask.empty()) return {};
-  return {Show{progress_.next(), std::move(step.to_ask)}};
+  return {Show{progress_.next_round(), std::move(step.to_ask)}};
 }
 
-Commit PeerCoordinator::close(const CollectedRound& round, Seconds now) {
+Commit PeerCoordinator::close_round(const CollectedRound& round, Seconds now) {
   gathering_s_ = now - round.reported_at.value_or(now);
   ++progress_.version;
   committing_ = true;
@@ -211,16 +211,16 @@ Commit PeerCoordinator::close(const CollectedRound& round, Seconds now) {
   metrics.train_loss = std::numeric_limits<double>::quiet_NaN();
   if (metrics.samples > 0) metrics.train_loss = loss_sum / static_cast<double>(metrics.samples);
   if (checkpoints_.is_due(version(), progress_)) {
-    const std::optional<double> distance = checkpoints_.keep(round.states, progress_);
+    const std::optional<double> distance = checkpoints_.keep_states(round.states, progress_);
     if (checkpoints_.is_required(version(), progress_)) metrics.consensus_distance = distance;
   }
   Commit commit{metrics};
-  commit.last = progress_.unpaid == progress_.next() || progress_.last_search == version();
+  commit.last = progress_.unpaid == progress_.next_round() || progress_.last_search == version();
   if (goal_) {
     const SearchReport& search = *round.reports.begin()->second.search;
     commit.metrics.exchanges = search.exchanges;
     commit.metrics.gradient_max = search.gradient_max;
-    commit.note = goal_->note(search.end, search.gradient_max, population(), version());
+    commit.note = goal_->end_message(search.end, search.gradient_max, population(), version());
     search_end_ = search.end;
   }
   return commit;
@@ -234,7 +234,7 @@ PeerActions PeerCoordinator::finish(bool success, std::string reason) {
 SharedFloats PeerCoordinator::start_of(ClientId client) const {
   const PeerStates& states = checkpoints_.states();
   const FloatBuffer& mean = model()->values;
-  const auto found = states.find(goal_ ? PeerSearch::keeper_among(population()) : client);
+  const auto found = states.find(goal_ ? PeerSearch::state_keeper(population()) : client);
   if (found == states.end()) return {model(), mean};
   if (pace_.exchanges_together() || !sends_differences(options_)) return {found->second, *found->second};
   FloatBuffer both = *found->second;

@@ -86,7 +86,7 @@ class PeerCoordinator final : public VersionedModel {
   // Plans extra checkpoints for the rounds that follow. Call it before work starts and before each
   // committed().
   using Extra = PeerCheckpoints::Extra;
-  void gather_states(Extra extra) noexcept { checkpoints_.set_extra(extra); }
+  void gather_states(Extra extra) noexcept { checkpoints_.set_extra_mode(extra); }
   // Returns how long the last round has waited for states.
   Seconds gathering_s() const noexcept { return gathering_s_; }
 
@@ -114,7 +114,7 @@ class PeerCoordinator final : public VersionedModel {
   PeerActions start();
   PeerActions grant_rounds();
   PeerActions advance(Seconds now);
-  Commit close(const CollectedRound& round, Seconds now);
+  Commit close_round(const CollectedRound& round, Seconds now);
   PeerActions finish(bool success, std::string reason);
 
   const Options options_;

@@ -29,10 +29,10 @@ struct RoundStep {
 
 // How far a run of peers has come, who takes part, and with which round it ends.
 struct PeerProgress {
-  Round next() const noexcept { return version + 1; }
+  Round next_round() const noexcept { return version + 1; }
   // Returns whether peers may work on this round, and it is not yet closed.
   bool is_open(Round round) const noexcept { return round > version && round <= granted; }
-  bool ends_with(Round round) const noexcept {
+  bool is_final_round(Round round) const noexcept {
     return round == last_round || unpaid == round + 1 || last_search == round ||
            (is_stopping && (!stop_round || round == *stop_round));
   }

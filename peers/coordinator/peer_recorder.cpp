@@ -53,8 +53,9 @@ void PeerRecorder::begin(const std::vector<ClientId>& peers, Round version) {
 
 void PeerRecorder::send_model(ClientId peer) {
   const ClientId owner = coordinator_.stand_in_for(peer);
-  tell(peer, encode_model(run_id_, coordinator_.version(), peer, owner == peer ? 0 : kStateOfAnotherPeer,
-                          as_they_are(coordinator_.start_of(owner))));
+  send_to_peer(peer,
+               encode_model(run_id_, coordinator_.version(), peer, owner == peer ? 0 : kStateOfAnotherPeer,
+                            as_they_are(coordinator_.start_of(owner))));
 }
 
 void PeerRecorder::leave(ClientId client, const std::string& reason) {
@@ -63,7 +64,7 @@ void PeerRecorder::leave(ClientId client, const std::string& reason) {
   keeper_.times()->leave(client);
   PeerActions actions = coordinator_.left(client, reason, now_());
   for (ClientId peer = 0; began_ && peer < coordinator_.population(); ++peer) {
-    if (coordinator_.is_present(peer)) tell(peer, encode_signal(FrameType::lost, run_id_, client));
+    if (coordinator_.is_present(peer)) send_to_peer(peer, encode_signal(FrameType::lost, run_id_, client));
   }
   perform(std::move(actions));
   cancel_late();
@@ -71,7 +72,7 @@ void PeerRecorder::leave(ClientId client, const std::string& reason) {
 
 void PeerRecorder::cancel_late() {
   for (const ClientId client : coordinator_.take_late())
-    tell(client, encode_signal(FrameType::cancel, run_id_, client, coordinator_.version() + 1));
+    send_to_peer(client, encode_signal(FrameType::cancel, run_id_, client, coordinator_.version() + 1));
 }
 
 void PeerRecorder::take(const Frame& frame) {
@@ -115,7 +116,7 @@ void PeerRecorder::perform(PeerActions actions) {
       }
       if (const auto* show = std::get_if<Show>(&action)) {
         for (const ClientId client : show->clients)
-          tell(client, encode_signal(FrameType::show, run_id_, client, show->round));
+          send_to_peer(client, encode_signal(FrameType::show, run_id_, client, show->round));
       }
       if (const auto* expel = std::get_if<Expel>(&action)) perform(*expel);
       if (const auto* commit = std::get_if<Commit>(&action)) {
@@ -129,7 +130,7 @@ void PeerRecorder::perform(PeerActions actions) {
         end_ = *finish;
         for (ClientId client = 0; client < coordinator_.population(); ++client) {
           if (!coordinator_.is_present(client)) continue;
-          tell(client, encode_finish(run_id_, client, finish->reason, finish->success));
+          send_to_peer(client, encode_finish(run_id_, client, finish->reason, finish->success));
         }
       }
     }
@@ -140,16 +141,17 @@ void PeerRecorder::perform(PeerActions actions) {
 void PeerRecorder::perform(const Grant& grant) {
   for (const ClientId client : grant.present) {
     const bool shows = std::ranges::find(grant.show, client) != grant.show.end();
-    tell(client, encode_signal(FrameType::grant, run_id_, client, grant.round, shows ? 1 : 0));
+    send_to_peer(client, encode_signal(FrameType::grant, run_id_, client, grant.round, shows ? 1 : 0));
   }
 }
 
 void PeerRecorder::perform(const Expel& expel) {
   leave(expel.client, expel.reason);
-  tell(expel.client, encode_rejection(run_id_, expel.client, coordinator_.version(), expel.reason, true));
+  send_to_peer(expel.client,
+               encode_rejection(run_id_, expel.client, coordinator_.version(), expel.reason, true));
 }
 
-void PeerRecorder::tell(ClientId client, const Frame& frame) {
+void PeerRecorder::send_to_peer(ClientId client, const Frame& frame) {
   keeper_.count_control(frame.wire_bytes());
   send_(client, frame);
 }

@@ -39,7 +39,7 @@ class PeerRecorder {
   void perform(PeerActions actions);
   void perform(const Grant& grant);
   void perform(const Expel& expel);
-  void tell(ClientId client, const Frame& frame);
+  void send_to_peer(ClientId client, const Frame& frame);
 
   PeerCoordinator& coordinator_;
   RunKeeper& keeper_;

@@ -9,14 +9,14 @@ bool SynchronousRounds::add_state(const FrameHeader& header, std::shared_ptr<Flo
                                   const PeerProgress& progress, PeerCheckpoints&) {
   // A peer that gossips at its own pace sends its current model, which may be of a later round.
   if (!pace_.exchanges_together() && !asked_.contains(header.client)) return false;
-  const Round round = pace_.exchanges_together() ? header.round : progress.next();
+  const Round round = pace_.exchanges_together() ? header.round : progress.next_round();
   if (!progress.is_open(round)) return false;
   open_[round].states[header.client] = std::move(state);
   return true;
 }
 
 RoundStep SynchronousRounds::advance(PeerProgress& progress, PeerCheckpoints& checkpoints, Seconds now) {
-  const Round round = progress.next();
+  const Round round = progress.next_round();
   const auto found = open_.find(round);
   if (found == open_.end()) return {};
   OpenRound& open = found->second;
@@ -40,7 +40,7 @@ RoundStep SynchronousRounds::advance(PeerProgress& progress, PeerCheckpoints& ch
 }
 
 std::vector<ClientId> SynchronousRounds::take_late(const PeerProgress& progress) {
-  const auto found = open_.find(progress.next());
+  const auto found = open_.find(progress.next_round());
   if (found == open_.end()) return {};
   OpenRound& open = found->second;
   if (open.ready.empty() || open.has_cancelled_late) return {};

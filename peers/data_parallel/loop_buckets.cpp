@@ -123,7 +123,7 @@ LoopBuckets::Input LoopBuckets::add(std::size_t bucket, Data model, Data gradien
       has_finite_ |= replica.read_gradients(pointers.data(), share.weight, share.scale, vector, overflows_);
     };
   }
-  if (!replica.is_plain()) input.weight = share.weight;
+  if (!replica.is_uncompressed()) input.weight = share.weight;
   input.context.loss = share.loss;
   input.mean = bucket;
   if (added_.empty()) has_finite_ = false;
@@ -165,7 +165,7 @@ LoopBuckets::Summary LoopBuckets::summary(Sums sums) const {
   Summary summary{
       std::vector<std::uint8_t>(bucket_of_.size()), {}, {}, flags[flags.size() - kVoidFromEnd] != 0};
   for (std::size_t i = 0; i < added_.size(); ++i) {
-    std::ranges::transform(summary.has_gradient, replicas_[added_[i]].gradients_in(sums[i]),
+    std::ranges::transform(summary.has_gradient, replicas_[added_[i]].gradient_flags(sums[i]),
                            summary.has_gradient.begin(), std::bit_or<std::uint8_t>{});
   }
   for (const float flag : flags.first(population_)) summary.ranks.push_back(flag > 1 ? 2 : flag > 0 ? 1 : 0);
@@ -200,7 +200,7 @@ FloatBuffer LoopBuckets::pack(Data model, std::span<const std::byte> of_loop) co
   return state;
 }
 
-std::vector<std::span<const float>> LoopBuckets::parts_of(std::span<const float> state) const {
+std::vector<std::span<const float>> LoopBuckets::split_state(std::span<const float> state) const {
   constexpr std::size_t kPrefix = sizeof(std::uint64_t) / sizeof(float);
   std::vector<std::span<const float>> parts;
   while (parts.size() < replicas_.size() && state.size() >= kPrefix) {
@@ -216,14 +216,14 @@ std::vector<std::span<const float>> LoopBuckets::parts_of(std::span<const float>
 }
 
 std::span<const std::byte> LoopBuckets::loop_bytes_in(std::span<const float> state) const {
-  const auto parts = parts_of(state);
+  const auto parts = split_state(state);
   std::span<const std::byte> bytes;
   for (std::size_t i = 0; i < parts.size(); ++i) bytes = replicas_[i].loop_bytes_in(parts[i]);
   return bytes;
 }
 
 void LoopBuckets::adopt(std::span<const float> state, Data model) {
-  const auto parts = parts_of(state);
+  const auto parts = split_state(state);
   for (std::size_t i = 0; i < parts.size(); ++i) replicas_[i].adopt(parts[i], model);
   added_.clear();
 }

@@ -61,7 +61,7 @@ class LoopBuckets {
 
  private:
   bool is_likely_skipped() const;
-  std::vector<std::span<const float>> parts_of(std::span<const float> state) const;
+  std::vector<std::span<const float>> split_state(std::span<const float> state) const;
 
   const bool is_local_, is_whole_;
   const std::size_t self_, population_;

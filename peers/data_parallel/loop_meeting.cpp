@@ -66,12 +66,12 @@ LoopMeeting::LoopMeeting(const Options& plain, Transport& transport, std::chrono
                    {.population = membership::kMostLoopPeers, .assigns_ids = false, .guards_floods = false}),
       patience_(patience) {}
 
-void LoopMeeting::take(Result<Message> received, Clock::time_point now) {
+void LoopMeeting::handle_received(Result<Message> received, Clock::time_point now) {
   now_ = now;
   std::visit(Overloaded{
                  [](std::monostate) {},
                  [&](const Connections::Applicant& applicant) { host_.admit(applicant); },
-                 [&](const Frame& frame) { host_.hear(frame); },
+                 [&](const Frame& frame) { host_.handle_frame(frame); },
                  [&](const Connections::Lost& lost) {
                    for (const ClientId client : lost.clients) host_.dismiss(client, lost.reason);
                  },
@@ -124,9 +124,9 @@ void LoopMeeting::take_introduction(const membership::Introduction& own) {
     const auto& [other, peer] = *peers_.begin();
     const std::string& theirs = peer.introduction.terms;
     if (is_needed() || !own.is_running)
-      return dismiss_with(client, first_difference(own.terms, theirs, other), FrameType::refuse,
+      return dismiss_peer(client, first_difference(own.terms, theirs, other), FrameType::refuse,
                           FailureCode::differs);
-    dismiss_with(other, first_difference(theirs, own.terms, client), FrameType::refuse, FailureCode::differs);
+    dismiss_peer(other, first_difference(theirs, own.terms, client), FrameType::refuse, FailureCode::differs);
   }
   peers_.emplace(client, Peer{own, now_});
   host_.add(client);
@@ -148,12 +148,12 @@ void LoopMeeting::compare_terms(const membership::Vote& vote) {
   });
   for (const auto& [client, one] : votes) {
     if (one.terms != right.terms)
-      dismiss_with(client, first_difference(one.terms, right.terms, witness), FrameType::finish,
+      dismiss_peer(client, first_difference(one.terms, right.terms, witness), FrameType::finish,
                    FailureCode::differs);
   }
 }
 
-void LoopMeeting::dismiss_with(ClientId client, const std::string& reason, FrameType as, FailureCode code) {
+void LoopMeeting::dismiss_peer(ClientId client, const std::string& reason, FrameType as, FailureCode code) {
   connections_.send(client, encode_text(as, 0, client, reason, code));
   if (!peers_.contains(client)) log_warning("peer " + std::to_string(client) + " is refused: " + reason);
   host_.dismiss(client, reason);
@@ -184,7 +184,7 @@ void LoopMeeting::start_leader_if_ready() {
 
 std::string LoopMeeting::describe_missing_peers(const std::string& after) const {
   const membership::Introduction& group = peers_.begin()->second.introduction;
-  const auto missing = host_.has_leader() ? host_.leader()->missing() : membership::Quorum::Ids{};
+  const auto missing = host_.has_leader() ? host_.leader()->missing_peers() : membership::Quorum::Ids{};
   if (missing.empty()) {
     return "only " + std::to_string(peers_.size()) + " of " +
            (host_.has_leader() ? "topology.min_peers = " + std::to_string(group.min_peers)
@@ -227,7 +227,7 @@ void LoopMeeting::find_stuck_peers() {
       peers_, [&](const auto& entry) { return entry.second.waits_since && is_member(entry.second); });
   std::set<ClientId> slow, stuck;
   for (auto& [client, peer] : peers_) {
-    const bool is_awaited = member_waits && !peer.waits_since && host_.leader()->needs(client);
+    const bool is_awaited = member_waits && !peer.waits_since && host_.leader()->depends_on(client);
     peer.slow_since = is_awaited ? std::optional(peer.slow_since.value_or(now_)) : std::nullopt;
     const FloatSeconds time = now_ - peer.slow_since.value_or(now_);
     if (!std::exchange(peer.is_reported_slow, time > silence) && time > silence) slow.insert(client);

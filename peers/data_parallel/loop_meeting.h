@@ -24,7 +24,7 @@ class LoopMeeting : private MembershipHost::Owner {
   LoopMeeting(const Options& plain, Transport& transport, std::chrono::duration<double> patience);
 
   // Handles a result of Transport::receive(). Must get every result, timeouts too.
-  void take(Result<Message> received, Clock::time_point now);
+  void handle_received(Result<Message> received, Clock::time_point now);
   // Returns whether any connected peer has begun to train.
   bool is_needed() const;
 
@@ -40,7 +40,7 @@ class LoopMeeting : private MembershipHost::Owner {
 
   void take_introduction(const membership::Introduction& own);
   void compare_terms(const membership::Vote& vote);
-  void dismiss_with(ClientId client, const std::string& reason, FrameType as, FailureCode code);
+  void dismiss_peer(ClientId client, const std::string& reason, FrameType as, FailureCode code);
   void start_leader_if_ready();
   std::string describe_missing_peers(const std::string& after) const;
   void end_long_waits();
@@ -50,7 +50,7 @@ class LoopMeeting : private MembershipHost::Owner {
   void tell(ClientId client, const Frame& frame) override { connections_.send(client, frame); }
   void check(const membership::Answer& answer) override;
   void expel(ClientId client, const std::string& reason) override {
-    dismiss_with(client, reason, FrameType::finish, FailureCode::none);
+    dismiss_peer(client, reason, FrameType::finish, FailureCode::none);
   }
   void forget(ClientId client, const std::string& reason, bool is_loss) override;
   void enter(const membership::Membership& formed) override;

@@ -33,7 +33,7 @@ ParameterLayout layout_of_sums(std::vector<TensorSpec> specs, bool is_local) {
   return ParameterLayout(std::move(specs));
 }
 
-std::string term_of(const TensorSpec& spec) {
+std::string describe_tensor(const TensorSpec& spec) {
   std::vector<std::string> extents;
   extents.reserve(spec.shape.size());
   for (const std::int64_t extent : spec.shape) extents.push_back(std::to_string(extent));
@@ -41,12 +41,12 @@ std::string term_of(const TensorSpec& spec) {
          std::string(name_of(spec.type)) + " [" + joined(extents) + "]\n";
 }
 
-LoopReplica::Data required(LoopReplica::Data data, const char* name) {
+LoopReplica::Data require_non_null(LoopReplica::Data data, const char* name) {
   if (data == nullptr) throw LoopError(LoopError::Cause::call, std::string(name) + " is null");
   return data;
 }
 
-std::size_t floats_for(std::size_t bytes) { return (bytes + sizeof(float) - 1) / sizeof(float); }
+std::size_t floats_for_bytes(std::size_t bytes) { return (bytes + sizeof(float) - 1) / sizeof(float); }
 
 }  // namespace
 
@@ -61,7 +61,7 @@ LoopReplica::LoopReplica(const Options& options, bool is_local, const Model& mod
       optimizer_(server_optimizers().make(options)) {
   for (const TensorSpec& spec : std::span(layout_.tensors()).first(layout_.tensors().size() - !is_local_)) {
     const Tensor tensor{spec, model.indices.at(spec.name)};
-    terms_ += term_of(spec);
+    terms_ += describe_tensor(spec);
     const auto bytes = bytes_of(tensor, model.data.data());
     if (!is_local_ && spec.role == TensorRole::parameter) {
       by_gradient_.push_back(tensor);
@@ -89,12 +89,12 @@ std::span<const float> LoopReplica::input(Data model, Data gradients, float weig
   float* has_gradient = input_.data() + layout_.size() - by_gradient_.size();
   try {
     for (const Tensor& tensor : by_gradient_) {
-      const bool counts = weight > 0 && required(gradients, "gradients")[tensor.index] != nullptr;
+      const bool counts = weight > 0 && require_non_null(gradients, "gradients")[tensor.index] != nullptr;
       *has_gradient++ = counts ? factor : 0;
       read(tensor, counts ? gradients : nullptr, {}, factor);
     }
     for (const Tensor& tensor : by_change_)
-      read(tensor, weight > 0 ? required(model, "model") : nullptr, anchor_of(tensor), factor);
+      read(tensor, weight > 0 ? require_non_null(model, "model") : nullptr, anchor_of(tensor), factor);
   } catch (const LoopError& error) {
     if (error.cause == LoopError::Cause::value) write_anchor(model);
     throw;
@@ -161,7 +161,7 @@ std::uint64_t LoopReplica::checksum_of_parameters(Data model) const {
   return checksum_of(std::as_bytes(std::span(checksums)));
 }
 
-std::vector<std::uint8_t> LoopReplica::gradients_in(std::span<const float> sum) const {
+std::vector<std::uint8_t> LoopReplica::gradient_flags(std::span<const float> sum) const {
   std::vector<std::uint8_t> flags(declared_);
   const float* share = sum.data() + layout_.size() - by_gradient_.size();
   for (const Tensor& tensor : by_gradient_) flags[tensor.index] = *share++ > 0 ? 1 : 0;
@@ -170,7 +170,7 @@ std::vector<std::uint8_t> LoopReplica::gradients_in(std::span<const float> sum) 
 
 void LoopReplica::apply(std::span<const float> sum, Data model, Data gradients, float scale, float own_share,
                         std::span<const float> overflows) {
-  const std::vector<std::uint8_t> has_gradient = gradients_in(sum);
+  const std::vector<std::uint8_t> has_gradient = gradient_flags(sum);
   for (const Tensor& tensor : by_change_) bytes_of(tensor, model);  // validates before anything is changed
   const float factor = !is_plain_ ? scale : sum.back() > 0 ? 1 / sum.back() : 0;
   const auto times = [](float by) { return [by](float value) { return value * by; }; };
@@ -205,9 +205,9 @@ void LoopReplica::apply(std::span<const float> sum, Data model, Data gradients, 
 FloatBuffer LoopReplica::pack(Data model, std::span<const std::byte> of_loop) const {
   const FloatBuffer own_moments = moments();
   const PackedSizes sizes{own_moments.size(), of_loop.size()};
-  FloatBuffer state(
-      floats_for(sizeof sizes + parameter_bytes_ + of_loop.size()) + anchor_.size() + own_moments.size(),
-      0.0F);
+  FloatBuffer state(floats_for_bytes(sizeof sizes + parameter_bytes_ + of_loop.size()) + anchor_.size() +
+                        own_moments.size(),
+                    0.0F);
   auto next = std::as_writable_bytes(std::span(state)).begin();
   const auto append = [&](auto part) { next = std::ranges::copy(std::as_bytes(part), next).out; };
   append(std::span(&sizes, 1));
@@ -218,14 +218,14 @@ FloatBuffer LoopReplica::pack(Data model, std::span<const std::byte> of_loop) co
   return state;
 }
 
-LoopReplica::Packed LoopReplica::unpack(std::span<const float> state) const {
+LoopReplica::PackedState LoopReplica::unpack(std::span<const float> state) const {
   constexpr std::size_t kFirst = sizeof(PackedSizes) / sizeof(float);
   PackedSizes sizes{};
   if (state.size() >= kFirst) std::memcpy(&sizes, state.data(), sizeof sizes);
   const std::size_t floats = kFirst + anchor_.size() + sizes.moment_floats;
   if ((sizes.moment_floats != 0 && sizes.moment_floats != moment_floats()) ||
       sizes.loop_bytes > state.size_bytes() ||
-      state.size() != floats + floats_for(parameter_bytes_ + sizes.loop_bytes))
+      state.size() != floats + floats_for_bytes(parameter_bytes_ + sizes.loop_bytes))
     throw RunError("a member has sent a state of an invalid length");
   const std::span<const std::byte> rest = std::as_bytes(state.subspan(floats));
   return {state.subspan(kFirst, anchor_.size()), state.subspan(kFirst + anchor_.size(), sizes.moment_floats),
@@ -237,7 +237,7 @@ std::span<const std::byte> LoopReplica::loop_bytes_in(std::span<const float> sta
 }
 
 void LoopReplica::adopt(std::span<const float> state, Data model) {
-  Packed packed = unpack(state);
+  PackedState packed = unpack(state);
   std::ranges::copy(packed.anchor, anchor_.begin());
   restore(packed.moments);
   write_anchor(model);
@@ -270,7 +270,7 @@ void LoopReplica::restore(std::span<const float> moments) {
 }
 
 std::span<std::byte> LoopReplica::bytes_of(const Tensor& tensor, Data data) const {
-  void* const first = required(data, "the array of tensors")[tensor.index];
+  void* const first = require_non_null(data, "the array of tensors")[tensor.index];
   if (first == nullptr && tensor.spec.size > 0)
     throw LoopError(LoopError::Cause::call, "tensor " + tensor.spec.name + " is null");
   return {static_cast<std::byte*>(first), tensor.spec.size * element_bytes(tensor.spec.type)};

@@ -40,20 +40,21 @@ class LoopReplica {
   // Returns the text that peers compare: names, types, shapes, and the checksum of the frozen values.
   const std::string& terms() const noexcept { return terms_; }
   // Returns whether the all-reduce is uncompressed. Its vector is then weighted, and ends with the weight.
-  bool is_plain() const noexcept { return is_plain_; }
+  bool is_uncompressed() const noexcept { return is_plain_; }
 
   // Returns the all-reduce vector, valid until the next call. NaN or Inf resets the model to the anchor.
   std::span<const float> input(Data model, Data gradients, float weight);
   // Writes input()'s vector into `vector`, for a replica without buffers. Accepts any value, and may run on
-  // another thread. Unless is_plain(), divides gradients by `scale`, and zeroes a non-finite one, with a 1 in
-  // `overflows` (per declared tensor). Returns whether any other gradient counts.
+  // another thread. Unless is_uncompressed(), divides gradients by `scale`, and zeroes a non-finite one, with
+  // a 1 in `overflows` (per declared tensor). Returns whether any other gradient counts.
   bool read_gradients(Data gradients, float weight, float scale, std::span<float> vector,
                       std::span<float> overflows) const;
   std::size_t input_floats() const noexcept { return input_.size(); }
   std::uint64_t checksum_of_parameters(Data model) const;
   // Returns a flag per declared tensor: whether the sum has a gradient for it.
-  std::vector<std::uint8_t> gradients_in(std::span<const float> sum) const;
-  // Applies a sum. Unless is_plain(), multiplies gradients by `scale`. The model keeps `own_share` of itself.
+  std::vector<std::uint8_t> gradient_flags(std::span<const float> sum) const;
+  // Applies a sum. Unless is_uncompressed(), multiplies gradients by `scale`. The model keeps `own_share` of
+  // itself.
   void apply(std::span<const float> sum, Data model, Data gradients, float scale, float own_share,
              std::span<const float> overflows);
 
@@ -74,7 +75,7 @@ class LoopReplica {
     const TensorSpec& spec;
     std::size_t index;  // the position among the declared tensors
   };
-  struct Packed {
+  struct PackedState {
     std::span<const float> anchor, moments;
     std::span<const std::byte> parameters, of_loop;
   };
@@ -84,7 +85,7 @@ class LoopReplica {
   void read(const Tensor& tensor, Data data, std::span<const float> anchor, float factor);
   void write_anchor(Data model);
   void mix_with_anchor(Data model, float own_share);
-  Packed unpack(std::span<const float> state) const;
+  PackedState unpack(std::span<const float> state) const;
 
   const bool is_local_, is_plain_;
   const std::size_t declared_;

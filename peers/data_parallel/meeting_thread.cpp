@@ -17,7 +17,7 @@ void MeetingThread::serve(const std::stop_token& stop, const Settings& settings)
     LoopMeeting meeting(settings.plain, *transport_, settings.patience);
     const auto look = [&] {
       auto received = transport_->receive(Transport::Clock::now() + kLook);
-      meeting.take(std::move(received), Transport::Clock::now());
+      meeting.handle_received(std::move(received), Transport::Clock::now());
       is_needed_ = meeting.is_needed();
     };
     while (!stop.stop_requested()) look();

@@ -60,7 +60,7 @@ PeerSums::PeerSums(const Options& options, const Layouts& layouts, Settings sett
             {.self = self_,
              .most_state_floats = usable_memory() / sizeof(float),
              .read_state = caller_.read_state,
-             .tell = [this](membership::Answer answer) { tell(std::move(answer)); },
+             .tell = [this](membership::Answer answer) { send_answer(std::move(answer)); },
              .keeps_waiting =
                  [this] {
                    listen();
@@ -69,9 +69,9 @@ PeerSums::PeerSums(const Options& options, const Layouts& layouts, Settings sett
              .means = make_means(layouts),
              .copied =
                  [this] {
-                   tell(membership::Copied{self_, sums_.group().number});
+                   send_answer(membership::Copied{self_, sums_.group().number});
                  }}) {
-  sums_.hold(initial_state_id(settings_.first_step));
+  sums_.set_initial_state(initial_state_id(settings_.first_step));
 }
 
 // Returns a unique id for this peer's initial state, so that all peers adopt the lowest peer's model.
@@ -113,7 +113,7 @@ void PeerSums::set_waiting(bool waits) noexcept {
 
 void PeerSums::report_waiting() {
   const bool waits = waits_since_.load() < Clock::now() - 1s;  // so a fast step costs no frame
-  if (std::exchange(is_known_to_wait_, waits) != waits) tell(membership::Waiting{self_, waits});
+  if (std::exchange(is_known_to_wait_, waits) != waits) send_answer(membership::Waiting{self_, waits});
 }
 
 void PeerSums::leave(const std::string& reason) {
@@ -134,8 +134,8 @@ void PeerSums::listen(Clock::time_point deadline) {
       sums_.reconnected();
       is_known_to_wait_ = others_copy_state_ = false;
     }
-    if (news == Handshake::News::welcome) tell(introduction_);
-    if (received) hear(received.value().frame);
+    if (news == Handshake::News::welcome) send_answer(introduction_);
+    if (received) handle_frame(received.value().frame);
     if (!received && received.fault().kind == FaultKind::timeout) break;
     if (!received && received.fault().kind == FaultKind::malformed)  // it may have been a verdict
       throw RunError("an invalid frame from the rendezvous: " + received.fault().reason);
@@ -161,7 +161,7 @@ void PeerSums::try_to_host() {
   }
 }
 
-void PeerSums::hear(const Frame& frame) {
+void PeerSums::handle_frame(const Frame& frame) {
   const std::string name = "peer " + std::to_string(self_) + ": ";
   if (frame.header.type == FrameType::refuse || frame.header.type == FrameType::finish) {
     others_copy_state_ = false;
@@ -172,7 +172,7 @@ void PeerSums::hear(const Frame& frame) {
     throw Coded(RunError(name + text), failure);
   }
   if (frame.header.type != FrameType::membership) return;
-  if (const auto heard = sums_.heard(frame); !heard)
+  if (const auto heard = sums_.handle_order(frame); !heard)
     throw RunError("an invalid frame from the rendezvous: " + heard.fault().reason);
   const membership::Order order = membership::decode_order(frame).value();
   if (const auto* warning = std::get_if<membership::Warning>(&order))
@@ -180,7 +180,7 @@ void PeerSums::hear(const Frame& frame) {
   others_copy_state_ &= std::holds_alternative<membership::Shrunk>(order);  // other orders end it
 }
 
-void PeerSums::tell(membership::Answer answer) {
+void PeerSums::send_answer(membership::Answer answer) {
   others_copy_state_ |= std::holds_alternative<membership::Copied>(answer);
   if (auto* vote = std::get_if<membership::Vote>(&answer)) {
     vote->seniority = seniority_;

@@ -57,7 +57,7 @@ class PeerSums {
   // Leaves the group. Since that would end a state transfer, waits for it up to the heartbeat timeout.
   void leave(const std::string& reason);
   // Returns whether other peers are training with the rendezvous that this peer hosts.
-  bool hosts_others() const noexcept { return host_ && host_->is_needed(); }
+  bool hosts_other_peers() const noexcept { return host_ && host_->is_needed(); }
 
  private:
   void listen(Clock::time_point deadline);
@@ -66,8 +66,8 @@ class PeerSums {
   void report_waiting();
   void send_hellos();
   void try_to_host();
-  void hear(const Frame& frame);
-  void tell(membership::Answer answer);
+  void handle_frame(const Frame& frame);
+  void send_answer(membership::Answer answer);
 
   const Options& options_;
   const Settings settings_;

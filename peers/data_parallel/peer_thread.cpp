@@ -12,7 +12,7 @@ constexpr std::chrono::milliseconds kIdlePollInterval{20};
 }  // namespace
 
 template <class Change>
-void PeerThread::change(Change make) {
+void PeerThread::update_orders(Change make) {
   {
     const std::lock_guard lock(mutex_);
     make();
@@ -25,7 +25,7 @@ PeerThread::PeerThread(const Options& options, const PeerSums::Layouts& layouts,
             {[this] { return request_state(); }, [this] { return keeps_running(); }}) {}
 
 PeerThread::~PeerThread() {
-  change([&] { leaves_ = closes_ = true; });
+  update_orders([&] { leaves_ = closes_ = true; });
   if (thread_.joinable()) thread_.join();
 }
 
@@ -41,23 +41,23 @@ PeerThread::News PeerThread::next(PeerSums::Clock::time_point deadline) {
 }
 
 void PeerThread::add(PeerSums::Input input) {
-  change([&] { orders_.inputs.push_back(std::move(input)); });
+  update_orders([&] { orders_.inputs.push_back(std::move(input)); });
 }
 
 void PeerThread::end_step(std::string terms) {
-  change([&] { orders_.terms = std::move(terms); });
+  update_orders([&] { orders_.terms = std::move(terms); });
 }
 
 void PeerThread::drop_state() {
-  change([&] { orders_.drops_state = true; });
+  update_orders([&] { orders_.drops_state = true; });
 }
 
 void PeerThread::give(FloatBuffer state) {
-  change([&] { state_ = std::move(state); });
+  update_orders([&] { state_ = std::move(state); });
 }
 
 void PeerThread::leave() {
-  change([&] {
+  update_orders([&] {
     if (!std::exchange(leaves_, true)) news_ = {};
   });
 }
@@ -79,7 +79,7 @@ void PeerThread::run() noexcept {
   }
   std::unique_lock lock(mutex_);
   error_ = error;
-  while (!error && !closes_ && sums_.hosts_others()) changed_.wait_for(lock, kIdlePollInterval);
+  while (!error && !closes_ && sums_.hosts_other_peers()) changed_.wait_for(lock, kIdlePollInterval);
   if (!error) news_ = Left{};
   changed_.notify_all();
 }
@@ -94,9 +94,9 @@ void PeerThread::run_all_reduces() {
     ElasticAllReduce::Outcome outcome = sums_.advance();
     is_awaited = outcome.index() == 0 && !sums_.is_at_rest();
     if (!is_awaited) {
-      post(std::visit(Overloaded{[](std::monostate) { return News{Joined{}}; },
-                                 [](auto& one) { return News{std::move(one)}; }},
-                      outcome));
+      post_news(std::visit(Overloaded{[](std::monostate) { return News{Joined{}}; },
+                                      [](auto& one) { return News{std::move(one)}; }},
+                           outcome));
     }
   }
 }
@@ -115,15 +115,15 @@ bool PeerThread::take_orders(bool may_sleep) {
 }
 
 FloatBuffer PeerThread::request_state() {
-  post(Asked{});
+  post_news(Asked{});
   std::unique_lock lock(mutex_);
   changed_.wait(lock, [&] { return state_ || leaves_; });
   if (!state_) throw Interrupted{};
   return *std::exchange(state_, std::nullopt);
 }
 
-void PeerThread::post(News news) {
-  change([&] {
+void PeerThread::post_news(News news) {
+  update_orders([&] {
     if (!leaves_) news_ = std::move(news);
   });
 }

@@ -42,10 +42,10 @@ class PeerThread {
   void run_all_reduces();
   bool take_orders(bool may_sleep);
   FloatBuffer request_state();
-  void post(News news);
+  void post_news(News news);
   bool keeps_running();
   template <class Change>
-  void change(Change make);
+  void update_orders(Change make);
 
   std::mutex mutex_;
   std::condition_variable changed_;

@@ -25,7 +25,7 @@ class BestModel final : public VersionedModel {
   std::shared_ptr<const Parameters> model_;
 };
 
-void remove_if_there(const std::filesystem::path& file) {
+void remove_if_exists(const std::filesystem::path& file) {
   std::error_code ignored;
   std::filesystem::remove(file, ignored);
 }
@@ -35,7 +35,7 @@ void remove_if_there(const std::filesystem::path& file) {
 EarlierRounds::EarlierRounds(const RunFolder& folder, bool resumes)
     : metrics_file_(folder.checkpoint_dir() / "earlier_metrics.jsonl"),
       best_file_(folder.checkpoint_dir() / "best.ckpt") {
-  if (!resumes) end();
+  if (!resumes) remove_files();
   if (!std::filesystem::exists(best_file_)) return;
   try {
     const CheckpointReader reader(best_file_);
@@ -51,7 +51,7 @@ EarlierRounds::EarlierRounds(const RunFolder& folder, bool resumes)
   }
 }
 
-bool EarlierRounds::lead_to(Round round, Round checkpoint) const {
+bool EarlierRounds::can_continue_at(Round round, Round checkpoint) const {
   const Round last = rounds_.empty() ? 0 : rounds_.back().round;
   return has_best_file_ && last >= checkpoint && (round == last || round == last + 1);
 }
@@ -66,26 +66,26 @@ Round EarlierRounds::record_again(Round round, const VersionedModel& checkpoint,
     keeper.commit_again(metrics, best);
     version = metrics.round;
   }
-  remove_if_there(metrics_file_);
+  remove_if_exists(metrics_file_);
   return version;
 }
 
-void EarlierRounds::drop() {
+void EarlierRounds::discard() {
   rounds_.clear();
   best_ = {};
   write_best(0, {});
-  remove_if_there(metrics_file_);
+  remove_if_exists(metrics_file_);
 }
 
-void EarlierRounds::follow(const RunKeeper& keeper, const VersionedModel& subject) {
+void EarlierRounds::save_if_best(const RunKeeper& keeper, const VersionedModel& subject) {
   // If the best round is an earlier process's, its model is already in the file or the checkpoint.
   if (keeper.best_round() > best_round_ && keeper.best_round() == subject.version())
     write_best(subject.version(), subject.model()->values);
 }
 
-void EarlierRounds::end() const {
-  remove_if_there(best_file_);
-  remove_if_there(metrics_file_);
+void EarlierRounds::remove_files() const {
+  remove_if_exists(best_file_);
+  remove_if_exists(metrics_file_);
 }
 
 void EarlierRounds::write_best(Round round, std::span<const float> model) {

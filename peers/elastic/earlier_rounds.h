@@ -17,17 +17,17 @@ class EarlierRounds {
   EarlierRounds(const RunFolder& folder, bool resumes);
 
   // Returns whether the run can continue with peers that have completed this round.
-  bool lead_to(Round round, Round checkpoint) const;
+  bool can_continue_at(Round round, Round checkpoint) const;
   // Records the rounds before `round` again, and returns the run's new version. Leaves `round` itself to the
-  // peers, since the earlier process may have died while recording it. Requires lead_to().
+  // peers, since the earlier process may have died while recording it. Requires can_continue_at().
   Round record_again(Round round, const VersionedModel& checkpoint, RunKeeper& keeper);
   // Discards the earlier rounds, if the run continues from its checkpoint instead.
-  void drop();
+  void discard();
 
   // Saves the model if it is the best so far. Call after each commit, before the next all-reduce counts.
-  void follow(const RunKeeper& keeper, const VersionedModel& subject);
+  void save_if_best(const RunKeeper& keeper, const VersionedModel& subject);
   // Removes the two files, once the peers have ended.
-  void end() const;
+  void remove_files() const;
 
  private:
   void write_best(Round round, std::span<const float> model);

@@ -9,9 +9,9 @@
 namespace gossamer {
 namespace {
 
-Rank rotated(Rank rank, Rank by, int world_size) { return rank < 0 ? rank : (rank + by) % world_size; }
+Rank rotate_rank(Rank rank, Rank by, int world_size) { return rank < 0 ? rank : (rank + by) % world_size; }
 
-Rank rank_in(const LinkGroup& group, ClientId client) {
+Rank rank_in_group(const LinkGroup& group, ClientId client) {
   return static_cast<Rank>(std::ranges::find(group.members, client) - group.members.begin());
 }
 
@@ -20,7 +20,7 @@ LinkGroup in_order_of_ids(const LinkGroup& group) {
   LinkGroup ordered{group.number, group.members, {}};
   std::ranges::sort(ordered.members);
   for (const ClientId member : ordered.members)
-    ordered.addresses.push_back(group.addresses[static_cast<std::size_t>(rank_in(group, member))]);
+    ordered.addresses.push_back(group.addresses[static_cast<std::size_t>(rank_in_group(group, member))]);
   return ordered;
 }
 
@@ -48,9 +48,9 @@ class BorrowedLink final : public Link {
   }
 
  private:
-  Rank link_rank_of(Rank rank) const noexcept { return rotated(rank, first_, world_size()); }
+  Rank link_rank_of(Rank rank) const noexcept { return rotate_rank(rank, first_, world_size()); }
   Rank rotated_rank_of(Rank rank) const noexcept {
-    return rotated(rank, world_size() - first_, world_size());
+    return rotate_rank(rank, world_size() - first_, world_size());
   }
 
   Link& link_;
@@ -70,14 +70,14 @@ ElasticAllReduce::Input ElasticAllReduce::Input::of(std::span<const float> value
 ElasticAllReduce::ElasticAllReduce(const Topology& topology, LinkSource& links, Callbacks callbacks)
     : topology_(topology), links_(links), callbacks_(std::move(callbacks)), member_(callbacks_.self) {}
 
-void ElasticAllReduce::hold(const membership::StateId& state) {
-  member_.hold(state);
+void ElasticAllReduce::set_initial_state(const membership::StateId& state) {
+  member_.set_initial_state(state);
   drop_inputs();
 }
 
 void ElasticAllReduce::drop_state(const membership::StateId& state) {
-  hold(state);
-  member_.broke(-1);
+  set_initial_state(state);
+  member_.report_broken_link(-1);
 }
 
 void ElasticAllReduce::start(Input input) {
@@ -92,14 +92,14 @@ void ElasticAllReduce::drop_inputs() noexcept {
 }
 
 bool ElasticAllReduce::waits_for_input() const noexcept {
-  const std::size_t complete = under_way_ == UnderWay::step ? attempt_.complete : 0;
+  const std::size_t complete = under_way_ == ActiveCollective::step ? attempt_.complete : 0;
   return member_.duty() == Duty::sum && !has_all_inputs_ && complete == inputs_.size();
 }
 
-Result<std::monostate> ElasticAllReduce::heard(const Frame& order) {
+Result<std::monostate> ElasticAllReduce::handle_order(const Frame& order) {
   const auto decoded = membership::decode_order(order);
   if (!decoded) return decoded.fault();
-  member_.heard(decoded.value());
+  member_.handle_order(decoded.value());
   return std::monostate{};
 }
 
@@ -117,12 +117,12 @@ ElasticAllReduce::Outcome ElasticAllReduce::progress(Link::Clock::time_point unt
       connect();
       break;
     case Duty::copy:
-      return copy();
+      return advance_state_copy();
     case Duty::sum:
-      if (!inputs_.empty()) sum();
+      if (!inputs_.empty()) advance_step();
       break;
     case Duty::apply:
-      return apply();
+      return apply_step();
   }
   return {};
 }
@@ -131,21 +131,21 @@ void ElasticAllReduce::listen() {
   messages_.reset();
   all_reduce_.reset();
   link_.reset();
-  under_way_ = UnderWay::nothing;
-  callbacks_.tell(member_.listening(links_.listen()));
+  under_way_ = ActiveCollective::nothing;
+  callbacks_.tell(member_.on_listening(links_.listen()));
 }
 
 void ElasticAllReduce::connect() {
   group_by_rank_ = in_order_of_ids(group());
   first_rank_ = 0;
-  auto link = links_.connect(topology_, group_by_rank_, rank_in(group_by_rank_, callbacks_.self),
+  auto link = links_.connect(topology_, group_by_rank_, rank_in_group(group_by_rank_, callbacks_.self),
                              [&] { return callbacks_.keeps_waiting() && member_.duty() == Duty::connect; });
   if (member_.duty() != Duty::connect) return;
-  if (!link) return broke(link.fault().peer);
+  if (!link) return report_broken_link(link.fault().peer);
   link_ = std::move(link).value();
   ++links_made_;
-  member_.connected();
-  count_ranks_from(member_.duty() == Duty::copy ? rank_in(group_by_rank_, group().members.front()) : 0);
+  member_.on_connected();
+  count_ranks_from(member_.duty() == Duty::copy ? rank_in_group(group_by_rank_, group().members.front()) : 0);
   if (!callbacks_.means.empty()) messages_.emplace(std::make_unique<BorrowedLink>(*link_, until_));
 }
 
@@ -154,41 +154,41 @@ void ElasticAllReduce::count_ranks_from(Rank first) {
   all_reduce_ = make_all_reduce(topology_, std::make_unique<BorrowedLink>(*link_, until_, first));
 }
 
-void ElasticAllReduce::broke(Rank rank) {
+void ElasticAllReduce::report_broken_link(Rank rank) {
   const auto size = static_cast<int>(group_by_rank_.members.size());
-  if (rank < 0 || rank >= size) return member_.broke(-1);
-  member_.broke(
-      rank_in(group(), group_by_rank_.members[static_cast<std::size_t>(rotated(rank, first_rank_, size))]));
+  if (rank < 0 || rank >= size) return member_.report_broken_link(-1);
+  member_.report_broken_link(rank_in_group(
+      group(), group_by_rank_.members[static_cast<std::size_t>(rotate_rank(rank, first_rank_, size))]));
 }
 
 // Broadcasts the first member's state by two gathers: first its length, then the state.
-ElasticAllReduce::Outcome ElasticAllReduce::copy() {
+ElasticAllReduce::Outcome ElasticAllReduce::advance_state_copy() {
   std::uint64_t floats = 0;
-  if (under_way_ == UnderWay::nothing) {
+  if (under_way_ == ActiveCollective::nothing) {
     state_ = all_reduce_->self() == 0 ? callbacks_.read_state() : FloatBuffer{};
     floats = state_.size();
     length_.resize(sizeof floats / sizeof(float));
     std::memcpy(length_.data(), &floats, sizeof floats);
     all_reduce_->start_gather(length_, length_.size());
-    under_way_ = UnderWay::length;
+    under_way_ = ActiveCollective::length;
   }
   if (!is_complete()) return {};
-  if (under_way_ == UnderWay::length) {
+  if (under_way_ == ActiveCollective::length) {
     std::memcpy(&floats, length_.data(), sizeof floats);
     if (floats > callbacks_.most_state_floats) {
-      broke(0);
+      report_broken_link(0);
       return {};
     }
     state_.resize(floats);
     all_reduce_->start_gather(state_, state_.size());
-    under_way_ = UnderWay::state;
+    under_way_ = ActiveCollective::state;
     return {};
   }
-  under_way_ = UnderWay::nothing;
+  under_way_ = ActiveCollective::nothing;
   count_ranks_from(0);
   Adopted adopted{member_.membership().state.step, std::exchange(state_, {})};
   const bool adopts = member_.lacks_state();
-  member_.copied();
+  member_.on_copied();
   callbacks_.copied();
   if (!adopts) return {};
   drop_inputs();
@@ -196,8 +196,8 @@ ElasticAllReduce::Outcome ElasticAllReduce::copy() {
   return adopted;
 }
 
-void ElasticAllReduce::sum() {
-  if (std::exchange(under_way_, UnderWay::step) == UnderWay::nothing) attempt_ = {};
+void ElasticAllReduce::advance_step() {
+  if (std::exchange(under_way_, ActiveCollective::step) == ActiveCollective::nothing) attempt_ = {};
   // A compressed mean has the link to itself, since only the sender knows the length of a message.
   while (attempt_.begun < inputs_.size() && attempt_.mean == nullptr &&
          (!inputs_[attempt_.begun].weight || attempt_.complete == attempt_.begun))
@@ -235,7 +235,7 @@ void ElasticAllReduce::begin_input() {
 std::size_t ElasticAllReduce::advance_sums() {
   const auto sums = all_reduce_->progress();
   if (!sums) {
-    broke(sums.fault().peer);
+    report_broken_link(sums.fault().peer);
     return 0;
   }
   const std::size_t complete = attempt_.counted_from + sums.value();
@@ -248,10 +248,10 @@ std::size_t ElasticAllReduce::advance_sums() {
 
 std::size_t ElasticAllReduce::advance_mean() {
   const auto complete = messages_->progress();
-  if (!complete) broke(complete.fault().peer);
+  if (!complete) report_broken_link(complete.fault().peer);
   if (!complete || !complete.value()) return 0;
   if (const auto finished = std::exchange(attempt_.mean, nullptr)->finish(); !finished) {
-    broke(finished.fault().peer);
+    report_broken_link(finished.fault().peer);
     return 0;
   }
   attempt_.bytes += messages_->bytes();
@@ -259,25 +259,25 @@ std::size_t ElasticAllReduce::advance_mean() {
 }
 
 void ElasticAllReduce::vote(std::uint64_t checksum, ExchangeBytes bytes) {
-  under_way_ = UnderWay::nothing;
+  under_way_ = ActiveCollective::nothing;
   voted_for_ = {{values_.begin(), values_.begin() + std::ssize(inputs_)}, bytes, link_->world_size()};
-  callbacks_.tell(member_.summed(checksum));
+  callbacks_.tell(member_.on_summed(checksum));
 }
 
-ElasticAllReduce::Counted ElasticAllReduce::apply() {
+ElasticAllReduce::Counted ElasticAllReduce::apply_step() {
   bool is_vetoed = false;
   for (std::size_t i = 0; i < inputs_.size(); ++i) is_vetoed |= inputs_[i].has_veto && values_[i].back() != 0;
   for (const Input& input : inputs_) {
     if (input.weight && !is_vetoed) callbacks_.means[input.mean]->commit();
   }
-  member_.applied();
+  member_.on_applied();
   drop_inputs();
   return voted_for_;
 }
 
 bool ElasticAllReduce::is_complete() {
   const auto complete = all_reduce_->progress();
-  if (!complete) broke(complete.fault().peer);
+  if (!complete) report_broken_link(complete.fault().peer);
   if (!complete || complete.value() == 0) return false;
   static_cast<void>(all_reduce_->finish({}));
   return true;

@@ -25,7 +25,8 @@ class ElasticAllReduce {
     std::size_t most_state_floats = 0;        // a longer received state is a fault of its sender
     std::function<FloatBuffer()> read_state;  // returns the state after the last counted sum, for a newcomer
     std::function<void(membership::Answer)> tell;  // queues an answer for the leader
-    // Called while a link connects. It passes the leader's frames to heard(), and returns false to give up.
+    // Called while a link connects. It passes the leader's frames to handle_order(), and returns false to
+    // give up.
     std::function<bool()> keeps_waiting;
     std::vector<RepeatableMean*> means{};  // for inputs with a weight; they must outlive the all-reduce
     std::function<void()> copied = [] {};  // called once this peer has the state and has forwarded it
@@ -62,12 +63,13 @@ class ElasticAllReduce {
   // Both references must outlive this object. The topology is a ring, or all to all.
   ElasticAllReduce(const Topology& topology, LinkSource& links, Callbacks callbacks);
 
-  // hold(), reconnected() and heard() are as in membership::Member. heard() may be called at any time.
-  void hold(const membership::StateId& state);
+  // set_initial_state(), reconnected() and handle_order() are as in membership::Member. handle_order() may be
+  // called at any time.
+  void set_initial_state(const membership::StateId& state);
   // Replaces this peer's state id, and so asks for the group's state. Requires is_at_rest().
   void drop_state(const membership::StateId& state);
   void reconnected() noexcept { member_.reconnected(); }
-  Result<std::monostate> heard(const Frame& order);
+  Result<std::monostate> handle_order(const Frame& order);
   const std::optional<membership::StateId>& state() const noexcept { return member_.state(); }
   // Returns the newest membership. Its first member holds the state; ranks are in the order of the ids.
   const LinkGroup& group() const noexcept { return member_.membership().group; }
@@ -83,12 +85,13 @@ class ElasticAllReduce {
   Outcome progress(Link::Clock::time_point until = Link::Clock::time_point::min());
 
   // An alternative to start(), if is_at_rest(): the caller runs its own collectives, then calls vote() with a
-  // checksum of their result or broke() with the rank that failed. It gives up once is_at_rest() is false. If
-  // that turns true without an outcome, it repeats the step on a collective with a higher links_made().
+  // checksum of their result or report_broken_link() with the rank that failed. It gives up once is_at_rest()
+  // is false. If that turns true without an outcome, it repeats the step on a collective with a higher
+  // links_made().
   AllReduce& collective() noexcept { return *all_reduce_; }
   std::uint64_t links_made() const noexcept { return links_made_; }
   void vote(std::uint64_t checksum, ExchangeBytes bytes);
-  void broke(Rank rank);
+  void report_broken_link(Rank rank);
 
   // Returns whether progress() has nothing to do until start(), so the caller can compute the next input.
   bool is_at_rest() const noexcept { return member_.duty() == Duty::sum && inputs_.empty(); }
@@ -96,24 +99,24 @@ class ElasticAllReduce {
   bool waits_for_input() const noexcept;
   // Returns whether the caller has the state with which the newest membership began.
   bool is_up_to_date() const noexcept { return !member_.lacks_state() && member_.duty() != Duty::apply; }
-  // Returns whether the caller may sleep until heard(), but only for milliseconds: progress() must still
-  // resend segments that arrived damaged.
+  // Returns whether the caller may sleep until handle_order(), but only for milliseconds: progress() must
+  // still resend segments that arrived damaged.
   bool waits_for_leader() const noexcept { return member_.duty() == Duty::wait; }
 
  private:
   using Duty = membership::Member::Duty;
-  enum class UnderWay : std::uint8_t { nothing, length, state, step };
+  enum class ActiveCollective : std::uint8_t { nothing, length, state, step };
 
   void listen();
   void connect();
   void count_ranks_from(Rank first);
-  Outcome copy();
-  void sum();
+  Outcome advance_state_copy();
+  void advance_step();
   void begin_input();
   std::size_t advance_sums();
   std::size_t advance_mean();
   void drop_inputs() noexcept;
-  Counted apply();
+  Counted apply_step();
   bool is_complete();
 
   const Topology& topology_;
@@ -130,7 +133,7 @@ class ElasticAllReduce {
     ExchangeBytes bytes{};
   } attempt_;
   Counted voted_for_;
-  UnderWay under_way_ = UnderWay::nothing;
+  ActiveCollective under_way_ = ActiveCollective::nothing;
   std::uint64_t links_made_ = 0;
   LinkGroup group_by_rank_;                                         // the members in link rank order
   Rank first_rank_ = 0;                                             // the link rank of all_reduce_'s rank 0

@@ -16,54 +16,54 @@ Leader::Actions Leader::add_peer(ClientId client) {
   return take_actions();
 }
 
-Leader::Actions Leader::lost(ClientId client) {
-  forget(client);
+Leader::Actions Leader::peer_lost(ClientId client) {
+  remove_peer(client);
   form_membership();
   return take_actions();
 }
 
-Leader::Actions Leader::left(ClientId client) {
+Leader::Actions Leader::peer_left(ClientId client) {
   const Quorum before = quorum_;
   quorum_.remove(client);
   for (const ClientId other : connected_) {
     if (other != client && quorum_ != before) actions_.emplace_back(Send{other, Shrunk{state_, quorum_}});
   }
-  return lost(client);
+  return peer_lost(client);
 }
 
-Leader::Actions Leader::heard(const Answer& answer) {
+Leader::Actions Leader::handle_answer(const Answer& answer) {
   std::visit(
       [this](const auto& one) {
-        if (connected_.contains(one.from)) take(one);
+        if (connected_.contains(one.from)) process_answer(one);
       },
       answer);
   return take_actions();
 }
 
-Leader::Actions Leader::allow(Round step) {
+Leader::Actions Leader::allow_steps_to(Round step) {
   allowed_ = step;
   issue_verdict();
   return take_actions();
 }
 
 // A newcomer waits for the next verdict, so that it breaks no sum.
-void Leader::take(const Ready& ready) {
+void Leader::process_answer(const Ready& ready) {
   if (!ready_.try_emplace(ready.from, ready).second) return;
   awaited_.erase(ready.from);
   if (members_.contains(ready.from)) {
-    blame(ready.from, ready.suspect);
+    record_suspect(ready.from, ready.suspect);
     end_membership();
   }
   form_membership();
 }
 
-void Leader::take(const Vote& vote) {
+void Leader::process_answer(const Vote& vote) {
   if (!members_.contains(vote.from) || vote.number != number_ || vote.step != state_.step + 1) return;
   votes_[vote.from] = vote.checksum;
   issue_verdict();
 }
 
-void Leader::forget(ClientId client) {
+void Leader::remove_peer(ClientId client) {
   connected_.erase(client);
   ready_.erase(client);
   const bool was_member = members_.erase(client) > 0;
@@ -75,7 +75,7 @@ void Leader::forget(ClientId client) {
 }
 
 // Blames both ends of a broken link, so that the peer common to all failures collects the most blame.
-void Leader::blame(ClientId witness, std::optional<ClientId> suspect) {
+void Leader::record_suspect(ClientId witness, std::optional<ClientId> suspect) {
   constexpr int kOfWitness = 3, kOfSuspect = 4;
   ++failures_;
   blamed_[witness] += kOfWitness;
@@ -98,7 +98,7 @@ void Leader::issue_verdict() {
   if (holders.size() > 1) {
     const auto rarest =
         std::ranges::min_element(votes_, {}, [&](const auto& vote) { return holders.at(vote.second); });
-    blame(rarest->first, std::nullopt);
+    record_suspect(rarest->first, std::nullopt);
     return end_membership();
   }
   state_ = state_.next(holders.begin()->first);
@@ -114,10 +114,10 @@ void Leader::issue_verdict() {
 
 void Leader::form_membership() {
   if (!members_.empty() || !awaited_.empty()) return;
-  if (failures_ >= kAttempts) expel_worst();
+  if (failures_ >= kAttempts) expel_most_blamed();
   missing_.clear();
   if (ready_.size() < min_members_) return;
-  const Ready* const founder = has_state_ ? nullptr : newest();
+  const Ready* const founder = has_state_ ? nullptr : newest_ready();
   const std::optional<StateId> state = has_state_ ? state_ : state_after(founder);
   // A member that has missed the last verdict still has the sum, and applies it.
   const auto has_it = [&](const auto& entry) {
@@ -131,7 +131,7 @@ void Leader::form_membership() {
   }
   if (!has_majority(founder != nullptr ? founder->quorum : quorum_)) return;
   if (founder != nullptr) quorum_ = founder->quorum;
-  begin_with(*state);
+  set_first_state(*state);
   Membership formed{
       {0, {first->first}, {first->second.address}}, state_, !std::ranges::all_of(ready_, has_it)};
   for (const auto& [client, ready] : ready_) {
@@ -158,7 +158,7 @@ bool Leader::has_majority(const Quorum& quorum) {
     present.insert(client);
     if (has_state_ || ready.number > 0) voters.insert(client);
   }
-  missing_ = quorum.missing(voters, present);
+  missing_ = quorum.missing_members(voters, present);
   return missing_.empty();
 }
 
@@ -166,13 +166,13 @@ bool Leader::has_majority(const Quorum& quorum) {
 void Leader::expel_stale() {
   for (const auto& [client, ready] : std::map(ready_)) {
     if (ready.number == 0) continue;
-    forget(client);
+    remove_peer(client);
     actions_.emplace_back(Expel{client, "the other members have gone on without it, and have all left"});
   }
 }
 
 // Expels the most blamed peer. A peer without the state goes first: the others have summed without it.
-void Leader::expel_worst() {
+void Leader::expel_most_blamed() {
   const auto guilt = [&](const auto& entry) {
     const auto found = ready_.find(entry.first);
     return std::pair(found != ready_.end() && found->second.state != state_, entry.second);
@@ -181,14 +181,14 @@ void Leader::expel_worst() {
   failures_ = 0;
   blamed_.clear();
   if (!connected_.contains(worst)) return;
-  forget(worst);
+  remove_peer(worst);
   actions_.emplace_back(Expel{worst, "all-reduces with it failed " + std::to_string(kAttempts) +
                                          " times in a row; can the peers reach each other's client.listen?"});
 }
 
 // Returns the Ready with the newest state. Steps count first, since memberships without a verdict may have
 // higher numbers than a later leader's. Only the server's peers may have gone back to a checkpoint.
-const Ready* Leader::newest() const {
+const Ready* Leader::newest_ready() const {
   const Ready* found = nullptr;
   const auto age = [this](const Ready& ready) {
     const bool by_steps = majority_ != Majority::never && ready.number > 0;

@@ -25,7 +25,7 @@ class Leader {
     ClientId to;
     Order order;
   };
-  // Asks the driver to tell a peer that it is expelled. The leader has forgotten it, as by lost().
+  // Asks the driver to tell a peer that it is expelled. The leader has forgotten it, as by peer_lost().
   struct Expel {
     ClientId client;
     std::string reason;
@@ -35,45 +35,45 @@ class Leader {
   using Action = std::variant<Send, Expel, StateIsLost>;
   using Actions = std::vector<Action>;
 
-  // The first membership waits until each of `awaited` is ready or lost(): after a restart, all that may
+  // The first membership waits until each of `awaited` is ready or peer_lost(): after a restart, all that may
   // hold the state. No membership has fewer than `min_members`; until then the leader waits.
   Leader(std::size_t min_members, std::set<ClientId> awaited, Majority majority = Majority::never);
 
   // Fixes the first state, handed out by the driver, so no peer's replaces it. Call before any membership.
-  void begin_with(const StateId& state) noexcept {
+  void set_first_state(const StateId& state) noexcept {
     state_ = state;
     has_state_ = true;
   }
 
-  // Registers a peer's new connection. Call lost() before the same peer connects again.
+  // Registers a peer's new connection. Call peer_lost() before the same peer connects again.
   Actions add_peer(ClientId client);
-  Actions lost(ClientId client);
-  // Like lost(), for a peer that announced its departure: later majorities no longer count it.
-  Actions left(ClientId client);
-  Actions heard(const Answer& answer);
+  Actions peer_lost(ClientId client);
+  // Like peer_lost(), for a peer that announced its departure: later majorities no longer count it.
+  Actions peer_left(ClientId client);
+  Actions handle_answer(const Answer& answer);
   // Holds back verdicts on steps after `step`, so that members keep their state. Initially none is held back.
-  Actions allow(Round step);
+  Actions allow_steps_to(Round step);
 
   // Returns the absent peers without which there is no majority.
-  Quorum::Ids missing() const { return ready_.size() == connected_.size() ? missing_ : Quorum::Ids{}; }
+  Quorum::Ids missing_peers() const { return ready_.size() == connected_.size() ? missing_ : Quorum::Ids{}; }
   // Returns whether the next verdict or membership depends on this connected peer.
-  bool needs(ClientId client) const {
+  bool depends_on(ClientId client) const {
     return members_.empty() ? !ready_.contains(client) : members_.contains(client);
   }
 
  private:
-  void take(const Ready& ready);
-  void take(const Vote& vote);
-  void take(const auto& /*for_the_driver*/) {}
-  void forget(ClientId client);
-  void blame(ClientId witness, std::optional<ClientId> suspect);
+  void process_answer(const Ready& ready);
+  void process_answer(const Vote& vote);
+  void process_answer(const auto& /*for_the_driver*/) {}
+  void remove_peer(ClientId client);
+  void record_suspect(ClientId witness, std::optional<ClientId> suspect);
   void end_membership();
   void issue_verdict();
   void form_membership();
   void expel_stale();
-  void expel_worst();
+  void expel_most_blamed();
   bool has_majority(const Quorum& quorum);
-  const Ready* newest() const;
+  const Ready* newest_ready() const;
   std::optional<StateId> state_after(const Ready* newest) const;
   Actions take_actions() { return std::exchange(actions_, {}); }
 

@@ -5,13 +5,13 @@
 
 namespace gossamer::membership {
 
-void Member::hold(const StateId& state) noexcept {
+void Member::set_initial_state(const StateId& state) noexcept {
   state_ = state;
   voted_for_.reset();
   has_verdict_ = false;
 }
 
-void Member::heard(const Order& order) {
+void Member::handle_order(const Order& order) {
   if (const auto* formed = std::get_if<Membership>(&order)) {
     const auto& members = formed->group.members;
     if (phase_ != Phase::ready || std::ranges::find(members, self_) == members.end()) return;
@@ -61,7 +61,7 @@ Member::Duty Member::duty() const noexcept {
   }
 }
 
-Ready Member::listening(std::string address) {
+Ready Member::on_listening(std::string address) {
   phase_ = Phase::ready;
   Ready ready{self_, std::move(address), state_, number_of_state_, std::exchange(suspect_, std::nullopt)};
   if (is_in_doubt_) ready.in_doubt = voted_for_;
@@ -69,7 +69,7 @@ Ready Member::listening(std::string address) {
   return ready;
 }
 
-void Member::copied() {
+void Member::on_copied() {
   state_ = membership_.state;
   hold_in_membership();
   phase_ = Phase::summing;
@@ -80,14 +80,14 @@ void Member::hold_in_membership() {
   quorum_ = membership_.quorum;
 }
 
-Vote Member::summed(std::uint64_t checksum) noexcept {
+Vote Member::on_summed(std::uint64_t checksum) noexcept {
   phase_ = Phase::voted;
   is_in_doubt_ = false;
   voted_for_ = state_->next(checksum);
   return {self_, membership_.group.number, state_->step + 1, checksum};
 }
 
-void Member::broke(Rank rank) {
+void Member::report_broken_link(Rank rank) {
   const auto& members = membership_.group.members;
   if (rank >= 0 && rank < std::ssize(members)) suspect_ = members[static_cast<std::size_t>(rank)];
   phase_ = Phase::called;

@@ -10,19 +10,19 @@ class Member {
  public:
   enum class Duty : std::uint8_t {
     wait,     // wait for the leader
-    listen,   // drop the link and take a new address: listening()
-    connect,  // connect to the membership(): connected() or broke()
-    copy,     // copy the first member's state: copied() or broke()
-    sum,      // all-reduce the next step's input, once there is one: summed() or broke()
-    apply,    // apply the sum that this member voted for: applied()
+    listen,   // drop the link and take a new address: on_listening()
+    connect,  // connect to the membership(): on_connected() or report_broken_link()
+    copy,     // copy the first member's state: on_copied() or report_broken_link()
+    sum,      // all-reduce the next step's input, once there is one: on_summed() or report_broken_link()
+    apply,    // apply the sum that this member voted for: on_applied()
   };
 
   explicit Member(ClientId self) : self_(self) {}
 
   // Sets the peer's initial state; a peer without one is a newcomer. Must not be called within a membership.
-  void hold(const StateId& state) noexcept;
+  void set_initial_state(const StateId& state) noexcept;
   // Handles an order of the leader. Ignores orders that do not fit the current phase.
-  void heard(const Order& order);
+  void handle_order(const Order& order);
   // Notes a new connection to the leader, which may itself be new.
   void reconnected() noexcept;
 
@@ -31,13 +31,13 @@ class Member {
   const std::optional<StateId>& state() const noexcept { return state_; }
   bool lacks_state() const noexcept { return state_ != membership_.state; }
 
-  Ready listening(std::string address);
-  void connected() noexcept { phase_ = membership_.copies ? Phase::copying : Phase::summing; }
-  void copied();
-  Vote summed(std::uint64_t checksum) noexcept;
-  void applied() noexcept { has_verdict_ = false; }
+  Ready on_listening(std::string address);
+  void on_connected() noexcept { phase_ = membership_.copies ? Phase::copying : Phase::summing; }
+  void on_copied();
+  Vote on_summed(std::uint64_t checksum) noexcept;
+  void on_applied() noexcept { has_verdict_ = false; }
   // Reports that the link failed at `rank`, a rank in the membership as in a link's Fault::peer.
-  void broke(Rank rank);
+  void report_broken_link(Rank rank);
 
  private:
   enum class Phase : std::uint8_t { apart, called, ready, connecting, copying, summing, voted };

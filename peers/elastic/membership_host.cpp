@@ -22,10 +22,11 @@ void MembershipHost::add(ClientId client) {
 
 void MembershipHost::dismiss(ClientId client, const std::string& reason, bool is_loss) {
   owner_.forget(client, reason, is_loss);
-  if (peers_.erase(client) > 0 && leader_) perform(is_loss ? leader_->lost(client) : leader_->left(client));
+  if (peers_.erase(client) > 0 && leader_)
+    perform(is_loss ? leader_->peer_lost(client) : leader_->peer_left(client));
 }
 
-void MembershipHost::hear(const Frame& frame) {
+void MembershipHost::handle_frame(const Frame& frame) {
   const ClientId client = frame.header.client;
   if (frame.header.type == FrameType::leave)
     return dismiss(client, decode_text(frame).value_or("no reason given"), false);
@@ -35,7 +36,7 @@ void MembershipHost::hear(const Frame& frame) {
   owner_.check(answer.value());
   if (!has(client)) return;
   if (const auto* ready = std::get_if<membership::Ready>(&answer.value())) peers_[client] = *ready;
-  if (leader_) perform(leader_->heard(answer.value()));
+  if (leader_) perform(leader_->handle_answer(answer.value()));
 }
 
 void MembershipHost::start_leader(std::int64_t min_members, std::optional<membership::StateId> first,
@@ -49,16 +50,16 @@ void MembershipHost::start_leader(std::int64_t min_members, std::optional<member
   min_members_ = min_members;
   state_is_lost_ = false;
   leader_.emplace(static_cast<std::size_t>(min_members), here, majority);
-  if (first) leader_->begin_with(*first);
+  if (first) leader_->set_first_state(*first);
   for (const ClientId client : here) perform(leader_->add_peer(client));
   for (const membership::Ready& ready : answers) {
-    if (leader_) perform(leader_->heard(ready));
+    if (leader_) perform(leader_->handle_answer(ready));
   }
 }
 
 std::optional<MembershipHost::Wait>& MembershipHost::wait(Clock::time_point now) {
-  const bool waits =
-      leader_ ? peers() < min_members_ || state_is_lost_ || !leader_->missing().empty() : !peers_.empty();
+  const bool waits = leader_ ? peers() < min_members_ || state_is_lost_ || !leader_->missing_peers().empty()
+                             : !peers_.empty();
   return wait_ = waits ? std::optional(wait_.value_or(Wait{now})) : std::nullopt;
 }
 

@@ -44,15 +44,15 @@ class MembershipHost {
   void add(ClientId client);
   void dismiss(ClientId client, const std::string& reason, bool is_loss = true);
   // Handles a leave frame or a membership answer, and ignores all other frames.
-  void hear(const Frame& frame);
+  void handle_frame(const Frame& frame);
 
-  // Starts a leader, which waits for all added peers. `first`: as Leader::begin_with().
+  // Starts a leader, which waits for all added peers. `first`: as Leader::set_first_state().
   void start_leader(std::int64_t min_members, std::optional<membership::StateId> first = std::nullopt,
                     membership::Majority majority = membership::Majority::never);
   void stop_leader() noexcept { leader_.reset(); }
   bool has_leader() const noexcept { return leader_.has_value(); }
   const std::optional<membership::Leader>& leader() const noexcept { return leader_; }
-  void allow(Round step) { perform(leader_->allow(step)); }
+  void allow_steps_to(Round step) { perform(leader_->allow_steps_to(step)); }
 
   bool has(ClientId client) const { return peers_.contains(client); }
   std::int64_t peers() const noexcept { return std::ssize(peers_); }

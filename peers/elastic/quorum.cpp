@@ -15,7 +15,7 @@ void Quorum::remove(ClientId peer) {
   }
 }
 
-Quorum::Ids Quorum::missing(const Ids& voters, const Ids& present) const {
+Quorum::Ids Quorum::missing_members(const Ids& voters, const Ids& present) const {
   Ids absent;
   for (const Ids& members : memberships) {
     const auto votes = std::ranges::count_if(members, [&](ClientId id) { return voters.contains(id); });

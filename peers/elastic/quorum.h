@@ -19,7 +19,7 @@ struct Quorum {
   // Returns whether all members of some membership have left.
   bool has_ended() const { return memberships.contains({}); }
   // Returns the members that are not `present`, from each membership in which `voters` lack a majority.
-  Ids missing(const Ids& voters, const Ids& present) const;
+  Ids missing_members(const Ids& voters, const Ids& present) const;
   void serialize(auto& archive) { archive(memberships); }
 };
 

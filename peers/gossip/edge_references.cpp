@@ -7,13 +7,13 @@ namespace gossamer {
 EdgeReferences::EdgeReferences(std::span<const float> first, std::size_t statistics)
     : first_(first.begin(), first.end() - static_cast<std::ptrdiff_t>(statistics)) {}
 
-std::span<const float> EdgeReferences::of(ClientId other) const {
+std::span<const float> EdgeReferences::reference_for(ClientId other) const {
   const auto found = moved_.find(other);
   return found == moved_.end() ? first_ : found->second;
 }
 
 SharedFloats EdgeReferences::difference(ClientId other, const PeerModel& model) const {
-  const std::span<const float> reference = of(other);
+  const std::span<const float> reference = reference_for(other);
   FloatBuffer values(model.values().begin(), model.values().end());
   for (std::size_t i = 0; i < reference.size(); ++i) values[i] -= reference[i];
   return SharedFloats::of(std::move(values));
@@ -34,8 +34,9 @@ Result<std::monostate> EdgeReferences::exchange(ClientId other, const Compressed
 }
 
 void EdgeReferences::write_latest(std::span<float> mean, const std::set<ClientId>& lost) const {
-  const std::span<const float> latest = of(latest_.value());
-  const std::span<const float> previous = previous_ && !lost.contains(*previous_) ? of(*previous_) : latest;
+  const std::span<const float> latest = reference_for(latest_.value());
+  const std::span<const float> previous =
+      previous_ && !lost.contains(*previous_) ? reference_for(*previous_) : latest;
   for (std::size_t i = 0; i < latest.size(); ++i) mean[i] = (latest[i] + previous[i]) / 2;
 }
 

@@ -22,7 +22,7 @@ class EdgeReferences {
   // a reference that the other end has moved could make a variance negative.
   EdgeReferences(std::span<const float> first, std::size_t statistics);
 
-  std::span<const float> of(ClientId other) const;
+  std::span<const float> reference_for(ClientId other) const;
   // Returns x - h: the model minus the reference shared with `other`.
   SharedFloats difference(ClientId other, const PeerModel& model) const;
   // Applies both ends' messages to the model and the reference. A malformed message changes nothing.

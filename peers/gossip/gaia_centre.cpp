@@ -40,7 +40,7 @@ Compressed GaiaCentre::publish(FloatBuffer update, PeerModel& model) {
   return encode_sparse(update);
 }
 
-Result<std::monostate> GaiaCentre::take(const PeerShare& share, PeerModel& model) {
+Result<std::monostate> GaiaCentre::apply_share(const PeerShare& share, PeerModel& model) {
   const auto from = static_cast<std::size_t>(share.from);
   if (from >= clocks_.size() || share.from == self_) return malformed("an update from no other centre");
   MirrorClock& clock = clocks_[from];

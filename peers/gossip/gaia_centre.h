@@ -35,7 +35,7 @@ class GaiaCentre {
   Compressed publish(FloatBuffer update, PeerModel& model);
   // Applies another centre's message, in any order of rounds. Invalid values leave the model unchanged, but
   // still advance the sender's clock, so that nobody waits for them.
-  Result<std::monostate> take(const PeerShare& share, PeerModel& model);
+  Result<std::monostate> apply_share(const PeerShare& share, PeerModel& model);
   // Returns whether this centre leads no other centre, lost ones aside, by more than max_lead() rounds.
   bool may_begin_round(const std::set<ClientId>& lost) const;
 

@@ -23,7 +23,7 @@ namespace gossamer {
 namespace {
 
 // Returns whether the topology's all-reduce has one chunk per peer.
-bool passes_chunks(const Topology& topology, int world_size) {
+bool has_chunk_per_peer(const Topology& topology, int world_size) {
   return world_size > 1 && topology.all_reduce_routes(0, world_size).back().chunks == world_size;
 }
 
@@ -41,7 +41,7 @@ bool is_form_possible(MeanForm form, const Options& options, const Topology& top
       return routes.stages.size() > 1 && can_recompress_chunks(options, layout, routes.chunks);
     }
     case MeanForm::shared_scaler:
-      return passes_chunks(topology, world_size) && can_share_scalers(options, layout, world_size);
+      return has_chunk_per_peer(topology, world_size) && can_share_scalers(options, layout, world_size);
     default:
       return topology.links_all_ranks() && world_size > 1 && can_recompress_chunks(options, layout, 0);
   }

@@ -94,7 +94,7 @@ class BucketMeans final : public GradientMeans {
       for (float& value : sum) value *= peers_;
       if (bucket.flags()[i] > 0) use(offset + tensor.offset, sum);
     }
-    if (masks_ && !velocity.empty()) mask(*bucket.mean, velocity.subspan(offset));
+    if (masks_ && !velocity.empty()) zero_sent_velocity(*bucket.mean, velocity.subspan(offset));
     return std::monostate{};
   }
 
@@ -115,7 +115,7 @@ class BucketMeans final : public GradientMeans {
   }
 
   // Zeroes the velocity of the values that were sent, which are those with a zero residual.
-  static void mask(const CompressedMean& mean, std::span<float> velocity) {
+  static void zero_sent_velocity(const CompressedMean& mean, std::span<float> velocity) {
     for (const StatePiece& piece : mean.pieces()) {
       const std::span<const float> residual = mean.left_out().subspan(piece.state_begin, piece.state_size);
       for (std::size_t i = 0; i < residual.size(); ++i) {

@@ -29,7 +29,7 @@ std::vector<TensorSpec> tensors_of(const Options& options, const ParameterLayout
   return tensors;
 }
 
-std::size_t floats_in(const std::vector<TensorSpec>& tensors) {
+std::size_t total_floats(const std::vector<TensorSpec>& tensors) {
   return std::accumulate(tensors.begin(), tensors.end(), std::size_t{0},
                          [](std::size_t sum, const TensorSpec& tensor) { return sum + tensor.size; });
 }
@@ -54,7 +54,7 @@ bool can_share_scalers(const Options& options, const ParameterLayout& layout, in
 CompressedMeanCost shared_scaler_cost(const Options& options, const ParameterLayout& layout,
                                       const Topology& topology, int world_size) {
   const std::vector<TensorSpec> ternary = tensors_of(options, layout, true);
-  const std::size_t numbers = floats_in(ternary), floats = layout.size() - numbers;
+  const std::size_t numbers = total_floats(ternary), floats = layout.size() - numbers;
   const auto peers = static_cast<std::size_t>(world_size);
   CompressedMeanCost cost{MeanForm::shared_scaler, 0, true};
   cost.bytes = peers * (peers - 1) * (kMessagePrefixBytes + statistic_bytes(ternary.size()));
@@ -91,8 +91,8 @@ SharedScalerMean::SharedScalerMean(const Options& options, const ParameterLayout
       routes_(routes_of_compressed_mean(topology, self, world_size, MeanForm::shared_scaler)),
       gather_stages_(topology.gather_routes(self, world_size).stages.size()),
       statistics_(static_cast<std::size_t>(world_size)),
-      numbers_(floats_in(ternary_)),
-      floats_(floats_in(dense_)),
+      numbers_(total_floats(ternary_)),
+      floats_(total_floats(dense_)),
       summands_(static_cast<std::size_t>(world_size)),
       complete_(static_cast<std::size_t>(world_size)) {}
 
@@ -125,11 +125,11 @@ void SharedScalerMean::begin(std::span<float> vector, float weight, MessageConte
 
 SharedBytes SharedScalerMean::outgoing(std::size_t stage, const Send& send) {
   const auto number = static_cast<std::size_t>(send.chunk);
-  if (is_about_scalers(stage)) {
+  if (is_scaler_stage(stage)) {
     const auto bytes = std::as_bytes(std::span(statistics_[number]));
     return SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end()));
   }
-  if (!has_drawn_) draw_numbers();
+  if (!has_drawn_) draw_ternary_values();
   if (summands_[number] < statistics_.size()) return encode(send.chunk);
   if (complete_[number].size() == 0) complete_[number] = encode(send.chunk);
   return complete_[number];
@@ -138,8 +138,8 @@ SharedBytes SharedScalerMean::outgoing(std::size_t stage, const Send& send) {
 Result<std::monostate> SharedScalerMean::take(std::size_t stage, const Receive& receive,
                                               SharedBytes message) {
   const auto number = static_cast<std::size_t>(receive.chunk);
-  if (is_about_scalers(stage)) return take_statistic(number, message);
-  if (!has_drawn_) draw_numbers();
+  if (is_scaler_stage(stage)) return read_statistic(number, message);
+  if (!has_drawn_) draw_ternary_values();
   Summands arriving;
   if (message.size() < sizeof arriving) return malformed("a sum without the number of its summands");
   std::memcpy(&arriving, message.bytes.data(), sizeof arriving);
@@ -164,7 +164,7 @@ Result<std::monostate> SharedScalerMean::take(std::size_t stage, const Receive& 
 }
 
 Result<std::monostate> SharedScalerMean::finish() {
-  if (!has_drawn_) draw_numbers();  // a single rank has no messages
+  if (!has_drawn_) draw_ternary_values();  // a single rank has no messages
   const std::int16_t* number = numbers_.data();
   for (std::size_t t = 0; t < ternary_.size(); ++t) {
     for (float& x : vector_.subspan(ternary_[t].offset, ternary_[t].size))
@@ -187,7 +187,7 @@ SharedScalerMean::Chunk SharedScalerMean::chunk(int number) noexcept {
 }
 
 // All ranks come to the same units, since they add and compare in the order of the ranks.
-void SharedScalerMean::draw_numbers() {
+void SharedScalerMean::draw_ternary_values() {
   has_drawn_ = true;
   float total = 0;
   for (const auto& statistic : statistics_) total += statistic.front();
@@ -228,7 +228,7 @@ SharedBytes SharedScalerMean::encode(int number) {
   return SharedBytes::of(std::move(message));
 }
 
-Result<std::monostate> SharedScalerMean::take_statistic(std::size_t rank, const SharedBytes& message) {
+Result<std::monostate> SharedScalerMean::read_statistic(std::size_t rank, const SharedBytes& message) {
   if (message.size() != statistic_bytes(ternary_.size()))
     return malformed("a weight and bounds of " + std::to_string(message.size()) + " bytes where " +
                      std::to_string(statistic_bytes(ternary_.size())) + " were expected");

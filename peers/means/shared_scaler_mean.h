@@ -33,12 +33,12 @@ class SharedScalerMean final : public CompressedMean {
     std::span<float> floats;
   };
 
-  bool is_about_scalers(std::size_t stage) const noexcept { return stage < gather_stages_; }
+  bool is_scaler_stage(std::size_t stage) const noexcept { return stage < gather_stages_; }
   Chunk chunk(int number) noexcept;
   // Computes each tensor's unit and draws its ternary numbers. Requires all ranks' weights and bounds.
-  void draw_numbers();
+  void draw_ternary_values();
   SharedBytes encode(int number);
-  Result<std::monostate> take_statistic(std::size_t rank, const SharedBytes& message);
+  Result<std::monostate> read_statistic(std::size_t rank, const SharedBytes& message);
 
   Rank self_;
   std::uint64_t seed_;

@@ -123,12 +123,12 @@ class SummedMean final : public CompressedMean {
   }
 
   SharedBytes outgoing(std::size_t stage, const Send& send) override {
-    const auto bytes = std::as_bytes(chunk_in(stage, send.chunk));
+    const auto bytes = std::as_bytes(chunk_at_stage(stage, send.chunk));
     return SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end()));
   }
 
   Result<std::monostate> take(std::size_t stage, const Receive& receive, SharedBytes message) override {
-    const std::span<float> chunk = chunk_in(stage, receive.chunk);
+    const std::span<float> chunk = chunk_at_stage(stage, receive.chunk);
     if (message.size() != chunk.size_bytes()) return malformed("a part of a sum of an invalid length");
     if (receive.combine == Combine::hold) held_.resize(chunk.size());
     combine_into(chunk, held_, message.bytes, receive.combine);
@@ -137,7 +137,7 @@ class SummedMean final : public CompressedMean {
 
   Result<std::monostate> finish() override {
     begin_second_sum();
-    multiply_by(sums_[0], per_weight());
+    multiply_by(sums_[0], inverse_total_weight());
     for (const FloatBuffer& sum : sums_) {
       if (!all_finite(std::as_bytes(std::span(sum)))) return malformed("a sum with NaN or infinity");
     }
@@ -177,9 +177,9 @@ class SummedMean final : public CompressedMean {
     return {&sums_[0][m.tensor.in_first], m.shape.rank * m.shape.rows};
   }
   std::span<float> summed_q(const Matrix& m) { return {&sums_[1][m.tensor.in_second], m.q_floats()}; }
-  float per_weight() const { return sums_[0].front() > 0 ? 1 / sums_[0].front() : 0; }
+  float inverse_total_weight() const { return sums_[0].front() > 0 ? 1 / sums_[0].front() : 0; }
 
-  std::span<float> chunk_in(std::size_t stage, int chunk) {
+  std::span<float> chunk_at_stage(std::size_t stage, int chunk) {
     if (stage >= first_stages_) begin_second_sum();
     FloatBuffer& sum = sums_[stage < first_stages_ ? 0 : 1];
     const ChunkRange range = chunk_of_sum(sum.size(), routes_.chunks, chunk);
@@ -199,7 +199,7 @@ class SummedMean final : public CompressedMean {
                               matrix.factors, summed_q(matrix));
       if (!residual.empty()) powersgd::add(matrix.shape, matrix.factors, -1, residual);
     }
-    multiply_by(sums_[1], weight_ * per_weight());
+    multiply_by(sums_[1], weight_ * inverse_total_weight());
   }
 
   const SumPlan plan_;

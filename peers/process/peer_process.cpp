@@ -84,7 +84,7 @@ std::string PeerProcess::run(PeerPlace place) {
 bool PeerProcess::may_begin(Round round) const {
   constexpr std::chrono::milliseconds kShortTraining{50};
   return !lockstep_ || !place_.recorded_round || last_training_ < kShortTraining ||
-         round <= place_.recorded_round() + 1 + pace_.lag();
+         round <= place_.recorded_round() + 1 + pace_.max_rounds_ahead();
 }
 
 void PeerProcess::perform(PeerProtocol::Actions actions) {
@@ -184,7 +184,7 @@ void PeerProcess::train(const PeerProtocol::Train& work) {
     return;
   } catch (const ExchangeBroken& broken) {
     training_ = false;
-    return sums_ ? sums_->broke(broken.fault().peer) : handle_broken_collective(broken.fault());
+    return sums_ ? sums_->report_broken_link(broken.fault().peer) : handle_broken_collective(broken.fault());
   }
   training_ = false;
   device_s_ += paced;
@@ -196,7 +196,7 @@ void PeerProcess::train(const PeerProtocol::Train& work) {
           PeerProtocol::Leave{work.client, "it is asked for more than privacy.target_epsilon allows"});
     static_cast<void>(ledger_->spend(work.round, own));
   }
-  if (sums_ && exchanges_gradients_) return vote_for(std::move(*update).value());
+  if (sums_ && exchanges_gradients_) return submit_update(std::move(*update).value());
   const ExchangeBytes exchanged = exchange_ ? exchange_->take_bytes() : ExchangeBytes{};
   const bool line_is_free = lockstep_ || place_.network->flush(Clock::now());
   if (is_late) protocol_->stopped_early(work.client);
@@ -229,8 +229,8 @@ bool PeerProcess::advance_sum() {
   const PeerProtocol::Sum sum = *std::exchange(sum_, std::nullopt);
   Result<bool> complete = false;
   try {
-    if (sum_turns_ == 0) begin(sum);
-    complete = advance(sum);
+    if (sum_turns_ == 0) begin_collective(sum);
+    complete = advance_collective(sum);
   } catch (const RunError& error) {  // this peer's numbers are not finite
     perform(protocol_->failed(sum.client, error.what()));
     return true;
@@ -240,7 +240,7 @@ bool PeerProcess::advance_sum() {
     handle_broken_collective(complete.fault());
   } else if (complete.value()) {
     const Stopwatch::During compressing(&stopwatch_, &TimeSpent::compress_s);
-    perform(protocol_->summed(sum.client, end(sum)));
+    perform(protocol_->summed(sum.client, end_collective(sum)));
   } else {
     sum_ = sum;
     return false;
@@ -248,7 +248,7 @@ bool PeerProcess::advance_sum() {
   return true;
 }
 
-void PeerProcess::begin(const PeerProtocol::Sum& sum) {
+void PeerProcess::begin_collective(const PeerProtocol::Sum& sum) {
   if (sum.mean) {
     place_.messages->start(sum.mean->routes(), *sum.mean);
   } else {
@@ -257,14 +257,14 @@ void PeerProcess::begin(const PeerProtocol::Sum& sum) {
 }
 
 // Advances the sum or the compressed mean, and returns whether it is complete.
-Result<bool> PeerProcess::advance(const PeerProtocol::Sum& sum) {
+Result<bool> PeerProcess::advance_collective(const PeerProtocol::Sum& sum) {
   if (sum.mean) return place_.messages->progress();
   const auto complete = place_.all_reduce->progress();
   if (!complete) return complete.fault();
   return complete.value() == 1;
 }
 
-ExchangeBytes PeerProcess::end(const PeerProtocol::Sum& sum) {
+ExchangeBytes PeerProcess::end_collective(const PeerProtocol::Sum& sum) {
   if (sum.mean) return place_.messages->bytes();
   static_cast<void>(place_.all_reduce->finish(Clock::now()));
   return all_reduce_bytes(*topology_, place_.all_reduce->self(), place_.all_reduce->world_size(),
@@ -309,7 +309,7 @@ bool PeerProcess::receive_one(Clock::time_point deadline) {
   }
   const auto frame = place_.network->receive(deadline);
   if (frame) {
-    handle(frame.value());
+    handle_frame(frame.value());
     return true;
   }
   switch (frame.fault().kind) {
@@ -319,7 +319,7 @@ bool PeerProcess::receive_one(Clock::time_point deadline) {
         throw RunError("no message from the server for " + std::to_string(place_.patience.count()) + " s");
       return false;
     case FaultKind::disconnected:
-      lose(frame.fault());
+      handle_loss(frame.fault());
       return true;
     case FaultKind::malformed:
     case FaultKind::failed:
@@ -329,7 +329,7 @@ bool PeerProcess::receive_one(Clock::time_point deadline) {
   return false;
 }
 
-void PeerProcess::handle(const Frame& frame) {
+void PeerProcess::handle_frame(const Frame& frame) {
   switch (frame.header.type) {
     case FrameType::share:
     case FrameType::difference:
@@ -364,11 +364,11 @@ void PeerProcess::handle(const Frame& frame) {
       failed_ = is_failure(frame);
       break;
     default:
-      if (!sums_ || !take_order(frame)) perform(protocol_->heard(frame));
+      if (!sums_ || !handle_order(frame)) perform(protocol_->heard(frame));
   }
 }
 
-void PeerProcess::lose(const Fault& fault) {
+void PeerProcess::handle_loss(const Fault& fault) {
   if (fault.peer < 0) {
     if (end_) return;
     if (sums_ && place_.register_again) return register_again(fault);

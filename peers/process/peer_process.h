@@ -86,9 +86,9 @@ class PeerProcess {
   void report_times(Notes& notes);
   bool wait_for_device(Clock::time_point began, Seconds seconds);
   bool advance_sum();
-  void begin(const PeerProtocol::Sum& sum);
-  Result<bool> advance(const PeerProtocol::Sum& sum);
-  ExchangeBytes end(const PeerProtocol::Sum& sum);
+  void begin_collective(const PeerProtocol::Sum& sum);
+  Result<bool> advance_collective(const PeerProtocol::Sum& sum);
+  ExchangeBytes end_collective(const PeerProtocol::Sum& sum);
   // Handles a broken collective. Throws, unless the recorder says why the run is over.
   void handle_broken_collective(const Fault& fault);
   void wait_for_step(int turns);
@@ -99,17 +99,17 @@ class PeerProcess {
   bool advance_elastic_sums();
   TrainingState* begin_trial(const PeerProtocol::Train& work);
   bool is_trial_void() const;
-  void vote_for(PrivateUpdate update);
-  void apply(const ElasticAllReduce::Counted& counted);
+  void submit_update(PrivateUpdate update);
+  void apply_counted_step(const ElasticAllReduce::Counted& counted);
   void restart_from_model(const Frame& model);
-  bool take_order(const Frame& frame);
+  bool handle_order(const Frame& frame);
   void repeat_report();
   void register_again(const Fault& loss);
 
   bool receive_one(Clock::time_point deadline);
   void receive_pending();
-  void handle(const Frame& frame);
-  void lose(const Fault& fault);
+  void handle_frame(const Frame& frame);
+  void handle_loss(const Fault& fault);
 
   const Options& options_;
   const std::uint64_t run_id_;

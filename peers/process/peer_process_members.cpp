@@ -53,7 +53,7 @@ bool PeerProcess::advance_elastic_sums() {
     throw;
   }
   if (const auto* counted = std::get_if<ElasticAllReduce::Counted>(&outcome)) {
-    apply(*counted);
+    apply_counted_step(*counted);
   } else if (auto* adopted = std::get_if<ElasticAllReduce::Adopted>(&outcome)) {
     const Compressed state = as_they_are(SharedFloats::of(std::move(adopted->state)));
     restart_from_model(encode_model(run_id_, adopted->step, self(), kStateOfAnotherPeer, state));
@@ -78,14 +78,14 @@ bool PeerProcess::is_trial_void() const {
   return sums_ && (is_work_outdated_ || (exchanges_gradients_ && !sums_->is_at_rest()));
 }
 
-void PeerProcess::vote_for(PrivateUpdate update) {
+void PeerProcess::submit_update(PrivateUpdate update) {
   update.bring_to_host();
   const std::uint64_t checksum = checksum_of(std::as_bytes(std::span(update.values)));
   common_update_ = std::move(update);
   sums_->vote(checksum, exchange_->take_bytes());
 }
 
-void PeerProcess::apply(const ElasticAllReduce::Counted& counted) {
+void PeerProcess::apply_counted_step(const ElasticAllReduce::Counted& counted) {
   protocol_->state_of(self()) = std::exchange(trial_state_, {});
   if (exchanges_gradients_) {
     work_.pop_front();
@@ -114,14 +114,15 @@ void PeerProcess::restart_from_model(const Frame& model) {
 }
 
 // Handles the frames that concern the membership. Returns whether the frame needs no further handling.
-bool PeerProcess::take_order(const Frame& frame) {
+bool PeerProcess::handle_order(const Frame& frame) {
   if (frame.header.type == FrameType::model) {
-    sums_->hold({frame.header.round, 0});
+    sums_->set_initial_state({frame.header.round, 0});
     restart_from_model(frame);
     return true;
   }
   if (frame.header.type != FrameType::membership) return false;
-  if (const auto heard = sums_->heard(frame); !heard) log_warning("dropped a frame: " + heard.fault().reason);
+  if (const auto heard = sums_->handle_order(frame); !heard)
+    log_warning("dropped a frame: " + heard.fault().reason);
   return true;
 }
 

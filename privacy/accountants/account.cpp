@@ -57,7 +57,7 @@ class AccountSettings {
       refuse(key, "expected " + expected);
     return value;
   }
-  std::optional<double> positive(const std::string& key) const {
+  std::optional<double> positive_number(const std::string& key) const {
     return number(key, 0, std::numeric_limits<double>::max(), "a number above 0");
   }
   std::optional<std::uint64_t> count(const std::string& key, std::uint64_t most = 1'000'000'000'000) const {
@@ -84,16 +84,16 @@ class AccountSettings {
   bool as_flags_;
 };
 
-std::string nine_digits(double value) {
+std::string format_nine_digits(double value) {
   char text[40];
   std::snprintf(text, sizeof text, "%.9g", value);
   return text;
 }
 
 // Formats the value with nine digits, rounded up.
-std::string nine_digits_up(double value) {
-  if (std::strtod(nine_digits(value).c_str(), nullptr) >= value) return nine_digits(value);
-  return nine_digits(value + std::pow(10.0, std::floor(std::log10(value)) - 8));
+std::string format_rounded_up(double value) {
+  if (std::strtod(format_nine_digits(value).c_str(), nullptr) >= value) return format_nine_digits(value);
+  return format_nine_digits(value + std::pow(10.0, std::floor(std::log10(value)) - 8));
 }
 
 // The settings that all mechanisms share. Two of noise, steps and target are set.
@@ -111,8 +111,8 @@ AccountQuestion account_question(const AccountSettings& settings, const std::str
   AccountQuestion question;
   question.sampling_rate = settings.number("sampling_rate", 0, 1, "a number above 0 and at most 1").value();
   question.delta = settings.number("delta", 0, std::nextafter(1.0, 0.0), "a number between 0 and 1").value();
-  question.target = settings.positive("target_epsilon");
-  question.noise = settings.positive(noise_key);
+  question.target = settings.positive_number("target_epsilon");
+  question.noise = settings.positive_number(noise_key);
   question.steps = settings.count("steps");
   if (!question.target) {
     settings.require(noise_key, "S", true);
@@ -136,11 +136,11 @@ AccountAnswer completed_answer(AccountAnswer answer, const AccountSettings& sett
     settings.refuse("target_epsilon",
                     "not even one step with this noise keeps to it; expected more, or more noise");
   answer.delta = question.delta;
-  answer.explanation.push_back("epsilon " + nine_digits(answer.epsilon) + " at delta " +
-                               nine_digits(answer.delta) + ": " + method);
-  answer.answer = !question.noise   ? nine_digits_up(answer.noise)
+  answer.explanation.push_back("epsilon " + format_nine_digits(answer.epsilon) + " at delta " +
+                               format_nine_digits(answer.delta) + ": " + method);
+  answer.answer = !question.noise   ? format_rounded_up(answer.noise)
                   : !question.steps ? std::to_string(answer.steps)
-                                    : nine_digits(answer.epsilon);
+                                    : format_nine_digits(answer.epsilon);
   return answer;
 }
 
@@ -169,7 +169,7 @@ AccountAnswer account_central(const AccountSettings& settings, NoiseKind mechani
   answer.epsilon = accountant->epsilon(question.delta);
   answer.noise = event.noise_multiplier;
   answer.steps = event.steps;
-  const std::string noise = nine_digits(answer.noise);
+  const std::string noise = format_nine_digits(answer.noise);
   const std::string release =
       mechanism == NoiseKind::pure ? "any releases of epsilon 1 / " + noise + " each"
       : mechanism == NoiseKind::laplace
@@ -177,14 +177,14 @@ AccountAnswer account_central(const AccountSettings& settings, NoiseKind mechani
           : "Gaussian noise, noise multiplier " + noise + " of the sensitivity in the L2 norm";
   answer.explanation = {release + "; " + std::to_string(answer.steps) + " steps",
                         "each record takes part in a step with probability " +
-                            nine_digits(event.sampling_rate) + ", independently (Poisson sampling)",
+                            format_nine_digits(event.sampling_rate) + ", independently (Poisson sampling)",
                         "neighbours differ by one record that is added or removed"};
   return completed_answer(answer, settings, question, accountant->explain(question.delta));
 }
 
 // Bisects between a number that meets the target and one that does not, and returns the last that meets it.
 template <class Number, class Keeps>
-Number last_within_target(Number good, Number bad, const Keeps& keeps) {
+Number bisect_to_target(Number good, Number bad, const Keeps& keeps) {
   while (true) {
     const Number middle = std::midpoint(good, bad);
     if (middle == good || middle == bad) return good;
@@ -227,34 +227,33 @@ AccountAnswer account_distributed(const AccountSettings& settings) {
 
   AccountAnswer answer;
   constexpr std::uint64_t kTooManySteps = 1'000'000'001;  // steps_for() has the same limit
-  answer.steps = question.steps
-                     ? *question.steps
-                     : last_within_target<std::uint64_t>(0, kTooManySteps, [&](std::uint64_t steps) {
-                         return keeps(release.sigma, steps);
-                       });
+  answer.steps = question.steps ? *question.steps
+                                : bisect_to_target<std::uint64_t>(0, kTooManySteps, [&](std::uint64_t steps) {
+                                    return keeps(release.sigma, steps);
+                                  });
   if (!question.noise && !keeps(kLeastSigma, answer.steps)) {
     if (!keeps(kMostAccountedUnits, answer.steps))
       settings.refuse("target_epsilon",
                       "no sigma up to " + shortest(kMostAccountedUnits) + " is enough; expected more");
-    release.sigma = last_within_target(kMostAccountedUnits, kLeastSigma,
-                                       [&](double sigma) { return keeps(sigma, answer.steps); });
+    release.sigma = bisect_to_target(kMostAccountedUnits, kLeastSigma,
+                                     [&](double sigma) { return keeps(sigma, answer.steps); });
   }
   const EpsilonAtOrder best = spent(release.sigma, answer.steps, question.sampling_rate);
   answer.epsilon = best.epsilon;
   answer.noise = release.sigma;
-  answer.explanation = {"discrete Gaussian noise, sigma " + nine_digits(release.sigma) + " from each of " +
-                            std::to_string(release.honest_clients) + " honest clients; " +
+  answer.explanation = {"discrete Gaussian noise, sigma " + format_nine_digits(release.sigma) +
+                            " from each of " + std::to_string(release.honest_clients) + " honest clients; " +
                             std::to_string(answer.steps) + " steps",
-                        "clip norm " + nine_digits(release.clip_norm) + ", and " +
-                            nine_digits(rounded_norm(release.clip_norm, release.dimension)) +
+                        "clip norm " + format_nine_digits(release.clip_norm) + ", and " +
+                            format_nine_digits(rounded_norm(release.clip_norm, release.dimension)) +
                             " after rounding " + std::to_string(release.dimension) + " values",
                         "neighbours differ by one client's update that is replaced by zero"};
   if (question.sampling_rate < 1) {
     answer.explanation.push_back(
         "against the server and the cohort, a client that takes part in every step has "
         "epsilon " +
-        nine_digits(spent(release.sigma, answer.steps, 1).epsilon));
-    answer.explanation.push_back("Poisson sampling at rate " + nine_digits(question.sampling_rate) +
+        format_nine_digits(spent(release.sigma, answer.steps, 1).epsilon));
+    answer.explanation.push_back("Poisson sampling at rate " + format_nine_digits(question.sampling_rate) +
                                  " counts only against outsiders, and only if the amount of noise does not "
                                  "depend on the cohort:");
   }

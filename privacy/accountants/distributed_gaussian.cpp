@@ -30,42 +30,45 @@ class DivergenceBound {
     slope_without_offset_ = slope_ + tau * l1 / deviation + tau * tau * dimension / 2;
   }
 
-  double at(double order) const { return std::min(order * slope_ + offset_, order * slope_without_offset_); }
+  double at_order(double order) const {
+    return std::min(order * slope_ + offset_, order * slope_without_offset_);
+  }
 
   // Returns Zhu and Wang's bound. Summing less 1 keeps all terms positive, so a small rate loses no digits.
-  double sampled_at(int order, double rate) const {
-    if (rate == 1) return at(order);
+  double sampled_at_order(int order, double rate) const {
+    if (rate == 1) return at_order(order);
     std::vector<double> log_terms;
     double log_binomial = std::log(order);
     for (int taken = 2; taken <= order; ++taken) {
       log_binomial += std::log((order - taken + 1.0) / taken);
-      const double moment = (taken - 1) * at(taken), factor = taken == 2 ? 1 : 3;
+      const double moment = (taken - 1) * at_order(taken), factor = taken == 2 ? 1 : 3;
       log_terms.push_back(log_binomial + taken * std::log(rate) + (order - taken) * std::log1p(-rate) +
                           moment + std::log(factor - 1 - std::expm1(-moment)));
     }
     const double shift = std::max(0.0, std::ranges::max(log_terms));
     double sum = std::expm1(-shift);
     for (const double term : log_terms) sum += std::exp(term - shift);
-    return std::min(at(order), (shift + std::log1p(sum)) / (order - 1));
+    return std::min(at_order(order), (shift + std::log1p(sum)) / (order - 1));
   }
 
  private:
   double slope_, offset_, slope_without_offset_;
 };
 
-void require_that(bool holds, const std::string& name, double value, const std::string& expected) {
+void require_parameter(bool holds, const std::string& name, double value, const std::string& expected) {
   if (!holds) throw ConfigError(name + " = " + shortest(value) + ": expected " + expected);
 }
 
 void check_release(const DistributedGaussian& release) {
   const std::string most = shortest(kMostAccountedUnits);
-  require_that(release.clip_norm > 0 && release.clip_norm <= kMostAccountedUnits, "clip_norm",
-               release.clip_norm, "a number above 0 and at most " + most);
-  require_that(release.dimension > 0, "dimension", 0, "at least 1");
-  require_that(release.sigma >= kLeastSigma && std::isfinite(release.sigma), "sigma", release.sigma,
-               "a finite number of at least " + shortest(kLeastSigma));
-  require_that(release.honest_clients > 0 && release.honest_clients <= kMostHonestClients, "honest_clients",
-               static_cast<double>(release.honest_clients), "1 to " + std::to_string(kMostHonestClients));
+  require_parameter(release.clip_norm > 0 && release.clip_norm <= kMostAccountedUnits, "clip_norm",
+                    release.clip_norm, "a number above 0 and at most " + most);
+  require_parameter(release.dimension > 0, "dimension", 0, "at least 1");
+  require_parameter(release.sigma >= kLeastSigma && std::isfinite(release.sigma), "sigma", release.sigma,
+                    "a finite number of at least " + shortest(kLeastSigma));
+  require_parameter(release.honest_clients > 0 && release.honest_clients <= kMostHonestClients,
+                    "honest_clients", static_cast<double>(release.honest_clients),
+                    "1 to " + std::to_string(kMostHonestClients));
 }
 
 }  // namespace
@@ -89,20 +92,20 @@ double summation_error(double sigma, std::uint64_t honest_clients) {
 
 double distributed_divergence(const DistributedGaussian& release, double order) {
   check_release(release);
-  return DivergenceBound(release).at(order);
+  return DivergenceBound(release).at_order(order);
 }
 
 EpsilonAtOrder distributed_epsilon(const DistributedGaussian& release, double sampling_rate,
                                    std::uint64_t steps, double delta, Conversion conversion) {
   check_release(release);
-  require_that(sampling_rate > 0 && sampling_rate <= 1, "sampling_rate", sampling_rate,
-               "a number above 0 and at most 1");
-  require_that(delta > 0 && delta < 1, "delta", delta, "a number between 0 and 1");
+  require_parameter(sampling_rate > 0 && sampling_rate <= 1, "sampling_rate", sampling_rate,
+                    "a number above 0 and at most 1");
+  require_parameter(delta > 0 && delta < 1, "delta", delta, "a number between 0 and 1");
   if (steps == 0) return {0, kHighestOrder};
   const DivergenceBound bound(release);
   EpsilonAtOrder best{std::numeric_limits<double>::infinity(), 2};
   for (int order = 2; order <= kHighestOrder; order += order < kLastDenseOrder ? 1 : order) {
-    const double divergence = static_cast<double>(steps) * bound.sampled_at(order, sampling_rate);
+    const double divergence = static_cast<double>(steps) * bound.sampled_at_order(order, sampling_rate);
     const double epsilon = epsilon_of(order, divergence, delta, conversion);
     if (epsilon < best.epsilon) best = {epsilon, order};
   }

@@ -173,7 +173,7 @@ class BoundedRound final : public RoundEncoding {
     totals = totals.subspan(kOwnTotals);
     const double divisor = mean.mean_weight * denominator_.value_or(survivors) / survivors;
     for (std::size_t part = 0; part < parts_.size(); ++part) {
-      auto read = scaled_part_of(part, sum).take(values, totals);
+      auto read = scaled_part_of(part, sum).read_sum(values, totals);
       if (!read) return malformed("a sum whose magnitudes are invalid");
       mean.next.push_back(next_bound(part, sum, *read));
       if (read->error > mean.worst.error) mean.worst = {read->error, parts_[part].name, read->values.empty()};

@@ -74,8 +74,8 @@ NoisyEncoding::NoisyEncoding(const NoisySettings& settings)
       // fitting_scale() keeps sigma within the sampler's limit, except for the rounding of doubles.
       noise_(std::min(release_.sigma, DiscreteGaussian::kMost)) {}
 
-std::vector<std::int64_t> NoisyEncoding::round(std::span<const float> update, const RandomRotation& rotation,
-                                               ExactCoins& coins) const {
+std::vector<std::int64_t> NoisyEncoding::quantize(std::span<const float> update,
+                                                  const RandomRotation& rotation, ExactCoins& coins) const {
   if (update.size() != settings_.values)
     throw std::logic_error("noisy encoding: " + std::to_string(update.size()) + " values; expected " +
                            std::to_string(settings_.values));
@@ -104,7 +104,7 @@ std::vector<std::uint32_t> NoisyEncoding::encode(std::span<const float> update,
   // The noise comes first, so that with privacy.insecure_seed it does not depend on the update.
   std::vector<std::uint32_t> residues(settings_.values);
   for (std::uint32_t& residue : residues) residue = residue_of(noise_.draw(coins), settings_.bits);
-  const std::vector<std::int64_t> rounded = round(update, rotation, coins);
+  const std::vector<std::int64_t> rounded = quantize(update, rotation, coins);
   for (std::size_t i = 0; i < rounded.size(); ++i)
     residues[i] = residue_of(rounded[i] + residues[i], settings_.bits);
   return residues;

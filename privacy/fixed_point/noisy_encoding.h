@@ -39,10 +39,10 @@ class NoisyEncoding {
   // Clips, scales, rotates and rounds. The result's norm is at most rounded_norm(), checked in integers. An
   // update that is not finite counts as zero, since a refusal would depend on the data. Throws
   // std::logic_error if a size differs from the settings.
-  std::vector<std::int64_t> round(std::span<const float> update, const RandomRotation& rotation,
-                                  ExactCoins& coins) const;
+  std::vector<std::int64_t> quantize(std::span<const float> update, const RandomRotation& rotation,
+                                     ExactCoins& coins) const;
 
-  // Returns round() plus noise, modulo 2^bits. `secret` must never repeat its bytes for another sum. The
+  // Returns quantize() plus noise, modulo 2^bits. `secret` must never repeat its bytes for another sum. The
   // caller checks that this sum's least survivors, less its colluding clients, are at least
   // release().honest_clients.
   std::vector<std::uint32_t> encode(std::span<const float> update, const RandomRotation& rotation,

@@ -12,7 +12,7 @@ std::vector<std::byte> bytes_of_bounds(const SumBounds& bounds) {
   return bytes;
 }
 
-std::optional<SumBounds> bounds_in(std::span<const std::byte> bytes) {
+std::optional<SumBounds> parse_bounds(std::span<const std::byte> bytes) {
   if (bytes.size() % SumBound::kBytes != 0) return std::nullopt;
   SumBounds bounds(bytes.size() / SumBound::kBytes);
   for (SumBound& bound : bounds) {

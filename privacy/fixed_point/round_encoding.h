@@ -34,7 +34,7 @@ struct SumBound {
 using SumBounds = std::vector<SumBound>;
 std::vector<std::byte> bytes_of_bounds(const SumBounds& bounds);
 // Parses the output of bytes_of_bounds(). Returns nothing if the bytes are invalid.
-std::optional<SumBounds> bounds_in(std::span<const std::byte> bytes);
+std::optional<SumBounds> parse_bounds(std::span<const std::byte> bytes);
 
 // The parameters of one secure sum, equal at the server and the clients.
 struct SumRound {

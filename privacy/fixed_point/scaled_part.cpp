@@ -79,9 +79,9 @@ void ScaledPart::encode(std::span<const float> values, double weight, Rng& draws
   append_sketch(size_, error_at, update.totals);
 }
 
-std::optional<ScaledPart::Sum> ScaledPart::take(std::span<const std::uint32_t>& values,
-                                                std::span<const std::uint64_t>& totals) const {
-  Sum sum{static_cast<double>(kPeakNumber.take(totals))};
+std::optional<ScaledPart::Sum> ScaledPart::read_sum(std::span<const std::uint32_t>& values,
+                                                    std::span<const std::uint64_t>& totals) const {
+  Sum sum{static_cast<double>(kPeakNumber.read_sum(totals))};
   const auto narrow = take_first(values, bound_.is_wide ? 0 : size_);
   const auto wide = take_first(totals, bound_.is_wide ? size_ : 0);
   const auto sketch = take_first(totals, std::min(size_, kSketchSize));

@@ -36,8 +36,8 @@ class ScaledPart {
     double error = 0;              // the error relative to the values' norm; at most 1
   };
   // Reads this tensor's sum off the front of both spans. Returns nothing if honest clients cannot give it.
-  std::optional<Sum> take(std::span<const std::uint32_t>& values,
-                          std::span<const std::uint64_t>& totals) const;
+  std::optional<Sum> read_sum(std::span<const std::uint32_t>& values,
+                              std::span<const std::uint64_t>& totals) const;
 
  private:
   std::size_t size_;

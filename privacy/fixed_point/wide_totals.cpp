@@ -23,7 +23,7 @@ bool WideTotals::append(long double value, std::vector<std::uint64_t>& totals) c
   return fits;
 }
 
-long double WideTotals::take(std::span<const std::uint64_t>& totals) const {
+long double WideTotals::read_sum(std::span<const std::uint64_t>& totals) const {
   long double sum = 0;
   for (const std::uint64_t digit : totals.first(digits))
     sum = sum * kDigitBase + static_cast<long double>(static_cast<std::int64_t>(digit));

@@ -16,7 +16,7 @@ struct WideTotals {
   // Appends the value's digits. If it is out of range or not a number, appends zeros and returns false.
   bool append(long double value, std::vector<std::uint64_t>& totals) const;
   // Reads a sum from the front of `totals` and removes it. Requires at least `digits` totals.
-  long double take(std::span<const std::uint64_t>& totals) const;
+  long double read_sum(std::span<const std::uint64_t>& totals) const;
 };
 
 }  // namespace gossamer

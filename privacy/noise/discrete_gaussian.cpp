@@ -26,7 +26,7 @@ std::int64_t DiscreteGaussian::draw(ExactCoins& coins) const {
   const std::uint64_t denominator = (peak_ * laplace_scale_) << (shift_ + 1);
   for (;;) {
     // A discrete Laplace proposal. The shift below would overflow after 2^34 successes in a row.
-    std::uint64_t magnitude = coins.below(laplace_scale_);
+    std::uint64_t magnitude = coins.uniform_below(laplace_scale_);
     if (!coins.bernoulli_exp(magnitude, laplace_scale_)) continue;
     while (coins.bernoulli_exp(1, 1)) magnitude += laplace_scale_;
     const bool negative = (coins.byte() & 1U) != 0;

@@ -32,7 +32,7 @@ class ExactCoins {
   }
 
   // Returns a uniform integer in [0, bound), by Lemire's rejection. Requires bound > 0.
-  std::uint32_t below(std::uint32_t bound) {
+  std::uint32_t uniform_below(std::uint32_t bound) {
     for (;;) {
       const std::uint64_t product = std::uint64_t{word()} * bound;
       const auto low = static_cast<std::uint32_t>(product);

@@ -28,9 +28,9 @@ Digest hash(std::string_view label, const Parts&... parts) {
   return hash_parts(label, {bytes_of(parts)...});
 }
 
-// X25519. agree() is not set if the other key has small order; its result must be hashed before use.
+// X25519. agree_on_key() is not set if the other key has small order; its result must be hashed before use.
 PublicKey public_key_of(const Key& secret);
-std::optional<Key> agree(const Key& secret, const PublicKey& other);
+std::optional<Key> agree_on_key(const Key& secret, const PublicKey& other);
 
 // ChaCha20-Poly1305 with a random nonce. encrypt() appends; decrypt() returns whether the box is authentic.
 inline constexpr std::size_t kBoxOverhead = 12 + 16;
@@ -51,6 +51,6 @@ void put_checksum(std::vector<std::byte, Allocator>& state, std::string_view kin
 // Returns a saved state's content without its checksum. Throws FileError if the checksum is wrong.
 Cursor checked_state(ByteSpan state, std::string_view kind);
 // Throws FileError unless `fits`.
-void require_of_state(bool fits, std::string_view kind);
+void require_valid_state(bool fits, std::string_view kind);
 
 }  // namespace gossamer::secure_sum

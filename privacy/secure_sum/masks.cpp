@@ -57,7 +57,7 @@ void mask_values(std::span<std::uint32_t> part, std::size_t offset, std::uint32_
 
 // Calls use(offset, copy) for parts of whole stretches, whose packed values are whole bytes.
 template <class Number, class Use>
-void for_copied_parts(std::span<const Number> all, const Use& use) {
+void for_each_copied_part(std::span<const Number> all, const Use& use) {
   std::vector<Number> copy;
   for (std::size_t offset = 0; offset < all.size(); offset += kStretchBytes) {
     const auto part = all.subspan(offset, std::min(kStretchBytes, all.size() - offset));
@@ -121,11 +121,11 @@ void put_packed(Bytes& out, const Residues& vector, std::uint32_t bits) {
 void put_masked(Bytes& out, std::span<const std::uint32_t> values, std::span<const std::uint64_t> totals,
                 std::uint32_t bits, std::span<const Mask> masks) {
   out.reserve(out.size() + packed_bytes(values.size(), bits) + totals.size_bytes());
-  for_copied_parts(values, [&](std::size_t offset, std::span<std::uint32_t> part) {
+  for_each_copied_part(values, [&](std::size_t offset, std::span<std::uint32_t> part) {
     mask_values(part, offset, bits, masks);
     pack_values(out, part, bits);
   });
-  for_copied_parts(totals, [&](std::size_t offset, std::span<std::uint64_t> part) {
+  for_each_copied_part(totals, [&](std::size_t offset, std::span<std::uint64_t> part) {
     mask_part<std::uint64_t>(part, offset, masks);
     put(out, ByteSpan(std::as_bytes(part)));
   });

@@ -71,7 +71,7 @@ std::vector<ClientId> Members::clients(const Context& context) const {
   return ids;
 }
 
-std::optional<Fault> check_enough(const Members& members, const Context& context) {
+std::optional<Fault> check_enough_survivors(const Members& members, const Context& context) {
   const std::uint32_t count = members.count(), least = context.plan().least_survivors;
   if (count >= least) return std::nullopt;
   return Fault{FaultKind::failed, std::to_string(count) + " of " + std::to_string(context.size()) +
@@ -125,7 +125,7 @@ Mask own_mask(const Context& context, const Digest& model, Position client, Byte
 
 std::optional<Mask> pair_mask(const Context& context, const Digest& model, Position client, const Key& secret,
                               Position other, const PublicKey& other_key) {
-  const std::optional<Key> shared = agree(secret, other_key);
+  const std::optional<Key> shared = agree_on_key(secret, other_key);
   if (!shared) return std::nullopt;
   return Mask{Key{hash("pair mask", context.digest(), model, std::min(client, other), std::max(client, other),
                        shared->value)},

@@ -60,7 +60,7 @@ class Members {
 };
 
 // Fails if the members are fewer than the plan's least survivors.
-std::optional<Fault> check_enough(const Members& members, const Context& context);
+std::optional<Fault> check_enough_survivors(const Members& members, const Context& context);
 
 struct Advert {
   PublicKey cipher_key;  // encrypts shares

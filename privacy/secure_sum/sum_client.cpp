@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::string_view kClientState = "client's state";
 
-Fault about_client(const char* what, const Context& context, Position position) {
+Fault fault_about_client(const char* what, const Context& context, Position position) {
   return malformed(what + (" of client " + std::to_string(context.terms().cohort[position])));
 }
 
@@ -34,16 +34,16 @@ Result<Bytes> SumClient::answer(ByteSpan question) {
   if (step == Step::mask || index_of(step) >= kSteps)
     return malformed(std::string("an unexpected question of step ") + name_of(step));
   if (sum_) {
-    const Answered& earlier = sum_->answered[index_of(step)];
+    const StoredAnswer& earlier = sum_->answered[index_of(step)];
     if (!earlier.answer.empty() && earlier.question == question_digest(question)) return earlier.answer;
   }
-  if (step == Step::advertise) return advertise(question);
+  if (step == Step::advertise) return advertise_keys(question);
 
   Members listed;
   const Result<Cursor> in = open_question(question, step, listed);
   if (!in) return in.fault();
-  Result<Bytes> reply = step == Step::share         ? share(listed, in.value())
-                        : step == Step::consistency ? confirm(listed, in.value())
+  Result<Bytes> reply = step == Step::share         ? share_secrets(listed, in.value())
+                        : step == Step::consistency ? confirm_survivors(listed, in.value())
                                                     : unmask(listed, in.value());
   if (reply) finish_step(question, reply.value(), std::move(listed));
   return reply;
@@ -60,7 +60,7 @@ Result<Cursor> SumClient::open_question(ByteSpan question, Step step, Members& l
   if (!in.value().ok()) return wrong_length(step);
   if (!listed.has(sum_->self)) return malformed("a list of clients without this one");
   if (!listed.is_within(sum_->members)) return malformed("a list with a client that was lost before");
-  if (auto fault = check_enough(listed, context)) return *fault;
+  if (auto fault = check_enough_survivors(listed, context)) return *fault;
   if (listed.count_among(context.holders(sum_->self)) < context.plan().threshold)
     return Fault{FaultKind::failed, "fewer neighbours are left than the threshold"};
   return in;
@@ -72,7 +72,7 @@ void SumClient::finish_step(ByteSpan question, Bytes answer, Members listed) {
   sum_->next = step_after(sum_->next, sum_->context);
 }
 
-Result<SumClient::OpenSum> SumClient::admit(Result<Context> context) const {
+Result<SumClient::OpenSum> SumClient::prepare_sum(Result<Context> context) const {
   if (!context) return context.fault();
   if (auto fault = check_terms(context.value(), Scheme::bonawitz, rules_, identity_.has_value()))
     return *fault;
@@ -83,9 +83,9 @@ Result<SumClient::OpenSum> SumClient::admit(Result<Context> context) const {
   return sum;
 }
 
-Result<Bytes> SumClient::advertise(ByteSpan question) {
+Result<Bytes> SumClient::advertise_keys(ByteSpan question) {
   Cursor in(question);
-  Result<OpenSum> admitted = admit(read_terms(in, Step::advertise));
+  Result<OpenSum> admitted = prepare_sum(read_terms(in, Step::advertise));
   if (!admitted) return admitted.fault();
   if (!in.has_exactly(0)) return wrong_length(Step::advertise);
   const SumId id = admitted.value().context.terms().id;
@@ -113,7 +113,7 @@ Result<Bytes> SumClient::advertise(ByteSpan question) {
   return reply;
 }
 
-Result<Bytes> SumClient::share(const Members& advertised, Cursor in) {
+Result<Bytes> SumClient::share_secrets(const Members& advertised, Cursor in) {
   const Context& context = sum_->context;
   const Position self = sum_->self;
   Secrets& secrets = sum_->secrets.value;
@@ -136,18 +136,18 @@ Result<Bytes> SumClient::share(const Members& advertised, Cursor in) {
     if (identity_ &&
         !identity_->roster->verifies(context.terms().cohort[peer.position],
                                      advert_statement(context, peer.position, advert), in.get<Signature>()))
-      return about_client("keys without the signature", context, peer.position);
+      return fault_about_client("keys without the signature", context, peer.position);
     keys.insert(keys.end(), {advert.cipher_key, advert.mask_key});
     peer.mask_key = advert.mask_key;
     const Wiped<SharePair> shares{{Sharing::evaluate(key_polynomial, share_x(peer.position)),
                                    Sharing::evaluate(seed_polynomial, share_x(peer.position))}};
     if (peer.position == self) {
-      if (advert != own_advert) return about_client("changed keys", context, self);
+      if (advert != own_advert) return fault_about_client("changed keys", context, self);
       peer.shares = shares.value;
       continue;
     }
-    const std::optional<Key> shared = agree(Key{secrets.cipher_key}, advert.cipher_key);
-    if (!shared) return about_client("an invalid key", context, peer.position);
+    const std::optional<Key> shared = agree_on_key(Key{secrets.cipher_key}, advert.cipher_key);
+    if (!shared) return fault_about_client("an invalid key", context, peer.position);
     peer.inbound_key = box_key(context, peer.position, self, *shared).value;
     encrypt(reply, box_key(context, self, peer.position, *shared), bytes_of(shares.value));
   }
@@ -170,12 +170,12 @@ Result<WipedVector<SumClient::Peer>> SumClient::receive_shares(const Members& se
     if (!decrypt(std::as_writable_bytes(std::span(&peer.shares, 1)), Key{peer.inbound_key},
                  in.take(kShareBoxBytes)) ||
         !is_in_field(peer.shares.mask_key) || !is_in_field(peer.shares.seed))
-      return about_client("invalid shares", context, peer.position);
+      return fault_about_client("invalid shares", context, peer.position);
   }
   return peers;
 }
 
-Result<Bytes> SumClient::masked(std::span<const Peer> peers, const Contribution& contribution) const {
+Result<Bytes> SumClient::masked_vector(std::span<const Peer> peers, const Contribution& contribution) const {
   const Context& context = sum_->context;
   if (auto fault = contribution.check(context.terms().shape)) return *fault;
   const Key secret = mask_key_of(sum_->secrets.value.mask_key);
@@ -185,7 +185,7 @@ Result<Bytes> SumClient::masked(std::span<const Peer> peers, const Contribution&
     if (peer.has_shared == 0 || peer.position == sum_->self) continue;
     const auto pair =
         pair_mask(context, contribution.model, sum_->self, secret, peer.position, peer.mask_key);
-    if (!pair) return about_client("an invalid key", context, peer.position);
+    if (!pair) return fault_about_client("an invalid key", context, peer.position);
     masks.push_back(*pair);
   }
   Bytes reply = begin_message(Step::mask, context);
@@ -200,9 +200,9 @@ Result<Bytes> SumClient::mask(ByteSpan question, const Contribution& contributio
     return digest;
   };
   if (sum_ && sum_->next > Step::mask && sum_->next != Step::done) {
-    const Answered& earlier = sum_->answered[index_of(Step::mask)];
+    const StoredAnswer& earlier = sum_->answered[index_of(Step::mask)];
     if (earlier.question != question_digest(question)) return malformed("a second question of step mask");
-    Result<Bytes> reply = masked(sum_->peers, contribution);
+    Result<Bytes> reply = masked_vector(sum_->peers, contribution);
     if (reply && fingerprint(reply.value()) != earlier.answer)
       return Fault{FaultKind::failed, "this sum has another vector of this client already"};
     return reply;
@@ -213,7 +213,7 @@ Result<Bytes> SumClient::mask(ByteSpan question, const Contribution& contributio
   if (auto fault = spent_.check(contribution.model, contribution.fresh_noise)) return *fault;
   auto peers = receive_shares(senders, in.value());
   if (!peers) return peers.fault();
-  Result<Bytes> reply = masked(peers.value(), contribution);
+  Result<Bytes> reply = masked_vector(peers.value(), contribution);
   if (!reply) return reply;
   sum_->peers = std::move(peers).value();
   sum_->model = contribution.model;
@@ -221,15 +221,15 @@ Result<Bytes> SumClient::mask(ByteSpan question, const Contribution& contributio
   return reply;
 }
 
-Digest SumClient::statement_of(const Members& survivors) const {
+Digest SumClient::statement_to_sign(const Members& survivors) const {
   return survivors_statement(sum_->context, sum_->answered[index_of(Step::share)].question, sum_->model,
                              survivors);
 }
 
-Result<Bytes> SumClient::confirm(const Members& survivors, Cursor in) const {
+Result<Bytes> SumClient::confirm_survivors(const Members& survivors, Cursor in) const {
   if (!in.has_exactly(0)) return wrong_length(Step::consistency);
   Bytes reply = begin_message(Step::consistency, sum_->context);
-  put(reply, identity_.value().key.sign(statement_of(survivors)));
+  put(reply, identity_.value().key.sign(statement_to_sign(survivors)));
   return reply;
 }
 
@@ -239,7 +239,7 @@ Result<Bytes> SumClient::unmask(const Members& listed, Cursor in) {
   const Members& survivors = identity_ ? sum_->members : listed;
   if (!in.has_exactly(identity_ ? listed.count() * sizeof(Signature) : 0)) return wrong_length(Step::unmask);
   if (identity_) {
-    const Digest statement = statement_of(survivors);
+    const Digest statement = statement_to_sign(survivors);
     for (const ClientId signer : listed.clients(context))
       if (!identity_->roster->verifies(signer, statement, in.get<Signature>()))
         return malformed("client " + std::to_string(signer) +
@@ -261,7 +261,7 @@ SecretBytes SumClient::save() const {
   if (sum_) {
     put(state, sum_->context.encoded(), sum_->next, sum_->members.bits(), sum_->model, sum_->secrets.value,
         sum_->peers);
-    for (const Answered& step : sum_->answered)
+    for (const StoredAnswer& step : sum_->answered)
       put(state, step.question, std::uint64_t{step.answer.size()}, step.answer);
   }
   put_checksum(state, kClientState);
@@ -270,27 +270,27 @@ SecretBytes SumClient::save() const {
 
 void SumClient::restore(ByteSpan state) {
   Cursor in = checked_state(state, kClientState);
-  require_of_state(in.get<ClientId>() == self_ && in.get<std::uint64_t>() == rules_.run, kClientState);
+  require_valid_state(in.get<ClientId>() == self_ && in.get<std::uint64_t>() == rules_.run, kClientState);
   const auto latest = in.get<SumId>();
   const auto spent = in.get<SpentModels>();
   std::optional<OpenSum> open;
   if (!in.has_exactly(0)) {
     Result<Context> context = Context::read(in);
-    require_of_state(context.ok(), kClientState);
+    require_valid_state(context.ok(), kClientState);
     // A site that has tightened its rules leaves the open sum, and keeps its memory of earlier ones.
-    if (Result<OpenSum> admitted = admit(std::move(context))) {
+    if (Result<OpenSum> admitted = prepare_sum(std::move(context))) {
       OpenSum& sum = open.emplace(std::move(admitted).value());
       sum.next = in.get<Step>();
       sum.members = Members::read(in, sum.context.size());
       sum.model = in.get<Digest>();
       sum.secrets = Wiped<Secrets>{in.get<Secrets>()};
       in.get(sum.peers, sum.peers.size());
-      for (Answered& step : sum.answered) {
+      for (StoredAnswer& step : sum.answered) {
         step.question = in.get<Digest>();
         in.get(step.answer, in.get<std::uint64_t>());
       }
       // Earlier versions had rings in small cohorts too. Such an open sum is abandoned.
-      require_of_state(in.has_exactly(0) || sum.context.size() < kLeastRingClients, kClientState);
+      require_valid_state(in.has_exactly(0) || sum.context.size() < kLeastRingClients, kClientState);
       if (!in.has_exactly(0)) open.reset();
     }
   }

@@ -48,7 +48,7 @@ class SumClient {
     Digest inbound_key;
     SharePair shares;
   };
-  struct Answered {
+  struct StoredAnswer {
     Digest question{};
     Bytes answer{};  // the answer sent; for `mask` only its hash
   };
@@ -60,19 +60,19 @@ class SumClient {
     Digest model{};
     Wiped<Secrets> secrets{};
     WipedVector<Peer> peers{};
-    std::array<Answered, kSteps> answered{};
+    std::array<StoredAnswer, kSteps> answered{};
   };
 
-  Result<OpenSum> admit(Result<Context> context) const;
-  Result<Bytes> advertise(ByteSpan question);
-  Result<Bytes> share(const Members& advertised, Cursor in);
-  Result<Bytes> confirm(const Members& survivors, Cursor in) const;
+  Result<OpenSum> prepare_sum(Result<Context> context) const;
+  Result<Bytes> advertise_keys(ByteSpan question);
+  Result<Bytes> share_secrets(const Members& advertised, Cursor in);
+  Result<Bytes> confirm_survivors(const Members& survivors, Cursor in) const;
   Result<Bytes> unmask(const Members& listed, Cursor in);
 
   Result<Cursor> open_question(ByteSpan question, Step step, Members& listed) const;
   Result<WipedVector<Peer>> receive_shares(const Members& senders, Cursor in) const;
-  Result<Bytes> masked(std::span<const Peer> peers, const Contribution& contribution) const;
-  Digest statement_of(const Members& survivors) const;
+  Result<Bytes> masked_vector(std::span<const Peer> peers, const Contribution& contribution) const;
+  Digest statement_to_sign(const Members& survivors) const;
   void finish_step(ByteSpan question, Bytes answer, Members listed);
 
   ClientId self_;

@@ -51,13 +51,13 @@ std::optional<Fault> SumServer::take(ClientId client, ByteSpan answer) {
   if (!in) return in.fault();
   if (answered(step_).has(*position))
     return malformed(std::string("a second answer in step ") + name_of(step_));
-  if (auto fault = step_ == Step::mask ? masked_.add(in.value()) : take_body(*position, in.value()))
+  if (auto fault = step_ == Step::mask ? masked_.add(in.value()) : store_body(*position, in.value()))
     return fault;
   answered_[index_of(step_)].add(*position);
   return std::nullopt;
 }
 
-std::optional<Fault> SumServer::take_body(Position position, Cursor in) {
+std::optional<Fault> SumServer::store_body(Position position, Cursor in) {
   if (auto fault = check_body(position, in)) return fault;
   put(bodies_[index_of(step_)][position], in.rest());
   return std::nullopt;
@@ -96,7 +96,8 @@ std::optional<Fault> SumServer::check_body(Position position, Cursor in) const {
 std::optional<Fault> SumServer::close_step() {
   if (!is_open()) throw RunError("secure aggregation: no step is open");
   // The last step needs enough shares of each secret, not enough senders.
-  std::optional<Fault> fault = step_ == Step::unmask ? unmask() : check_enough(answered(step_), context_);
+  std::optional<Fault> fault =
+      step_ == Step::unmask ? unmask() : check_enough_survivors(answered(step_), context_);
   inboxes_.clear();
   if (fault) {
     fault->reason = std::string("step ") + name_of(step_) + ": " + fault->reason;

@@ -49,7 +49,7 @@ class SumServer {
   const Bytes& body(Step step, Position position) const { return bodies_[index_of(step)][position]; }
   std::optional<Position> asked_position(ClientId client) const;
   std::optional<Fault> check_body(Position position, Cursor in) const;
-  std::optional<Fault> take_body(Position position, Cursor in);
+  std::optional<Fault> store_body(Position position, Cursor in);
   void deliver_boxes();
   std::optional<Fault> unmask();
   std::optional<Fault> add_masks_of(Position owner, const Secret& secret, std::vector<Mask>& masks) const;

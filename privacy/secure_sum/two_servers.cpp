@@ -101,7 +101,7 @@ std::optional<Fault> FirstServer::take(ClientId client, ByteSpan answer) {
 }
 
 Result<Bytes> FirstServer::close() {
-  const std::optional<Fault> fault = check_enough(survivors_, context_);
+  const std::optional<Fault> fault = check_enough_survivors(survivors_, context_);
   if (step_ == Step::mask) step_ = fault ? Step::given_up : Step::unmask;
   if (fault) return *fault;
   return question();
@@ -176,7 +176,7 @@ Result<Bytes> SecondServer::answer(ByteSpan question) {
   const Members survivors = Members::read(in, context.size());
   if (!in.has_exactly(survivors.count() * envelope_bytes(context.is_signed())))
     return wrong_length(Step::unmask);
-  if (auto fault = check_enough(survivors, context)) return *fault;
+  if (auto fault = check_enough_survivors(survivors, context)) return *fault;
   const Digest digest = question_digest(question);
   const bool is_repeated = digest == latest_question_;
   if (terms.id <= latest_ && !is_repeated)
@@ -205,9 +205,9 @@ Bytes SecondServer::save() const {
 
 void SecondServer::restore(ByteSpan state) {
   Cursor in = checked_state(state, kSecondState);
-  require_of_state(in.get<std::uint64_t>() == rules_.run &&
-                       in.has_exactly(sizeof latest_ + sizeof latest_question_ + sizeof spent_),
-                   kSecondState);
+  require_valid_state(in.get<std::uint64_t>() == rules_.run &&
+                          in.has_exactly(sizeof latest_ + sizeof latest_question_ + sizeof spent_),
+                      kSecondState);
   latest_ = in.get<SumId>();
   latest_question_ = in.get<Digest>();
   spent_ = in.get<SpentModels>();

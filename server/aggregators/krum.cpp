@@ -24,7 +24,7 @@ class Krum final : public RangedRounds {
     std::vector<std::size_t> order(update_count());
     std::iota(order.begin(), order.end(), std::size_t{0});
     std::ranges::stable_sort(order, {}, [&](std::size_t k) { return scores[k]; });
-    order.resize(takes_one_ ? 1 : count_without_bad(update_count(), 0));
+    order.resize(takes_one_ ? 1 : count_minus_byzantine(update_count(), 0));
     std::ranges::sort(order);
     std::ranges::fill(result, 0.0F);
     for_each_range([&](std::size_t first, RoundUpdates ranges) {
@@ -36,7 +36,7 @@ class Krum final : public RangedRounds {
   }
 
   // Returns count - f - more, or 1 if fewer updates came than the guarantee needs.
-  std::size_t count_without_bad(std::size_t count, std::size_t more) const {
+  std::size_t count_minus_byzantine(std::size_t count, std::size_t more) const {
     return count > bad_ + more ? count - bad_ - more : 1;
   }
 
@@ -47,7 +47,7 @@ class Krum final : public RangedRounds {
       distances = squared_distances(ranges, std::move(distances));
     });
     std::vector<double> scores(count);
-    const std::size_t near = std::min(count_without_bad(count, 2), count - 1);
+    const std::size_t near = std::min(count_minus_byzantine(count, 2), count - 1);
     for (std::size_t k = 0; k < count; ++k) {
       const std::span<double> row = std::span(distances).subspan(k * count, count);
       std::swap(row[k], row.back());  // drops the update's distance to itself

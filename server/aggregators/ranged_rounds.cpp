@@ -12,10 +12,10 @@ void RangedRounds::begin(std::size_t size) {
   size_ = size;
   count_ = 0;
   last_.clear();
-  for (Kept& kept : kept_) kept.ranges = {};
+  for (KeptUpdate& kept : kept_) kept.ranges = {};
 }
 
-RangedRounds::Kept& RangedRounds::next(std::size_t floats) {
+RangedRounds::KeptUpdate& RangedRounds::next_slot(std::size_t floats) {
   if (count_ == kept_.size()) kept_.emplace_back();
   kept_[count_].values.resize(floats);
   return kept_[count_];
@@ -23,18 +23,18 @@ RangedRounds::Kept& RangedRounds::next(std::size_t floats) {
 
 Result<std::monostate> RangedRounds::accumulate(const Compressed& update, double weight,
                                                 const Compressor& compressor) {
-  auto decoded = compressor.decompress(update, next(size_).values);
+  auto decoded = compressor.decompress(update, next_slot(size_).values);
   if (decoded) shrink(kept_[count_++].values, weight);
   return decoded;
 }
 
 void RangedRounds::accumulate(std::span<const float> update, double weight) {
-  std::ranges::copy(update, next(size_).values.begin());
+  std::ranges::copy(update, next_slot(size_).values.begin());
   shrink(kept_[count_++].values, weight);
 }
 
 void RangedRounds::accumulate_ranges(const UpdateRanges& update, double weight) {
-  next(0) = {{}, update, weight};
+  next_slot(0) = {{}, update, weight};
   ++count_;
 }
 
@@ -51,14 +51,14 @@ void RangedRounds::for_each_range(const std::function<void(std::size_t, RoundUpd
 }
 
 bool RangedRounds::are_all_in_memory() const noexcept {
-  return std::ranges::none_of(kept_, [](const Kept& kept) { return kept.ranges.size > 0; });
+  return std::ranges::none_of(kept_, [](const KeptUpdate& kept) { return kept.ranges.size > 0; });
 }
 
 RoundUpdates RangedRounds::read_range(std::size_t first, std::size_t floats) {
   if (last_.size() == count_ && last_first_ == first && last_.front().size() == floats) return last_;
   last_.clear();
   last_first_ = first;
-  for (Kept& kept : std::span(kept_).first(count_)) {
+  for (KeptUpdate& kept : std::span(kept_).first(count_)) {
     if (kept.ranges.read) {
       kept.values.resize(floats);
       kept.ranges.read(first, kept.values);

@@ -33,18 +33,18 @@ class RangedRounds : public Aggregator {
   std::vector<double> distances_from(std::span<const float> point);
 
  private:
-  struct Kept {
+  struct KeptUpdate {
     FloatBuffer values;   // the whole update, or the range that was read last
     UpdateRanges ranges;  // the update's source, if ranges.read is set
     double weight = 1;
   };
   // Combines the round's updates, of which there is at least one, and writes all of `result`.
   virtual void combine_ranges(std::span<float> result) = 0;
-  Kept& next(std::size_t floats);
+  KeptUpdate& next_slot(std::size_t floats);
 
   std::size_t size_ = 0;
   std::size_t count_ = 0;
-  std::vector<Kept> kept_;                    // the first `count_` are this round's updates
+  std::vector<KeptUpdate> kept_;              // the first `count_` are this round's updates
   std::vector<std::span<const float>> last_;  // the range that was read last
   std::size_t last_first_ = 0;
 };

@@ -21,8 +21,8 @@ void ListeningSampler::restore(const CheckpointReader& reader) {
   for (const Participation& part : reader.array<Participation>("cohort")) hear(part);
 }
 
-void ListeningSampler::keep_first(std::vector<std::pair<double, ClientId>>& ranked, std::int64_t size,
-                                  std::vector<ClientId>& kept) {
+void ListeningSampler::keep_top_ranked(std::vector<std::pair<double, ClientId>>& ranked, std::int64_t size,
+                                       std::vector<ClientId>& kept) {
   std::ranges::sort(ranked);
   kept.clear();
   for (const auto& [key, client] : ranked) {

@@ -34,12 +34,12 @@ class ListeningSampler : public CohortSampler {
     std::vector<std::pair<double, ClientId>> ranked;
     ranked.reserve(drawn.size());
     for (const ClientId client : drawn) ranked.emplace_back(-key_of(client), client);
-    keep_first(ranked, size, drawn);
+    keep_top_ranked(ranked, size, drawn);
   }
 
  private:
-  static void keep_first(std::vector<std::pair<double, ClientId>>& ranked, std::int64_t size,
-                         std::vector<ClientId>& kept);
+  static void keep_top_ranked(std::vector<std::pair<double, ClientId>>& ranked, std::int64_t size,
+                              std::vector<ClientId>& kept);
 
   const std::unique_ptr<CohortSampler> uniform_;
   std::map<ClientId, Participation> last_;

@@ -30,7 +30,7 @@ std::uint64_t CopyGate::serving_of(ClientId client) const {
   return work == work_.end() ? 0 : work->second.serving;
 }
 
-bool CopyGate::hold(const Message& message) {
+bool CopyGate::hold_back(const Message& message) {
   const FrameHeader& header = message.frame.header;
   if (header.type == FrameType::update) {
     held_[header.client].update = message;
@@ -43,7 +43,7 @@ bool CopyGate::hold(const Message& message) {
   return true;
 }
 
-void CopyGate::note(std::size_t shard, const CopyNotice& notice) {
+void CopyGate::record_notice(std::size_t shard, const CopyNotice& notice) {
   const auto work = work_.find(notice.client);
   const auto ranges = plan_.ranges_of(shard);
   if (work == work_.end() || work->second.serving != notice.serving) return;
@@ -63,17 +63,17 @@ void CopyGate::recheck_all() {
   for (const auto& entry : held_) changed_.insert(entry.first);
 }
 
-std::optional<Message> CopyGate::next(ShardSet holders) {
+std::optional<Message> CopyGate::next_released(ShardSet holders) {
   for (; !changed_.empty(); changed_.erase(changed_.begin())) {
     const auto found = held_.find(*changed_.begin());
     if (found == held_.end()) continue;
-    Held& held = found->second;
+    HeldMessages& held = found->second;
     if (!held.update) return std::move(held_.extract(found).mapped().ready);
-    const Parts parts = parts_of(held.update->frame.header, holders);
-    if (parts == Parts::missing) continue;
+    const PartsStatus parts = parts_of(held.update->frame.header, holders);
+    if (parts == PartsStatus::missing) continue;
     std::optional<Message> update = std::exchange(held.update, std::nullopt);
     if (!held.ready) held_.erase(found);
-    if (parts == Parts::invalid) {
+    if (parts == PartsStatus::invalid) {
       update->frame.header.elements = 0;
       update->frame = make_frame(update->frame.header, {});
     }
@@ -82,10 +82,10 @@ std::optional<Message> CopyGate::next(ShardSet holders) {
   return std::nullopt;
 }
 
-CopyGate::Parts CopyGate::parts_of(const FrameHeader& update, ShardSet holders) const {
+CopyGate::PartsStatus CopyGate::parts_of(const FrameHeader& update, ShardSet holders) const {
   const auto work = work_.find(update.client);
   // The coordinator does not add an update that nobody waits for, but it ends a late client's work.
-  if (work == work_.end() || work->second.round != update.round) return Parts::valid;
+  if (work == work_.end() || work->second.round != update.round) return PartsStatus::valid;
   const auto& notices = work->second.notices;
   bool is_valid = true;
   for (std::size_t range = 1; range < plan_.shards(); ++range) {
@@ -93,13 +93,13 @@ CopyGate::Parts CopyGate::parts_of(const FrameHeader& update, ShardSet holders) 
     for (const std::size_t shard : plan_.holders_of(range)) {
       if ((holders & only_shard(shard)) == 0) continue;
       const auto found = notices.find({range, shard});
-      if (found == notices.end()) return Parts::missing;
+      if (found == notices.end()) return PartsStatus::missing;
       const CopyNotice& notice = found->second;
       is_valid = is_valid && notice.well && checksum.value_or(notice.checksum) == notice.checksum;
       checksum = notice.checksum;
     }
   }
-  return is_valid ? Parts::valid : Parts::invalid;
+  return is_valid ? PartsStatus::valid : PartsStatus::invalid;
 }
 
 }  // namespace gossamer

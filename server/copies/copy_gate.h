@@ -23,8 +23,8 @@ class CopyGate {
   std::uint64_t serving_of(ClientId client) const;
 
   // Takes a message of an admitted client. Returns false if it is not held back.
-  bool hold(const Message& message);
-  void note(std::size_t shard, const CopyNotice& notice);
+  bool hold_back(const Message& message);
+  void record_notice(std::size_t shard, const CopyNotice& notice);
   // Forgets a lost shard: its parts are gone, and no update waits for its notices.
   void forget_shard(std::size_t shard);
   // Drops the held messages of a client whose connection to shard 0 is gone.
@@ -32,7 +32,7 @@ class CopyGate {
 
   // Returns the next message that may pass. Empties an update's content, so that the coordinator refuses it,
   // if a part is invalid or if the holders of a range have different parts.
-  std::optional<Message> next(ShardSet holders);
+  std::optional<Message> next_released(ShardSet holders);
 
  private:
   struct Work {
@@ -40,19 +40,19 @@ class CopyGate {
     std::uint64_t serving = 0;
     std::map<std::pair<std::size_t, std::size_t>, CopyNotice> notices{};  // by range and shard
   };
-  struct Held {
+  struct HeldMessages {
     std::optional<Message> update;
     std::optional<Message> ready;  // the request for the next model must not overtake the update
   };
-  enum class Parts : std::uint8_t { missing, invalid, valid };
+  enum class PartsStatus : std::uint8_t { missing, invalid, valid };
 
-  Parts parts_of(const FrameHeader& update, ShardSet holders) const;
+  PartsStatus parts_of(const FrameHeader& update, ShardSet holders) const;
   void recheck_all();
 
   CopyPlan plan_;
   std::map<ClientId, Work> work_;
-  std::map<ClientId, Held> held_;
-  std::set<ClientId> changed_;  // clients with news since next() last checked them
+  std::map<ClientId, HeldMessages> held_;
+  std::set<ClientId> changed_;  // clients with news since next_released() last checked them
 };
 
 }  // namespace gossamer

@@ -23,7 +23,7 @@ struct SavedServing {
 
 std::string section_of_part(ClientId client) { return "part " + std::to_string(client); }
 
-bool is_show(ShardOrder::Kind kind) {
+bool is_show_order(ShardOrder::Kind kind) {
   return kind >= ShardOrder::Kind::show_model && kind <= ShardOrder::Kind::show_end;
 }
 
@@ -50,16 +50,16 @@ void HeldRange::restore(ShardSection section) { shard_->restore(std::move(sectio
 
 void HeldRange::start() {
   if (!snapshot_.empty()) load();
-  for (const auto& entry : work_) match(entry.first);
+  for (const auto& entry : work_) match_part_to_work(entry.first);
 }
 
-void HeldRange::carry_out(const ShardOrder& order, std::uint64_t number) {
+void HeldRange::apply_order(const ShardOrder& order, std::uint64_t number) {
   using Kind = ShardOrder::Kind;
-  if (is_show(order.kind)) throw RunError("shard: a question among the numbered orders");
+  if (is_show_order(order.kind)) throw RunError("shard: a question among the numbered orders");
   if (order.kind == Kind::serve || order.kind == Kind::serve_again || order.kind == Kind::serve_difference) {
     work_[order.client] = {order.round, number};
-    serve(order, false);
-    return match(order.client);
+    serve_model(order, false);
+    return match_part_to_work(order.client);
   }
   shard_->carry_out(order, {});
   if (order.kind == Kind::begin) work_.clear();
@@ -67,12 +67,12 @@ void HeldRange::carry_out(const ShardOrder& order, std::uint64_t number) {
     work_.erase(order.client);
 }
 
-void HeldRange::show(const ShardOrder& order, const std::function<void(ShardSection)>& answer) {
-  if (!is_show(order.kind)) throw RunError("shard: an order without a number");
+void HeldRange::answer_show_order(const ShardOrder& order, const std::function<void(ShardSection)>& answer) {
+  if (!is_show_order(order.kind)) throw RunError("shard: an order without a number");
   shard_->carry_out(order, {{}, answer});
 }
 
-void HeldRange::serve(const ShardOrder& order, bool is_repeated) {
+void HeldRange::serve_model(const ShardOrder& order, bool is_repeated) {
   shard_->carry_out(order,
                     {[&](const Shard::Model& model) { encode_range(run_id_, range_, model, model_); }, {}});
   answers_.serve(with_serving(model_, work_.at(order.client).serving), is_repeated);
@@ -81,19 +81,19 @@ void HeldRange::serve(const ShardOrder& order, bool is_repeated) {
 void HeldRange::serve_again(ClientId client) {
   const auto work = work_.find(client);
   if (work != work_.end() && !work->second.part)
-    serve({ShardOrder::Kind::serve_again, client, work->second.round}, true);
+    serve_model({ShardOrder::Kind::serve_again, client, work->second.round}, true);
 }
 
 void HeldRange::serve_all_again() {
   for (const auto& entry : work_) serve_again(entry.first);
 }
 
-void HeldRange::take(const Frame& part) {
+void HeldRange::add_update_part(const Frame& part) {
   waiting_[part.header.client] = part;
-  match(part.header.client);
+  match_part_to_work(part.header.client);
 }
 
-void HeldRange::match(ClientId client) {
+void HeldRange::match_part_to_work(ClientId client) {
   const auto work = work_.find(client);
   const auto found = waiting_.find(client);
   if (work == work_.end() || found == waiting_.end()) return;

@@ -37,14 +37,14 @@ class HeldRange {
   }
   void start();
 
-  // Applies an order. The functions from here on require start(), except take() and serve_again().
-  void carry_out(const ShardOrder& order, std::uint64_t number);
-  void show(const ShardOrder& order, const std::function<void(ShardSection)>& answer);
+  // Applies an order. The functions from here on require start(), except add_update_part() and serve_again().
+  void apply_order(const ShardOrder& order, std::uint64_t number);
+  void answer_show_order(const ShardOrder& order, const std::function<void(ShardSection)>& answer);
   // Serialises the range with its pending parts of updates. Has the requirements of Shard::save().
   ByteBuffer snapshot();
 
   // Takes this range's part of an update. Keeps the first part per serving, so that its notice stays true.
-  void take(const Frame& part);
+  void add_update_part(const Frame& part);
   // Resend the model to one client or to all, if their parts of an update are still missing.
   void serve_again(ClientId client);
   void serve_all_again();
@@ -56,8 +56,8 @@ class HeldRange {
     std::optional<Frame> part{};
   };
 
-  void serve(const ShardOrder& order, bool is_repeated);
-  void match(ClientId client);
+  void serve_model(const ShardOrder& order, bool is_repeated);
+  void match_part_to_work(ClientId client);
   void load();
 
   const Options& options_;

@@ -16,7 +16,7 @@ HolderProcess::HolderProcess(const Options& options, const Parameters& initial, 
       piece_bytes_(std::max<std::size_t>(initial.values.size() * sizeof(float), 1U << 16U)) {
   const ShardPlan ranges(*initial.layout, options.integer("server.shards"));
   const HeldRange::Answers answers{[this](const Frame& model, bool again) { send_model(model, again); },
-                                   [this](const CopyNotice& notice) { notify(notice); }};
+                                   [this](const CopyNotice& notice) { send_notice(notice); }};
   for (const std::size_t range : plan_.ranges_of(shard))
     ranges_.emplace_back(options, range, ranges.part(initial, range), answers);
 }
@@ -32,7 +32,7 @@ void HolderProcess::first_shard_lost(const std::string& reason) {
 void HolderProcess::obey(const Frame& frame) {
   const FrameType type = frame.header.type;
   if (!is_registered()) return;  // a late frame of a lost connection
-  if (type == FrameType::copies) return carry_out(understood(decode_copies_as<CopyCommand>(frame)));
+  if (type == FrameType::copies) return run_command(understood(decode_copies_as<CopyCommand>(frame)));
   // A shard 0 without replicas may send these frames before it refuses the registration.
   if (type == FrameType::order || (type == FrameType::section && frame.header.shard == 0))
     throw ConfigError("server.replicas = 1: shard 0 has server.replicas = 0; start both with the same");
@@ -43,7 +43,7 @@ void HolderProcess::obey(const Frame& frame) {
   range.restore(understood(decode_section(frame)));
 }
 
-void HolderProcess::carry_out(const CopyCommand& command) {
+void HolderProcess::run_command(const CopyCommand& command) {
   using Kind = CopyCommand::Kind;
   if (command.kind == Kind::reset) {
     for (HeldRange& range : ranges_) range.reset();
@@ -60,12 +60,12 @@ void HolderProcess::carry_out(const CopyCommand& command) {
   set_holders(command.holders);
   if (command.kind == Kind::carry_out) {
     for (const ShardOrder& order : command.orders) {
-      for (HeldRange& range : ranges_) range.carry_out(order, position_);
+      for (HeldRange& range : ranges_) range.apply_order(order, position_);
       ++position_;
     }
     return;
   }
-  if (command.kind == Kind::show) show(command.orders);
+  if (command.kind == Kind::show) answer_show_orders(command.orders);
   if (command.kind == Kind::snapshot) send_snapshot(range_at(command.range));
   tell(encode_copies(run_id_, CopyDone{}));
 }
@@ -78,13 +78,13 @@ void HolderProcess::set_holders(ShardSet holders) {
   }
 }
 
-void HolderProcess::show(const std::vector<ShardOrder>& orders) {
+void HolderProcess::answer_show_orders(const std::vector<ShardOrder>& orders) {
   for (HeldRange& range : ranges_) {
     if (!serves(range.number())) continue;
     const auto answer = [&](ShardSection section) {
       tell(for_range(encode_section(run_id_, std::move(section)), range.number()));
     };
-    for (const ShardOrder& order : orders) range.show(order, answer);
+    for (const ShardOrder& order : orders) range.answer_show_order(order, answer);
   }
 }
 
@@ -106,9 +106,10 @@ void HolderProcess::link(ClientId client) {
 
 void HolderProcess::take_part(const Frame& frame) {
   HeldRange* const range = find(range_of_part(frame.header));
-  if (range == nullptr) return connections_.drop("dropped a part of a range that this shard does not hold");
+  if (range == nullptr)
+    return connections_.drop_frame("dropped a part of a range that this shard does not hold");
   (serves(range->number()) ? traffic_.up : traffic_.copies) += frame.wire_bytes();
-  range->take(frame);
+  range->add_update_part(frame);
 }
 
 void HolderProcess::send_model(const Frame& model, bool is_repeated) {
@@ -120,7 +121,7 @@ void HolderProcess::send_model(const Frame& model, bool is_repeated) {
 }
 
 // Drops the notice while unregistered: shard 0 then has the clients served again, or copies the ranges anew.
-void HolderProcess::notify(CopyNotice notice) {
+void HolderProcess::send_notice(CopyNotice notice) {
   if (!is_registered()) return;
   notice.traffic = std::exchange(traffic_, {});
   tell(encode_copies(run_id_, notice));

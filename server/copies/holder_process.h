@@ -27,12 +27,12 @@ class HolderProcess final : public ShardRole {
   void unlink(ClientId) override {}  // the client connects again, or gives up by itself
   void take_part(const Frame& frame) override;
 
-  void carry_out(const CopyCommand& command);
+  void run_command(const CopyCommand& command);
   void set_holders(ShardSet holders);
-  void show(const std::vector<ShardOrder>& orders);
+  void answer_show_orders(const std::vector<ShardOrder>& orders);
   void send_snapshot(HeldRange& range);
   void send_model(const Frame& model, bool is_repeated);
-  void notify(CopyNotice notice);
+  void send_notice(CopyNotice notice);
   bool serves(std::size_t range) const { return plan_.server_of(range, holders_) == number_; }
   HeldRange* find(std::size_t range);
   // Returns a range that this shard holds; throws RunError for any other.

@@ -22,7 +22,7 @@ struct RecordHead {
 };
 
 // Appends a record's orders to `past`. Returns false if it is invalid, or does not follow the earlier ones.
-bool read_record(const std::string& record, bool is_first, OrderLog::Past& past) {
+bool read_record(const std::string& record, bool is_first, OrderLog::PastOrders& past) {
   std::span<const std::byte> rest = std::as_bytes(std::span(record));
   if (rest.size() < sizeof(RecordHead)) return false;
   const auto head = read_fields<RecordHead>(rest);
@@ -41,14 +41,14 @@ bool read_record(const std::string& record, bool is_first, OrderLog::Past& past)
 
 }  // namespace
 
-std::optional<OrderLog::Past> OrderLog::open(Journal& journal) {
+std::optional<OrderLog::PastOrders> OrderLog::open(Journal& journal) {
   journal_ = &journal;
   const Journal::Orders found = journal.orders();
   events_ = found.events;
   covered_ = found.covered;
   has_records_ = !found.records.empty();
   if (!has_records_) return std::nullopt;
-  Past past;
+  PastOrders past;
   for (const std::string& record : found.records) {
     if (!read_record(record, &record == found.records.data(), past))
       throw FileError(
@@ -58,7 +58,7 @@ std::optional<OrderLog::Past> OrderLog::open(Journal& journal) {
   return past;
 }
 
-void OrderLog::continue_after(const Past& past) {
+void OrderLog::continue_after(const PastOrders& past) {
   first_ = past.end();
   unsent_.clear();
   for (const ShardOrder& order : past.orders) recorded_.insert(key_of(order));
@@ -79,7 +79,7 @@ std::uint64_t OrderLog::add(const ShardOrder& order) {
   return first_ + unsent_.size() - 1;
 }
 
-void OrderLog::handled(ShardSet holders) {
+void OrderLog::end_event(ShardSet holders) {
   if (!is_replaying()) return write(holders);
   if (++replayed_ == covered_) drop_recorded();
 }

@@ -19,7 +19,7 @@ namespace gossamer {
 class OrderLog {
  public:
   // The orders that an earlier process has journaled.
-  struct Past {
+  struct PastOrders {
     std::uint64_t first = 0;  // the number of the first order
     std::vector<ShardOrder> orders{};
     ShardSet holders = 0;  // the holders after the last order
@@ -28,9 +28,9 @@ class OrderLog {
   };
 
   // Reads the journal's records, if it has any. Call before the replay. Throws FileError if they are invalid.
-  std::optional<Past> open(Journal& journal);
+  std::optional<PastOrders> open(Journal& journal);
   // Continues with shards that have kept their ranges. Drops the orders that the replay repeats.
-  void continue_after(const Past& past);
+  void continue_after(const PastOrders& past);
   // Restarts the shards at the checkpoint, and discards the journal's events if they have records. Returns
   // the number of the first order, which is random so that no shard of another history matches it.
   std::uint64_t restart_at_checkpoint();
@@ -38,7 +38,7 @@ class OrderLog {
   // Queues an order, and returns its number.
   std::uint64_t add(const ShardOrder& order);
   // Marks the end of an event. Throws FileError if the replay ends with fewer commits than the shards have.
-  void handled(ShardSet holders);
+  void end_event(ShardSet holders);
   bool is_replaying() const noexcept { return replayed_ < events_; }
   // Writes the new orders and the holders to the journal. Call only between events.
   void write(ShardSet holders);

@@ -45,9 +45,9 @@ std::string ReplicatedShards::run(Journal& journal, RunKeeper& keeper,
 
 // Waits for the shards and brings them up to date. Returns false if a stop is requested.
 bool ReplicatedShards::wait_for_shards(Journal& journal, const std::function<bool()>& stop_requested) {
-  const std::optional<OrderLog::Past> past = log_.open(journal);
+  const std::optional<OrderLog::PastOrders> past = log_.open(journal);
   const ShardSet wanted = past ? past->holders & plan_.all() : plan_.all();
-  const auto usable = [&] { return past ? up_to_date(*past) : registry_.present(); };
+  const auto usable = [&] { return past ? up_to_date_shards(*past) : registry_.present(); };
   const auto latecomers = std::chrono::ceil<Clock::duration>(waits_.latecomers);
   auto remind_at = Clock::now() + latecomers, go_on_at = Clock::time_point::max();
   while ((wanted & ~registry_.present()) != 0 || plan_.lost_range(registry_.present())) {
@@ -82,7 +82,7 @@ bool ReplicatedShards::wait_for_shards(Journal& journal, const std::function<boo
 }
 
 // Returns the shards that can continue from the journal. One that was given up may lack parts, so it cannot.
-ShardSet ReplicatedShards::up_to_date(const OrderLog::Past& past) const {
+ShardSet ReplicatedShards::up_to_date_shards(const OrderLog::PastOrders& past) const {
   ShardSet shards = 0;
   for (const std::size_t shard : members_of(past.holders & registry_.present())) {
     const std::uint64_t position = registry_.position_of(shard);
@@ -91,29 +91,29 @@ ShardSet ReplicatedShards::up_to_date(const OrderLog::Past& past) const {
   return shards;
 }
 
-void ReplicatedShards::continue_after(const OrderLog::Past& past) {
-  holders_ = up_to_date(past);
+void ReplicatedShards::continue_after(const OrderLog::PastOrders& past) {
+  holders_ = up_to_date_shards(past);
   log_.continue_after(past);
   position_ = past.end();
   for (const std::size_t shard : members_of(holders_)) {
     const std::uint64_t position = registry_.position_of(shard);
-    send_from(only_shard(shard), position, std::span(past.orders).subspan(position - past.first));
+    send_orders_from(only_shard(shard), position, std::span(past.orders).subspan(position - past.first));
   }
 }
 
 void ReplicatedShards::begin_at_checkpoint() {
   holders_ = registry_.present();
   position_ = log_.restart_at_checkpoint();
-  send_to(holders_, {CopyCommand::Kind::reset});
+  send_command(holders_, {CopyCommand::Kind::reset});
   for (const std::size_t shard : members_of(holders_)) {
     for (const std::size_t range : plan_.ranges_of(shard)) {
       for (const Frame& section : checkpoint_[range]) registry_.send(shard, section);
     }
   }
-  ask(holders_, {CopyCommand::Kind::start, position_, holders_});
+  send_and_await(holders_, {CopyCommand::Kind::start, position_, holders_});
 }
 
-void ReplicatedShards::lose(const ShardRegistry::Lost& lost) {
+void ReplicatedShards::handle_lost_shard(const ShardRegistry::Lost& lost) {
   const ShardSet rest = holders_ & ~only_shard(lost.shard);
   awaited_ &= ~only_shard(lost.shard);
   gate_.forget_shard(lost.shard);
@@ -136,24 +136,24 @@ void ReplicatedShards::lose(const ShardRegistry::Lost& lost) {
 
 void ReplicatedShards::admit_newcomers() {
   for (const std::size_t shard : members_of(newcomers())) {
-    if ((newcomers() & only_shard(shard)) != 0) copy_to(shard);
+    if ((newcomers() & only_shard(shard)) != 0) copy_ranges_to(shard);
   }
 }
 
 // Copies ranges to a new shard while the run pauses. Pieces pass through here: shards have no other links.
-void ReplicatedShards::copy_to(std::size_t shard) {
+void ReplicatedShards::copy_ranges_to(std::size_t shard) {
   const Rank rank = registry_.rank_of(shard);
   const auto is_here = [&] { return registry_.rank_of(shard) == rank; };
   const auto pass_on = [&](const Frame& piece) {
     if (piece.header.type == FrameType::state && is_here()) registry_.send(shard, piece);
   };
-  send_to(only_shard(shard), {CopyCommand::Kind::reset});
+  send_command(only_shard(shard), {CopyCommand::Kind::reset});
   for (const std::size_t range : plan_.ranges_of(shard)) {
     const std::size_t source = *plan_.server_of(range, holders_);
-    ask(only_shard(source), {CopyCommand::Kind::snapshot, position_, holders_, range}, pass_on);
+    send_and_await(only_shard(source), {CopyCommand::Kind::snapshot, position_, holders_, range}, pass_on);
   }
   if (!is_here()) return;
-  ask(only_shard(shard), {CopyCommand::Kind::start, position_, holders_ | only_shard(shard)});
+  send_and_await(only_shard(shard), {CopyCommand::Kind::start, position_, holders_ | only_shard(shard)});
   if (!is_here()) return;
   holders_ |= only_shard(shard);
   log_.write(holders_);

@@ -62,7 +62,8 @@ std::vector<std::vector<ShardSection>> ReplicatedShards::show(std::vector<ShardO
     };
     const ShardSet asked = holders_;
     for (const auto some : per_frame(orders))
-      ask(holders_, {CopyCommand::Kind::show, position_, holders_, 0, {some.begin(), some.end()}}, keep);
+      send_and_await(holders_, {CopyCommand::Kind::show, position_, holders_, 0, {some.begin(), some.end()}},
+                     keep);
     if (holders_ == asked) return shown;
   }
 }
@@ -73,7 +74,7 @@ Result<Message> ReplicatedShards::receive(Clock::time_point deadline) {
                         (can_copy_ && newcomers() != 0);
     if (is_due && !is_broken()) {
       send_orders();
-    } else if (auto message = is_broken() ? std::nullopt : gate_.next(holders_)) {
+    } else if (auto message = is_broken() ? std::nullopt : gate_.next_released(holders_)) {
       return std::move(*message);
     } else if (!deferred_.empty()) {
       Result<Message> first = std::move(deferred_.front());
@@ -99,7 +100,7 @@ bool ReplicatedShards::is_held_back(const Result<Message>& received) {
   const auto client = clients_.find(message.frame.header.client);
   if (client == clients_.end() || client->second != message.from) return false;
   if (message.frame.header.type == FrameType::leave) gate_.forget_client(client->first);
-  return gate_.hold(message);
+  return gate_.hold_back(message);
 }
 
 // Takes in one message. Returns false at the deadline.
@@ -107,10 +108,10 @@ bool ReplicatedShards::listen(Clock::time_point deadline, const OnFrame& on_answ
   auto received = ForwardingTransport::receive(deadline);
   if (!received && received.fault().kind == FaultKind::timeout) return false;
   const ShardRegistry::News news = registry_.take(received);
-  if (std::holds_alternative<ShardRegistry::Other>(news)) deferred_.push_back(std::move(received));
-  if (const auto* const heard = std::get_if<ShardRegistry::Heard>(&news))
+  if (std::holds_alternative<ShardRegistry::NotFromShard>(news)) deferred_.push_back(std::move(received));
+  if (const auto* const heard = std::get_if<ShardRegistry::ShardFrame>(&news))
     handle_shard_frame(heard->shard, heard->frame, on_answer);
-  if (const auto* const lost = std::get_if<ShardRegistry::Lost>(&news)) lose(*lost);
+  if (const auto* const lost = std::get_if<ShardRegistry::Lost>(&news)) handle_lost_shard(*lost);
   return true;
 }
 
@@ -121,7 +122,7 @@ void ReplicatedShards::handle_shard_frame(std::size_t shard, const Frame& frame,
     keeper_->count_down(traffic.down);
     keeper_->count_up(traffic.up);
     keeper_->count_control(traffic.copies);
-    gate_.note(shard, notice.value());
+    gate_.record_notice(shard, notice.value());
   } else if (decode_copies_as<CopyDone>(frame)) {
     awaited_ &= ~only_shard(shard);
   } else if (on_answer && (awaited_ & only_shard(shard)) != 0) {
@@ -136,29 +137,29 @@ void ReplicatedShards::send_orders() {
   std::span<const ShardOrder> rest = orders;
   const auto begin = std::ranges::find(rest, ShardOrder::Kind::begin, &ShardOrder::kind);
   if (begin != rest.end() && newcomers() != 0) {
-    position_ = send_from(holders_, position_, {rest.begin(), begin + 1});
+    position_ = send_orders_from(holders_, position_, {rest.begin(), begin + 1});
     rest = {begin + 1, rest.end()};
     admit_newcomers();
   }
-  position_ = send_from(holders_, position_, rest);
+  position_ = send_orders_from(holders_, position_, rest);
   if (can_copy_) admit_newcomers();
   if (std::exchange(announced_, holders_) == holders_) return;
   log_.write(holders_);  // before an update passes that a lost shard lacks
-  send_to(holders_, {CopyCommand::Kind::carry_out, position_, holders_});
+  send_command(holders_, {CopyCommand::Kind::carry_out, position_, holders_});
   for (const auto& [client, rank] : clients_) send_roster(client, rank);
 }
 
 // Sends orders, numbered from `position`, to the shards. Returns the position after them.
-std::uint64_t ReplicatedShards::send_from(ShardSet shards, std::uint64_t position,
-                                          std::span<const ShardOrder> orders) {
+std::uint64_t ReplicatedShards::send_orders_from(ShardSet shards, std::uint64_t position,
+                                                 std::span<const ShardOrder> orders) {
   for (const auto some : per_frame(orders)) {
-    send_to(shards, {CopyCommand::Kind::carry_out, position, holders_, 0, {some.begin(), some.end()}});
+    send_command(shards, {CopyCommand::Kind::carry_out, position, holders_, 0, {some.begin(), some.end()}});
     position += some.size();
   }
   return position;
 }
 
-void ReplicatedShards::send_to(ShardSet shards, const CopyCommand& command) {
+void ReplicatedShards::send_command(ShardSet shards, const CopyCommand& command) {
   const Frame frame = encode_copies(run_id_, command);
   for (std::size_t shard = 1; shard < plan_.shards(); ++shard) {
     if ((shards & only_shard(shard)) != 0) registry_.send(shard, frame);
@@ -166,8 +167,8 @@ void ReplicatedShards::send_to(ShardSet shards, const CopyCommand& command) {
 }
 
 // Sends a command, and waits until each of the shards is ready or lost.
-void ReplicatedShards::ask(ShardSet shards, const CopyCommand& command, const OnFrame& on_answer) {
-  send_to(shards, command);
+void ReplicatedShards::send_and_await(ShardSet shards, const CopyCommand& command, const OnFrame& on_answer) {
+  send_command(shards, command);
   for (awaited_ = shards; awaited_ != 0;) listen(Clock::now() + kDriverPoll, on_answer);
 }
 

@@ -46,7 +46,7 @@ class ReplicatedShards final : public ShardPort, public ForwardingTransport {
   void restore(std::size_t range, std::vector<ShardSection> sections) override;
   // Returns whether ranges are unavailable, as during the replay, whose models the shards no longer have.
   bool is_broken() const noexcept override { return is_broken_ || holders_ == 0 || log_.is_replaying(); }
-  void handled() override { log_.handled(holders_); }
+  void handled() override { log_.end_event(holders_); }
 
   Result<Message> receive(Clock::time_point deadline) override;
 
@@ -60,19 +60,19 @@ class ReplicatedShards final : public ShardPort, public ForwardingTransport {
   void handle_shard_frame(std::size_t shard, const Frame& frame, const OnFrame& on_answer);
   bool is_held_back(const Result<Message>& received);
   void send_orders();
-  std::uint64_t send_from(ShardSet shards, std::uint64_t position, std::span<const ShardOrder> orders);
-  void send_to(ShardSet shards, const CopyCommand& command);
-  void ask(ShardSet shards, const CopyCommand& command, const OnFrame& on_answer = {});
+  std::uint64_t send_orders_from(ShardSet shards, std::uint64_t position, std::span<const ShardOrder> orders);
+  void send_command(ShardSet shards, const CopyCommand& command);
+  void send_and_await(ShardSet shards, const CopyCommand& command, const OnFrame& on_answer = {});
   void send_roster(ClientId client, Rank rank);
 
   // The start, and lost or returning shards, in replicated_holders.cpp.
   bool wait_for_shards(Journal& journal, const std::function<bool()>& stop_requested);
-  ShardSet up_to_date(const OrderLog::Past& past) const;
-  void continue_after(const OrderLog::Past& past);
+  ShardSet up_to_date_shards(const OrderLog::PastOrders& past) const;
+  void continue_after(const OrderLog::PastOrders& past);
   void begin_at_checkpoint();
-  void lose(const ShardRegistry::Lost& lost);
+  void handle_lost_shard(const ShardRegistry::Lost& lost);
   void admit_newcomers();
-  void copy_to(std::size_t shard);
+  void copy_ranges_to(std::size_t shard);
   ShardSet newcomers() const noexcept { return is_broken() ? 0 : registry_.present() & ~holders_; }
 
   const std::uint64_t run_id_;

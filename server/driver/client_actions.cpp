@@ -25,12 +25,12 @@ void ClientActions::send(const SendModel& work) {
   const Frame& model =
       encoder_.encode(work.round, work.clients.front(), work.model, {}, work.terms, work.bases).first;
   for (const ClientId client : work.clients) {
-    relay_.served(client, work.round);
+    relay_.record_served(client, work.round);
     const auto held = held_.extract(client);
     const bool has_answer = held && held.mapped() == work.round && work.terms.task == WorkTerms::kTrain;
     const Frame frame =
         has_answer ? encode_signal(FrameType::repeat, run_id_, client, work.round) : readdress(model, client);
-    if (counts_models_) run_.count_down(frame.wire_bytes() - (has_answer ? 0 : work.repeated_bytes));
+    if (counts_models_) run_.count_bytes_down(frame.wire_bytes() - (has_answer ? 0 : work.repeated_bytes));
     if (board_ != nullptr) board_->asked(client, run_.now());
     if (connections_.has(client)) {
       connections_.ask(client, on_request_ ? 2 : 1);

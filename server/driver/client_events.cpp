@@ -36,10 +36,10 @@ std::vector<Event> ClientEvents::take(const Frame& frame) {
   // Both sides send this type, so is_from_member() cannot route by it.
   if (header.type == FrameType::cancel) return take_dropout({header.client, header.round});
   if (!is_from_member(header.type))
-    connections_.drop("dropped a frame of type " + std::to_string(static_cast<int>(header.type)) +
-                      ", which no client sends");
+    connections_.drop_frame("dropped a frame of type " + std::to_string(static_cast<int>(header.type)) +
+                            ", which no client sends");
   if (header.type == FrameType::update) return take_update(frame);
-  if (header.type == FrameType::ready && !is_saved(header)) return relay_.ready(header.client);
+  if (header.type == FrameType::ready && !is_saved(header)) return relay_.request_model(header.client);
   if (header.type != FrameType::leave) return {};
   const std::string reason = decode_text(frame).value_or("no reason given");
   log_warning(run_.name_of(header.client) + " leaves: " + reason);
@@ -50,10 +50,10 @@ std::vector<Event> ClientEvents::take(const Frame& frame) {
 std::vector<Event> ClientEvents::take(const LocalQueue::Outcome& outcome) {
   return std::visit(Overloaded{
                         [&](const Parcel& update) {
-                          relay_.pass_on(update);
+                          relay_.forward_parts(update);
                           return take_update(update.first);
                         },
-                        [&](const Ready& ready) { return relay_.ready(ready.client); },
+                        [&](const Ready& ready) { return relay_.request_model(ready.client); },
                         [&](const LocalQueue::Failure& failed) {
                           return expel(failed.client, failed.round, failed.reason);
                         },
@@ -74,7 +74,7 @@ std::vector<Event> ClientEvents::take_update(Frame frame) {
     return expel(header.client, header.round, *reason);
   if (board_ != nullptr && !header.notes.get<AnswerNote>())
     board_->answered(header.client, {header.round, frame.wire_bytes(), header.samples}, run_.now());
-  return relay_.part(std::move(update).value());
+  return relay_.add_own_part(std::move(update).value());
 }
 
 std::vector<Event> ClientEvents::take_dropout(Dropped dropped) {

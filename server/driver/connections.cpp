@@ -28,21 +28,21 @@ Connections::News Connections::take(Result<Message> received) {
       return Lost{clients_of(fault.peer), fault.reason, fault.code};
     }
     if (fault.kind != FaultKind::malformed) return {};
-    drop("dropped a frame: " + fault.reason);
+    drop_frame("dropped a frame: " + fault.reason);
     return Garbled{clients_of(fault.peer), fault.reason};
   }
   Message& message = received.value();
   const FrameHeader& header = message.frame.header;
   const bool is_admitted = rank_of(header.client) == message.from;
   if (is_flood(message, is_admitted)) {
-    drop(std::string("ended a connection: ") + FloodGuard::kReason);
+    drop_frame(std::string("ended a connection: ") + FloodGuard::kReason);
     transport_.disconnect(message.from);
     return Lost{clients_of(message.from), FloodGuard::kReason, FailureCode::flood};
   }
   if (header.type == FrameType::hello) return check_hello(std::move(message));
   if (is_admitted) return std::move(message.frame);
-  drop("dropped a frame in the name of client " + std::to_string(header.client) +
-       (rank_of(header.client) ? " from somebody else" : ", which has not registered yet"));
+  drop_frame("dropped a frame in the name of client " + std::to_string(header.client) +
+             (rank_of(header.client) ? " from somebody else" : ", which has not registered yet"));
   return {};
 }
 
@@ -111,7 +111,7 @@ void Connections::refuse(Rank rank, const std::string& reason, FailureCode code)
   static_cast<void>(transport_.send(rank, encode_text(FrameType::refuse, run_id_, 0, reason, code)));
 }
 
-void Connections::drop(const std::string& warning) {
+void Connections::drop_frame(const std::string& warning) {
   dropped_.warn(warning);
   if (rules_.board != nullptr) rules_.board->dropped_frame();
 }

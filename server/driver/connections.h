@@ -70,7 +70,7 @@ class Connections {
   void remove(ClientId client) { seats_.erase(client); }
   void remove_all() { seats_.clear(); }
   // Logs and counts a frame that is not used.
-  void drop(const std::string& warning);
+  void drop_frame(const std::string& warning);
 
   // Sends a frame if the client is connected. The transport's next receive() reports a failure.
   void send(ClientId client, const Frame& frame);

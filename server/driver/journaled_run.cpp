@@ -105,14 +105,14 @@ void JournaledRun::count_update(Frame& update) {
     if (!header.notes.find(kind).empty()) header.notes.erase(kind);
   }
   if (keeper_ != nullptr) keeper_->count_control(whole - update.wire_bytes());
-  count_up(update.wire_bytes());
+  count_bytes_up(update.wire_bytes());
 }
 
-void JournaledRun::count_up(std::uint64_t bytes) {
+void JournaledRun::count_bytes_up(std::uint64_t bytes) {
   if (keeper_ != nullptr) keeper_->count_up(bytes);
 }
 
-void JournaledRun::count_down(std::uint64_t bytes) {
+void JournaledRun::count_bytes_down(std::uint64_t bytes) {
   if (keeper_ != nullptr) keeper_->count_down(bytes);
 }
 

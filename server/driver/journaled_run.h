@@ -51,8 +51,8 @@ class JournaledRun {
   // Counts an update's frame, and moves its timing notes into times(). Those count as control bytes, so that
   // bytes_up equals a simulation's.
   void count_update(Frame& update);
-  void count_up(std::uint64_t bytes);
-  void count_down(std::uint64_t bytes);
+  void count_bytes_up(std::uint64_t bytes);
+  void count_bytes_down(std::uint64_t bytes);
   // Counts control bytes in both directions: those sent since the last call, and those received.
   void count_control(const Traffic& sent, std::uint64_t received_bytes);
   void count_control(const Traffic& sent, const Result<Message>& received);

@@ -40,7 +40,7 @@ void RemoteStates::announce(Round version) {
   }
 }
 
-bool RemoteStates::save(Round version, const Watch& gives_up) {
+bool RemoteStates::save(Round version, const GiveUpCheck& gives_up) {
   announce(version);
   const std::vector<ClientId> clients = connections_.clients();
   std::set<ClientId> awaited(clients.begin(), clients.end());

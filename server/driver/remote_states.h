@@ -32,10 +32,10 @@ class RemoteStates {
   // Welcomes a client with the version to resume from. `version` is the coordinator's current one.
   void welcome(ClientId client, Round version);
   // A callback for everything received during a wait, timeouts too. Returns whether to give up.
-  using Watch = std::function<bool(const Result<Message>&)>;
+  using GiveUpCheck = std::function<bool(const Result<Message>&)>;
   // Has every rank save its clients' states, and waits until each has answered or is gone. Returns false if
   // it has given up.
-  bool save(Round version, const Watch& gives_up = {});
+  bool save(Round version, const GiveUpCheck& gives_up = {});
   // Returns whether a folder is shared and the round ends in a checkpoint.
   bool is_due(Round round) const { return !origin_.folder.empty() && schedule_.due(round); }
   // Has every rank save or keep its clients' states of this version, and does not wait.

@@ -38,7 +38,7 @@ std::vector<Event> SiteWait::hear(Event event, const Coordinator& coordinator, S
     events.push_back(std::move(event));
     const bool has_enough =
         connected_count(coordinator) + (coordinator.is_present(client) ? 0 : 1) >= min_size_;
-    if (!is_on() || (has_enough && wait_for_ != "each")) return release(std::move(events), "");
+    if (!is_on() || (has_enough && wait_for_ != "each")) return release_events(std::move(events), "");
   } else if (left != nullptr && missing_.contains(left->client)) {
     return give_up(left->client);
   } else {
@@ -49,11 +49,11 @@ std::vector<Event> SiteWait::hear(Event event, const Coordinator& coordinator, S
 
 std::vector<Event> SiteWait::give_up(ClientId client) {
   if (const auto gone = missing_.extract(client)) held_.emplace_back(Left{client, gone.mapped()});
-  return is_on() ? std::vector<Event>() : release({}, "");
+  return is_on() ? std::vector<Event>() : release_events({}, "");
 }
 
 std::vector<Event> SiteWait::go_on(const Coordinator& coordinator) {
-  return is_on() && connected_count(coordinator) >= min_size_ ? release({}, "") : std::vector<Event>();
+  return is_on() && connected_count(coordinator) >= min_size_ ? release_events({}, "") : std::vector<Event>();
 }
 
 std::vector<ClientId> SiteWait::missing() const {
@@ -69,7 +69,8 @@ std::int64_t SiteWait::connected_count(const Coordinator& coordinator) const {
 
 std::vector<Event> SiteWait::due(Seconds now) {
   if (!is_on() || now < until_) return {};
-  return release({}, "; not back within " + setting_of_wait(only_for_links_) + " = " + shortest(patience_s_));
+  return release_events(
+      {}, "; not back within " + setting_of_wait(only_for_links_) + " = " + shortest(patience_s_));
 }
 
 std::string SiteWait::describe(const Children& children) const {
@@ -81,7 +82,7 @@ std::string SiteWait::describe(const Children& children) const {
          "; waiting up to " + shortest(patience_s_) + " s for " + joined(names);
 }
 
-std::vector<Event> SiteWait::release(std::vector<Event> events, const std::string& remark) {
+std::vector<Event> SiteWait::release_events(std::vector<Event> events, const std::string& remark) {
   for (const auto& [client, reason] : std::exchange(missing_, {}))
     events.emplace_back(Left{client, reason + remark});
   for (Event& held : std::exchange(held_, {})) events.push_back(std::move(held));

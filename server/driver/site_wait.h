@@ -39,7 +39,7 @@ class SiteWait {
 
  private:
   std::int64_t connected_count(const Coordinator& coordinator) const;
-  std::vector<Event> release(std::vector<Event> events, const std::string& remark);
+  std::vector<Event> release_events(std::vector<Event> events, const std::string& remark);
 
   bool only_for_links_;  // cohort.wait_s is set to 0, as stored configurations have it
   Seconds patience_s_;

@@ -27,7 +27,7 @@ void StallWatch::updated(ClientId client, Seconds now) {
 }
 
 bool StallWatch::heard(Rank rank, Seconds now) {
-  heard_.hear(rank, now);
+  heard_.record_message(rank, now);
   waited_.erase(rank);
   return stalled_.erase(rank) > 0;
 }

@@ -47,7 +47,7 @@ enum class Kind : std::uint32_t {
   orders
 };
 
-struct Head {
+struct EntryHead {
   Kind kind = Kind::begin;
   std::uint32_t text_bytes = 0;     // a reason, metrics, a key, orders, or the header of an update's frame
   std::uint64_t payload_bytes = 0;  // the payload of an update's frame, whose header has its checksum
@@ -56,35 +56,36 @@ struct Head {
   std::int64_t round = 0;
   std::uint64_t checksum = 0;  // covers this head, with this field 0, and the text
 };
-static_assert(std::is_trivially_copyable_v<Head> && sizeof(Head) == 48);
+static_assert(std::is_trivially_copyable_v<EntryHead> && sizeof(EntryHead) == 48);
 
 std::string_view as_text(std::span<const std::byte> bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 template <class T>
-std::string_view text_of(const T& pod) {
+std::string_view raw_bytes_of(const T& pod) {
   static_assert(std::is_trivially_copyable_v<T>);
   return {reinterpret_cast<const char*>(&pod), sizeof pod};
 }
 
-std::uint64_t checksum_of(Head head, std::string_view text) {
+std::uint64_t checksum_of(EntryHead head, std::string_view text) {
   head.checksum = 0;
-  return gossamer::checksum_of(std::string(text_of(head)).append(text));
+  return gossamer::checksum_of(std::string(raw_bytes_of(head)).append(text));
 }
 
 // Appends an entry, and returns its size in bytes.
-std::uint64_t write(AppendFile& file, Head head, std::string_view text, const SharedBytes& payload = {}) {
+std::uint64_t write(AppendFile& file, EntryHead head, std::string_view text,
+                    const SharedBytes& payload = {}) {
   head.text_bytes = static_cast<std::uint32_t>(text.size());
   head.payload_bytes = payload.size();
   head.checksum = checksum_of(head, text);
-  file.append(std::string(text_of(head)).append(text));
+  file.append(std::string(raw_bytes_of(head)).append(text));
   for_each_piece(payload, [&](std::span<const std::byte> piece) { file.append(as_text(piece)); });
   return sizeof head + text.size() + payload.size();
 }
 
 std::uint64_t write(AppendFile& file, const Event& event, Seconds now) {
   const auto signal = [&](Kind kind, ClientId client, Round round = 0, std::string_view text = {}) {
-    return write(file, Head{.kind = kind, .now = now, .client = client, .round = round}, text);
+    return write(file, EntryHead{.kind = kind, .now = now, .client = client, .round = round}, text);
   };
   if (const auto* joined = std::get_if<Joined>(&event))
     return signal(joined->has_scale ? Kind::joined_with_scale : Kind::joined, joined->client,
@@ -94,18 +95,19 @@ std::uint64_t write(AppendFile& file, const Event& event, Seconds now) {
     return signal(Kind::dropped, dropped->client, dropped->round);
   if (const auto* deadline = std::get_if<Deadline>(&event)) return signal(Kind::deadline, 0, deadline->token);
   if (const auto* ready = std::get_if<Ready>(&event)) return signal(Kind::ready, ready->client);
-  if (const auto* keyed = std::get_if<Keyed>(&event)) return signal(Kind::keyed, 0, 0, text_of(keyed->key));
+  if (const auto* keyed = std::get_if<Keyed>(&event))
+    return signal(Kind::keyed, 0, 0, raw_bytes_of(keyed->key));
   if (const auto* arrived = std::get_if<Arrived>(&event)) {
     const Frame frame = encode_update(0, arrived->update);
     const HeaderBytes header = encode_header(frame.header);
-    return write(file, Head{.kind = Kind::arrived, .now = now, .client = arrived->update.info.client},
+    return write(file, EntryHead{.kind = Kind::arrived, .now = now, .client = arrived->update.info.client},
                  as_text(header), frame.payload);
   }
   return signal(Kind::begin, 0);
 }
 
 // Reads the entry at `offset` into `head`, and returns its text; nothing if the entry is incomplete.
-std::optional<ByteBuffer> read_entry_text(const InputFile& file, std::uint64_t offset, Head& head) {
+std::optional<ByteBuffer> read_entry_text(const InputFile& file, std::uint64_t offset, EntryHead& head) {
   const std::uint64_t left = file.size() - offset;
   if (left < sizeof head) return std::nullopt;
   file.read(offset, std::as_writable_bytes(std::span(&head, 1)));
@@ -138,7 +140,7 @@ class JournaledPayload final : public ByteSource {
 std::optional<Journal::Entry> read(const std::shared_ptr<const InputFile>& shared, std::uint64_t& offset,
                                    bool leaves_updates, std::vector<std::string>* records = nullptr) {
   const InputFile& file = *shared;
-  Head head;
+  EntryHead head;
   auto found = read_entry_text(file, offset, head);
   for (; found && head.kind == Kind::orders; found = read_entry_text(file, offset, head)) {
     if (records != nullptr) records->emplace_back(as_text(*found));
@@ -215,7 +217,7 @@ std::optional<Round> checkpoint_of(const InputFile& file, const FileHead& wanted
 }
 
 std::optional<std::uint64_t> ledger_origin_of(const InputFile& file) {
-  Head head;
+  EntryHead head;
   if (file.size() < sizeof(FileHead) + sizeof head) return std::nullopt;
   file.read(sizeof(FileHead), std::as_writable_bytes(std::span(&head, 1)));
   if (head.kind != Kind::ledger_origin || checksum_of(head, {}) != head.checksum) return std::nullopt;
@@ -245,7 +247,7 @@ Journal::Journal(std::filesystem::path path, std::uint64_t run, Round version,
     if (checkpoint && *checkpoint <= version && origin.has_value() == ledger_bytes.has_value()) {
       ledger_origin_ = origin;
       end_ = first_entry();
-      if (*checkpoint < version) carry_clients_over();
+      if (*checkpoint < version) carry_over_clients();
       return;
     }
     if (!checkpoint && earlier_file_->size() > sizeof(FileHead))
@@ -256,10 +258,12 @@ Journal::Journal(std::filesystem::path path, std::uint64_t run, Round version,
   begin(version);
 }
 
-std::uint64_t Journal::first_entry() const { return sizeof(FileHead) + (ledger_origin_ ? sizeof(Head) : 0); }
+std::uint64_t Journal::first_entry() const {
+  return sizeof(FileHead) + (ledger_origin_ ? sizeof(EntryHead) : 0);
+}
 
 // Keeps an old journal's clients, or the server would wait for all of data.clients, even those gone for good.
-void Journal::carry_clients_over() {
+void Journal::carry_over_clients() {
   std::set<ClientId> clients;
   Seconds now = 0;
   while (const auto entry = read(earlier_file_, end_, true)) {
@@ -297,7 +301,7 @@ void Journal::discard() {
 }
 
 void Journal::add_orders(std::string_view record) {
-  end_ += write(*file_, Head{.kind = Kind::orders}, record);
+  end_ += write(*file_, EntryHead{.kind = Kind::orders}, record);
 }
 
 std::optional<Journal::Entry> Journal::next() {
@@ -327,10 +331,10 @@ void Journal::add(const Event& event, Seconds now) {
 void Journal::committed(const RoundMetrics& metrics, std::vector<Event> roll, Seconds now,
                         std::uint64_t model_mark) {
   if (metrics.round != saved_) {
-    const Head head{.kind = Kind::committed,
-                    .now = now,
-                    .client = static_cast<std::int64_t>(model_mark),
-                    .round = metrics.round};
+    const EntryHead head{.kind = Kind::committed,
+                         .now = now,
+                         .client = static_cast<std::int64_t>(model_mark),
+                         .round = metrics.round};
     end_ += write(*file_, head, to_json(metrics));
   }
   passed(metrics.round, std::move(roll), now);
@@ -363,11 +367,12 @@ void Journal::begin(Round version) {
   const std::filesystem::path temporary = temporary_path(path_);
   AppendFile file = private_file(temporary);
   const FileHead head = file_head(run_, shards_, version);
-  file.append(text_of(head));
+  file.append(raw_bytes_of(head));
   std::uint64_t end = sizeof head;
   if (ledger_origin_)
     end += write(file,
-                 Head{.kind = Kind::ledger_origin, .client = static_cast<std::int64_t>(*ledger_origin_)}, {});
+                 EntryHead{.kind = Kind::ledger_origin, .client = static_cast<std::int64_t>(*ledger_origin_)},
+                 {});
   if (committed_ == version && !roll_.empty()) {
     for (const Event& event : roll_) end += write(file, event, roll_time_);
     const InputFile old(path_);

@@ -75,7 +75,7 @@ class Journal {
  private:
   void begin(Round version);
   void end_reading();
-  void carry_clients_over();
+  void carry_over_clients();
   std::uint64_t first_entry() const;
 
   std::filesystem::path path_;

@@ -36,7 +36,7 @@ bool BestRound::looks_at(const RoundMetrics& metrics) const noexcept {
   return is_evaluation_round(metrics.round);
 }
 
-std::string BestRound::why_missing(const RoundMetrics& metrics) const {
+std::string BestRound::why_metric_is_missing(const RoundMetrics& metrics) const {
   if (metrics.measures.classes > 0 || metrics.measures.are_of_numbers())
     return ", since the test examples have one class or value, or the outputs are not numbers";
   std::vector<std::string> names;
@@ -64,7 +64,7 @@ bool BestRound::add(const RoundMetrics& metrics) {
   const std::optional<double> value = metric_.value_in(metrics);
   if (!value && !std::exchange(warned_of_value_, true))
     log_warning("run.metric = " + metric_.name + ": has no value in round " + std::to_string(metrics.round) +
-                why_missing(metrics) + "; such a round cannot give the best model");
+                why_metric_is_missing(metrics) + "; such a round cannot give the best model");
   if (!value || !std::isfinite(*value)) return false;
   // The target counts in the same rounds as the best model does.
   if (!is_partial || records_.by_all.round == 0) last_ = {metrics.round, *value};

@@ -48,7 +48,7 @@ class BestRound {
   struct Records {
     Record by_all, by_some;
   };
-  std::string why_missing(const RoundMetrics& metrics) const;
+  std::string why_metric_is_missing(const RoundMetrics& metrics) const;
 
   FollowedMetric metric_;
   Round eval_every_, rounds_, patience_;

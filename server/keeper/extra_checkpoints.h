@@ -23,15 +23,15 @@ class ExtraCheckpoints {
   // Adds other processes' time to the cost of the last checkpoint, if that is of `round`.
   void add_cost(Round round, Seconds cost) { cost_s_ += round == round_ ? cost : 0; }
 
-  bool is_due() const { return now_ - saved_at_ >= pause(); }
+  bool is_due() const { return now_ - saved_at_ >= min_interval(); }
   // Returns whether a checkpoint will be due after each round, if rounds keep their last length.
-  bool are_rounds_long() const { return round_s_ >= pause(); }
+  bool are_rounds_long() const { return round_s_ >= min_interval(); }
 
  private:
   static constexpr Seconds kLeastPause = 1;
   static constexpr double kMostShare = 0.05;
 
-  Seconds pause() const { return std::max(kLeastPause, cost_s_ / kMostShare); }
+  Seconds min_interval() const { return std::max(kLeastPause, cost_s_ / kMostShare); }
 
   Round round_ = 0;
   Seconds saved_at_, now_;

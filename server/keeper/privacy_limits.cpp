@@ -33,7 +33,7 @@ std::string limit_of_repeats(const Options& options, const PrivacyPlan& plan) {
 }
 
 // Returns the explanation of a name in privacy.not_covered; empty for an unknown name.
-std::string limit_named(const std::string& name, const Options& options, const PrivacyPlan& plan) {
+std::string explain_limit(const std::string& name, const Options& options, const PrivacyPlan& plan) {
   const auto chosen = [&](const std::string& key) { return key + " = " + options.raw(key) + ": "; };
   if (name == "categories")
     return "the categories are found in the data, which privacy does not cover: the model has a feature for "
@@ -108,7 +108,7 @@ std::map<std::string, std::string> privacy_limits(const Options& options) {
   std::map<std::string, std::string> limits;
   if (!plan.is_private()) return limits;
   for (const std::string& name : not_covered(options)) {
-    if (std::string line = limit_named(name, options, plan); !line.empty()) limits[name] = std::move(line);
+    if (std::string line = explain_limit(name, options, plan); !line.empty()) limits[name] = std::move(line);
   }
   return limits;
 }

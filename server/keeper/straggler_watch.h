@@ -23,13 +23,13 @@ class StragglerWatch {
 
  private:
   // A process's training in the open round.
-  struct Turn {
+  struct RoundTraining {
     double seconds = 0;
     std::int64_t updates = 0;
     bool is_late = false;
   };
 
-  std::map<std::int64_t, Turn> turns_;
+  std::map<std::int64_t, RoundTraining> turns_;
   std::map<std::int64_t, double> last_turn_s_;
   double last_turns_s_ = 0;  // the sum of last_turn_s_
 };

@@ -9,7 +9,7 @@ namespace {
 
 constexpr double kNoticedLag = 0.05;
 
-TimeSpent with_waiting(TimeSpent work, double seconds, double evaluating) {
+TimeSpent with_waiting_time(TimeSpent work, double seconds, double evaluating) {
   const double rest = std::max(0.0, seconds - work.total());
   work.evaluate_s += std::min(rest, evaluating);
   work.exchange_s = std::max(0.0, rest - evaluating);
@@ -76,7 +76,7 @@ std::optional<TimeSpent> TimeBook::close_round(double seconds, double evaluating
   TimeSpent work;
   work.add(all, fitting);
   unbooked_->add(all, 1 - fitting);
-  return with_waiting(work, seconds, evaluating);
+  return with_waiting_time(work, seconds, evaluating);
 }
 
 std::optional<TimeNote> TimeBook::take_mean_work() {
@@ -91,7 +91,7 @@ std::vector<ProcessTimes> TimeBook::processes() const {
   if (!unbooked_) return all;
   for (const auto& entry : processes_) {
     TimeSpent& seconds = all.emplace_back(entry.second.times).seconds;
-    if (seconds.total() > 0) seconds = with_waiting(seconds, seconds_, evaluating_);
+    if (seconds.total() > 0) seconds = with_waiting_time(seconds, seconds_, evaluating_);
   }
   return all;
 }

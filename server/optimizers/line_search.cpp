@@ -32,17 +32,18 @@ SearchGoal::SearchGoal(const Options& options)
       rounds(options.integer("run.rounds")),
       population(options.integer("data.clients")) {}
 
-std::string SearchGoal::note(SearchEnd end, double gradient_max, std::int64_t clients, Round round) const {
+std::string SearchGoal::end_message(SearchEnd end, double gradient_max, std::int64_t clients,
+                                    Round round) const {
   if (end == SearchEnd::stalled)
-    return account("stalled", gradient_max, clients) +
+    return describe_state("stalled", gradient_max, clients) +
            "; no step lowers the loss within the precision of float32, and standardised data may help";
-  if (end != SearchEnd::none) return account("converged", gradient_max, clients);
+  if (end != SearchEnd::none) return describe_state("converged", gradient_max, clients);
   if (round < rounds) return {};
-  return account("not converged", gradient_max, clients) +
+  return describe_state("not converged", gradient_max, clients) +
          "; standardise the data, or resume with more run.rounds";
 }
 
-std::string SearchGoal::account(const char* state, double gradient_max, std::int64_t clients) const {
+std::string SearchGoal::describe_state(const char* state, double gradient_max, std::int64_t clients) const {
   std::ostringstream text;
   text.precision(2);
   text << state;
@@ -62,15 +63,15 @@ void LineSearch::begin(std::shared_ptr<const Parameters> model, PooledLoss origi
   clients_.assign(clients.begin(), clients.end());
   gradient_max_ = origin_.gradient_max();
   if (gradient_max_ <= goal_.tolerance) return finish_round(origin_);
-  line_ = directions_.line(origin_.gradient);
+  line_ = directions_.next_line(origin_.gradient);
   steps_.emplace(origin_.loss, line_.slope, line_.first_step, line_.flatness);
-  propose();
+  propose_point();
 }
 
-void LineSearch::hear(const PooledLoss& there) {
-  switch (steps_->hear(there.loss, inner_product(there.gradient, line_.direction))) {
+void LineSearch::report_loss(const PooledLoss& there) {
+  switch (steps_->report_trial(there.loss, inner_product(there.gradient, line_.direction))) {
     case StepSearch::Outcome::try_again:
-      return propose();
+      return propose_point();
     case StepSearch::Outcome::accepted:
       return move_to(there);
     case StepSearch::Outcome::failed:
@@ -79,7 +80,7 @@ void LineSearch::hear(const PooledLoss& there) {
 }
 
 // Sets point_ to the next trial, shortening the step until it is finite: clients accept no other model.
-void LineSearch::propose() {
+void LineSearch::propose_point() {
   const auto trial = std::make_shared<Parameters>(*model_);
   point_ = trial;
   do {
@@ -90,7 +91,7 @@ void LineSearch::propose() {
       trial->values[i] = static_cast<float>(value);
     }
     if (i == parameters_) return;
-  } while (steps_->hear(PooledLoss::kBeyondFloats, 0) != StepSearch::Outcome::failed);
+  } while (steps_->report_trial(PooledLoss::kBeyondFloats, 0) != StepSearch::Outcome::failed);
   keep_model();
 }
 
@@ -101,14 +102,14 @@ void LineSearch::move_to(const PooledLoss& there) {
     step[i] = static_cast<double>(point_->values[i]) - static_cast<double>(model_->values[i]);
     change[i] = there.gradient[i] - origin_.gradient[i];
   }
-  directions_.remember(std::move(step), std::move(change));
+  directions_.add_pair(std::move(step), std::move(change));
   finish_round(there);
 }
 
 // Keeps the model if no step is acceptable. The next round tries steepest descent, unless this one did.
 void LineSearch::keep_model() {
-  if (!directions_.remembers()) record_.end = SearchEnd::stalled;
-  directions_.forget();
+  if (!directions_.has_pairs()) record_.end = SearchEnd::stalled;
+  directions_.clear_pairs();
   point_ = model_;
   finish_round(origin_);
 }

@@ -32,8 +32,8 @@ struct SearchGoal {
   explicit SearchGoal(const Options& options);
 
   // Returns the message for the end of the run; empty unless the run ends with this round.
-  std::string note(SearchEnd end, double gradient_max, std::int64_t clients, Round round) const;
-  std::string account(const char* state, double gradient_max, std::int64_t clients) const;
+  std::string end_message(SearchEnd end, double gradient_max, std::int64_t clients, Round round) const;
+  std::string describe_state(const char* state, double gradient_max, std::int64_t clients) const;
 
   std::string tolerance_key;
   double tolerance;
@@ -51,11 +51,11 @@ class LineSearch {
 
   // Begins a round. `origin` is the pooled loss of `clients` at `model`.
   void begin(std::shared_ptr<const Parameters> model, PooledLoss origin, std::span<const ClientId> clients);
-  // Returns true if point() is a trial that awaits hear(), and false if it is the round's new model.
+  // Returns true if point() is a trial that awaits report_loss(), and false if it is the round's new model.
   bool is_open() const noexcept { return steps_.has_value(); }
   const std::shared_ptr<const Parameters>& point() const noexcept { return point_; }
   // Takes the pooled loss at point(). A non-finite loss means too long a step, and needs no gradient.
-  void hear(const PooledLoss& there);
+  void report_loss(const PooledLoss& there);
   // Counts a round that is dropped. Returns whether that makes kMostInterruptions in a row.
   bool interrupt() { return ++record_.interruptions >= kMostInterruptions; }
 
@@ -80,7 +80,7 @@ class LineSearch {
     SearchEnd end = SearchEnd::none;
   };
 
-  void propose();
+  void propose_point();
   void move_to(const PooledLoss& there);
   void keep_model();
   void finish_round(const PooledLoss& result);

@@ -29,7 +29,7 @@ double inner_product(std::span<const double> a, std::span<const double> b) noexc
   return sum;
 }
 
-SearchLine SearchDirections::line(std::span<const double> gradient) const {
+SearchLine SearchDirections::next_line(std::span<const double> gradient) const {
   SearchLine steepest{std::vector<double>(gradient.size()), -inner_product(gradient, gradient), 1,
                       conjugate_ ? kConjugateFlatness : kQuasiNewtonFlatness};
   add_multiple(steepest.direction, -1, gradient);
@@ -67,10 +67,10 @@ void SearchDirections::apply_inverse_hessian(std::span<double> vector) const {
   }
 }
 
-void SearchDirections::remember(std::vector<double> step, std::vector<double> change) {
+void SearchDirections::add_pair(std::vector<double> step, std::vector<double> change) {
   const double curvature = inner_product(step, change);
   if (!(curvature > 0)) {
-    forget();
+    clear_pairs();
     return;
   }
   if (pairs_.size() == memory_) pairs_.pop_front();
@@ -85,13 +85,13 @@ void SearchDirections::save(CheckpointWriter& writer) const {
 }
 
 void SearchDirections::restore(const CheckpointReader& reader, std::size_t size) {
-  forget();
+  clear_pairs();
   for (std::size_t i = 0; reader.has(pair_section("step", i)); ++i) {
     const auto step = reader.array<double>(pair_section("step", i));
     const auto change = reader.array<double>(pair_section("change", i));
     if (step.size() != size || change.size() != size)
       throw FileError("checkpoint: the memory of the line search does not fit the model");
-    remember({step.begin(), step.end()}, {change.begin(), change.end()});
+    add_pair({step.begin(), step.end()}, {change.begin(), change.end()});
   }
 }
 

@@ -30,13 +30,13 @@ class SearchDirections {
   static SearchDirections conjugate_gradient() { return {true, 1}; }
 
   // Returns the next direction: steepest descent if the memory is empty, or the method's does not descend.
-  SearchLine line(std::span<const double> gradient) const;
+  SearchLine next_line(std::span<const double> gradient) const;
   // Records a step and the resulting change of the gradient. A pair without positive curvature clears the
   // memory.
-  void remember(std::vector<double> step, std::vector<double> change);
-  void forget() noexcept { pairs_.clear(); }
+  void add_pair(std::vector<double> step, std::vector<double> change);
+  void clear_pairs() noexcept { pairs_.clear(); }
   std::size_t memory() const noexcept { return memory_; }
-  bool remembers() const noexcept { return !pairs_.empty(); }
+  bool has_pairs() const noexcept { return !pairs_.empty(); }
 
   // Saves the memory as views, not copies.
   void save(CheckpointWriter& writer) const;

@@ -30,7 +30,7 @@ StepSearch::StepSearch(double loss, double slope, double first_step, double flat
       step_(first_step),
       low_(origin_) {}
 
-StepSearch::Outcome StepSearch::hear(double loss, double slope) {
+StepSearch::Outcome StepSearch::report_trial(double loss, double slope) {
   const bool is_low = std::isfinite(loss) && std::isfinite(slope) &&
                       loss <= origin_.loss + kLeastDecrease * step_ * origin_.slope + rounding_;
   if (++trials_ > kMostTrials) return is_low ? Outcome::accepted : Outcome::failed;

@@ -25,7 +25,7 @@ class StepSearch {
   double step() const noexcept { return step_; }
   // Takes the loss and slope at step(). A non-finite loss means that the step was too long. After kMostTrials
   // the best step that lowered the loss is tried once more and accepted; without one the search has failed.
-  Outcome hear(double loss, double slope);
+  Outcome report_trial(double loss, double slope);
 
  private:
   double longer_step(const LinePoint& before) const;

@@ -9,7 +9,7 @@
 namespace gossamer {
 namespace {
 
-bool are_sent_to(const Actions& actions, ClientId child) {
+bool has_send_to(const Actions& actions, ClientId child) {
   return std::ranges::any_of(actions, [&](const Action& action) {
     const auto* send = std::get_if<SendModel>(&action);
     return send != nullptr && std::ranges::binary_search(send->clients, child);
@@ -32,21 +32,21 @@ void Briefing::set(Brief brief) {
 Actions Briefing::hear(Event event, Seconds now) {
   if (is_acknowledgement(event)) {
     const ClientId child = *client_of(event);
-    if (states_[index_of(child)] == State::unbriefed) note(child, State::briefed);
+    if (states_[index_of(child)] == State::unbriefed) set_state(child, State::briefed);
     waiting_.erase(child);
   } else {
     if (const auto* joined = std::get_if<Joined>(&event)) {
-      note(joined->client, joined->has_scale ? State::briefed : State::unbriefed);
+      set_state(joined->client, joined->has_scale ? State::briefed : State::unbriefed);
       waiting_.erase(joined->client);
     } else if (const auto* left = std::get_if<Left>(&event)) {
-      note(left->client, State::away);
+      set_state(left->client, State::away);
       waiting_.erase(left->client);
     }
     queue_.push_back(std::move(event));
     // Wait only for the held actions' recipients: a replayed journal may have no answer from other children.
-    std::erase_if(waiting_, [&](ClientId child) { return !are_sent_to(held_, child); });
+    std::erase_if(waiting_, [&](ClientId child) { return !has_send_to(held_, child); });
   }
-  return !held_.empty() && waiting_.empty() ? release(now) : Actions{};
+  return !held_.empty() && waiting_.empty() ? release_actions(now) : Actions{};
 }
 
 std::optional<Event> Briefing::next() {
@@ -111,10 +111,10 @@ void Briefing::leave_out_returning(Actions& actions) {
   }
 }
 
-void Briefing::note(ClientId child, State state) {
-  if (knows(child)) --briefed_;
+void Briefing::set_state(ClientId child, State state) {
+  if (is_briefed(child)) --briefed_;
   states_[index_of(child)] = state;
-  if (knows(child)) ++briefed_;
+  if (is_briefed(child)) ++briefed_;
 }
 
 // A simulated client's dropout counts too: it shares its server's brief. An emulated one always answers.
@@ -133,7 +133,7 @@ SendModel Briefing::question(std::vector<ClientId> children, Seconds now) const 
 }
 
 // Returns the held actions, with their times shifted, since their work begins only now.
-Actions Briefing::release(Seconds now) {
+Actions Briefing::release_actions(Seconds now) {
   for (Action& action : held_) {
     auto* send = std::get_if<SendModel>(&action);
     if (send == nullptr) continue;

@@ -26,7 +26,7 @@ class Briefing {
   // Sets the brief. If it differs from the previous one, all children must acknowledge it again.
   void set(Brief brief);
   bool is_set() const noexcept { return brief_.has_value(); }
-  bool knows(ClientId child) const { return states_[index_of(child)] == State::briefed; }
+  bool is_briefed(ClientId child) const { return states_[index_of(child)] == State::briefed; }
 
   // Queues an event as it happens. Returns the held actions if their wait is over.
   Actions hear(Event event, Seconds now);
@@ -42,10 +42,10 @@ class Briefing {
 
   std::size_t index_of(ClientId child) const noexcept { return static_cast<std::size_t>(child - first_); }
   void leave_out_returning(Actions& actions);
-  void note(ClientId child, State state);
+  void set_state(ClientId child, State state);
   bool is_acknowledgement(const Event& event) const;
   SendModel question(std::vector<ClientId> children, Seconds now) const;
-  Actions release(Seconds now);
+  Actions release_actions(Seconds now);
 
   const ClientId first_;
   std::vector<State> states_;

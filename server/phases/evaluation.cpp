@@ -83,9 +83,9 @@ class EvaluationPhase final : public RoundPhase {
   Poll ask(RoundView& view) override {
     if (view.round % every_ != 0 && !view.last) return {};
     Question question = question_with_model(view.server, *down_, seed_);
-    if (!asks_all_) question.clients = drawn_from(view.present(), view.round);
+    if (!asks_all_) question.clients = sample_clients(view.present(), view.round);
     return {.task = WorkTerms::kEvaluate,
-            .questions = as_planned(std::move(question), view),
+            .questions = planned_questions(std::move(question), view),
             .patience_s = patience_s_,
             .width = classes_};
   }
@@ -116,7 +116,7 @@ class EvaluationPhase final : public RoundPhase {
   }
 
  private:
-  std::vector<Question> as_planned(Question common, RoundView& view) {
+  std::vector<Question> planned_questions(Question common, RoundView& view) {
     Strategy* const strategy = view.server.strategy();
     if (strategy == nullptr || !strategy->parts().plans_evaluations) return {std::move(common)};
     const std::vector<ClientId> offered = common.clients.value_or(view.present());
@@ -133,7 +133,7 @@ class EvaluationPhase final : public RoundPhase {
     return questions;
   }
 
-  std::vector<ClientId> drawn_from(std::vector<ClientId> present, Round round) const {
+  std::vector<ClientId> sample_clients(std::vector<ClientId> present, Round round) const {
     constexpr std::uint64_t kStream = ~std::uint64_t{0};  // distinct from the streams of training cohorts
     Rng rng(seed_, Purpose::cohort, kStream, static_cast<std::uint64_t>(round));
     const std::size_t size = std::min(present.size(), static_cast<std::size_t>(clients_));

@@ -116,7 +116,7 @@ class LineSearchPhase final : public RoundPhase {
   }
 
   Verdict judge_trial(LossSum there, bool is_finite, RoundView& view) {
-    search_.hear(is_finite ? there.take_mean() : PooledLoss{PooledLoss::kBeyondFloats, {}});
+    search_.report_loss(is_finite ? there.take_mean() : PooledLoss{PooledLoss::kBeyondFloats, {}});
     return has_next_trial(view) ? Verdict::again : Verdict::next;
   }
 
@@ -124,7 +124,8 @@ class LineSearchPhase final : public RoundPhase {
     view.metrics.gradient_max = search_.gradient_max();
     if (search_.is_open()) return true;
     view.next_model = search_.point();
-    auto note = search_.goal().note(search_.end(), search_.gradient_max(), std::ssize(clients_), view.round);
+    auto note =
+        search_.goal().end_message(search_.end(), search_.gradient_max(), std::ssize(clients_), view.round);
     if (!note.empty()) view.note = std::move(note);
     return false;
   }
@@ -142,9 +143,10 @@ class LineSearchPhase final : public RoundPhase {
       return Verdict::fail;
     }
     const SearchGoal& goal = search_.goal();
-    view.note += view.round < goal.rounds
-                     ? "; the model stays"
-                     : "; " + goal.account("not converged", search_.gradient_max(), std::ssize(clients_));
+    view.note +=
+        view.round < goal.rounds
+            ? "; the model stays"
+            : "; " + goal.describe_state("not converged", search_.gradient_max(), std::ssize(clients_));
     return Verdict::give_up;
   }
 

@@ -147,7 +147,7 @@ void PhaseRunner::complete(std::vector<Event>& roll_call) const {
   if (empty()) return;
   std::ranges::copy(held_, std::back_inserter(roll_call));
   for (Event& event : roll_call) {
-    if (auto* joined = std::get_if<Joined>(&event)) joined->has_scale = briefing_.knows(joined->client);
+    if (auto* joined = std::get_if<Joined>(&event)) joined->has_scale = briefing_.is_briefed(joined->client);
   }
 }
 

@@ -20,7 +20,7 @@ class ScalingPhase final : public RoundPhase {
   Moment moment() const override { return Moment::prepare; }
   Poll ask(RoundView& view) override {
     if (scale_.empty()) return {.task = WorkTerms::kMeasure, .questions = {Question{}}, .width = features_};
-    announce(view);
+    announce_scale(view);
     return {};
   }
   Verdict close(const Answers& answers, RoundView& view) override {
@@ -29,7 +29,7 @@ class ScalingPhase final : public RoundPhase {
       view.note = kNoFeatureSums;
       return Verdict::fail;
     }
-    announce(view, warning_of_units(answers, features_, columns_));
+    announce_scale(view, warning_of_units(answers, features_, columns_));
     return Verdict::next;
   }
   Verdict close_sum(const AnswerSum& sum, RoundView& view) override {
@@ -52,7 +52,7 @@ class ScalingPhase final : public RoundPhase {
   void restore(const CheckpointReader& reader) override { scale_ = saved_scale(reader, features_); }
 
  private:
-  void announce(RoundView& view, std::string warning = {}) {
+  void announce_scale(RoundView& view, std::string warning = {}) {
     if (!std::exchange(announced_, true)) view.actions.emplace_back(Scaled{scale_, std::move(warning)});
   }
 

@@ -18,13 +18,13 @@ class MagnitudeChoice final : public MaskChoice {
         by_layer_(options.text("pruning.magnitude.scope") == "layer") {}
 
   void cut(std::span<const float> values, double sparsity, Mask::Flags& flags) const override {
-    if (!by_layer_) return cut_together(weights_, values, sparsity, flags);
-    for (const TensorSpec& weight : weights_) cut_together({&weight, 1}, values, sparsity, flags);
+    if (!by_layer_) return prune_jointly(weights_, values, sparsity, flags);
+    for (const TensorSpec& weight : weights_) prune_jointly({&weight, 1}, values, sparsity, flags);
   }
 
  private:
-  static void cut_together(std::span<const TensorSpec> weights, std::span<const float> values,
-                           double sparsity, Mask::Flags& flags) {
+  static void prune_jointly(std::span<const TensorSpec> weights, std::span<const float> values,
+                            double sparsity, Mask::Flags& flags) {
     std::vector<float> scores;
     Mask::Flags together;
     for (const TensorSpec& weight : weights) {

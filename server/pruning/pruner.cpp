@@ -34,7 +34,7 @@ class Pruner final : public RoundTerms {
         plan_(pruning_plan(options_)),
         server_(server),
         choice_(make_mask_choice(options_, *server.model()->layout)) {
-    if (plan_.end_round == 0) cut(plan_.sparsity);
+    if (plan_.end_round == 0) prune_to(plan_.sparsity);
   }
 
   void note_answer(ClientId client) override {
@@ -46,14 +46,15 @@ class Pruner final : public RoundTerms {
 
   void address(Actions& sends) const override {
     if (!server_.packing()) return;
-    for (Action& send : std::exchange(sends, {})) address_one(std::get<SendModel>(std::move(send)), sends);
+    for (Action& send : std::exchange(sends, {}))
+      append_with_mask(std::get<SendModel>(std::move(send)), sends);
   }
 
   void revise_model(RoundMetrics& metrics) override {
     had_mask_.insert(answered_.begin(), answered_.end());
     answered_.clear();
     const double sparsity = plan_.sparsity_after(metrics.round);
-    if (sparsity > plan_.sparsity_after(metrics.round - 1)) cut(sparsity);
+    if (sparsity > plan_.sparsity_after(metrics.round - 1)) prune_to(sparsity);
     const auto all = static_cast<double>(server_.model()->layout->parameter_count());
     const auto& packing = server_.packing();
     metrics.sparsity = packing ? 1 - static_cast<double>(packing->layout()->parameter_count()) / all : 0;
@@ -71,14 +72,14 @@ class Pruner final : public RoundTerms {
     if (!reader.has(kMaskSection)) return;
     auto mask = decode_mask(*server_.model()->layout, reader.section(kMaskSection));
     if (!mask) throw FileError("checkpoint: " + mask.fault().reason);
-    use(std::move(mask).value());
+    install_mask(std::move(mask).value());
     const auto told = reader.array<ClientId>(kToldSection);
     had_mask_.insert(told.begin(), told.end());
   }
 
  private:
   // Appends `send` to `actions`, split so that clients that lack the mask get it too.
-  void address_one(SendModel send, Actions& actions) const {
+  void append_with_mask(SendModel send, Actions& actions) const {
     const Packing& packing = *server_.packing();
     const Compressed with_mask = packing.with_mask(send.model), with_id = packing.with_id(send.model);
     const std::vector<ClientId> clients = std::exchange(send.clients, {});
@@ -100,17 +101,17 @@ class Pruner final : public RoundTerms {
     std::ranges::move(others, std::back_inserter(actions));
   }
 
-  void cut(double sparsity) {
+  void prune_to(double sparsity) {
     const Parameters& model = *server_.model();
     const auto& before = server_.packing();
     Mask::Flags flags = before ? before->mask()->flags() : Mask::Flags(model.values.size(), 1);
     choice_->cut(model.values, sparsity, flags);
     mirror_in_companions(options_.text("algorithm.name"), *model.layout, flags);
     Mask mask(std::move(flags));
-    if (mask.kept() < (before ? before->mask()->kept() : model.values.size())) use(std::move(mask));
+    if (mask.kept() < (before ? before->mask()->kept() : model.values.size())) install_mask(std::move(mask));
   }
 
-  void use(Mask mask) {
+  void install_mask(Mask mask) {
     server_.prune(options_, std::make_shared<const Packing>(*server_.model()->layout,
                                                             std::make_shared<const Mask>(std::move(mask))));
     holders_.clear();

@@ -37,7 +37,7 @@ ShardRegistry::News ShardRegistry::take(const Result<Message>& received) {
   if (!received) {
     const auto shard = shard_at(received.fault().peer);
     const bool is_gone = received.fault().kind == FaultKind::disconnected;
-    if (!shard || !(is_gone || has_copies_)) return Other{};
+    if (!shard || !(is_gone || has_copies_)) return NotFromShard{};
     // After a dropped frame the shard's state is unknown, so disconnect it.
     if (!is_gone) transport_.disconnect(received.fault().peer);
     return vacate(*shard, received.fault().reason);
@@ -47,22 +47,23 @@ ShardRegistry::News ShardRegistry::take(const Result<Message>& received) {
   if (type == FrameType::hello && is_id(frame.header.client))
     return admit(static_cast<std::size_t>(frame.header.client - first_id_), received.value());
   const auto shard = shard_at(received.value().from);
-  if (!shard) return Other{};
+  if (!shard) return NotFromShard{};
   if (type == FrameType::leave) return vacate(*shard, decode_text(frame).value_or("no reason given"));
-  if (type == FrameType::address) return take_registration(*shard, {decode_text(frame).value_or("")}, false);
+  if (type == FrameType::address)
+    return handle_registration(*shard, {decode_text(frame).value_or("")}, false);
   if (const auto registration = decode_copies_as<CopyRegistration>(frame))
-    return take_registration(*shard, registration.value(), true);
-  return Heard{*shard, frame};
+    return handle_registration(*shard, registration.value(), true);
+  return ShardFrame{*shard, frame};
 }
 
-std::optional<std::string> ShardRegistry::objection_to(const Frame& hello) const {
+std::optional<std::string> ShardRegistry::reason_to_refuse(const Frame& hello) const {
   const auto content = decode_hello(hello);
   return content ? refusal_of(content.value(), options_, layout_) : content.fault().reason;
 }
 
 bool ShardRegistry::refuses_stranger(const Message& message) {
   if (message.frame.header.type != FrameType::hello) return false;
-  const auto reason = objection_to(message.frame);
+  const auto reason = reason_to_refuse(message.frame);
   if (reason)
     refuse("a shard or client", message.from,
            *reason + " (the server has data.clients = " + options_.raw("data.clients") + ")");
@@ -70,7 +71,7 @@ bool ShardRegistry::refuses_stranger(const Message& message) {
 }
 
 ShardRegistry::News ShardRegistry::admit(std::size_t shard, const Message& hello) {
-  const auto reason = objection_to(hello.frame);
+  const auto reason = reason_to_refuse(hello.frame);
   if (reason || is_closed_) {
     refuse("shard " + std::to_string(shard), hello.from, reason.value_or("the run has lost a shard"));
     return {};
@@ -90,8 +91,9 @@ ShardRegistry::News ShardRegistry::admit(std::size_t shard, const Message& hello
   return news;
 }
 
-ShardRegistry::News ShardRegistry::take_registration(std::size_t shard, const CopyRegistration& registration,
-                                                     bool has_copies) {
+ShardRegistry::News ShardRegistry::handle_registration(std::size_t shard,
+                                                       const CopyRegistration& registration,
+                                                       bool has_copies) {
   // A rank of mpirun has no address.
   const bool is_address = fits_roster(registration.address) && !(has_copies && registration.address.empty());
   if (is_address && has_copies == has_copies_) {

@@ -20,7 +20,7 @@ namespace gossamer {
 // With replicas a lost shard may rejoin; without, no shard is admitted after a loss. One thread.
 class ShardRegistry {
  public:
-  struct Heard {
+  struct ShardFrame {
     std::size_t shard;
     Frame frame;
   };
@@ -28,9 +28,9 @@ class ShardRegistry {
     std::size_t shard;
     std::string reason;
   };
-  struct Joined {};  // a shard has sent its address for clients
-  struct Other {};   // the message is not from a shard
-  using News = std::variant<std::monostate, Other, Joined, Heard, Lost>;
+  struct Joined {};        // a shard has sent its address for clients
+  struct NotFromShard {};  // the message is not from a shard
+  using News = std::variant<std::monostate, NotFromShard, Joined, ShardFrame, Lost>;
 
   // All references must outlive this object. `farewell` is as in TransportDriverSettings.
   ShardRegistry(const Options& options, const ParameterLayout& layout, Transport& transport, bool has_copies,
@@ -71,9 +71,9 @@ class ShardRegistry {
     std::uint64_t position = 0;
   };
 
-  std::optional<std::string> objection_to(const Frame& hello) const;
+  std::optional<std::string> reason_to_refuse(const Frame& hello) const;
   News admit(std::size_t shard, const Message& hello);
-  News take_registration(std::size_t shard, const CopyRegistration& registration, bool has_copies);
+  News handle_registration(std::size_t shard, const CopyRegistration& registration, bool has_copies);
   void refuse(const std::string& whom, Rank rank, const std::string& reason);
   void send_finish(const Finish& end);
 

@@ -24,35 +24,35 @@ ShardRelay::ShardRelay(const Options& options, Transport& transport, RemoteShard
 std::optional<std::vector<Event>> ShardRelay::take(const Result<Message>& received) {
   if (shards_ == nullptr) return std::nullopt;
   const ShardRegistry::News news = shards_->hear(received);
-  if (std::holds_alternative<ShardRegistry::Other>(news)) return std::nullopt;
-  if (const auto* const heard = std::get_if<ShardRegistry::Heard>(&news))
-    return take_from(heard->shard, heard->frame);
-  if (std::holds_alternative<ShardRegistry::Joined>(news) && shards_->are_complete()) introduce();
+  if (std::holds_alternative<ShardRegistry::NotFromShard>(news)) return std::nullopt;
+  if (const auto* const heard = std::get_if<ShardRegistry::ShardFrame>(&news))
+    return handle_shard_frame(heard->shard, heard->frame);
+  if (std::holds_alternative<ShardRegistry::Joined>(news) && shards_->are_complete()) introduce_shards();
   return std::vector<Event>();
 }
 
 // Handles a shard's frame: news about a client, or its range of a model for a client of this process.
-std::vector<Event> ShardRelay::take_from(std::size_t shard, const Frame& frame) {
+std::vector<Event> ShardRelay::handle_shard_frame(std::size_t shard, const Frame& frame) {
   const FrameType type = frame.header.type;
   const ClientId client = frame.header.client;
   if (client >= run_.coordinator().population()) return {};
   if (type == FrameType::linked && gate_.link(client, shard)) return begin(client);
   if (type == FrameType::lost && gate_.unlink(client, shard))
     return {Left{client, "shard " + std::to_string(shard) + " has lost it"}};
-  if (type == FrameType::part) return take_notice(shard, frame);
+  if (type == FrameType::part) return handle_notice(shard, frame);
   if (type == FrameType::model && std::ranges::find(local_.clients(), client) != local_.clients().end())
     local_.add(shard, frame);
   return {};
 }
 
-std::vector<Event> ShardRelay::take_notice(std::size_t shard, const Frame& frame) {
+std::vector<Event> ShardRelay::handle_notice(std::size_t shard, const Frame& frame) {
   const auto notice = decode_part(frame);
   if (!notice) return {};
   const RemoteShards::Moved moved = shards_->count(shard, notice.value());
-  run_.count_down(moved.down);
-  run_.count_up(moved.up);
+  run_.count_bytes_down(moved.down);
+  run_.count_bytes_up(moved.up);
   if (!shards_->is_current(notice.value())) return {};
-  return arrive(gate_.part(shard, frame.header.client, frame.header.round, notice.value().well));
+  return arrival_events(gate_.part(shard, frame.header.client, frame.header.round, notice.value().well));
 }
 
 std::vector<Event> ShardRelay::link(ClientId client) {
@@ -67,20 +67,20 @@ void ShardRelay::unlink(ClientId client) {
   if (shards_ != nullptr) gate_.unlink(client, 0);
 }
 
-void ShardRelay::served(ClientId client, Round round) { gate_.served(client, round); }
+void ShardRelay::record_served(ClientId client, Round round) { gate_.served(client, round); }
 
-std::vector<Event> ShardRelay::part(CompressedUpdate update) {
-  if (shards_ == nullptr) return arrive(std::move(update));
-  return arrive(gate_.part(update));
+std::vector<Event> ShardRelay::add_own_part(CompressedUpdate update) {
+  if (shards_ == nullptr) return arrival_events(std::move(update));
+  return arrival_events(gate_.part(update));
 }
 
-std::vector<Event> ShardRelay::ready(ClientId client) {
+std::vector<Event> ShardRelay::request_model(ClientId client) {
   if (!gate_.is_open(client)) return {Ready{client}};
   early_.insert(client);
   return {};
 }
 
-void ShardRelay::pass_on(const Parcel& update) {
+void ShardRelay::forward_parts(const Parcel& update) {
   for (std::size_t s = 1; s < update.frames(); ++s)
     static_cast<void>(transport_.send(shards_->rank_of(s), update[s]));
 }
@@ -93,7 +93,7 @@ std::vector<Event> ShardRelay::begin(ClientId client) {
   return {Joined{client}};
 }
 
-std::vector<Event> ShardRelay::arrive(std::optional<CompressedUpdate> whole) {
+std::vector<Event> ShardRelay::arrival_events(std::optional<CompressedUpdate> whole) {
   std::vector<Event> events;
   if (!whole) return events;
   const ClientId client = whole->info.client;
@@ -107,7 +107,7 @@ void ShardRelay::send_roster(ClientId client) {
 }
 
 // Sends clients the shards' addresses once all shards have joined, and registers local clients with them.
-void ShardRelay::introduce() {
+void ShardRelay::introduce_shards() {
   for (const ClientId client : connections_.clients()) send_roster(client);
   const std::int64_t count = options_.integer("server.shards");
   const Hello hello{agreed_digest(options_), run_.coordinator().layout().fingerprint(), 0, kProtocolVersion,

@@ -28,20 +28,20 @@ class ShardRelay {
   // Report that a client has connected to shard 0, disconnected, was sent a model, or has sent its part.
   std::vector<Event> link(ClientId client);
   void unlink(ClientId client);
-  void served(ClientId client, Round round);
-  std::vector<Event> part(CompressedUpdate update);
+  void record_served(ClientId client, Round round);
+  std::vector<Event> add_own_part(CompressedUpdate update);
   // Passes on a client's request for a model, once all parts of its update have arrived.
-  std::vector<Event> ready(ClientId client);
+  std::vector<Event> request_model(ClientId client);
   // Sends the other parts of a local client's update to their shards.
-  void pass_on(const Parcel& update);
+  void forward_parts(const Parcel& update);
 
  private:
-  std::vector<Event> take_from(std::size_t shard, const Frame& frame);
-  std::vector<Event> take_notice(std::size_t shard, const Frame& frame);
+  std::vector<Event> handle_shard_frame(std::size_t shard, const Frame& frame);
+  std::vector<Event> handle_notice(std::size_t shard, const Frame& frame);
   std::vector<Event> begin(ClientId client);
-  std::vector<Event> arrive(std::optional<CompressedUpdate> whole);
+  std::vector<Event> arrival_events(std::optional<CompressedUpdate> whole);
   void send_roster(ClientId client);
-  void introduce();
+  void introduce_shards();
 
   const Options& options_;
   Transport& transport_;

@@ -49,30 +49,30 @@ std::string ShardRole::run(const std::string& address, std::chrono::duration<dou
     if (news == Handshake::News::welcome) registered(address);
     if (news == Handshake::News::lost) handshake_->greet_again(0);
     if (news == Handshake::News::lost && was_welcome) first_shard_lost(received.fault().reason);
-    take(std::move(received));
+    handle_received(std::move(received));
   }
   return *end_;
 }
 
-void ShardRole::take(Result<Message> received) {
+void ShardRole::handle_received(Result<Message> received) {
   if (received && received.value().from == 0) {
     // Under mpirun rank 0 also has clients.
     const FrameType type = received.value().frame.header.type;
-    if (type != FrameType::hello && !is_from_member(type)) return take_from_first(received.value().frame);
+    if (type != FrameType::hello && !is_from_member(type)) return handle_first_shard(received.value().frame);
   }
   std::visit(Overloaded{
                  [](std::monostate) {}, [&](const Connections::Applicant& applicant) { admit(applicant); },
                  [&](const Frame& frame) {
                    if (frame.header.type == FrameType::update) take_part(frame);
-                   if (frame.header.type == FrameType::leave) lose({frame.header.client});
+                   if (frame.header.type == FrameType::leave) handle_lost_clients({frame.header.client});
                  },
-                 [&](const Connections::Lost& lost) { lose(lost.clients); },
+                 [&](const Connections::Lost& lost) { handle_lost_clients(lost.clients); },
                  [](const Connections::Garbled&) {},  // only shard 0 expels
              },
              connections_.take(std::move(received)));
 }
 
-void ShardRole::take_from_first(const Frame& frame) {
+void ShardRole::handle_first_shard(const Frame& frame) {
   if (frame.header.type == FrameType::refuse)
     throw ConfigError("refused by shard 0: " + decode_text(frame).value_or("no reason"));
   if (frame.header.type != FrameType::finish) return obey(frame);
@@ -91,7 +91,7 @@ void ShardRole::admit(const Connections::Applicant& applicant) {
   if (seat == Connections::Seat::fresh) link(applicant.client);
 }
 
-void ShardRole::lose(const std::vector<ClientId>& clients) {
+void ShardRole::handle_lost_clients(const std::vector<ClientId>& clients) {
   for (const ClientId client : clients) {
     connections_.remove(client);
     unlink(client);

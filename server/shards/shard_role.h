@@ -58,10 +58,10 @@ class ShardRole {
  private:
   using Clock = Transport::Clock;
 
-  void take(Result<Message> received);
-  void take_from_first(const Frame& frame);
+  void handle_received(Result<Message> received);
+  void handle_first_shard(const Frame& frame);
   void admit(const Connections::Applicant& applicant);
-  void lose(const std::vector<ClientId>& clients);
+  void handle_lost_clients(const std::vector<ClientId>& clients);
 
   const ParameterLayout& layout_;       // the whole model's layout
   std::optional<Handshake> handshake_;  // with shard 0; set from the first run() on

@@ -11,7 +11,7 @@
 namespace gossamer {
 
 void ValueStaleness::watch(const std::shared_ptr<const Parameters>& base) {
-  Watched& watched = watched_[base.get()];
+  WatchedVersion& watched = watched_[base.get()];
   if (watched.version.expired()) watched = {base, FloatBuffer(base->values.size(), 0.0F)};
 }
 

@@ -30,12 +30,12 @@ class ValueStaleness {
   const FloatBuffer& touches(const Parameters& base) const { return watched_.at(&base).touches; }
 
  private:
-  struct Watched {
+  struct WatchedVersion {
     std::weak_ptr<const Parameters> version;
     FloatBuffer touches;
   };
 
-  std::map<const Parameters*, Watched> watched_;
+  std::map<const Parameters*, WatchedVersion> watched_;
   std::vector<std::size_t> pending_;  // the indices changed by each update since the last commit()
 };
 

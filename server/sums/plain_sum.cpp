@@ -32,7 +32,7 @@ class PlainSum final : public RoundSum {
   }
 
   bool add(CompressedUpdate update) override {
-    Held& held = held_[update.info.client];
+    HeldUpdate& held = held_[update.info.client];
     held.update = std::move(update);
     if (guard_ && guard_->compares()) {
       // An unreadable update is refused later, in its turn.
@@ -40,28 +40,28 @@ class PlainSum final : public RoundSum {
       guard_->note(held.norm, steps_of(held.update.info));
     }
     // With backup workers nobody knows yet who will be among the first.
-    while (!has_backups_ && is_first_due()) add_first();
+    while (!has_backups_ && is_first_held_due()) add_first_held();
     return true;
   }
 
   void close() override {
-    while (!held_.empty()) add_first();
+    while (!held_.empty()) add_first_held();
   }
 
  private:
-  struct Held {
+  struct HeldUpdate {
     CompressedUpdate update;
     double norm = 0;  // computed only if the guard compares norms
   };
 
-  bool is_first_due() {
+  bool is_first_held_due() {
     if (held_.empty() || held_.begin()->first != view_->cohort[next_in_cohort_]) return false;
     // Whether the update is an outlier may be known only once all have arrived.
     return !guard_ || guard_->is_safe(held_.begin()->second.norm);
   }
 
-  void add_first() {
-    const Held held = std::move(held_.extract(held_.begin()).mapped());
+  void add_first_held() {
+    const HeldUpdate held = std::move(held_.extract(held_.begin()).mapped());
     ++next_in_cohort_;
     if (const auto reason = add_to_server(held)) {
       listener_->note_refused(held.update.info, *reason);
@@ -71,7 +71,7 @@ class PlainSum final : public RoundSum {
   }
 
   // Adds an update to the server, or returns why it does not count.
-  std::optional<std::string> add_to_server(const Held& held) {
+  std::optional<std::string> add_to_server(const HeldUpdate& held) {
     if (auto reason = listener_->objection_to(held.update)) return reason;
     if (guard_ && guard_->is_outlier(held.norm) &&
         guard_->is_outlier(held.norm / guard_->allowance(steps_of(held.update.info))))
@@ -94,7 +94,7 @@ class PlainSum final : public RoundSum {
   RoundView* view_ = nullptr;
   Listener* listener_ = nullptr;
   bool has_equal_steps_ = true;
-  std::map<ClientId, Held> held_;
+  std::map<ClientId, HeldUpdate> held_;
   std::size_t next_in_cohort_ = 0;  // an index into the cohort; all earlier clients' updates have been added
 };
 

@@ -39,7 +39,7 @@ void check_sum_size(const Options& options, const ParameterLayout& layout) {
 }
 
 Verdict give_up_updates(RoundView& view, const std::string& reason) {
-  note_given_up(view, "the updates", reason);
+  record_abandoned_sum(view, "the updates", reason);
   return Verdict::give_up;
 }
 
@@ -51,7 +51,7 @@ class SecureSums::Steps final : public RoundPhase {
   Steps(SecureSums& sums, Moment moment) : sums_(sums), moment_(moment) {}
 
   Moment moment() const override { return moment_; }
-  Poll ask(RoundView& view) override { return sums_.ask(moment_, view); }
+  Poll next_poll(RoundView& view) override { return sums_.next_poll(moment_, view); }
   Verdict close(const Answers& answers, RoundView& view) override { return sums_.close_poll(answers, view); }
   bool needs_current_members() const override { return true; }
 
@@ -96,12 +96,12 @@ void SecureSums::open(RoundView& view, std::int64_t fewest, Listener& listener) 
   early_verdict_.reset();
 }
 
-Poll SecureSums::ask(Moment moment, RoundView& view) {
-  if (!exchange_) begin(view);
+Poll SecureSums::next_poll(Moment moment, RoundView& view) {
+  if (!exchange_) begin_sum(view);
   if (moment == Moment::unmask && exchange_->stage() == SumExchange::Stage::vectors)
     exchange_->close_vectors(static_cast<std::size_t>(fewest_));
-  if (!exchange_ || exchange_->stage() == SumExchange::Stage::given_up) return poll_of_nobody();
-  return exchange_->has_poll() ? series_.stamp(exchange_->ask()) : Poll{};
+  if (!exchange_ || exchange_->stage() == SumExchange::Stage::given_up) return empty_poll();
+  return exchange_->has_poll() ? series_.stamp_poll(exchange_->next_poll()) : Poll{};
 }
 
 Verdict SecureSums::close_poll(const Answers& answers, RoundView& view) {
@@ -118,17 +118,17 @@ Verdict SecureSums::close_poll(const Answers& answers, RoundView& view) {
   return Verdict::fail;
 }
 
-void SecureSums::begin(RoundView& view) {
-  auto terms = terms_for(view.cohort, view.round);
+void SecureSums::begin_sum(RoundView& view) {
+  auto terms = context_for(view.cohort, view.round);
   if (terms) {
-    exchange_ = series_.begin(std::move(terms).value());
+    exchange_ = series_.begin_exchange(std::move(terms).value());
     return;
   }
   // A cohort may be too small by chance. If no cohort could be large enough, fail instead of wasting rounds.
   std::vector<ClientId> present = view.present();
   const std::size_t here = present.size();
   present.resize(std::min(here, static_cast<std::size_t>(cohort_size_)));
-  if (const auto usual = terms_for(std::move(present), view.round); !usual) {
+  if (const auto usual = context_for(std::move(present), view.round); !usual) {
     view.note = "no secure aggregation is possible with the " + std::to_string(here) +
                 " connected clients: " + usual.fault().reason;
     early_verdict_ = Verdict::fail;
@@ -137,7 +137,7 @@ void SecureSums::begin(RoundView& view) {
   early_verdict_ = give_up_updates(view, terms.fault().reason);
 }
 
-Result<secure_sum::Context> SecureSums::terms_for(std::vector<ClientId> cohort, Round round) {
+Result<secure_sum::Context> SecureSums::context_for(std::vector<ClientId> cohort, Round round) {
   if (gradient_ > 0)
     return series_.next_terms(std::move(cohort), SummedAnswers(WorkTerms::kTrial, gradient_).shape());
   const secure_sum::Settings& settings = series_.settings();
@@ -178,7 +178,7 @@ ModelStream::Broadcast SecureSums::requests(const WorkTerms& terms, std::set<Cli
 
 // Sums of integers do not depend on their order.
 bool SecureSums::add(CompressedUpdate update) {
-  const auto reason = exchange_->take(update);
+  const auto reason = exchange_->add_masked_vector(update);
   if (reason) listener_->note_refused(update.info, *reason);
   return !reason;
 }
@@ -206,7 +206,7 @@ Verdict SecureSums::read_mean(RoundView& view) {
 
 // Reads the sum as a line search's gradient, which goes to the phases and not to the Server.
 Verdict SecureSums::read_gradient(RoundView& view) {
-  auto pooled = SummedAnswers(WorkTerms::kTrial, gradient_).pooled(exchange_->sum().totals);
+  auto pooled = SummedAnswers(WorkTerms::kTrial, gradient_).decode_sum(exchange_->sum().totals);
   if (!pooled) return give_up_updates(view, pooled.fault().reason);
   if (pooled.value().content.payload.size() == 0) {
     view.note = "a client's gradient is beyond the range of the secure aggregation; standardise the data";
@@ -224,7 +224,7 @@ void SecureSums::save(CheckpointWriter& writer, Round version) const {
 }
 
 void SecureSums::restore(const CheckpointReader& reader) {
-  auto bounds = reader.has(kBoundsSection) ? bounds_in(reader.section(kBoundsSection)) : SumBounds();
+  auto bounds = reader.has(kBoundsSection) ? parse_bounds(reader.section(kBoundsSection)) : SumBounds();
   if (!bounds) throw FileError("checkpoint: the bounds of its secure aggregation are invalid");
   bounds_ = std::move(*bounds);
   series_.digests().restore(reader);

@@ -34,10 +34,10 @@ class SecureSums final : public RoundSum {
  private:
   class Steps;
 
-  Poll ask(Moment moment, RoundView& view);
+  Poll next_poll(Moment moment, RoundView& view);
   Verdict close_poll(const Answers& answers, RoundView& view);
-  void begin(RoundView& view);
-  Result<secure_sum::Context> terms_for(std::vector<ClientId> cohort, Round round);
+  void begin_sum(RoundView& view);
+  Result<secure_sum::Context> context_for(std::vector<ClientId> cohort, Round round);
   Verdict read_mean(RoundView& view);
   Verdict read_gradient(RoundView& view);
 

@@ -30,7 +30,7 @@ class PairwiseExchange final : public SumExchange {
     const Step step = server_.step();
     std::vector<ClientId> answered;
     for (const auto& [client, answer] : answers) {
-      if (auto reason = step == Step::mask ? read_acknowledgement(answer) : read(answer)) {
+      if (auto reason = step == Step::mask ? read_acknowledgement(answer) : read_answer(answer)) {
         note_refusal(code_of_decline(answer.content.payload.bytes));
         actions.emplace_back(Refuse{client, answer.info.round, std::move(*reason)});
       } else {
@@ -79,7 +79,7 @@ class PairwiseExchange final : public SumExchange {
   // Returns why an answer is not a bare acknowledgement, which is all that the `mask` question expects.
   static std::optional<std::string> read_acknowledgement(const CompressedUpdate& answer) {
     if (answer.content.payload.size() == 0) return std::nullopt;
-    return declined(answer).value_or("an answer in place of an acknowledgement");
+    return decline_reason(answer).value_or("an answer in place of an acknowledgement");
   }
 
   secure_sum::SumServer server_;
@@ -130,24 +130,24 @@ SumExchange::SumExchange(Stage first, const secure_sum::Context& context)
       cohort_size_(context.size()),
       least_survivors_(context.plan().least_survivors) {}
 
-Poll SumExchange::ask() {
+Poll SumExchange::next_poll() {
   has_spent_digest_ = stage_ == Stage::unmasking;
   return poll();
 }
 
-std::optional<std::string> SumExchange::declined(const CompressedUpdate& answer) {
+std::optional<std::string> SumExchange::decline_reason(const CompressedUpdate& answer) {
   const auto reason = reason_of_decline(answer.content.payload.bytes);
   return reason ? std::optional("it declines the secure aggregation: " + *reason) : std::nullopt;
 }
 
-std::optional<std::string> SumExchange::read(const CompressedUpdate& answer) {
-  if (auto reason = declined(answer)) return reason;
+std::optional<std::string> SumExchange::read_answer(const CompressedUpdate& answer) {
+  if (auto reason = decline_reason(answer)) return reason;
   auto fault = add(answer.info.client, answer.content.payload.bytes);
   return fault ? std::optional(std::move(fault->reason)) : std::nullopt;
 }
 
-std::optional<std::string> SumExchange::take(const CompressedUpdate& answer) {
-  auto reason = read({answer.info, {answer.content.elements, in_memory(answer.content.payload)}});
+std::optional<std::string> SumExchange::add_masked_vector(const CompressedUpdate& answer) {
+  auto reason = read_answer({answer.info, {answer.content.elements, in_memory(answer.content.payload)}});
   if (!reason) survivors_.push_back(answer.info.client);
   return reason;
 }

@@ -18,9 +18,9 @@ namespace gossamer {
 class SumExchange {
  public:
   enum class Stage : std::uint8_t {
-    keys,       // ask() and close()
-    vectors,    // expect(), take() for each answer, close_vectors()
-    unmasking,  // ask() and close()
+    keys,       // next_poll() and close()
+    vectors,    // expect(), add_masked_vector() for each answer, close_vectors()
+    unmasking,  // next_poll() and close()
     done,
     given_up,
   };
@@ -40,14 +40,14 @@ class SumExchange {
   // Returns the unmasked sum. Requires Stage::done.
   virtual const secure_sum::Residues& sum() const = 0;
 
-  Poll ask();
-  // Takes the answers to ask(). Adds a Refuse per invalid or declining answer to `actions`.
+  Poll next_poll();
+  // Takes the answers to next_poll(). Adds a Refuse per invalid or declining answer to `actions`.
   virtual void close(const Answers& answers, Actions& actions) = 0;
 
   // Prepares for masked vectors under this digest. Returns SumRequest::invitation.
   virtual SharedBytes expect(const secure_sum::Digest& digest) = 0;
   // Adds a masked vector, or returns why it does not count.
-  std::optional<std::string> take(const CompressedUpdate& answer);
+  std::optional<std::string> add_masked_vector(const CompressedUpdate& answer);
   // Gives the sum up if it has fewer vectors than `least`, or than its terms demand.
   void close_vectors(std::size_t least);
 
@@ -58,9 +58,10 @@ class SumExchange {
   virtual std::optional<Fault> add(ClientId client, secure_sum::ByteSpan answer) = 0;
   // Called by close_vectors() if there are enough survivors.
   virtual void end_vectors() = 0;
-  // read() is add() for an answer that may decline. Both functions return why the answer does not count.
-  std::optional<std::string> read(const CompressedUpdate& answer);
-  static std::optional<std::string> declined(const CompressedUpdate& answer);
+  // read_answer() is add() for an answer that may decline. Both functions return why the answer does not
+  // count.
+  std::optional<std::string> read_answer(const CompressedUpdate& answer);
+  static std::optional<std::string> decline_reason(const CompressedUpdate& answer);
   void note_refusal(FailureCode code) noexcept { is_repeated_ |= code == FailureCode::answered_before; }
   void give_up(std::string reason);
   // Returns whether there are enough clients(), and gives the sum up if not.

@@ -29,12 +29,12 @@ Result<secure_sum::Context> SumSeries::next_terms(std::vector<ClientId> cohort, 
   return secure_sum::Context::of(std::move(terms));
 }
 
-std::unique_ptr<SumExchange> SumSeries::begin(secure_sum::Context terms) {
+std::unique_ptr<SumExchange> SumSeries::begin_exchange(secure_sum::Context terms) {
   ++next_.number;
   return make_sum_exchange(std::move(terms), roster_);
 }
 
-Poll SumSeries::stamp(Poll poll) {
+Poll SumSeries::stamp_poll(Poll poll) {
   poll.number = ++polls_;
   // The link to the second server has a time-out of its own.
   if (poll.task != WorkTerms::kUnmask) poll.patience_s = patience_s_;
@@ -47,7 +47,7 @@ secure_sum::Digest SumSeries::digest_of(const WorkTerms& terms, const Compressed
                         secure_sum::bytes_of(agreed_.with(scale_.bytes, encoding)));
 }
 
-void note_given_up(RoundView& view, const std::string& subject, const std::string& reason) {
+void record_abandoned_sum(RoundView& view, const std::string& subject, const std::string& reason) {
   view.metrics.sums_given_up = view.metrics.sums_given_up.value_or(0) + 1;
   view.add_note("the secure aggregation of " + subject + " is given up: " + reason);
 }

@@ -28,9 +28,9 @@ class SumSeries {
   // Returns the next sum's terms, with at most `most_lost` lost clients. Fails if the cohort is too small.
   Result<secure_sum::Context> next_terms(std::vector<ClientId> cohort, secure_sum::Shape shape,
                                          std::uint32_t most_lost = secure_sum::kMostClients) const;
-  std::unique_ptr<SumExchange> begin(secure_sum::Context terms);
+  std::unique_ptr<SumExchange> begin_exchange(secure_sum::Context terms);
   // Gives a poll its number and its deadline.
-  Poll stamp(Poll poll);
+  Poll stamp_poll(Poll poll);
 
   // Sets the content of the run's Brief, which the digests of later sums cover.
   void use_scale(SharedBytes scale) noexcept { scale_ = std::move(scale); }
@@ -55,8 +55,8 @@ class SumSeries {
 // close_sum() in place of close(). `series` must outlive the result.
 std::unique_ptr<RoundPhase> make_summed_phase(std::unique_ptr<RoundPhase> phase, SumSeries& series);
 // Returns a poll without recipients, so that a phase's close() gives its verdict at once.
-inline Poll poll_of_nobody() { return {WorkTerms::kSum, {Question{{}, std::vector<ClientId>()}}}; }
+inline Poll empty_poll() { return {WorkTerms::kSum, {Question{{}, std::vector<ClientId>()}}}; }
 // Counts a sum that is given up in the round's metrics, and adds the reason to its note.
-void note_given_up(RoundView& view, const std::string& subject, const std::string& reason);
+void record_abandoned_sum(RoundView& view, const std::string& subject, const std::string& reason);
 
 }  // namespace gossamer

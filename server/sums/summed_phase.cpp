@@ -23,11 +23,11 @@ class SummedPhase final : public RoundPhase {
 
   Poll ask(RoundView& view) override {
     if (!exchange_ && !begin(view)) return {};
-    if (!exchange_) return poll_of_nobody();
-    if (exchange_->has_poll()) return series_.stamp(exchange_->ask());
+    if (!exchange_) return empty_poll();
+    if (exchange_->has_poll()) return series_.stamp_poll(exchange_->next_poll());
     const Compressed& content = poll_.questions.front().content;
     const SumRequest request{content.payload, exchange_->expect(digest_)};
-    return series_.stamp(
+    return series_.stamp_poll(
         {poll_.task, {Question{{content.elements, request.encode()}, exchange_->clients()}}});
   }
 
@@ -37,7 +37,7 @@ class SummedPhase final : public RoundPhase {
       exchange_->close(answers, view.actions);
     } else {
       for (const auto& [client, answer] : answers) {
-        if (auto reason = exchange_->take(answer))
+        if (auto reason = exchange_->add_masked_vector(answer))
           view.actions.emplace_back(Refuse{client, view.round, std::move(*reason)});
       }
       exchange_->close_vectors(poll_.needs_all ? cohort_size_ : 0);
@@ -49,7 +49,7 @@ class SummedPhase final : public RoundPhase {
     if (is_spent_) series_.digests().add(digest_);
     if (ended->stage() == SumExchange::Stage::given_up) return give_up(ended->failure(), view);
     const SummedAnswers summed(poll_.task, poll_.width);
-    auto pooled = summed.pooled(ended->sum().totals);
+    auto pooled = summed.decode_sum(ended->sum().totals);
     if (!pooled) return give_up(pooled.fault().reason, view);
     if (summed.loses_names(ended->sum().totals)) view.add_note(kLostNamedMetrics);
     const Verdict verdict = phase_->close_sum({ended->clients(), std::move(pooled).value()}, view);
@@ -88,7 +88,7 @@ class SummedPhase final : public RoundPhase {
     cohort_size_ = cohort.size();
     auto context = series_.next_terms(std::move(cohort), SummedAnswers(poll_.task, poll_.width).shape());
     if (context) {
-      exchange_ = series_.begin(std::move(context).value());
+      exchange_ = series_.begin_exchange(std::move(context).value());
     } else {
       refusal_ = context.fault().reason;
     }
@@ -100,7 +100,7 @@ class SummedPhase final : public RoundPhase {
   }
 
   Verdict give_up(const std::string& reason, RoundView& view) {
-    note_given_up(view, subject_of_task(poll_.task), reason);
+    record_abandoned_sum(view, subject_of_task(poll_.task), reason);
     return phase_->miss_sum(is_spent_, view);
   }
 

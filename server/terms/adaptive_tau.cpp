@@ -91,15 +91,15 @@ AdaptiveTau::Verdict AdaptiveTau::observe(const std::vector<Reported>& reports, 
     plan_ = Plan::end;
   } else if (verdict == Verdict::diverged) {
     steps_ = 1;
-    choose({}, now);
+    choose_tau({}, now);
   } else {
-    choose(estimates, now);
+    choose_tau(estimates, now);
   }
   return verdict;
 }
 
 // Chooses the next tau, so that the next round and the final measurement fit the remaining budget.
-void AdaptiveTau::choose(const TauEstimates& estimates, Seconds now) {
+void AdaptiveTau::choose_tau(const TauEstimates& estimates, Seconds now) {
   if (estimates.rho > 0 && estimates.beta > 0) {
     steps_ = best_tau(estimates, settings_.lr, settings_.phi, settings_.budget_s,
                       std::min(kMostTauGrowth * steps_, settings_.most));

@@ -56,7 +56,7 @@ class AdaptiveTau {
   void restore(const CheckpointReader& reader);
 
  private:
-  void choose(const TauEstimates& estimates, Seconds now);
+  void choose_tau(const TauEstimates& estimates, Seconds now);
 
   Settings settings_;
   Plan plan_ = Plan::train;

@@ -35,7 +35,7 @@ Seconds median(std::vector<Seconds> rounds) {
   return *middle;
 }
 
-std::string three_digits(double value) {
+std::string format_three_digits(double value) {
   char text[32];
   std::snprintf(text, sizeof text, "%.3g", value);
   return text;
@@ -57,7 +57,7 @@ MethodChoice::MethodChoice(Settings settings)
 void MethodChoice::observe(std::optional<double> delivered, Seconds duration) {
   if (settled_) return;
   if (std::exchange(first_, false)) return;
-  if (watched_) return watch(delivered);
+  if (watched_) return watch_for_change(delivered);
   rounds_[method_].push_back(duration);
   // The residual grows from round to round, so the last value is the most telling.
   if (delivered) delivered_ = delivered;
@@ -68,7 +68,7 @@ double MethodChoice::slowdown_at(double delivered) const noexcept {
   return 1 + settings_.drag * (1 / std::max(delivered, kLeastDelivered) - 1);
 }
 
-std::size_t MethodChoice::best() const noexcept {
+std::size_t MethodChoice::cheapest_method() const noexcept {
   std::size_t best = 0;
   for (std::size_t m = estimates_.size(); m-- > 0;) {
     if (estimates_[m].tried && (!estimates_[best].tried || estimates_[m].cost() <= estimates_[best].cost()))
@@ -86,7 +86,7 @@ void MethodChoice::end_trial() {
   }
   rounds_done_ = 0;
   delivered_.reset();
-  const bool hopeless = lap_ == 0 && here.tried && here.seconds > estimates_[best()].cost();
+  const bool hopeless = lap_ == 0 && here.tried && here.seconds > estimates_[cheapest_method()].cost();
   while (!hopeless && method_ > 0) {
     if (is_in_lap_[--method_]) return;
   }
@@ -94,7 +94,7 @@ void MethodChoice::end_trial() {
 }
 
 void MethodChoice::end_lap() {
-  method_ = best();
+  method_ = cheapest_method();
   watched_ = lap_ == kRetryCostRatios.size();
   if (watched_) return;
   const double limit = kRetryCostRatios[lap_++] * estimates_[method_].cost();
@@ -107,7 +107,7 @@ void MethodChoice::end_lap() {
   }
 }
 
-void MethodChoice::watch(std::optional<double> delivered) {
+void MethodChoice::watch_for_change(std::optional<double> delivered) {
   Estimate& here = estimates_[method_];
   if (delivered) {
     slowdown_sum_ += slowdown_at(*delivered);
@@ -124,8 +124,8 @@ void MethodChoice::watch(std::optional<double> delivered) {
   slowdown_sum_ = 0;
   rounds_done_ = slowdown_count_ = 0;
   if (resume_first_lap()) return;
-  if (here.cost() > kCostTolerance * estimates_[best()].cost()) {
-    method_ = best();
+  if (here.cost() > kCostTolerance * estimates_[cheapest_method()].cost()) {
+    method_ = cheapest_method();
     previous_slowdown_ = 0;
   } else {
     settled_ = !grows;
@@ -135,7 +135,7 @@ void MethodChoice::watch(std::optional<double> delivered) {
 bool MethodChoice::resume_first_lap() noexcept {
   std::size_t last = 0;
   while (last < method_ && rounds_[last].empty()) ++last;
-  if (last == 0 || estimates_[last].seconds > estimates_[best()].cost()) return false;
+  if (last == 0 || estimates_[last].seconds > estimates_[cheapest_method()].cost()) return false;
   method_ = last - 1;
   std::fill_n(is_in_lap_.begin(), last, true);
   previous_slowdown_ = 0;
@@ -148,8 +148,8 @@ std::string MethodChoice::describe(const std::vector<std::string>& names) const 
   std::string text = names.at(method_) + " (seconds a round, times rounds:";
   for (std::size_t m = estimates_.size(); m-- > 0;) {
     if (!estimates_[m].tried) continue;
-    text += (text.ends_with(':') ? " " : ", ") + names[m] + ' ' + three_digits(estimates_[m].seconds) +
-            " x " + three_digits(estimates_[m].slowdown);
+    text += (text.ends_with(':') ? " " : ", ") + names[m] + ' ' + format_three_digits(estimates_[m].seconds) +
+            " x " + format_three_digits(estimates_[m].slowdown);
   }
   return text + ')';
 }

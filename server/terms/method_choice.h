@@ -60,12 +60,12 @@ class MethodChoice {
  private:
   void end_trial();
   void end_lap();
-  void watch(std::optional<double> delivered);
+  void watch_for_change(std::optional<double> delivered);
   // Resumes the first lap if the method that cut it short is no longer too slow. Returns whether it did.
   bool resume_first_lap() noexcept;
   double slowdown_at(double delivered) const noexcept;
   // Returns the cheapest method tried; at equal cost, the one that compresses less.
-  std::size_t best() const noexcept;
+  std::size_t cheapest_method() const noexcept;
 
   Settings settings_;
   std::size_t method_;

@@ -94,7 +94,7 @@ TEST(SiteReport, KeepsTheAreasOfLargeSitesAtAnyScale) {
       exact += scored_rows(positives, negatives);
       sent += after_the_wire(scored_rows(positives, negatives));
     }
-    const CurveAreas right = areas_of(exact.scores[1]), found = areas_of(sent.scores[1]);
+    const CurveAreas right = curve_areas(exact.scores[1]), found = curve_areas(sent.scores[1]);
     EXPECT_LT(sent.scores[1].negatives.size(), 3 * 700U);
     EXPECT_NEAR(found.auc, right.auc, 0.002) << one.scale;
     EXPECT_NEAR(found.average_precision, right.average_precision, 0.002) << one.scale;
@@ -112,8 +112,8 @@ TEST(SiteReport, HasTheTopFiveOnlyIfAllLabelsWereRanked) {
 TEST(SiteReport, TheLargestSiteFitsItsBins) {
   ScoreHistogram histogram;
   for (int i = 0; i < 4000; ++i) histogram.push_back({static_cast<float>(i), i < 3000 ? 1'430'000U : 1U});
-  EXPECT_LE(condensed(histogram).size(), kMostScoreBins);
-  EXPECT_EQ(count_of(condensed(histogram)), count_of(histogram));
+  EXPECT_LE(condense_histogram(histogram).size(), kMostScoreBins);
+  EXPECT_EQ(example_count(condense_histogram(histogram)), example_count(histogram));
 }
 
 TEST(SiteReport, IsRefusedIfCutLengthenedOrAtOddsWithItsTotals) {

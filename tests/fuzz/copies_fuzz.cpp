@@ -61,7 +61,8 @@ void read_record(Bytes bytes) {
 
 FloatBuffer model_in(HeldRange& range) {
   FloatBuffer values;
-  range.show({Do::show_model}, [&](ShardSection section) { values = std::move(section.values); });
+  range.answer_show_order({Do::show_model},
+                          [&](ShardSection section) { values = std::move(section.values); });
   return values;
 }
 
@@ -81,7 +82,7 @@ void hold_range(const Options& options, Bytes script) {
   auto replaced = started({});
   std::uint64_t position = 1;
   const auto order = [&](const ShardOrder& given) {
-    for (HeldRange* range : {kept.get(), replaced.get()}) range->carry_out(given, position);
+    for (HeldRange* range : {kept.get(), replaced.get()}) range->apply_order(given, position);
     ++position;
   };
   for (; script.size() >= 10; script = script.subspan(10)) {
@@ -94,7 +95,7 @@ void hold_range(const Options& options, Bytes script) {
       const FrameHeader header{.type = FrameType::update, .round = 1, .client = client, .elements = kFloats};
       const Frame part = frame_of(header, script.subspan(2, kind > 240 ? 7 : 8));
       const std::uint64_t serving = position - 1 - kind / 4 % 4;
-      for (HeldRange* range : {kept.get(), replaced.get()}) range->take(as_part(part, 1, serving));
+      for (HeldRange* range : {kept.get(), replaced.get()}) range->add_update_part(as_part(part, 1, serving));
     } else if (kind % 4 == 2 && std::exchange(is_well[client], false)) {
       order({Do::add_stale, client, 1, 1});
       order({Do::commit});

@@ -36,7 +36,7 @@ void meet(std::span<const std::uint8_t> rest) {
     const ClientId peer = item[1] % 3;
     const auto rank = static_cast<Rank>(item[1] % 6 + 1);
     const std::uint8_t a = item[2] % 4, b = item[3] % 4, c = item[4] % 4;
-    const auto say = [&](const Frame& frame) { meeting.take(Message{rank, frame}, now); };
+    const auto say = [&](const Frame& frame) { meeting.handle_received(Message{rank, frame}, now); };
     switch (item[0] % 6) {
       case 0:
         say(encode_hello(0, peer, hello, item[4] / 128U));
@@ -64,7 +64,7 @@ void meet(std::span<const std::uint8_t> rest) {
       }
       default:
         now += std::chrono::seconds(item[2]);
-        meeting.take(Fault{static_cast<FaultKind>(b), "a fault", rank}, now);
+        meeting.handle_received(Fault{static_cast<FaultKind>(b), "a fault", rank}, now);
     }
   }
 }

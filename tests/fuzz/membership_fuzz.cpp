@@ -21,18 +21,18 @@ void check(const Leader::Actions& actions, Member& member) {
     require(order.ok());
     if (const auto* formed = std::get_if<Membership>(&order.value()))
       require(formed->group.members.size() >= kLeast);
-    if (send->to == 0) member.heard(order.value());
+    if (send->to == 0) member.handle_order(order.value());
   }
 }
 
 void do_duty(Member& member, Rank suspect) {
   using Duty = Member::Duty;
   const Duty duty = member.duty();
-  if (duty == Duty::listen) member.listening("here");
-  if (duty == Duty::connect) suspect > 2 ? member.broke(suspect) : member.connected();
-  if (duty == Duty::copy) member.copied();
-  if (duty == Duty::sum) member.summed(0);
-  if (duty == Duty::apply) member.applied();
+  if (duty == Duty::listen) member.on_listening("here");
+  if (duty == Duty::connect) suspect > 2 ? member.report_broken_link(suspect) : member.on_connected();
+  if (duty == Duty::copy) member.on_copied();
+  if (duty == Duty::sum) member.on_summed(0);
+  if (duty == Duty::apply) member.on_applied();
 }
 
 // Small numbers, so that messages fit together, and now and then the largest.
@@ -79,14 +79,14 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const ClientId client = item[1] % 4;
     if (const int kind = item[0] % 8; kind > 5) {
       check(kind == 6       ? leader.add_peer(client)
-            : item[2] < 128 ? leader.lost(client)
-                            : leader.left(client),
+            : item[2] < 128 ? leader.peer_lost(client)
+                            : leader.peer_left(client),
             member);
       continue;
     }
     const Frame frame = frame_of(item, payload);
-    if (const auto answer = decode_answer(frame)) check(leader.heard(answer.value()), member);
-    if (const auto order = decode_order(frame)) member.heard(order.value());
+    if (const auto answer = decode_answer(frame)) check(leader.handle_answer(answer.value()), member);
+    if (const auto order = decode_order(frame)) member.handle_order(order.value());
     do_duty(member, item[5] % 4);
   }
   return 0;

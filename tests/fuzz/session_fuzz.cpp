@@ -105,7 +105,7 @@ class Line {
     }
     if (has_forged_) return;
     require(client().received == server().sent && server().received == client().sent);
-    require(client().session.kept() == 0 && server().session.kept() == 0);
+    require(client().session.unconfirmed_count() == 0 && server().session.unconfirmed_count() == 0);
   }
 
  private:
@@ -139,7 +139,7 @@ class Line {
       if (session_word(frame.header) != SessionWord::open) return reconnect();
       to.session.attach(0);
     }
-    const Result<bool> is_for_caller = to.session.hear(frame);
+    const Result<bool> is_for_caller = to.session.handle_frame(frame);
     if (!is_for_caller) return reconnect();
     if (!is_for_caller.value() || frame.header.type != FrameType::chunk || has_forged_) return;
     require(frame.header.sequence == to.received++ && frame.payload.bytes[0] == std::byte{1});

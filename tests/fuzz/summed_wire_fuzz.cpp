@@ -45,7 +45,7 @@ void read_answers(std::span<const std::byte> input) {
   constexpr std::size_t kWidth = 3;
   const auto pooled = [&](std::int64_t task) {
     const SummedAnswers answers(task, kWidth);
-    return answers.pooled(spoiled(std::vector<std::uint64_t>(answers.shape().totals), input));
+    return answers.decode_sum(spoiled(std::vector<std::uint64_t>(answers.shape().totals), input));
   };
   if (const auto sums = pooled(WorkTerms::kMeasure))
     require(FeatureSums::decode(sums.value().content, kWidth).ok());

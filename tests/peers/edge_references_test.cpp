@@ -63,18 +63,18 @@ TEST_F(Edge, BothEndsAgreeAndMeetAtTheirMeanEvenIfRequestsCross) {
   }
   for (std::size_t i = 0; i < kFloats; ++i) {
     const float mean = (first_a.model.values()[i] + first_b.model.values()[i]) / 2;
-    EXPECT_NEAR(a_.references.of(7)[i], b_.references.of(7)[i], 1e-5);
+    EXPECT_NEAR(a_.references.reference_for(7)[i], b_.references.reference_for(7)[i], 1e-5);
     EXPECT_NEAR(a_.model.values()[i], mean, 1e-4);
     EXPECT_NEAR(b_.model.values()[i], mean, 1e-4);
   }
-  EXPECT_EQ(a_.references.of(8)[0], 1) << "another neighbour's";
+  EXPECT_EQ(a_.references.reference_for(8)[0], 1) << "another neighbour's";
 }
 
 TEST_F(Edge, AMalformedMessageChangesNothing) {
   const End before = a_;
   EXPECT_FALSE(exchange(a_, message(a_), as_they_are(SharedFloats::of(FloatBuffer(3, 0.0F)))));
   EXPECT_TRUE(std::ranges::equal(a_.model.values(), before.model.values()));
-  EXPECT_EQ(a_.references.of(7)[0], 1);
+  EXPECT_EQ(a_.references.reference_for(7)[0], 1);
 }
 
 }  // namespace

@@ -168,7 +168,7 @@ TEST_F(TwoCentres, AChangeTravelsOnceItIsSignificant) {
 
   const Compressed second = sender.publish(update, own);
   EXPECT_EQ(second.payload.size(), 8U);
-  ASSERT_TRUE(receiver.take({0, 1, 2, 0, second}, mirror).ok());
+  ASSERT_TRUE(receiver.apply_share({0, 1, 2, 0, second}, mirror).ok());
   EXPECT_TRUE(std::ranges::equal(mirror.values(), own.values()));
   EXPECT_TRUE(std::ranges::equal(sender.residual(), FloatBuffer(kTrainedFloats, 0.0F)));
 }
@@ -176,7 +176,7 @@ TEST_F(TwoCentres, AChangeTravelsOnceItIsSignificant) {
 TEST_F(TwoCentres, InvalidMessagesChangeNoModel) {
   const auto take = [&](ClientId from, Round round, float value) {
     const Compressed content = as_they_are(SharedFloats::of(FloatBuffer(kCentreFloats, value)));
-    return receiver.take({from, 1, round, 0, content}, mirror).ok();
+    return receiver.apply_share({from, 1, round, 0, content}, mirror).ok();
   };
   EXPECT_FALSE(take(1, 1, 2)) << "from itself";
   EXPECT_FALSE(take(-1, 1, 2));

@@ -68,8 +68,8 @@ TEST(ExactCoins, BernoulliIsExactIfTheFractionEnds) {
 
 TEST(ExactCoins, BelowRejectsTheWordThatWouldBiasIt) {
   ScriptedBytes zero({0, 0, 0, 0}, 255), one({0, 0, 0, 1}, 255);  // 2^32 = 1 modulo 3
-  EXPECT_EQ(ExactCoins(zero).below(3), 2U);
-  EXPECT_EQ(ExactCoins(one).below(3), 0U);
+  EXPECT_EQ(ExactCoins(zero).uniform_below(3), 2U);
+  EXPECT_EQ(ExactCoins(one).uniform_below(3), 0U);
 }
 
 TEST(ExactCoins, BernoulliExpHasItsProbability) {

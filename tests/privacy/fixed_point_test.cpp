@@ -209,7 +209,7 @@ TEST(NoisyEncoding, NoUpdateExceedsTheAccountedNorm) {
     for (std::uint64_t round = 0; round < 200; ++round) {
       const auto update = peaked_update(300, round % 2 == 0 ? 2 : 1e38, round);
       const double norm =
-          std::sqrt(squared_length(encoding.round(update, RandomRotation(300, 1, round), coins)));
+          std::sqrt(squared_length(encoding.quantize(update, RandomRotation(300, 1, round), coins)));
       ASSERT_LE(norm, most) << bits;
       ASSERT_GT(norm, 0.8 * encoding.release().clip_norm) << bits;
     }

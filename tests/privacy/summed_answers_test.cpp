@@ -20,7 +20,7 @@ Result<CompressedUpdate> pool_answers(const SummedAnswers& summed,
     EXPECT_EQ(totals.size(), sum.size());
     for (std::size_t i = 0; i < sum.size(); ++i) sum[i] += totals.at(i);
   }
-  return summed.pooled(sum);
+  return summed.decode_sum(sum);
 }
 
 Evaluation pool_evaluations(std::size_t classes, const std::vector<Evaluation>& parts) {
@@ -112,8 +112,8 @@ TEST(SummedAnswers, TotalsOfDeviatingClientsAreFaults) {
     const SummedAnswers summed(task, 3);
     std::vector<std::uint64_t> totals(summed.shape().totals, ~std::uint64_t{0} << 62U);
     if (task == WorkTerms::kTrial) totals.front() = 0;
-    EXPECT_FALSE(summed.pooled(totals)) << task;
-    EXPECT_FALSE(summed.pooled({})) << task;
+    EXPECT_FALSE(summed.decode_sum(totals)) << task;
+    EXPECT_FALSE(summed.decode_sum({})) << task;
   }
 }
 

@@ -16,7 +16,7 @@ TEST(SearchDirections, EndAQuadraticInAsManyStepsAsItHasVariables) {
   for (SearchDirections directions : {SearchDirections::lbfgs(5), SearchDirections::conjugate_gradient()}) {
     std::vector<double> gradient{1, 1, 1, 1, 1};
     for (std::size_t k = 0; k < curvatures.size(); ++k) {
-      const SearchLine line = directions.line(gradient);
+      const SearchLine line = directions.next_line(gradient);
       std::vector<double> step = line.direction, change = line.direction;
       for (std::size_t i = 0; i < change.size(); ++i) change[i] *= curvatures[i];
       const double length = -line.slope / inner_product(step, change);
@@ -25,7 +25,7 @@ TEST(SearchDirections, EndAQuadraticInAsManyStepsAsItHasVariables) {
         change[i] *= length;
         gradient[i] += change[i];
       }
-      directions.remember(step, change);
+      directions.add_pair(step, change);
     }
     EXPECT_LT(std::sqrt(inner_product(gradient, gradient)), 1e-8);
   }
@@ -33,12 +33,12 @@ TEST(SearchDirections, EndAQuadraticInAsManyStepsAsItHasVariables) {
 
 TEST(SearchDirections, OfLbfgsMeetTheSecantEquation) {
   auto directions = SearchDirections::lbfgs(2);
-  directions.remember({1, 0, 0}, {2, 1, 0});
-  directions.remember({0, 1, 2}, {1, 3, 1});
-  const SearchLine line = directions.line(std::vector<double>{-1, -3, -1});
+  directions.add_pair({1, 0, 0}, {2, 1, 0});
+  directions.add_pair({0, 1, 2}, {1, 3, 1});
+  const SearchLine line = directions.next_line(std::vector<double>{-1, -3, -1});
   for (std::size_t i = 0; i < 3; ++i) EXPECT_NEAR(line.direction[i], static_cast<double>(i), 1e-14);
-  directions.remember({1, 0, 0}, {-1, 0, 0});
-  EXPECT_FALSE(directions.remembers()) << "after negative curvature";
+  directions.add_pair({1, 0, 0}, {-1, 0, 0});
+  EXPECT_FALSE(directions.has_pairs()) << "after negative curvature";
 }
 
 // The accepted step, or NaN. `along` returns loss and slope.
@@ -46,7 +46,7 @@ double searched_step(const std::function<std::pair<double, double>(double)>& alo
   StepSearch search(along(0).first, along(0).second, first_step, 0.1);
   for (int trials = 0; trials <= StepSearch::kMostTrials; ++trials) {
     const double step = search.step();
-    const auto outcome = search.hear(along(step).first, along(step).second);
+    const auto outcome = search.report_trial(along(step).first, along(step).second);
     if (outcome != StepSearch::Outcome::try_again)
       return outcome == StepSearch::Outcome::accepted ? step : NAN;
   }

@@ -49,8 +49,8 @@ TEST_P(RegisteredShards, JoinWithTheirAddress) {
   EXPECT_EQ(registry_->position_of(1), GetParam() ? 5U : 0U);
   EXPECT_THAT(registry_->addresses(), ::testing::ElementsAre("", "tcp://there:1", ""));
   EXPECT_THAT(registry_->addresses(only_shard(2)), ::testing::ElementsAre("", "", ""));
-  EXPECT_TRUE(reports<ShardRegistry::Heard>(Message{kRank, encode_copies(0, CopyDone{})}));
-  EXPECT_TRUE(reports<ShardRegistry::Other>(Message{kRank + 1, registration(GetParam()).frame}));
+  EXPECT_TRUE(reports<ShardRegistry::ShardFrame>(Message{kRank, encode_copies(0, CopyDone{})}));
+  EXPECT_TRUE(reports<ShardRegistry::NotFromShard>(Message{kRank + 1, registration(GetParam()).frame}));
 }
 
 TEST_P(RegisteredShards, AreRefusedWithAnotherNumberOfReplicas) {

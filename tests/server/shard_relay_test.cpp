@@ -37,8 +37,8 @@ TEST_F(Relayed, AClientJoinsWithItsLastLinkAndLeavesWithTheFirst) {
 TEST_F(Relayed, AReadyWaitsForTheLastPartOfItsUpdate) {
   SendModel send{1, {0}, {}, std::nullopt};
   server_.shards->serve(send);
-  EXPECT_EQ(names_of(relay_.part(update_of(0, 1, {5}))), "");
-  EXPECT_EQ(names_of(relay_.ready(0)), "");
+  EXPECT_EQ(names_of(relay_.add_own_part(update_of(0, 1, {5}))), "");
+  EXPECT_EQ(names_of(relay_.request_model(0)), "");
   EXPECT_EQ(shard_says(encode_part(0, {0, 1, true, 0, 0, 7})), "") << "of another serving";
   EXPECT_EQ(shard_says(encode_part(0, {0, 1, true, 0, 0, 1})), "arrived 0, ready 0");
 }

@@ -18,9 +18,15 @@ using ::testing::IsEmpty;
 // Peer K has rank K + 1, in a group of three.
 class LoopMeetings : public ::testing::Test {
  protected:
-  void say(ClientId peer, const Frame& frame) { meeting_.take(Message{rank_of(peer), frame}, now_); }
-  void lose(ClientId peer) { meeting_.take(Fault{FaultKind::disconnected, "gone", rank_of(peer)}, now_); }
-  void pass(LoopMeeting::Clock::duration time) { meeting_.take(Fault{FaultKind::timeout, ""}, now_ += time); }
+  void say(ClientId peer, const Frame& frame) {
+    meeting_.handle_received(Message{rank_of(peer), frame}, now_);
+  }
+  void lose(ClientId peer) {
+    meeting_.handle_received(Fault{FaultKind::disconnected, "gone", rank_of(peer)}, now_);
+  }
+  void pass(LoopMeeting::Clock::duration time) {
+    meeting_.handle_received(Fault{FaultKind::timeout, ""}, now_ += time);
+  }
 
   void come(ClientId peer, bool is_running = false, const std::string& terms = "a = 1") {
     say(peer, encode_hello(0, peer, loop_hello(plain_)));

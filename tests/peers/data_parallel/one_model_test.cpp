@@ -63,7 +63,7 @@ class FailingGroup {
   }
 
   void start(ClientId id) {
-    processes_.emplace(id, Process{Member(id)}).first->second.member.hold({0, random_()});
+    processes_.emplace(id, Process{Member(id)}).first->second.member.set_initial_state({0, random_()});
   }
 
   void recover(ClientId id) {
@@ -112,7 +112,7 @@ class FailingGroup {
   }
 
   void take(Result<Message> received) {
-    meeting_->take(std::move(received), now_);
+    meeting_->handle_received(std::move(received), now_);
     for (const Message& message : std::exchange(transport_.sent, {})) {
       const auto order = membership::decode_order(message.frame);
       if (const auto* verdict = order ? std::get_if<membership::Verdict>(&order.value()) : nullptr)
@@ -128,12 +128,12 @@ class FailingGroup {
   void note(const membership::Membership& formed) {
     const std::set<ClientId> ids(formed.group.members.begin(), formed.group.members.end());
     has_forgotten |= formed.state.step > 0 && verdicts_.contains(formed.state.step + 1) &&
-                     std::ssize(ids) < size_ && formed.quorum.missing({}, ids).empty();
+                     std::ssize(ids) < size_ && formed.quorum.missing_members({}, ids).empty();
   }
 
   static void hear(Process& process) {
     if (const auto order = membership::decode_order(process.down.front()))
-      process.member.heard(order.value());
+      process.member.handle_order(order.value());
     process.down.pop_front();
   }
 
@@ -169,14 +169,14 @@ class FailingGroup {
       case Member::Duty::wait:
         break;
       case Member::Duty::listen:
-        process.up.push_back(membership::encode(0, member.listening("at:" + std::to_string(random_()))));
+        process.up.push_back(membership::encode(0, member.on_listening("at:" + std::to_string(random_()))));
         break;
       case Member::Duty::connect:
-        member.connected();
+        member.on_connected();
         break;
       case Member::Duty::copy:
         if (id == group.members.front()) copies_.insert(link);
-        if (copies_.contains(link)) member.copied();
+        if (copies_.contains(link)) member.on_copied();
         break;
       case Member::Duty::sum: {
         process.is_running = true;
@@ -184,11 +184,11 @@ class FailingGroup {
         const std::uint64_t sum = link + static_cast<std::uint64_t>(member.state()->step);
         inputs_[sum].insert(id);
         if (inputs_[sum].size() == group.members.size())
-          process.up.push_back(membership::encode(0, member.summed(sum)));
+          process.up.push_back(membership::encode(0, member.on_summed(sum)));
         break;
       }
       case Member::Duty::apply:
-        member.applied();
+        member.on_applied();
         if (member.state()->step == kSteps) finish(id);
     }
   }

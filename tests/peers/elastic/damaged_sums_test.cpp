@@ -80,16 +80,16 @@ class DamagedSums : public ::testing::Test {
     std::optional<ElasticAllReduce> sums;
     const auto tell = [&](const membership::Answer& answer) {
       const std::lock_guard lock(mutex_);
-      perform(leader_.heard(membership::decode_answer(membership::encode(0, answer)).value()));
+      perform(leader_.handle_answer(membership::decode_answer(membership::encode(0, answer)).value()));
     };
     const auto hear = [&] {
       const std::lock_guard lock(mutex_);
       for (const Frame& order : std::exchange(orders_.at(static_cast<std::size_t>(id)), {}))
-        EXPECT_TRUE(sums->heard(order).ok());
+        EXPECT_TRUE(sums->handle_order(order).ok());
       return expelled_ != id;
     };
     sums.emplace(*ring_, links, ElasticAllReduce::Callbacks{id, 0, {}, tell, hear});
-    sums->hold({});
+    sums->set_initial_state({});
     for (bool is_linked = false; hear();) {
       // No bit changes before both have heard the other's hello.
       if (sums->is_at_rest() && !std::exchange(is_linked, true)) ++linked_;

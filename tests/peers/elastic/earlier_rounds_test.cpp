@@ -30,7 +30,7 @@ class ServerLife final : public VersionedModel {
       if (file == keeper_.folder().best_model()) saved_best_ = model.values[0];
     };
     keeper_.set_services(std::move(services));
-    if (!resumes) earlier_.drop();
+    if (!resumes) earlier_.discard();
   }
 
   void train_up_to(Round last) {
@@ -39,10 +39,10 @@ class ServerLife final : public VersionedModel {
       Commit commit;
       commit.metrics.round = version_;
       keeper_.commit(commit, *this);
-      earlier_.follow(keeper_, *this);
+      earlier_.save_if_best(keeper_, *this);
     }
   }
-  bool can_go_on_after(Round round) const { return earlier_.lead_to(round, version_); }
+  bool can_go_on_after(Round round) const { return earlier_.can_continue_at(round, version_); }
   void go_on_after(Round round) { version_ = earlier_.record_again(round, *this, keeper_); }
   // The best round by the summary and by its file, and the number of recorded rounds.
   std::array<Round, 3> finish() {

@@ -23,7 +23,7 @@ class HostedMembers : public ::testing::Test, private MembershipHost::Owner {
     return host_.admit({client, {}, {static_cast<Rank>(client) + 1, encode_hello(0, client, {}, attempt)}});
   }
   void be_ready(ClientId client, membership::StateId state = {}) {
-    host_.hear(membership::encode(0, membership::Ready{client, "there", state}));
+    host_.handle_frame(membership::encode(0, membership::Ready{client, "there", state}));
   }
 
   const Options options_ = server_options({});
@@ -57,10 +57,10 @@ TEST_F(HostedMembers, OnlyANewAttemptDismissesAPeer) {
 }
 
 TEST_F(HostedMembers, ALeaveIsNoLossAndAnInvalidAnswerExpels) {
-  host_.hear(encode_text(FrameType::leave, 0, 0, "done"));
-  host_.hear(encode_signal(FrameType::ready, 0, 1));
+  host_.handle_frame(encode_text(FrameType::leave, 0, 0, "done"));
+  host_.handle_frame(encode_signal(FrameType::ready, 0, 1));
   EXPECT_EQ(host_.peers(), 1);
-  host_.hear(make_frame({.type = FrameType::membership, .client = 1}, {}));
+  host_.handle_frame(make_frame({.type = FrameType::membership, .client = 1}, {}));
   EXPECT_THAT(calls_, ::testing::ElementsAre("left 0", "expel", "lost 1"));
 }
 

@@ -37,15 +37,15 @@ Leader leader_of_three(std::size_t least = 2) {
   Leader leader(least, {0, 1, 2});
   for (const ClientId id : {0, 1, 2}) {
     leader.add_peer(id);
-    leader.heard(ready_of(id));
+    leader.handle_answer(ready_of(id));
   }
   return leader;
 }
 
 Leader::Actions all_vote(Leader& leader, std::uint64_t last_checksum = 5) {
-  EXPECT_THAT(leader.heard(Vote{0, 1, 1, 5}), IsEmpty());
-  EXPECT_THAT(leader.heard(Vote{1, 1, 1, 5}), IsEmpty());
-  return leader.heard(Vote{2, 1, 1, last_checksum});
+  EXPECT_THAT(leader.handle_answer(Vote{0, 1, 1, 5}), IsEmpty());
+  EXPECT_THAT(leader.handle_answer(Vote{1, 1, 1, 5}), IsEmpty());
+  return leader.handle_answer(Vote{2, 1, 1, last_checksum});
 }
 
 // GOSSAMER_SUM_SEEDS gives more.
@@ -94,20 +94,20 @@ TEST(Memberships, ASumWithDifferentBitsDoesNotCount) {
 
 TEST(Memberships, AVerdictWaitsUntilItIsAllowed) {
   Leader leader = leader_of_three();
-  leader.allow(0);
+  leader.allow_steps_to(0);
   EXPECT_THAT(all_vote(leader), IsEmpty());
-  EXPECT_EQ(orders_in<Verdict>(leader.allow(1)).size(), 3U);
+  EXPECT_EQ(orders_in<Verdict>(leader.allow_steps_to(1)).size(), 3U);
 }
 
 TEST(Memberships, ANewcomerEntersAfterTheNextVerdictBehindAMemberWithTheState) {
   Leader leader = leader_of_three();
   leader.add_peer(3);
-  EXPECT_THAT(leader.heard(ready_of(3, std::nullopt)), IsEmpty());
+  EXPECT_THAT(leader.handle_answer(ready_of(3, std::nullopt)), IsEmpty());
   const Verdict verdict = orders_in<Verdict>(all_vote(leader)).at(0);
   EXPECT_TRUE(verdict.is_last);
-  leader.heard(ready_of(0));  // with an old state
-  leader.heard(ready_of(1, verdict.state));
-  const Membership formed = orders_in<Membership>(leader.heard(ready_of(2, verdict.state))).at(0);
+  leader.handle_answer(ready_of(0));  // with an old state
+  leader.handle_answer(ready_of(1, verdict.state));
+  const Membership formed = orders_in<Membership>(leader.handle_answer(ready_of(2, verdict.state))).at(0);
   EXPECT_THAT(formed.group.members, ElementsAre(1, 0, 2, 3));
   EXPECT_EQ(formed.group.number, 2U);
   EXPECT_TRUE(formed.copies);
@@ -117,20 +117,20 @@ TEST(Memberships, AnOldStateNeverReplacesALostOne) {
   Leader leader = leader_of_three(1);
   all_vote(leader);
   leader.add_peer(3);
-  leader.heard(ready_of(3));
-  leader.lost(0);
-  leader.lost(1);
-  const auto actions = leader.lost(2);
+  leader.handle_answer(ready_of(3));
+  leader.peer_lost(0);
+  leader.peer_lost(1);
+  const auto actions = leader.peer_lost(2);
   ASSERT_EQ(actions.size(), 1U);
   EXPECT_TRUE(std::holds_alternative<Leader::StateIsLost>(actions[0]));
 }
 
 TEST(Memberships, ALatecomerCannotReplaceTheStateThatTheDriverHandsOut) {
   Leader leader(1, {0});
-  leader.begin_with(kFirstState);
+  leader.set_first_state(kFirstState);
   for (const ClientId id : {0, 1}) leader.add_peer(id);
-  leader.heard(Ready{1, "late", StateId{9, 9}, 4});
-  const Membership formed = orders_in<Membership>(leader.heard(ready_of(0))).at(0);
+  leader.handle_answer(Ready{1, "late", StateId{9, 9}, 4});
+  const Membership formed = orders_in<Membership>(leader.handle_answer(ready_of(0))).at(0);
   EXPECT_EQ(formed.state, kFirstState);
   EXPECT_TRUE(formed.copies);
 }
@@ -138,25 +138,25 @@ TEST(Memberships, ALatecomerCannotReplaceTheStateThatTheDriverHandsOut) {
 // In membership 1 of three peers.
 Member member_that_has_voted(ClientId id) {
   Member member(id);
-  member.hold(kFirstState);
-  member.heard(Call{});
-  member.listening("here");
-  member.heard(Membership{{1, {0, 1, 2}, {"a", "b", "c"}}, kFirstState});
-  member.connected();
-  member.summed(5);
+  member.set_initial_state(kFirstState);
+  member.handle_order(Call{});
+  member.on_listening("here");
+  member.handle_order(Membership{{1, {0, 1, 2}, {"a", "b", "c"}}, kFirstState});
+  member.on_connected();
+  member.on_summed(5);
   return member;
 }
 
 TEST(Memberships, TheStateOutlivesAVerdictThatReachedNobody) {
   Leader leader = leader_of_three(1);
   all_vote(leader);
-  for (const ClientId id : {0, 1, 2}) leader.lost(id);
+  for (const ClientId id : {0, 1, 2}) leader.peer_lost(id);
   Member member = member_that_has_voted(0);
   member.reconnected();
-  member.heard(orders_in<Call>(leader.add_peer(0)).at(0));
-  const Membership formed = orders_in<Membership>(leader.heard(member.listening("there"))).at(0);
+  member.handle_order(orders_in<Call>(leader.add_peer(0)).at(0));
+  const Membership formed = orders_in<Membership>(leader.handle_answer(member.on_listening("there"))).at(0);
   EXPECT_FALSE(formed.copies);
-  member.heard(formed);
+  member.handle_order(formed);
   EXPECT_EQ(member.duty(), Member::Duty::apply);
   EXPECT_EQ(member.state(), kFirstState.next(5));
 }
@@ -165,14 +165,14 @@ TEST(Memberships, TheStateOutlivesAVerdictThatReachedNobody) {
 TEST(Memberships, ANewLeaderCountsASumUnlessItCannotHaveHadAVerdict) {
   const auto state_after = [](bool was_called, Round allowed) {
     Leader leader(1, {0, 1});
-    leader.allow(allowed);
+    leader.allow_steps_to(allowed);
     Leader::Actions actions;
     for (const ClientId id : {0, 1}) {
       Member member = member_that_has_voted(id);
-      if (was_called && id == 1) member.heard(Call{});
+      if (was_called && id == 1) member.handle_order(Call{});
       member.reconnected();
-      member.heard(orders_in<Call>(leader.add_peer(id)).at(0));
-      actions = leader.heard(decode_answer(encode(0, member.listening("there"))).value());
+      member.handle_order(orders_in<Call>(leader.add_peer(id)).at(0));
+      actions = leader.handle_answer(decode_answer(encode(0, member.on_listening("there"))).value());
     }
     return orders_in<Membership>(actions).at(0).state;
   };
@@ -185,52 +185,52 @@ TEST(Memberships, ThePeerThatAllBrokenLinksHaveInCommonIsExpelled) {
   Leader leader = leader_of_three();
   Leader::Actions actions;
   for (const auto& [witness, suspect] : {std::pair{0, 1}, {1, 2}, {1, 0}}) {
-    leader.heard(ready_of(witness, kFirstState, suspect));
-    leader.heard(ready_of((witness + 1) % 3));
-    actions = leader.heard(ready_of((witness + 2) % 3));
+    leader.handle_answer(ready_of(witness, kFirstState, suspect));
+    leader.handle_answer(ready_of((witness + 1) % 3));
+    actions = leader.handle_answer(ready_of((witness + 2) % 3));
   }
   EXPECT_EQ(std::get<Leader::Expel>(actions.at(0)).client, 1);
   EXPECT_THAT(orders_in<Membership>(actions).at(0).group.members, ElementsAre(0, 2));
-  EXPECT_THAT(leader.heard(ready_of(1)), IsEmpty());
+  EXPECT_THAT(leader.handle_answer(ready_of(1)), IsEmpty());
 }
 
 TEST(Memberships, AMemberAppliesOnlyTheSumThatItHasVotedFor) {
   Member member(0);
-  member.hold(kFirstState);
-  member.heard(Call{});
-  member.listening("here");
-  member.heard(Membership{{4, {0}, {"here"}}, kFirstState});
-  member.connected();
-  member.heard(Verdict{4, {1, 9}});
+  member.set_initial_state(kFirstState);
+  member.handle_order(Call{});
+  member.on_listening("here");
+  member.handle_order(Membership{{4, {0}, {"here"}}, kFirstState});
+  member.on_connected();
+  member.handle_order(Verdict{4, {1, 9}});
   EXPECT_EQ(member.duty(), Member::Duty::sum);
-  member.summed(1);
-  member.heard(Verdict{3, {1, 9}});
-  member.heard(Verdict{4, {2, 9}});
+  member.on_summed(1);
+  member.handle_order(Verdict{3, {1, 9}});
+  member.handle_order(Verdict{4, {2, 9}});
   EXPECT_EQ(member.duty(), Member::Duty::wait);
-  member.heard(Verdict{4, {1, 9}});
-  member.heard(Call{});
+  member.handle_order(Verdict{4, {1, 9}});
+  member.handle_order(Call{});
   EXPECT_EQ(member.duty(), Member::Duty::apply);
-  member.applied();
+  member.on_applied();
   EXPECT_EQ(member.duty(), Member::Duty::listen);
 }
 
 TEST(Memberships, AMemberKeepsTheQuorumOfItsOwnState) {
   Member member(0);
-  member.hold(kFirstState);
-  member.heard(Call{});
-  member.listening("here");
+  member.set_initial_state(kFirstState);
+  member.handle_order(Call{});
+  member.on_listening("here");
   const Quorum before{{{0, 1, 2}, {0, 1}}};
-  member.heard(Membership{{2, {0, 1}, {"a", "b"}}, kFirstState, false, before});
-  member.connected();
-  member.heard(Warning{"no call"});
+  member.handle_order(Membership{{2, {0, 1}, {"a", "b"}}, kFirstState, false, before});
+  member.on_connected();
+  member.handle_order(Warning{"no call"});
   EXPECT_EQ(member.duty(), Member::Duty::sum);
-  EXPECT_EQ(Member(member).listening("here").quorum, before);
-  member.summed(5);
-  member.heard(Verdict{2, kFirstState.next(5)});
-  member.heard(Shrunk{kFirstState.next(5).next(5), {{{0}}}});
-  EXPECT_EQ(Member(member).listening("here").quorum, (Quorum{{{0, 1}}}));
-  member.heard(Shrunk{kFirstState.next(5), {{{0}}}});
-  EXPECT_EQ(member.listening("here").quorum, Quorum{{{0}}});
+  EXPECT_EQ(Member(member).on_listening("here").quorum, before);
+  member.on_summed(5);
+  member.handle_order(Verdict{2, kFirstState.next(5)});
+  member.handle_order(Shrunk{kFirstState.next(5).next(5), {{{0}}}});
+  EXPECT_EQ(Member(member).on_listening("here").quorum, (Quorum{{{0, 1}}}));
+  member.handle_order(Shrunk{kFirstState.next(5), {{{0}}}});
+  EXPECT_EQ(member.on_listening("here").quorum, Quorum{{{0}}});
 }
 
 TEST(Memberships, AnswersArriveAsTheyWereSent) {

@@ -156,7 +156,7 @@ class Story {
       Life& life = begin_life(id);
       life.step = 0;
       life.state.assign(kInputFloats.back(), 0.0F);
-      life.sums->hold({0, 0});
+      life.sums->set_initial_state({0, 0});
     }
     start_leader();
   }
@@ -229,7 +229,7 @@ class Story {
     at(id).is_connected = false;
     at(id).up.clear();
     at(id).down.clear();
-    perform(leader_->lost(id));
+    perform(leader_->peer_lost(id));
   }
 
   Life& begin_life(int id) {
@@ -282,7 +282,7 @@ class Story {
   // The leader hears of a loss late. The peer comes back, at the latest if too few are left.
   void mourn(int id) {
     if (draw(6) > 0) return;
-    if (!std::exchange(at(id).is_missed, true)) return perform(leader_->lost(id));
+    if (!std::exchange(at(id).is_missed, true)) return perform(leader_->peer_lost(id));
     const auto alive = std::ranges::count_if(lives_, [](const auto& life) { return life->is_alive; });
     if (alive < least_ || draw(8) == 0) begin_life(id);
   }
@@ -295,15 +295,15 @@ class Story {
     const Frame frame = pass_through(queue.front()).value();
     queue.pop_front();
     if (!survives(id, kind_of_frame(frame, upwards)) && draw(2) == 0) return;
-    if (upwards) return perform(leader_->heard(membership::decode_answer(frame).value()));
-    promise(life.sums->heard(frame).ok(), "an order is refused");
+    if (upwards) return perform(leader_->handle_answer(membership::decode_answer(frame).value()));
+    promise(life.sums->handle_order(frame).ok(), "an order is refused");
     const membership::Order order = membership::decode_order(frame).value();
     if (const auto* formed = std::get_if<membership::Membership>(&order)) life.is_copying = formed->copies;
     if (std::holds_alternative<membership::Verdict>(order)) life.has_verdict = true;
   }
 
   void perform(const Leader::Actions& actions) {
-    if (!leader_->missing().empty()) ++seen_["no majority"];
+    if (!leader_->missing_peers().empty()) ++seen_["no majority"];
     for (const Leader::Action& action : actions) {
       const auto* send = std::get_if<Leader::Send>(&action);
       promise(send != nullptr, "the leader gives up a peer or the state");

@@ -7,7 +7,7 @@ namespace {
 
 using Ids = Quorum::Ids;
 
-Ids missing_of(const Quorum& quorum, const Ids& present) { return quorum.missing(present, present); }
+Ids missing_of(const Quorum& quorum, const Ids& present) { return quorum.missing_members(present, present); }
 
 TEST(Quorums, HalfSufficesOnlyWithTheLowestId) {
   const Quorum four{{{1, 2, 3, 4}}};
@@ -39,8 +39,8 @@ TEST(Quorums, EachMembershipCounts) {
 
 TEST(Quorums, APeerWithoutAVoteHelpsOnlyIfNobodyIsAbsent) {
   const Quorum three{{{0, 1, 2}}};
-  EXPECT_EQ(three.missing({0}, {0, 2}), Ids{1});
-  EXPECT_EQ(three.missing({0}, {0, 1, 2}), Ids{});
+  EXPECT_EQ(three.missing_members({0}, {0, 2}), Ids{1});
+  EXPECT_EQ(three.missing_members({0}, {0, 1, 2}), Ids{});
 }
 
 TEST(Quorums, APeerThatHasLeftIsNotMissing) {

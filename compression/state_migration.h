@@ -13,7 +13,7 @@ namespace gossamer {
 class StateMigration {
  public:
   StateMigration() = default;
-  // Converts between any two divisions of one vector into pieces, to a state of `floats`. Replaces add().
+  // Converts between any two divisions of one vector into pieces, to a state of `floats`. Needs no add().
   StateMigration(std::span<const StatePiece> before, std::span<const StatePiece> now, std::size_t floats);
 
   // Appends the state of `compressor`, which is compression.up for `part`.

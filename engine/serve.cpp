@@ -200,7 +200,7 @@ std::shared_ptr<ReplicatedShards> replicated_shards(const RunSetup& setup, Trans
                                             ReplicatedShards::Waits{latecomers, kShutdownWait});
 }
 
-// Returns server.start_clients, if set raised to cohort.min_size, below which the run would end at once.
+// Returns server.start_clients, or 0 if not set. Raises it to cohort.min_size, or the run would end at once.
 std::int64_t clients_to_start(const Options& options) {
   const std::int64_t given = options.integer("server.start_clients");
   return given > 0 ? std::max(given, options.integer("cohort.min_size")) : 0;

@@ -25,10 +25,9 @@ struct StageStep {
 std::vector<StageStep> steps_between_flushes(Schedule schedule, std::int64_t stage, std::int64_t stages,
                                              std::int64_t micro_batches);
 
-// micro_batch_sizes() returns the sizes of a batch's micro-batches, which differ by one at most. There are
-// `wanted` of them; fewer if one would be below `smallest`, and more if one would be above
-// kLargestMicroBatch.
 inline constexpr std::int64_t kLargestMicroBatch = 1000;
+// Returns the sizes of a batch's micro-batches, which differ by one at most. There are `wanted` of them;
+// fewer if one would be below `smallest`, and more if one would be above kLargestMicroBatch.
 std::vector<std::int64_t> micro_batch_sizes(std::int64_t examples, std::int64_t wanted,
                                             std::int64_t smallest);
 

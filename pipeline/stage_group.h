@@ -64,7 +64,7 @@ class StageGroup {
   // Sets the stages up from a checkpoint, in place of set_up(). Returns false if it has nothing from save().
   bool restore(const CheckpointReader& reader);
 
-  // These send a command and wait for an answer. Both count as control bytes.
+  // command() sends a command, and answer() waits for a node's answer. Both count as control bytes.
   void command(Node to, StageMessage message, Seconds since = 0) {
     control_bytes_ += send(to, std::move(message), since);
   }

@@ -16,7 +16,8 @@ namespace gossamer {
 class Work;
 }
 
-// A user's data set with its types erased, so that all other code is compiled into the library.
+// Type erasure of the user's modules, data sets and loops, so that all other code is compiled into the
+// library.
 namespace gossamer::detail {
 
 struct AnyDataset {

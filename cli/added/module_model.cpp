@@ -183,7 +183,8 @@ void ModuleModel::check_augmentation(const Options& options) {
              " would not move a mask that is one of several targets; leave it out, and augment in your loss "
              "or loop");
   }
-  // A loop cannot be tried, so assume that it ignores labels unless it has one logit or float targets.
+  // Assume that a user's loop ignores the label -100, unless it has one logit or float targets: it cannot be
+  // tried.
   if (!loss_ || !has_own_loop(options) || !shape_.may_ignore_labels() ||
       options.integer("client.random_crop") == 0 || options.chosen("data.ignore_index"))
     return;
@@ -265,7 +266,8 @@ std::vector<at::Tensor> ModuleModel::to_user_targets(const at::Tensor& labels) c
   return targets;
 }
 
-// Returns features for trial passes. Of several inputs one may be a length, so use real rows, or else ones.
+// Returns features for trial passes. With several inputs, one may be a sequence length, which cannot be
+// random or 0: so this uses real examples, or all 1s without any.
 at::Tensor ModuleModel::trial_features(std::int64_t examples) const {
   if (dataset_.empty() || shape_.arrays.size() < 2) return UsersModule::trial_features(examples);
   return sample_.features.defined() ? first_rows(sample_.features, examples) : inputs_->zeros(examples) + 1;

@@ -54,7 +54,7 @@ struct PlotFields {
 };
 
 // Looks up the fields; an empty `y` means each run.metric among the runs. Throws ConfigError if no run has a
-// value for a y, or a run lacks an x that it needs.
+// value for a y, or if any run has no value for an x whose PlotField::needs is set.
 PlotFields fields_for(const std::vector<PlottedRun>& runs, const std::vector<std::string>& x,
                       std::vector<std::string> y);
 

@@ -53,7 +53,7 @@ struct Experiment {
   std::string name() const { return file.stem().string(); }
 };
 
-// Parses a file, and checks the names of sections, settings and variables. Throws ConfigError with the line.
+// Parses a file and checks its section, setting and variable names. Throws ConfigError with file and line.
 Experiment parse_experiment(std::string_view text, const std::filesystem::path& file,
                             const OptionSchema& schema);
 Experiment read_experiment(const std::filesystem::path& file, const OptionSchema& schema);

@@ -34,7 +34,8 @@ std::filesystem::path next_numbered_file(const std::filesystem::path& file) {
   }
 }
 
-// Warns if the final model does worse on the site's tests than the initial one. A server may lack the data.
+// Warns if the final model does worse on the site's tests than the initial one, which a server without data
+// cannot find out.
 void warn_if_worse_than_initial(const Federation& site, Model& model, const FinalModel& last,
                                 ClientId client) {
   Options options = site.options;

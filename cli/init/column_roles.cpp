@@ -72,7 +72,7 @@ bool is_code(const ColumnProfile& column) {
 bool is_row_number(const ColumnProfile& column) {
   constexpr std::int64_t kFewestRows = 20;
   if (column.words > 0 || !column.are_whole || column.numbers < kFewestRows) return false;
-  // Row numbers mostly rise by 1, though each site's file may restart, or are a shuffled range.
+  // Row numbers either mostly rise by 1 (each site's file may restart them), or are a shuffled range.
   const bool counts_on =
       column.steps_of_one * 10 >= column.numbers * 9 && column.values.size() >= kFewestRows;
   return counts_on || (column.rows_per_value() == 1 &&

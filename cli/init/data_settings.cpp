@@ -286,7 +286,7 @@ void choose_for_pictures(Draft& draft, const fs::path& place) {
       draft.guess("data.pictures.channels", sample.has_colour ? "3" : "1");
     draft.guess("data.pictures.scaler", "fast");
   } else {
-    // Read all sizes, since a run would refuse an odd one. A large picture ends the search early.
+    // Read all sizes, since a run would refuse a picture of another size. A large one ends the search.
     for (ClassFolder& folder : folders.test) std::ranges::move(folder.pictures, std::back_inserter(files));
     for (std::size_t i = 1; i < files.size() && sample.longest <= kLargestPicture; ++i) sample.add(files[i]);
   }

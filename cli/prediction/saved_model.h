@@ -35,7 +35,7 @@ Options options_of_saved_model(const Options& given, const SavedModel& saved);
 // Returns the one-line message for a model that lacks_personal_layers().
 std::string lack_of_personal_layers(const SavedModel& saved);
 
-// Returns as whom the data is read: as one client for a site's own configuration, else as all clients.
+// Returns the DataUser that reads the data: one client for a site's own configuration, else all clients.
 DataUser reader_of_configuration(const Options& options);
 
 // Throws ConfigError if the model has an added data set, which the built-in readers would bypass.

@@ -18,7 +18,8 @@ class InitialScale {
   void take_as_constants(Options& options) const;
   // With data.standardize = shared, adopts the file's scale as data.shared_scale, unless that is given.
   void take_as_shared(Options& options, const FederatedData& data) const;
-  // Warns if columns, classes, scales or fill values differ from the file's. A server may lack `has_data`.
+  // Warns if columns, classes, scales or fill values differ from the file's. `has_data` is false in a server
+  // that reads no data.
   void warn_of_differences(const Options& options, const FederatedData& data, bool has_data) const;
 
  private:

@@ -107,7 +107,7 @@ void ProgramRun::open_page(const RunFolder& folder) {
     throw ConfigError("server.status_listen: not in a build without ZeroMQ");
 #endif
   } catch (const ConfigError& error) {
-    // Only a server fails: its configuration may also be simulated on another machine, or beside it.
+    // Only a server fails: its configuration may also be simulated on another machine, or beside that server.
     if (command_ == "server") throw;
     log_warning(std::string(error.what()) + "; the run goes on without its page");
   }

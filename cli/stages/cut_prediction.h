@@ -39,7 +39,8 @@ class CutModel {
 // Like open_saved_model(), but with --edge the model is only the device's side.
 SavedModel open_model_or_device(const CommandLine& line, const std::string& file);
 
-// Returns a query function that throws RunError after client.server_timeout_s of silence. Needs ZeroMQ.
+// Returns a function that queries the edge server at `address`, and throws RunError after
+// client.server_timeout_s of silence. Defined in edge.cpp, which needs ZeroMQ.
 DevicePredictor::Ask connect_to_edge(const Options& options, const std::string& address,
                                      std::uint64_t most_payload_bytes);
 

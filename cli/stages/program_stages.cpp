@@ -62,7 +62,8 @@ class ClientSource final : public BatchSource {
   }
 
  private:
-  // Appends the batch's next part to the unused rows, which it copies since each part overwrites the last.
+  // Appends the batch's next part to the unused rows, since a micro-batch may span two parts. Copies those
+  // rows first, since each part overwrites the one before.
   void append_next_part() {
     const bool has_rest = features_.defined() && features_.size(0) > 0;
     const at::Tensor features = has_rest ? features_.clone() : at::Tensor();

@@ -42,7 +42,8 @@ std::size_t draw_lot(gossamer_lots& lots, std::size_t examples, std::int64_t* in
   return static_cast<std::size_t>(lots.drawn);
 }
 
-// Throws CallError if the sum shows unclipped gradients; never if the loop clips, even with 16-bit floats.
+// Throws CallError if the sum is not finite, or longer than clipped gradients can make it. The margin is for
+// 16-bit gradients, so a loop that clips never exceeds the bound, whatever its data.
 void check_clipped(const gossamer_lots& lots, std::span<const float> sum) {
   const double norm = norm_for(NoiseKind::gaussian, sum);
   if (!std::isfinite(norm))

@@ -40,7 +40,7 @@ NamedMetrics metrics_of(const Options& options, const gossamer_result& result, d
 
 Evaluation evaluation_of(const Options& options, const LoopRequest& request, const gossamer_result& result) {
   Evaluation evaluation;
-  // A client's metrics are weighted by its examples, so it needs some. The server's need no weight.
+  // A client's metrics are weighted by its examples, so 0 voids them. The server's need no weight.
   if (result.examples == 0 && request.client >= 0) return evaluation;
   evaluation.has_count = result.examples > 0;
   evaluation.has_loss = (result.missing & GOSSAMER_NO_LOSS) == 0;

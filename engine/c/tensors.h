@@ -37,7 +37,8 @@ std::vector<TensorSpec> tensors_by_name(LoopTensors loop);
 // Returns a client's layout: the run's tensors, all of which the loop must have, with its frozen values.
 ParameterLayout declared_layout(RunTensors run, LoopTensors loop);
 
-// Returns a checksum of the frozen tensors' names, shapes, types and bytes, in any order; empty without any.
+// Returns the value of kFrozenChecksumKey: a checksum of the frozen tensors' names, shapes, types and bytes,
+// independent of their order. Empty without frozen tensors.
 std::string frozen_checksum(LoopTensors loop);
 // Compares the loop's frozen_checksum() with the run's, unless either is empty.
 void check_frozen(const Options& run, const std::string& checksum);

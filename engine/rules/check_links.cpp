@@ -6,7 +6,7 @@
 namespace gossamer {
 
 bool needs_each_site(const Options& options) {
-  // A sampled cohort among more clients than this is taken for devices, which come and go.
+  // With more clients than this and a sampled cohort, the clients count as devices that may come and go.
   constexpr std::int64_t kMostSampledSites = 30;
   const std::int64_t clients = options.integer("data.clients");
   return options.flag("data.own") && in_lockstep(options) &&

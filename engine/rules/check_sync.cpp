@@ -15,8 +15,8 @@ std::int64_t concurrent_senders(const Options& options, const TreePlan* tree) {
   return tree != nullptr ? tree->root().children : cohort_size(options);
 }
 
-// Lowers server.lr so that a cohort's updates together make one step. Staleness acts as momentum (Mitliagkas
-// et al. 2016); on top of the clients' momentum, full steps of small buffers make the loss oscillate.
+// If clients keep their momentum, lowers server.lr so that a cohort's updates together make one step.
+// Staleness is a second momentum (Mitliagkas et al. 2016), so full steps of small buffers oscillate.
 void set_buffered_rate(Options& options, std::int64_t cohort) {
   const std::int64_t buffer = options.integer("sync.buffer");
   const std::string& optimizer = options.text("server.optimizer");

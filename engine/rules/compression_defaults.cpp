@@ -122,8 +122,9 @@ void set_default_all_reduce(Options& options) {
     options.set_default(key, "fitted");
 }
 
-// Chooses CHOCO-SGD's consensus step. Well above the share of a difference that a message carries it
-// diverges, and far below it models drift apart. Only a few steps are offered, so rounding cannot decide.
+// Chooses CHOCO-SGD's consensus step. Training diverges if the step is well above the share of a delta that a
+// message carries, and models drift apart if it is far below. The step takes one of a few values, so that
+// rounding errors do not change it.
 void set_consensus_step(Options& options) {
   const char* const key = "topology.gossip.consensus_step";
   if (!sends_differences(options)) return;

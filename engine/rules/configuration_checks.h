@@ -38,7 +38,7 @@ std::string key_of_client_state(const Options& options);
 // Returns whether client states need every update to count, in its own round. Momentum does not need that.
 bool needs_every_update(const Options& options);
 
-// Resolves the settings of data-parallel peers, except their addresses. Replaces resolve().
+// Resolves the settings of data-parallel peers, except their addresses. Call it instead of resolve().
 void resolve_data_parallel(Options& options);
 
 // Applies the settings that split learning implies. Call it before any preset.
@@ -66,6 +66,7 @@ void check_aggregator(Options& options, const TreePlan* tree);
 // Moves compression.up to compression.down, since gossip sends models and not updates.
 void compress_models_for_updates(Options& options);
 // Checks compression.*. `has_known_length` is false if a user's loop ends the run, and not run.rounds.
+// `examples_a_client` is as in resolve().
 void check_compression(Options& options, const Topology& topology, bool has_known_length,
                        double examples_a_client);
 // Sets the defaults of compression.* that depend on the run's length, optimizers and number of peers.

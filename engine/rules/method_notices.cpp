@@ -86,7 +86,8 @@ void announce_cosine(const Options& options) {
               options.raw("run.rounds") + "; give more rounds, or client.lr_schedule.cosine.final above 0");
 }
 
-// Warns if the default cohort.fraction, meant for hundreds of devices, picks only one site per round.
+// Warns if the default cohort.fraction, meant for hundreds of devices, picks only one site per round. Each
+// round would then undo what the other sites have taught the model.
 void announce_cohort(const Options& options) {
   const std::int64_t clients = options.integer("data.clients");
   if (clients < 2 || cohort_size(options) > 1 || options.given("cohort.fraction") ||

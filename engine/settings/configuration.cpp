@@ -26,7 +26,7 @@
 namespace gossamer {
 namespace {
 
-// Refuses standardization by means and deviations, which have no noise, across separately protected examples.
+// Refuses to standardize or fill by noiseless statistics of examples that are protected from one another.
 void check_noiseless_statistics(const Options& options, RunsIn place) {
   if (!is_private_run(options)) return;
   const bool one_site = options.flag("data.own") && place != RunsIn::simulation && place != RunsIn::mpi &&
@@ -170,7 +170,7 @@ void check_all(Options& options, const AlgorithmTraits& traits, RunsIn place, do
   check_training(options, rules_of_algorithm(options).traits);
   check_optimizers(options);
   if (!has_parameter_server(options) && !in_lockstep(options)) {
-    // Check these first, since they cannot follow the advice below to use ssp or gossip.
+    // Check pipelines and elastic peers first: they cannot follow the advice below to use ssp or gossip.
     if (is_pipelined(options)) check_feature(options, "pipeline_ring");
     if (options.integer("topology.min_peers") > 0) check_feature(options, "elastic_peers");
   }

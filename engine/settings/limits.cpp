@@ -72,7 +72,7 @@ ZmqLimits zmq_limits(const Options& options, std::uint64_t max_payload) {
   return limits;
 }
 
-// Also names the processes that the run needs. A server's clients are left to SiteWait: they can re-register.
+// Adds the processes whose loss ends the run. A server's clients can re-register, so SiteWait handles them.
 ZmqLimits zmq_limits(const RunSetup& setup) {
   const Options& options = setup.options;
   ZmqLimits limits = zmq_limits(options, max_payload_bytes(setup));

@@ -124,7 +124,8 @@ Options with_earlier_settings(const Options& given, const fs::path& file) {
   return all;
 }
 
-// Refuses to replace the site's copy of the server's key if the policy names that file, and so would follow.
+// Refuses to replace the site's copy of the server's key if the policy names that file, since the policy
+// would then silently permit the new key.
 void check_permitted_key(const Options& site, const fs::path& copy, const std::string& key) {
   const fs::path policy = site.text("site.policy");
   if (!fs::exists(policy) || !fs::exists(copy) || read_public_key(copy) == key) return;

@@ -7,7 +7,8 @@
 namespace gossamer {
 
 void check_joining(const Options& options, bool evaluates);
-// Resolves and checks such a site's `options`, which adopt() has made from `run`. Throws ConfigError.
+// Resolves and checks such a site's `options`, which adopt_run_settings() has made from `run`. Throws
+// ConfigError.
 Options resolved_for_joining(Options options, const RunDescription& run, bool evaluates);
 
 }  // namespace gossamer

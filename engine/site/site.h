@@ -51,7 +51,7 @@ class Site {
   const std::string& failure() const noexcept { return failure_; }
 
   // Checks the run against the policy before data is read, so that a refusal does not reveal whether a column
-  // exists. Throws like admit() and adopt().
+  // exists. Throws like admit() and adopt_run_settings().
   void check_description(const RunDescription& run);
   // Tells the server that the site's settings, data or model have failed, and sends only the name of the
   // error's setting. Sends nothing if the run or the site's policy is private.
@@ -61,7 +61,7 @@ class Site {
   void admit(Options& options, const RunDescription& run, const SiteData& data);
   // Wraps the server connection so that its frames are recorded. Call after admit(); this must outlive it.
   std::unique_ptr<Transport> recorded(std::unique_ptr<Transport> connection);
-  // Notes the hash of the model that `work` trains on, for the record. Suits SessionSettings::opened.
+  // Notes the hash of the model that `work` trains on, for the record. Call from SessionSettings::opened.
   void note_work(const Assignment& work);
 
   const SitePolicy& policy() const noexcept { return policy_; }

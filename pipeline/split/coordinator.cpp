@@ -46,7 +46,8 @@ class SplitCoordinator final : public WrappingCoordinator {
   }
 
  private:
-  // Opens the devices' rounds and sends only their layers. Relies on the model being the newest version.
+  // Opens the devices' rounds, and sends only their layers. The model to send is always the newest version,
+  // since split learning has neither compression.down nor phases.
   void cut_model_for_devices(SendModel& send) {
     const std::shared_ptr<const Parameters>& model = trains_->model();
     for (const ClientId client : send.clients) edge_->open(client, send.round, {model, model->values});

@@ -24,7 +24,8 @@ class RoundForecast {
         batch_(options.integer("client.batch_size")),
         counts_joules_(options.text("split.objective") == "energy") {}
 
-  // Returns a round's mean cost over successive cohorts, whose clients hold `floats`. No `plan`: no cut.
+  // Returns a round's mean cost over successive cohorts. Each client holds `floats` floats of the model.
+  // `plan` is null without a cut.
   double mean_round_cost(std::size_t floats, const SplitPlan* plan) {
     const std::int64_t cohorts = std::ssize(examples_) / cohort_;
     EnergyMeter meter(devices_);

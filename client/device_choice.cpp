@@ -14,7 +14,7 @@ std::optional<std::int64_t> parse_gpu_number(std::string_view text) {
   return number >= 0 ? number : std::nullopt;
 }
 
-// Returns this process's local rank. SLURM_LOCALID comes last: all that a Slurm script starts inherit its 0.
+// Returns this process's local rank. SLURM_LOCALID comes last: a Slurm script's children all inherit its 0.
 std::int64_t number_on_this_host(const Options& options) {
   const auto variable = [](const char* name) {
     const char* const text = std::getenv(name);

@@ -72,7 +72,7 @@ class ClientSession {
   // Returns whether this work was cancelled. Cheap enough for each step; once true it stays true.
   bool called_off(const Assignment& work);
   // Sends the update, or the answer to a phase; returns whether it was sent. Cancelled or already answered
-  // work is dropped. On a failure the client leaves the run; Journey::close() lists exceptions and throws.
+  // work is dropped. A failure makes the client leave, except as Journey::close() says. Throws like that too.
   bool submit(const Assignment& work, Result<Update> update);
   bool reply(const Assignment& question, Result<CompressedUpdate> answer);
   // Asks for the next model under sync.pull = on_request. Call it after submit() and the training after it.

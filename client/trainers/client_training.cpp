@@ -30,7 +30,8 @@ void check_finite(const TrainTask& task, const Update& update) {
   if (!all_finite(std::as_bytes(std::span(update.values)))) throw_diverged(task, "the update");
 }
 
-// Runs `trial`, but ignores device asserts: one example can cause them, so only the final exit code may tell.
+// Runs `trial`, but ignores device asserts: one example can cause one, which then fails each trial. Only the
+// final exit code reports it.
 void probe_machine(const std::function<void()>& trial) {
   try {
     trial();

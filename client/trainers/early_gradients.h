@@ -23,7 +23,7 @@ class EarlyGradients {
 
   Model& model_;
   // Whether autograd accumulates each gradient once, which a reentrant checkpoint breaks. The first pass
-  // finds out.
+  // sends nothing early, and finds out.
   std::optional<bool> accumulates_once_;
 };
 

@@ -62,7 +62,7 @@ class CompressingEncoder final : public UpdateEncoder {
   }
 
  private:
-  // Switches the compressor to this pruning. Open assignments may differ, and a server may go back to dense.
+  // Sets the compressor up for this pruning, which may differ between open assignments, or be null again.
   void use_packing(const std::shared_ptr<const Packing>& packing) {
     if (packing == packing_) return;
     packing_ = packing;

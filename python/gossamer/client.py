@@ -131,7 +131,7 @@ class Client:
         with contextlib.suppress(Error, SystemExit):  # the server or Python may be ending, and nobody could catch it
             if not work.called_off:
                 logger.error("%s: %s", work, reason)
-                if not self._stay.goes_on:  # a persistent site, perhaps ended by a signal, is awaited back
+                if not self._stay.goes_on:  # the server awaits a persistent site's restart, as after a signal
                     work.fail(reason)
 
     def _finish_run(self, request: Request) -> None:

@@ -387,7 +387,7 @@ class Work:
             target[...] = parts.leading_slice(full, target.shape)
 
     def _keep_personal(self, arrays: Sequence[Array]) -> None:
-        self.state.pop(states.PERSONAL, None)  # loads the state, which is stored with them
+        self.state.pop(states.PERSONAL, None)  # loads the state, so that it is stored with the personal tensors
         personal = self._source.layout.personal
         for (spec, first), array in zip(personal, arrays):
             finite = [np.isfinite(widened(one) if spec.type == "bfloat16" else one).all() for one in (first, array)]

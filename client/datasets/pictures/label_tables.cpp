@@ -77,7 +77,7 @@ std::optional<PictureRows> rows_of_pictures(const LabelTable& table, const fs::p
       std::string name(row.fields[column]);
       std::ranges::replace(name, '\\', '/');
       const fs::path path = name;
-      // Only a column named "id" may match by number; others could match numbered images by chance.
+      // Numbers match only in a column with "id" in its name; others could match numbered images by chance.
       if (rows.number(name) && !has_word(found.header[column], "id")) continue;
       auto place = places.find(path.filename().string());
       if (place == places.end()) place = places.find(path.stem().string());

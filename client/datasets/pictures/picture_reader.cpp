@@ -58,7 +58,8 @@ class PictureExamples final : public FileExamples {
 
   Origin origin(std::int64_t index) const override { return {is_whole_ ? nullptr : this, index}; }
 
-  // Samples few photos, as shrinking is slow; but all with stb or no scaler, to keep stored runs' checksums.
+  // Limits the checksum to 100 photos, since shrinking is slow. With stb or no scaler there is no limit, so
+  // that stored runs keep their checksums.
   std::int64_t most_sampled() const override {
     return shape_.crop > 0 || (reading_.scales && reading_.scaler == Scaler::fast) ? 100 : size();
   }

@@ -39,7 +39,7 @@ struct CsvColumns {
   bool more_categories = false;            // categories that `features` lacks become new features
   std::string merges{};                    // data.merge_classes, in place of `classes`
   std::size_t known_features = 0;          // feature columns in an earlier file; 0: unknown
-  TableForm form{};                        // an earlier file's layout, used if this one has no header
+  TableForm form{};                        // an earlier file's layout, used unless names match the columns
   bool may_lack_features = false;          // a listed column that the header lacks is read as missing
   bool is_test = false;                    // test file: the client column, or values in it, may be absent
   bool is_part = false;           // one of several files: others may add classes, or fill empty columns

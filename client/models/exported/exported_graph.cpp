@@ -91,7 +91,7 @@ class Emitter {
     graph_.insert(c10::prim::RaiseException, {c10::IValue(message), c10::IValue("builtins.ValueError")});
   }
 
-  // Adds an input with a check of its shape: the graph has the example's sizes as constants.
+  // Adds an input and a check of its shape: other sizes than the example's could silently give nonsense.
   void add_input(const Input& input) {
     jit::Value* x = graph_.addInput(input.name)->setType(c10::TensorType::get());
     const auto type = static_cast<at::ScalarType>(input.element_type);

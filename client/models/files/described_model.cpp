@@ -140,7 +140,7 @@ void describe_module_file(const std::filesystem::path& path, const ModelDescript
 ModelFileFacts inspect_model_file(const std::string& path) {
   if (!is_safetensors_file(path)) {
     std::error_code ignored;
-    if (!std::filesystem::is_regular_file(path, ignored)) static_cast<void>(read_file(path));  // throws why
+    if (!std::filesystem::is_regular_file(path, ignored)) static_cast<void>(read_file(path));  // throws
     return {false, description_in_archive(path)};
   }
   const FileMapping file(path);

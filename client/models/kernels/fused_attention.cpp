@@ -112,7 +112,7 @@ bool mask_fits_scores(const at::Tensor& mask, at::IntArrayRef scores) {
          at::is_expandable_to(mask.sizes(), scores);
 }
 
-// Returns whether the mask hides all future keys; exported language models often pass a causal mask so.
+// Returns whether the mask hides all future keys. Exported language models often pass such a tensor.
 bool is_causal_mask(const at::Tensor& mask, std::int64_t keys) {
   if (mask.dim() < 2 || mask.size(-1) != keys || mask.size(-2) != keys) return false;
   return !(mask.scalar_type() == at::kBool ? mask : mask.ne(-HUGE_VAL))

@@ -8,7 +8,7 @@
 namespace gossamer {
 namespace {
 
-// Returns the norm with infinities, as a mask may hold, taken as 0; a spurious one is then a wrong 0.
+// Returns the norm of the finite values. A mask may hold infinities; an unexpected one counts as a wrong 0.
 double finite_norm(const at::Tensor& tensor) {
   return tensor.nan_to_num(0.0, 0.0, 0.0).norm().item<double>();
 }

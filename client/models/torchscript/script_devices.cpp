@@ -39,7 +39,8 @@ bool replace_named_device(torch::jit::Node* node, at::Device device) {
   return true;
 }
 
-// Moves a constant tensor to the device, except single integers, from which a trace computes sizes.
+// Moves a constant tensor to the device. Single integers stay: a trace computes sizes from them, for which
+// the host should not wait.
 void move_constant(torch::jit::Node* node, at::Device device) {
   if (node->kind() != c10::prim::Constant || !node->hasAttribute(c10::attr::value) ||
       node->kindOf(c10::attr::value) != torch::jit::AttributeKind::t)

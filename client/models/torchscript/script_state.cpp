@@ -19,7 +19,7 @@ std::int64_t storage_end(const at::Tensor& tensor) {
   return end;
 }
 
-// Returns whether two tensors of one storage overlap. They may interleave without, as a matrix's columns do.
+// Returns whether two tensors of one storage share an element. A matrix's columns interleave, but share none.
 bool share_elements(const at::Tensor& a, const at::Tensor& b) {
   if (storage_end(a) <= b.storage_offset() || storage_end(b) <= a.storage_offset()) return false;
   const at::Tensor marks = at::zeros({std::max(storage_end(a), storage_end(b))}, at::kBool);

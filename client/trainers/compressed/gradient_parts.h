@@ -13,7 +13,7 @@
 // The stored form of compressed gradients' residuals, for code without libtorch.
 namespace gossamer {
 
-// The first float of residuals in the migrated format, which their padded length may not reveal.
+// The first float of residuals whose stored format has changed; their padded length may not show the change.
 inline constexpr float kMigratedMark = -0x1.5a5a5ap127F;
 
 // Returns the layout of `count` floats of a tensor: whole rows if they divide evenly, or else a vector.

@@ -54,7 +54,9 @@ class NodesGrid(Grid):  # type: ignore[misc, unused-ignore]
         self._error: BaseException | None = None
 
     def close(self) -> None:
-        """Closes the nodes, and raises any failure that the app has ignored, as Flower's servers do."""
+        """Closes the nodes. Raises a fatal error that the app has caught, or RunError if all messages of a type failed.
+
+        Flower's servers go on after any failure, so the app itself may not raise."""
         unanswered = sum(not answer.done() for _, answer in self._pushed.values())
         self._nodes.close()
         if self._error:

@@ -23,7 +23,9 @@ from .models import copy_model, frozen_arrays, roles_of
 
 
 def _with_all_clients(config: Config) -> list[Any]:
-    """Adds Flower's default of all clients per round, unless the config has a file or sets cohort.size."""
+    """Adds Flower's default of all clients per round, unless the config has a file or sets cohort.size.
+
+    A file must mean the same as outside Flower, and a size excludes a fraction."""
     is_chosen = any(setting.startswith(("config=", "cohort.size=")) for setting in settings_of(config))
     return [None if is_chosen else {"cohort.fraction": 1}, config]
 

@@ -26,7 +26,7 @@ _THREADS = ("OMP_NUM_THREADS", "MKL_NUM_THREADS", "OPENBLAS_NUM_THREADS", "BLIS_
 _DEFAULTS = {"PYTHONHASHSEED": "0", "MALLOC_MMAP_THRESHOLD_": str(1 << 30), "MALLOC_TRIM_THRESHOLD_": str(1 << 30)}
 # JAX and TensorFlow would each take most of a GPU's memory at their start.
 _DEFAULTS |= {"XLA_PYTHON_CLIENT_PREALLOCATE": "false", "TF_FORCE_GPU_ALLOW_GROWTH": "true"}
-# Variables to remove, or a trainer takes a worker for a rank. Local ranks stay, since they may choose a GPU.
+# Variables to remove, or a trainer takes a worker for a rank. MPI's and Slurm's local ranks stay, to choose a GPU.
 _OF_RANK = ("(?!OMPI_COMM_WORLD_LOCAL_RANK|MV2_COMM_WORLD_LOCAL_RANK|OMPI_ALLOW)"
             "(OMPI|PMIX?|MV2_COMM_WORLD|TORCHELASTIC)_.*|MPI_LOCALNRANKS|SLURM_(NTASKS.*|NPROCS|PROCID|NODEID)")
 _OF_GROUP = "|(LOCAL_|GROUP_|ROLE_|NODE_)?(RANK|WORLD_SIZE)|MASTER_(ADDR|PORT)"  # a lone script may set these itself

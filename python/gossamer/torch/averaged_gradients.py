@@ -5,7 +5,9 @@ from typing import Any
 
 
 class AveragedGradients:
-    """Tracks averaged gradients. They stay current through in-place changes, but not a backward pass or a reset."""
+    """Tracks averaged gradients. They stay current under in-place changes such as clipping.
+
+    A backward pass, a reset or a new tensor ends that."""
 
     def __init__(self) -> None:
         self._gradients: list[tuple[Any, Any]] = []  # (parameter, gradient) pairs
@@ -21,7 +23,9 @@ class AveragedGradients:
             self._hooks.append(register(lambda _: self._gradients.clear()))
 
     def are_current(self) -> bool:
-        """Returns whether they are unchanged. Zeros never count, so a peer without a backward pass decides alike."""
+        """Returns whether the gradients are still the averaged ones.
+
+        Zeros never count, so that a peer without a backward pass decides like the others after a reset."""
         return (all(tensor.grad is gradient for tensor, gradient in self._gradients)
                 and any(gradient is not None and gradient.any() for _, gradient in self._gradients))
 

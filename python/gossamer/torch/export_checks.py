@@ -143,7 +143,7 @@ def _python_numbers(net: torch.nn.Module) -> dict[str, float]:
 
 
 def compare_with_graph(net: torch.nn.Module, program: Any, example: Example, training: bool) -> None:
-    """Raises UsageError for the first difference of module and graph. `net` comes as it trains, and is changed."""
+    """Raises UsageError for the first difference of module and graph. Changes `net`; pass it as it is trained."""
     def refuse(difference: str) -> NoReturn:
         raise UsageError(f"the export is not the module: in {'training' if training else 'evaluation'} on a batch of "
                          f"{size}, {difference}; change that part, or train the module in a Python loop")

@@ -27,7 +27,9 @@ class LibraryThread:
         return self._statuses.get()
 
     def run(self, function: Callable[[], None], answer: Callable[[Any], int]) -> None:
-        """Runs `function`, answers its callbacks, and raises its exception. After one here, all callbacks fail."""
+        """Runs `function` on another thread, answers its callbacks on this one, and raises its exception.
+
+        After an exception on this thread, all callbacks fail until `function` ends."""
         thread = threading.Thread(target=self._run_in_thread, args=(function,), name="gossamer library")
         try:
             thread.start()

@@ -37,7 +37,9 @@ class _Sampler:
             yield self._batch_examples(self.position.epoch * self.length * self._ranks if number is None else number)
 
     def _batch_examples(self, number: int) -> list[int]:
-        """Returns the examples of batch `number`: DistributedSampler's batch number // ranks at rank number % ranks."""
+        """Returns the examples of batch `number`, which is counted through all passes over the data.
+
+        Batch n of a pass is DistributedSampler's batch n // ranks at rank n % ranks, or at that machine's ranks."""
         rounds, rank = divmod(number, self._ranks)
         data_pass, batch = divmod(rounds, self.length)
         places = torch.arange(batch * self._size, min((batch + 1) * self._size, self._share), device="cpu")

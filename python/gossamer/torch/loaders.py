@@ -65,7 +65,7 @@ class Loaders:
                              "prefetch in the loop's thread, or with num_workers")
 
     def take(self, has_stepped: bool) -> bool:
-        """Counts the new batches at a backward pass. Returns False if the loop is still at the last pass's batch."""
+        """Counts the new batches at a backward pass. Returns False if a loop over a loader repeats its batch."""
         fresh, main = [one for one in self.live if one.is_fresh], self.positions[MAIN]
         for one in {one.name: one for one in sorted(fresh, key=lambda one: one.rows)}.values():
             if one.is_lost:

@@ -265,7 +265,7 @@ class Machine(Member):
                     self.peer.call(distributed.recv, getattr(copy, field), self.peer.ranks[rank])
 
     def _broadcast(self, tensors: Sequence[Any]) -> None:
-        """Broadcasts the first rank's tensors, once per type, in the inner wrapper's group, so on their devices."""
+        """Broadcasts the first rank's tensors, once per type. The inner wrapper's group keeps them on their devices."""
         for kind in dict.fromkeys((tensor.device, tensor.dtype) for tensor in tensors):
             parts = [tensor for tensor in tensors if (tensor.device, tensor.dtype) == kind]
             sizes = [part.numel() for part in parts]

@@ -63,7 +63,7 @@ class Position:
             self.first, self.ahead = 0, self.first - rows if 0 < self.first - rows <= _MOST_AHEAD else 0
 
     def settle(self, ranks: bytes) -> None:
-        """Closes the rows of an all-reduce with these `ranks`: updates the members, and returns lost batches."""
+        """Ends an all-reduce: updates the members by `ranks`, and queues lost peers' batches to be dealt again."""
         dealt = [{rank: self.batch(row, rank) for rank in self.members} for row in range(self.rows)]
         rows = [row.copy() for row in self.past] + dealt
         lost = [rows[-age].pop(rank, None) for age in range(1, min(len(rows), len(dealt) + self.ahead) + 1)

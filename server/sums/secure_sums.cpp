@@ -51,7 +51,7 @@ class SecureSums::Steps final : public RoundPhase {
   Steps(SecureSums& sums, Moment moment) : sums_(sums), moment_(moment) {}
 
   Moment moment() const override { return moment_; }
-  Poll next_poll(RoundView& view) override { return sums_.next_poll(moment_, view); }
+  Poll ask(RoundView& view) override { return sums_.next_poll(moment_, view); }
   Verdict close(const Answers& answers, RoundView& view) override { return sums_.close_poll(answers, view); }
   bool needs_current_members() const override { return true; }
 

@@ -139,7 +139,7 @@ class DealerWire final : public Wire {
     constexpr int kQueuedMessages = 16;
     socket_.set(zmq::sockopt::rcvhwm, kQueuedMessages);
     if (settings_.keys) use_keys(socket_, *settings_.keys);
-    // Retries are rare, but not off: libzmq reports a failed attempt only by a retry event.
+    // The retry interval is long, but not off: libzmq reports a failed attempt only by a retry event.
     socket_.set(zmq::sockopt::reconnect_ivl, zmq_milliseconds(std::chrono::hours(24)));
     // Queue messages only on an established connection, and drop them with it.
     socket_.set(zmq::sockopt::immediate, true);

@@ -72,7 +72,8 @@ class Session {
   int breaks_ = 0;
   std::uint64_t own_bytes_ = 0;
 
-  // Unconfirmed messages. Out: first_ <= next_ <= written_. In: heartbeat_ack_, acknowledged_ <= received_.
+  // The unconfirmed messages, and message numbers. Outgoing: first_ <= next_ <= written_. Incoming:
+  // heartbeat_ack_ and acknowledged_ <= received_.
   std::deque<Outgoing> kept_;
   std::uint64_t first_ = 0, next_ = 0, written_ = 0;
   std::uint64_t received_ = 0, acknowledged_ = 0, heartbeat_ack_ = 0;

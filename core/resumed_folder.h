@@ -16,8 +16,8 @@ std::filesystem::path resumed_folder(const Options& options);
 // nothing unless the run resumes from a checkpoint.
 std::optional<std::string> stored_setting(const Options& options, std::string_view key, std::string fallback);
 
-// Restores a setting that is not given from config.ini, if the run resumes from a checkpoint or a journal. If
-// the file lacks it, sets `older` or else the default. Meant for settings whose default has changed.
+// Unless the setting is given, a run that resumes from a checkpoint or a journal takes it from config.ini. If
+// that lacks it, sets `older` or else the default. Meant for settings whose default has changed.
 void keep_stored_value(Options& options, std::string_view key,
                        std::optional<std::string> older = std::nullopt);
 

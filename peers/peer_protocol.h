@@ -80,7 +80,8 @@ class PeerProtocol {
   // other frames.
   Actions heard(const Frame& frame);
   Actions lost(ClientId client);
-  // Takes a peer's update. `exchanged`: bytes during training. GoSGD sends a model only if `line_is_free`.
+  // Takes a peer's update. `exchanged` is its traffic during training. `line_is_free` is true once its last
+  // model has been sent; GoSGD sends no other before.
   Actions trained(ClientId client, PrivateUpdate update, ExchangeBytes exchanged = {},
                   bool line_is_free = true);
   // Notes that a peer skipped steps as a straggler. Call before trained().

@@ -14,7 +14,8 @@ class TcpWatch {
  public:
   using Clock = std::chrono::steady_clock;
 
-  // Also ends a connection without a whole message for `patience` + `per_message`, unless that is 0.
+  // If `per_message` is not 0, a connection also ends after `patience` + `per_message` without a whole
+  // message.
   explicit TcpWatch(std::chrono::milliseconds patience, std::chrono::milliseconds per_message = {})
       : patience_(patience), per_message_(per_message) {}
 

@@ -22,7 +22,7 @@ enum class FailureCode : std::uint8_t {
   answered_before,  // the id of a secure sum is not later than the last id that a party answered
   missing_mask,     // the client lacks the pruning mask, and gets it by registering again
   flood,
-  closed,      // the client has ended its session, but its link is still open
+  closed,      // the client has closed its session, rather than lost its link
   in_transit,  // a long payload has advanced since the last timeout
   no_link,     // the server is unreachable; the fault's reason gives the cause
 };

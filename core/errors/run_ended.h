@@ -4,7 +4,7 @@
 
 namespace gossamer {
 
-// The run has failed in another process, whose root reports the reason (under mpirun, for all ranks).
+// The run has failed in another process. The run's root reports the reason (under mpirun, for all ranks).
 class RunEnded : public RunError {
  public:
   using RunError::RunError;

@@ -42,7 +42,8 @@ class MetricReductions {
   bool is_of_loop_ = false, keeps_losses_ = false;  // the losses of many sites would swell the records
 };
 
-// Stores a site's metrics `own` in `sites`, replacing earlier values. Keeps only the names in `total`.
+// Stores a site's metrics `own` in `sites`, over its earlier values of those names. Keeps only names in
+// `total`.
 void keep_site_metrics(SiteMetrics& sites, ClientId site, const NamedMetrics& own, const NamedMetrics& total);
 // Appends to an aggregator's named metrics the values of as many sites as the notes have room for.
 void append_site_metrics(Notes& notes, const SiteMetrics& sites);

@@ -63,8 +63,8 @@ class PeerCoordinator final : public VersionedModel {
   PeerActions begin(const std::vector<ClientId>& peers, Round version);
   // Lets an absent peer take part from round `first` on. Needs topology.min_peers.
   PeerActions rejoined(ClientId client, Round first);
-  // If all participants of this open round are lost, hands it to the present peers, which must report it,
-  // and returns true. A report without examples and bytes counts for no client.
+  // With topology.min_peers: if all participants of this open round are lost, hands it to the present peers,
+  // which must report it, and returns true. A report without examples and bytes counts for no client.
   bool take_over(Round round);
   PeerActions left(ClientId client, const std::string& reason, Seconds now);
   PeerActions reported(const PeerReport& report, Seconds now);
@@ -96,7 +96,8 @@ class PeerCoordinator final : public VersionedModel {
   // Returns a peer's first state: the one in the checkpoint, or the initial model. For gossip of
   // differences without common rounds, the checkpoint's mean follows, as the reference of all edges.
   SharedFloats start_of(ClientId client) const;
-  // Returns the peer whose state `client` starts from: another one only if the checkpoint lacks its own.
+  // Returns the peer whose state `client` starts from: itself, or with topology.min_peers another peer if the
+  // checkpoint lacks its state.
   ClientId stand_in_for(ClientId client) const;
 
   Round version() const noexcept override { return progress_.version; }

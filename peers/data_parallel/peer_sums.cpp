@@ -177,7 +177,8 @@ void PeerSums::handle_frame(const Frame& frame) {
   const membership::Order order = membership::decode_order(frame).value();
   if (const auto* warning = std::get_if<membership::Warning>(&order))
     return log_warning(name + printable(warning->text));
-  others_copy_state_ &= std::holds_alternative<membership::Shrunk>(order);  // other orders end it
+  // Any other order comes after the copying.
+  others_copy_state_ &= std::holds_alternative<membership::Shrunk>(order);
 }
 
 void PeerSums::send_answer(membership::Answer answer) {

@@ -13,7 +13,8 @@
 namespace gossamer {
 namespace {
 
-// Returns whether to apply momentum factor masking. At a high density it would remove the momentum.
+// Returns whether to apply momentum factor masking. At a high density it would reset each velocity within a
+// few steps, and so remove the momentum.
 bool masks_velocity(const Options& options) {
   constexpr double kLeastUnmaskedDensity = 0.01;
   const std::string& choice = options.text("compression.factor_masking");

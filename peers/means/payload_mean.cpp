@@ -16,7 +16,8 @@ namespace {
 // The size of the weight that precedes each message's payload.
 constexpr std::size_t kWeightBytes = sizeof(float);
 
-// Returns the longest message: all floats, plus two bits each for indices (compression/sparse_indices.h).
+// Returns the longest message: all floats, plus at most two bits each for indices
+// (compression/sparse_indices.h).
 std::size_t most_message_bytes(std::size_t floats) {
   constexpr std::size_t kSlack = 65'536;
   return kWeightBytes + floats * sizeof(float) + floats / 4 + kSlack;

@@ -193,7 +193,8 @@ class BoundedRound final : public RoundEncoding {
     return bounds.empty() ? SumBound{0, true} : bounds.at(part);
   }
 
-  // Returns a part's encoding. An unmeasured bound has room for 10^9 examples with updates of 100, in 2^-24.
+  // Returns a part's encoding. Before the first measurement, the bound has room for 10^9 examples with
+  // updates of 100, in units of 2^-24.
   ScaledPart scaled_part_of(std::size_t part, const SumRound& sum) const {
     SumBound bound = bound_of(part, sum.bounds);
     if (bound.most == 0) bound.most = uniform_ ? 0x1p30 : 0x1p38;

@@ -31,7 +31,7 @@ class ScaledPart {
   void encode(std::span<const float> values, double weight, Rng& draws, EncodedUpdate& update) const;
 
   struct Sum {
-    double peaks = 0;              // the sum of the clients' largest weighted magnitudes, each blurred
+    double peaks = 0;              // the sum of the clients' largest weighted magnitudes, raised (kMeanBlur)
     std::vector<double> values{};  // the summed values; empty if all zero, or out of range
     double error = 0;              // the error relative to the values' norm; at most 1
   };

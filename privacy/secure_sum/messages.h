@@ -84,7 +84,8 @@ std::size_t most_answer_bytes(Step step, std::size_t clients, const Shape& shape
 
 Digest question_digest(ByteSpan question);
 Digest advert_statement(const Context& context, Position client, const Advert& advert);
-// Returns the digest to sign. `adverts`, the question_digest() of `share`, has fresh keys against replays.
+// Returns the digest that clients sign. `adverts` is the question_digest() of `share`. It covers fresh keys,
+// so no old signature fits.
 Digest survivors_statement(const Context& context, const Digest& adverts, const Digest& model,
                            const Members& survivors);
 Digest seed_commitment(const Context& context, Position client, const Secret& seed);

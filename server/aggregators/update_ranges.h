@@ -8,7 +8,7 @@
 
 namespace gossamer {
 
-// The floats per range. Summing range by range gives the same bits as summing the whole vector.
+// The floats per range: whole blocks, so that blockwise sums have the same bits as over the whole vector.
 inline constexpr std::size_t kRangeFloats = kPieceBytes / sizeof(float);
 
 // A driver's function that moves bytes to disk if too many are in memory, and returns them as a ByteSource.

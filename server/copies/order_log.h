@@ -55,8 +55,9 @@ class OrderLog {
 
   Journal* journal_ = nullptr;
   bool has_records_ = false;
-  std::int64_t events_ = 0, covered_ = 0, replayed_ = 0;  // as in Journal::Orders; events replayed so far
-  std::uint64_t first_ = 0;                               // the number of the first unsent order
+  // events_ and covered_ are as in Journal::Orders; replayed_ counts the events replayed so far.
+  std::int64_t events_ = 0, covered_ = 0, replayed_ = 0;
+  std::uint64_t first_ = 0;  // the number of the first unsent order
   std::vector<ShardOrder> unsent_;
   std::size_t written_ = 0;      // how many unsent orders are already in the journal
   std::multiset<Key> recorded_;  // journaled orders that the replay has not repeated yet

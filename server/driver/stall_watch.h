@@ -38,7 +38,7 @@ class StallWatch {
   std::map<Rank, Seconds> waited_;  // how long each probe has been unanswered
   std::set<Rank> stalled_;
   std::map<ClientId, Seconds> asked_at_;
-  std::optional<Seconds> usual_s_;  // the mean time from a model to its update
+  std::optional<Seconds> usual_s_;  // a moving average of the time from a model to its update
   Seconds looked_at_ = 0;
 };
 

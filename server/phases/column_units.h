@@ -12,7 +12,8 @@ namespace gossamer {
 
 using NumericColumns = std::map<std::size_t, std::string>;  // column names by feature index
 
-// Returns the numeric columns among `features` (the last may be the target). Empty unless sites own tables.
+// Returns the numeric columns among `features`, whose last may be the target. Returns none unless the sites
+// read their own tables.
 NumericColumns numeric_columns(const Options& options, std::size_t features);
 
 // Returns a warning about a column's units; empty if the sites' FeatureSums look alike.

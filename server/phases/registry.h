@@ -25,7 +25,8 @@ bool has_round_phases(const Options& options);
 std::uint64_t most_answer_bytes(const Options& options, std::size_t features, std::int64_t classes);
 // Returns whether the task is a Brief, which an aggregator keeps for children that join later.
 constexpr bool is_brief(std::int64_t task) noexcept { return task == WorkTerms::kScale; }
-// Returns whether the task is a prepare phase's, which has an aggregator's first round and not its last.
+// Returns whether the task comes before training. An aggregator relays it in its first round, others in its
+// last.
 constexpr bool precedes_training(std::int64_t task) noexcept { return task == WorkTerms::kMeasure; }
 // Returns whether the run's rounds can have phases.
 bool can_ask_clients(const Options& options);

@@ -10,7 +10,8 @@ namespace {
 constexpr const char* kDigestsSection = "sum digests";
 constexpr std::size_t kKeptDigests = 256;  // clients keep 64
 
-// Copies the model, and moves one sent parameter (chosen by `number`) towards zero by 1 to 256 `units` ulps.
+// Copies the model, and moves one sent parameter, chosen by `number`, towards zero by 1 to 256 times `units`
+// in its last place.
 UsedDigests::Model perturbed_model(const Parameters& model, std::uint64_t number, float units) {
   std::vector<const TensorSpec*> tensors;
   for (const TensorSpec& tensor : model.layout->tensors()) {

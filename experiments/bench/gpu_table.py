@@ -17,7 +17,7 @@ from pathlib import Path
 
 import torch
 
-from pytorch_loops import loss_of
+from pytorch_loops import flat_cross_entropy
 from pytorch_rows import ROWS, Row
 from pytorch_table import spread
 
@@ -41,7 +41,7 @@ def peer_rate(row: Row, device: str, precision: str) -> float:
         for chosen in torch.randint(len(x), (row.steps, row.batch)):
             optimizer.zero_grad()
             with torch.autocast(device, torch.bfloat16, enabled=precision == "bfloat16"):
-                loss = loss_of(module(x[chosen].to(device)), y[chosen].to(device))
+                loss = flat_cross_entropy(module(x[chosen].to(device)), y[chosen].to(device))
             loss.backward()
             optimizer.step()
         loss.item()  # waits for the device

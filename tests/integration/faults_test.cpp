@@ -2,6 +2,7 @@
 // a reason.
 #include <gmock/gmock.h>
 
+#include <csignal>
 #include <fstream>
 
 #include "integration/fleet.h"
@@ -25,12 +26,14 @@ TEST(Faults, WhoIsRefusedOrComesTwiceChangesNothing) {
   const TemporaryFolder folder;
   Fleet fleet(kRun, folder, {3, {}, {}});
   ASSERT_TRUE(fleet.wait_for_rounds(5)) << fleet.root().output();
+  fleet.client(2).signal(SIGSTOP);  // or a fast machine ends the run before the intruders have come
   const auto other = intruder(fleet, folder, {"--client.lr", "100"});
   EXPECT_EQ(other->wait(kLimit), 2);
   EXPECT_THAT(other->output(), HasSubstr("client.lr = 100 here, 0.1 at the server"));
   const auto twin = intruder(fleet, folder, {});
   EXPECT_EQ(twin->wait(kLimit), 2);
   EXPECT_THAT(twin->output(), HasSubstr("client.id = 1 is taken by another client"));
+  fleet.client(2).signal(SIGCONT);
   const nlohmann::json summary = fleet.finish();
   fleet.expect_others_end(0);
   EXPECT_EQ(outcome_of(summary).sha,

@@ -1,6 +1,6 @@
 #include "core/settings/run_kind.h"
 
-#include <gtest/gtest.h>
+#include <gmock/gmock.h>
 
 #include <map>
 
@@ -14,11 +14,10 @@ struct RunQuestion {
   const char *setting, *true_for;
 };
 
-// Options::set() and check_methods() refuse a value that the setting does not have.
 Options options_choosing(const char* setting, const char* value) {
   Options options(full_schema());
   options.set(setting, value);
-  options.check_methods();
+  EXPECT_THAT(options.schema().find(setting)->choices, ::testing::Contains(value)) << setting;
   return options;
 }
 

@@ -52,7 +52,7 @@ ShardSection section_from_message(const PipelinePlan& plan, const StageMessage& 
                            .sequence = static_cast<std::uint64_t>(message.index),
                            .samples = message.samples,
                            .elements = message.content.elements};
-  auto section = section_from_message({header, message.content.payload});
+  auto section = decode_section({header, message.content.payload});
   if (!section) reject_message(plan, message, section.fault().reason);
   return std::move(section).value();
 }

@@ -15,7 +15,7 @@ std::optional<std::int64_t> parse_gpu_number(std::string_view text) {
 }
 
 // Returns this process's local rank. SLURM_LOCALID comes last: a Slurm script's children all inherit its 0.
-std::int64_t number_on_this_host(const Options& options) {
+std::int64_t local_rank_of_process(const Options& options) {
   const auto variable = [](const char* name) {
     const char* const text = std::getenv(name);
     return parse_gpu_number(text == nullptr ? "" : text);
@@ -33,7 +33,7 @@ std::optional<WantedGpu> wanted_gpu(const Options& options) {
   if (options.schema().find("run.device") == nullptr) return std::nullopt;
   const std::string& device = options.text("run.device");
   if (device == "cpu") return std::nullopt;
-  if (device == "cuda") return WantedGpu{.number = number_on_this_host(options)};
+  if (device == "cuda") return WantedGpu{.number = local_rank_of_process(options)};
   constexpr std::string_view kPrefix = "cuda:";
   if (device.starts_with(kPrefix)) {
     if (const auto number = parse_gpu_number(std::string_view(device).substr(kPrefix.size())))

@@ -41,12 +41,12 @@ class ParallelGather {
     while (spent < kMinThreadWork && read_next()) spent = std::chrono::steady_clock::now() - begin;
     const auto done = static_cast<std::int64_t>(std::clamp<std::size_t>(next_, 1, count_));
     const std::int64_t left = static_cast<std::int64_t>(count_) - done;
-    read_rest(std::min(left, spent / done * left / kMinThreadWork) - 1, cores);
+    read_remaining_examples(std::min(left, spent / done * left / kMinThreadWork) - 1, cores);
     if (error_) std::rethrow_exception(error_);
   }
 
  private:
-  void read_rest(std::int64_t further_threads, int cores) {
+  void read_remaining_examples(std::int64_t further_threads, int cores) {
     std::vector<std::jthread> threads;
     while (std::ssize(threads) < further_threads && start_reader(threads, cores)) {
     }
@@ -101,7 +101,7 @@ bool has_repetitions(std::span<const std::int64_t> indices) {
 
 }  // namespace
 
-int reading_cores() {
+int cores_for_reading() {
   static const int cores = [] {
     const auto share = static_cast<int>(std::thread::hardware_concurrency()) / copies_on_this_host();
     const auto room = static_cast<int>(1 + memory_room().free / kBytesPerReader);

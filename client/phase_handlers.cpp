@@ -36,7 +36,8 @@ Result<CompressedUpdate> agree_on_scale(const SharedScale* scale, const Assignme
 }
 
 // Answers a calibration request with the activation ranges (quantization.method).
-CompressedUpdate report_ranges(Replica& replica, const Assignment& work, std::int64_t most_examples) {
+CompressedUpdate report_activation_ranges(Replica& replica, const Assignment& work,
+                                          std::int64_t most_examples) {
   const std::vector<ValueRange> ranges = replica.calibrate(work, most_examples);
   ByteBuffer bytes(ranges.size() * sizeof(ValueRange));
   std::memcpy(bytes.data(), ranges.data(), bytes.size());
@@ -46,7 +47,7 @@ CompressedUpdate report_ranges(Replica& replica, const Assignment& work, std::in
 }
 
 // Answers a line-search trial (lbfgs, conjugate_gradient). Overflow from a long step is not a client fault.
-Result<CompressedUpdate> answer_trial(Replica& replica, Assignment trial) {
+Result<CompressedUpdate> answer_line_search_trial(Replica& replica, Assignment trial) {
   trial.terms.steps = 0;  // here `steps` held the poll's number, not a step count
   auto update = replica.train(trial);
   if (!update) {
@@ -72,16 +73,19 @@ void add_phase_handlers(Journey& journey, const Options& options, Replica& repli
                           }});
   }
   if (!range_tensors(*replica.model().layout()).empty()) {
-    journey.handle(WorkTerms::kCalibrate,
-                   {.subject = "ranges for 8 bits",
-                    .reads_state = true,
-                    .answer = [&replica, most = options.integer("quantization.examples")](
-                                  const Assignment& work) { return report_ranges(replica, work, most); }});
+    journey.handle(
+        WorkTerms::kCalibrate,
+        {.subject = "ranges for 8 bits",
+         .reads_state = true,
+         .answer = [&replica, most = options.integer("quantization.examples")](const Assignment& work) {
+           return report_activation_ranges(replica, work, most);
+         }});
   }
   if (!has_line_search(options)) return;
   journey.handle(WorkTerms::kTrial,
-                 {.subject = "a trial point",
-                  .answer = [&replica](const Assignment& trial) { return answer_trial(replica, trial); }});
+                 {.subject = "a trial point", .answer = [&replica](const Assignment& trial) {
+                    return answer_line_search_trial(replica, trial);
+                  }});
 }
 
 }  // namespace gossamer

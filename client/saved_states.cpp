@@ -16,7 +16,7 @@ namespace {
 constexpr const char* kWorkedSection = "clients";
 constexpr const char* kResidentSection = "resident clients";
 
-std::filesystem::path rank_file(const std::filesystem::path& folder, Round round, ClientId first) {
+std::filesystem::path rank_states_path(const std::filesystem::path& folder, Round round, ClientId first) {
   return client_checkpoint_path(folder, round, "of-" + std::to_string(first));
 }
 
@@ -42,7 +42,7 @@ void save_rank_states(const std::filesystem::path& folder, Round round, std::spa
   CheckpointWriter writer;
   writer.add_array(kResidentSection, clients);
   states.save(writer);
-  writer.commit(rank_file(folder, round, clients.front()));
+  writer.commit(rank_states_path(folder, round, clients.front()));
 }
 
 std::vector<ClientId> restore_states(const std::filesystem::path& folder, Round round,
@@ -50,7 +50,7 @@ std::vector<ClientId> restore_states(const std::filesystem::path& folder, Round 
   if (clients.empty()) return {};
   std::vector<std::filesystem::path> files = client_checkpoint_files(folder, round);
   // Reads this rank's own file first: with as many ranks as before, it is the only one needed.
-  const auto own = std::ranges::find(files, rank_file(folder, round, clients.front()));
+  const auto own = std::ranges::find(files, rank_states_path(folder, round, clients.front()));
   if (own != files.end()) std::iter_swap(files.begin(), own);
   files.push_back(checkpoint_path(folder, round));
   std::set<ClientId> missing(clients.begin(), clients.end());

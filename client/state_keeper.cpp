@@ -61,7 +61,7 @@ ClientState* StateKeeper::before_training(ClientId client, Round round, bool wen
                 " goes on with its state of a later round, which changes the result (see run.resume)");
   }
   if (expects_restarts_) snapshot_before(round);
-  return with_first_layers(current(client));
+  return with_initial_layers(current(client));
 }
 
 void StateKeeper::after_training(ClientId client, Round round, bool has_update) {
@@ -73,7 +73,7 @@ ClientState* StateKeeper::after(ClientId client, Round round) {
   if (folder_ && !last_asked_.contains(client) && round < std::numeric_limits<Round>::max()) {
     if (auto state = folder_->before(round + 1, client)) states_.put(client, std::move(*state));
   }
-  return with_first_layers(current(client));
+  return with_initial_layers(current(client));
 }
 
 void StateKeeper::resume(Round version, std::span<const ClientId> clients,
@@ -100,9 +100,9 @@ void StateKeeper::save(Round version, std::span<const ClientId> clients) {
   save_rank_states(checkpoint_dir_, version, clients, states_);
 }
 
-void StateKeeper::expect_returns() { expects_restarts_ = in_checkpoints_ && in_lockstep(options_); }
+void StateKeeper::prepare_for_restarts() { expects_restarts_ = in_checkpoints_ && in_lockstep(options_); }
 
-ClientState* StateKeeper::with_first_layers(ClientState* state) const {
+ClientState* StateKeeper::with_initial_layers(ClientState* state) const {
   if (state != nullptr && state->training.empty() && !first_layers_.empty())
     state->training.push_back(first_layers_);
   return state;

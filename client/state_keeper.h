@@ -35,7 +35,7 @@ class StateKeeper {
   // Writes this process's file into resume()'s checkpoint folder, or keeps the states in client.state_dir.
   void save(Round version, std::span<const ClientId> clients);
   // Keeps the states as of the coordinator's checkpoints in memory, since it may restart and roll back.
-  void expect_returns();
+  void prepare_for_restarts();
   // Defers warnings of lost states until note_use(), for a training loop that may never keep a state.
   void expect_no_state() noexcept { is_used_ = false; }
   void note_use();
@@ -45,7 +45,7 @@ class StateKeeper {
   ClientStates& all() noexcept { return states_; }
 
  private:
-  ClientState* with_first_layers(ClientState* state) const;
+  ClientState* with_initial_layers(ClientState* state) const;
   void snapshot_before(Round round);
   bool rewind_to(Round round);
   void load_stored_state(ClientId client, Round round);

@@ -27,7 +27,7 @@ namespace {
 constexpr std::uint64_t kDealt = 2;  // the random stream that assigns examples to clients by content
 
 // Keeps only the examples of the owners that `stays` marks, and renumbers these owners from 0, in order.
-void keep_owners(LabelledExamples& examples, const std::vector<bool>& stays) {
+void keep_examples_of_owners(LabelledExamples& examples, const std::vector<bool>& stays) {
   std::vector<std::int32_t> numbers(stays.size(), -1);
   std::vector<std::string> names;
   for (std::size_t owner = 0; owner < stays.size(); ++owner) {
@@ -52,18 +52,18 @@ Division divide_by_content(const Partition& partition, const PartitionTask& task
   std::vector<std::vector<std::uint32_t>> lists(static_cast<std::size_t>(task.clients));
   if (task.examples == 0) return Division(lists);
   const std::vector<std::size_t> clients =
-      partition.assign(task, draws_by_content(examples, false, task.seed, kDealt));
+      partition.assign(task, uniform_draws_by_content(examples, false, task.seed, kDealt));
   for (std::uint32_t i = 0; i < clients.size(); ++i) lists[clients[i]].push_back(i);
   return Division(lists);
 }
 
 void drop_empty_owners(LabelledExamples& examples) {
   std::vector<bool> stays;
-  for (const std::int64_t count : count_owners(examples.owners)) stays.push_back(count > 0);
-  keep_owners(examples, stays);
+  for (const std::int64_t count : examples_per_owner(examples.owners)) stays.push_back(count > 0);
+  keep_examples_of_owners(examples, stays);
 }
 
-void log_missing(const Options& options, const ExampleSet& train, const ExampleSet& test) {
+void log_missing_values(const Options& options, const ExampleSet& train, const ExampleSet& test) {
   if (train.is_on_demand() || test.is_on_demand()) return;
   const std::int64_t missing = count_missing(train).values + count_missing(test).values;
   if (missing == 0) return;
@@ -77,8 +77,8 @@ void log_missing(const Options& options, const ExampleSet& train, const ExampleS
 
 // Returns the number of clients under the natural partition: all owners, or the data.clients owners with the
 // largest `counts`.
-std::int64_t choose_owners(const Options& options, const std::string& dataset, LabelledExamples& examples,
-                           const std::vector<std::int64_t>& counts) {
+std::int64_t choose_owners_as_clients(const Options& options, const std::string& dataset,
+                                      LabelledExamples& examples, const std::vector<std::int64_t>& counts) {
   const auto owners = static_cast<std::int64_t>(counts.size());
   if (!options.given("data.clients")) return owners;
   const std::int64_t wanted = options.integer("data.clients");
@@ -91,7 +91,7 @@ std::int64_t choose_owners(const Options& options, const std::string& dataset, L
   std::vector<bool> stays(counts.size());
   for (std::size_t i = 0; std::cmp_less(i, wanted); ++i) stays[order[i]] = true;
   const std::int64_t before = examples.set->size();
-  keep_owners(examples, stays);
+  keep_examples_of_owners(examples, stays);
   const std::string rows = ", with " + std::to_string(before - examples.set->size()) + " of " +
                            std::to_string(before) + " training examples";
   log_warning("data.clients = " + std::to_string(wanted) + ": " + std::to_string(owners - wanted) + " of " +
@@ -114,8 +114,9 @@ std::vector<std::int32_t> test_example_clients(const LabelledExamples& train, co
   return clients;
 }
 
-Division divide_training(const Options& options, const std::string& dataset, const Partition& partition,
-                         const LabelledExamples& train, std::int64_t clients) {
+Division divide_training_examples(const Options& options, const std::string& dataset,
+                                  const Partition& partition, const LabelledExamples& train,
+                                  std::int64_t clients) {
   PartitionTask task;
   task.clients = clients;
   task.dataset = dataset;
@@ -138,8 +139,8 @@ bool computes_own_statistics(const Options& options) {
          (missing_rule(options) == MissingRule::mean && options.text("data.fill").empty());
 }
 
-std::vector<Preparation> measure_per_client(const Options& options, const LabelledExamples& train,
-                                            const Division& division, const Preparation& of_all) {
+std::vector<Preparation> preparations_per_client(const Options& options, const LabelledExamples& train,
+                                                 const Division& division, const Preparation& of_all) {
   std::vector<Preparation> own;
   for (ClientId client = 0; client < division.clients(); ++client) {
     const auto rows = division.of(client);
@@ -201,21 +202,22 @@ std::unique_ptr<FederatedData> divide_among_owners(const Options& options, const
   if (by_content) number_owners_by_name(train);
   if (by_site) train.names_decide = false;  // a site's file may have any name
   // In a split by content all owners count alike, so that no example decides which owners become clients.
-  const std::vector<std::int64_t> alike(count_owners(train.owners).size(), 1);
+  const std::vector<std::int64_t> alike(examples_per_owner(train.owners).size(), 1);
   const bool has_names = !train.owner_names.empty();
   if (!has_names) {
     train.names_decide = false;
     for (std::size_t i = 0; i < alike.size(); ++i) train.owner_names.push_back(std::to_string(i));
   }
   if (missing_rule(options) == MissingRule::drop) {
-    drop_incomplete(dataset, "", train);
+    drop_incomplete_examples(dataset, "", train);
     if (!by_content) drop_empty_owners(train);
-    if (test.set) drop_incomplete(dataset, "test ", test);
+    if (test.set) drop_incomplete_examples(dataset, "test ", test);
   }
-  if (!test.set) test = hold_out(options, dataset, HeldFor::testing, natural, train);
-  if (validates) test = hold_out(options, dataset, HeldFor::validation, natural, train);
+  if (!test.set) test = hold_out(options, dataset, HoldOutPurpose::testing, natural, train);
+  if (validates) test = hold_out(options, dataset, HoldOutPurpose::validation, natural, train);
   const std::int64_t clients =
-      natural ? choose_owners(options, dataset, train, by_content ? alike : count_owners(train.owners))
+      natural ? choose_owners_as_clients(options, dataset, train,
+                                         by_content ? alike : examples_per_owner(train.owners))
               : options.integer("data.clients");
 
   if (natural) {
@@ -230,12 +232,12 @@ std::unique_ptr<FederatedData> divide_among_owners(const Options& options, const
                                                               : site_name(data_path(options, dataset))};
   }
   facts.preparation = measure_preparation(options, dataset, train.set);
-  if (missing_rule(options) == MissingRule::mean) log_missing(options, *train.set, *test.set);
-  warn_of_scale(options, train.set);
-  Division division = divide_training(options, dataset, *partition, train, clients);
+  if (missing_rule(options) == MissingRule::mean) log_missing_values(options, *train.set, *test.set);
+  warn_of_unscaled_data(options, train.set);
+  Division division = divide_training_examples(options, dataset, *partition, train, clients);
   if (by_site && !is_private_run(options)) warn_of_empty_clients(division);
   if (by_site && natural && computes_own_statistics(options)) {
-    facts.own = measure_per_client(options, train, division, facts.preparation);
+    facts.own = preparations_per_client(options, train, division, facts.preparation);
     facts.plain_test = test.set;
   } else {
     train.set = prepared(std::move(train.set), facts.preparation);

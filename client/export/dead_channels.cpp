@@ -27,7 +27,7 @@ std::vector<ChannelGroup> channel_groups(Network& network) {
   for (Block& block : network.blocks) {
     for (Operation& operation : block.operations) {
       group = group_of.at(operation.inputs.front());
-      if (has_weight_rows(operation)) {
+      if (is_dense_or_convolution(operation)) {
         groups[group].readers.push_back(&operation);
         group = groups.size();
         groups.push_back(
@@ -56,7 +56,7 @@ std::vector<ChannelGroup> channel_groups(Network& network) {
 }
 
 // A tensor as runs of values that belong to one channel each: along axis 0 in a writer, and 1 in a reader.
-struct ChannelRuns {
+struct TensorByChannel {
   NetworkTensor& tensor;
   std::vector<float>& values;
   std::size_t axis, channels;
@@ -84,8 +84,8 @@ struct ChannelRuns {
 };
 
 // Removes the group's dead channels. Returns whether there were any.
-bool shrink_group(const ChannelGroup& group, TrainedNetwork& trained) {
-  std::vector<ChannelRuns> tensors;
+bool remove_dead_of_group(const ChannelGroup& group, TrainedNetwork& trained) {
+  std::vector<TensorByChannel> tensors;
   const auto add = [&](const std::string& name, std::size_t axis) {
     for (Block& block : trained.network.blocks) {
       const auto found = std::ranges::find(block.tensors, name, &NetworkTensor::name);
@@ -99,13 +99,13 @@ bool shrink_group(const ChannelGroup& group, TrainedNetwork& trained) {
   for (const Operation* reader : group.readers) add(reader->tensors.front(), 1);
 
   std::vector<bool> written(group.channels), kept(group.channels);
-  for (const ChannelRuns& runs : tensors) runs.mark_nonzero(runs.axis == 0 ? written : kept);
+  for (const TensorByChannel& runs : tensors) runs.mark_nonzero(runs.axis == 0 ? written : kept);
   for (std::size_t channel = 0; channel < group.channels; ++channel)
     kept[channel] = kept[channel] && written[channel];
   if (std::ranges::count(kept, true) == 0) kept.front() = true;
   const std::int64_t count = std::ranges::count(kept, true);
   if (count == std::ssize(kept)) return false;
-  for (const ChannelRuns& runs : tensors) runs.keep_channels(kept);
+  for (const TensorByChannel& runs : tensors) runs.keep_channels(kept);
   for (Operation* value : group.values)
     value->shape.front() = value->shape.front() / std::ssize(kept) * count;
   return true;
@@ -118,7 +118,7 @@ void remove_dead_channels(TrainedNetwork& trained) {
   for (bool has_shrunk = true; has_shrunk;) {
     has_shrunk = false;
     for (const ChannelGroup& group : channel_groups(trained.network))
-      has_shrunk |= !group.is_fixed && shrink_group(group, trained);
+      has_shrunk |= !group.is_fixed && remove_dead_of_group(group, trained);
   }
 }
 

@@ -18,8 +18,8 @@ bool commutes_with_rounding(const Operation& operation) {
 }
 
 // Returns each value's grid: that of the next value used in arithmetic, so that it is rounded only once.
-std::map<std::string, Grid> grids_of_values(const TrainedNetwork& trained,
-                                            const std::map<std::string, ValueRange>& ranges) {
+std::map<std::string, Grid> activation_grids(const TrainedNetwork& trained,
+                                             const std::map<std::string, ValueRange>& ranges) {
   std::map<std::string, std::vector<const Operation*>> readers;
   for (const Operation* operation : trained.operations()) {
     for (const std::string& input : operation->inputs) readers[input].push_back(operation);
@@ -38,7 +38,7 @@ std::map<std::string, Grid> grids_of_values(const TrainedNetwork& trained,
 }
 
 template <class Level>
-IntegerTensor<Level> round_rows(std::vector<float>& values, std::vector<float> scales) {
+IntegerTensor<Level> quantize_rows(std::vector<float>& values, std::vector<float> scales) {
   IntegerTensor<Level> tensor{std::vector<Level>(values.size()), std::move(scales)};
   const std::size_t width = values.size() / tensor.scales.size();
   for (std::size_t i = 0; i < values.size(); ++i) {
@@ -49,7 +49,7 @@ IntegerTensor<Level> round_rows(std::vector<float>& values, std::vector<float> s
   return tensor;
 }
 
-std::vector<float> largest_of_rows(const TrainedNetwork& trained, const std::string& name) {
+std::vector<float> max_magnitude_per_row(const TrainedNetwork& trained, const std::string& name) {
   const std::vector<float>& values = trained.values.at(name);
   std::vector<float> largest(static_cast<std::size_t>(trained.network.tensor(name).shape.front()));
   const std::size_t width = values.size() / largest.size();
@@ -58,26 +58,26 @@ std::vector<float> largest_of_rows(const TrainedNetwork& trained, const std::str
   return largest;
 }
 
-void round_weights_alone(const std::string& name, TrainedNetwork& trained, IntegerNetwork& integers) {
-  std::vector<float> scales = largest_of_rows(trained, name);
+void quantize_weights_only(const std::string& name, TrainedNetwork& trained, IntegerNetwork& integers) {
+  std::vector<float> scales = max_magnitude_per_row(trained, name);
   std::ranges::transform(scales, scales.begin(), weight_scale);
-  integers.weights[name] = round_rows<std::int8_t>(trained.values.at(name), std::move(scales));
+  integers.weights[name] = quantize_rows<std::int8_t>(trained.values.at(name), std::move(scales));
 }
 
-void round_layer(const Operation& layer, TrainedNetwork& trained, IntegerNetwork& integers) {
+void quantize_layer(const Operation& layer, TrainedNetwork& trained, IntegerNetwork& integers) {
   // The bias of a row of tiny weights must still fit into the sums' 32 bits, beside the products.
   constexpr float kMostBias = 1 << 30;
   const float input_scale = integers.grids.at(layer.inputs.front()).scale;
   std::vector<float>& biases = trained.values.at(layer.tensors.at(1));
-  std::vector<float> scales = largest_of_rows(trained, layer.tensors[0]), bias_scales(scales.size());
+  std::vector<float> scales = max_magnitude_per_row(trained, layer.tensors[0]), bias_scales(scales.size());
   for (std::size_t row = 0; row < scales.size(); ++row) {
     scales[row] =
         weight_scale(std::max(scales[row], std::abs(biases[row]) / input_scale / kMostBias * kMostWeight));
     bias_scales[row] = scales[row] * input_scale;
   }
   integers.weights[layer.tensors[0]] =
-      round_rows<std::int8_t>(trained.values.at(layer.tensors[0]), std::move(scales));
-  integers.biases[layer.tensors[1]] = round_rows<std::int32_t>(biases, std::move(bias_scales));
+      quantize_rows<std::int8_t>(trained.values.at(layer.tensors[0]), std::move(scales));
+  integers.biases[layer.tensors[1]] = quantize_rows<std::int32_t>(biases, std::move(bias_scales));
 }
 
 }  // namespace
@@ -86,14 +86,14 @@ bool needs_ranges(const Network& network) { return !network.reads_tokens; }
 
 IntegerNetwork round_to_integers(TrainedNetwork& trained, const std::map<std::string, ValueRange>& ranges) {
   IntegerNetwork integers;
-  if (needs_ranges(trained.network)) integers.grids = grids_of_values(trained, ranges);
+  if (needs_ranges(trained.network)) integers.grids = activation_grids(trained, ranges);
   for (const Operation* operation : trained.operations()) {
     const bool is_lstm = operation->kind == Operation::Kind::lstm;
-    if (has_weight_rows(*operation) && !integers.grids.empty()) {
-      round_layer(*operation, trained, integers);
-    } else if (has_weight_rows(*operation) || is_lstm) {
+    if (is_dense_or_convolution(*operation) && !integers.grids.empty()) {
+      quantize_layer(*operation, trained, integers);
+    } else if (is_dense_or_convolution(*operation) || is_lstm) {
       for (const std::string& name : std::span(operation->tensors).first(is_lstm ? 2 : 1))
-        round_weights_alone(name, trained, integers);
+        quantize_weights_only(name, trained, integers);
     }
   }
   return integers;

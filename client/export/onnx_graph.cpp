@@ -29,7 +29,7 @@ std::string OnnxGraph::input(const std::string& name, OnnxType type, OnnxShape s
 }
 
 void OnnxGraph::output(const std::string& value, OnnxPort port) {
-  batch_of(value, port.shape);
+  reshape_to_batch(value, port.shape);
   nodes_.back().output = port.name;
   outputs_.push_back(std::move(port));
 }
@@ -50,7 +50,7 @@ std::string OnnxGraph::cast(const std::string& value, OnnxType type) {
   return node("Cast", {value}, {{"to", static_cast<std::int64_t>(type)}});
 }
 
-std::string OnnxGraph::batch_of(const std::string& value, OnnxShape shape) {
+std::string OnnxGraph::reshape_to_batch(const std::string& value, OnnxShape shape) {
   shape.insert(shape.begin(), -1);
   return node("Reshape", {value, list("shape", shape)});
 }

@@ -88,7 +88,7 @@ class OnnxGraph {
                    std::map<std::string, OnnxAttribute> attributes = {});
   std::string cast(const std::string& value, OnnxType type);
   // Reshapes `value` to a batch of examples of this shape.
-  std::string batch_of(const std::string& value, OnnxShape shape);
+  std::string reshape_to_batch(const std::string& value, OnnxShape shape);
 
   const std::vector<OnnxPort>& inputs() const noexcept { return inputs_; }
   const std::vector<OnnxPort>& outputs() const noexcept { return outputs_; }

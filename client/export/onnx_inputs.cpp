@@ -64,8 +64,8 @@ std::vector<std::string> usual_spellings(const std::string& category) {
 }
 
 // Adds nodes that map texts to [n, 1] floats: the category's number, -1 if unknown, and NaN if missing.
-std::string category_numbers(OnnxGraph& graph, const std::string& texts, const FeatureColumn& column,
-                             const Spellings& seen) {
+std::string add_category_lookup(OnnxGraph& graph, const std::string& texts, const FeatureColumn& column,
+                                const Spellings& seen) {
   constexpr std::int64_t kMissing = -2;
   std::map<std::string, std::int64_t> numbers;
   for (std::size_t i = 0; i < column.categories.size(); ++i)
@@ -88,7 +88,7 @@ std::string category_numbers(OnnxGraph& graph, const std::string& texts, const F
     keys.push_back(key);
     values.push_back(value);
   }
-  const std::string found = graph.batch_of(
+  const std::string found = graph.reshape_to_batch(
       graph.node("LabelEncoder", {texts},
                  {{"keys_strings", keys}, {"values_int64s", values}, {"default_int64", std::int64_t{-1}}}),
       {1});
@@ -97,12 +97,12 @@ std::string category_numbers(OnnxGraph& graph, const std::string& texts, const F
                               graph.cast(found, OnnxType::float32)});
 }
 
-std::string features_of_column(OnnxGraph& graph, const std::string& input, const FeatureColumn& column,
-                               const Spellings& seen) {
-  if (column.categories.empty()) return graph.batch_of(input, {1});
+std::string add_column_features(OnnxGraph& graph, const std::string& input, const FeatureColumn& column,
+                                const Spellings& seen) {
+  if (column.categories.empty()) return graph.reshape_to_batch(input, {1});
   std::optional<std::vector<float>> numbers = categories_as_numbers(column);
   const std::string given =
-      numbers ? graph.batch_of(input, {1}) : category_numbers(graph, input, column, seen);
+      numbers ? graph.reshape_to_batch(input, {1}) : add_category_lookup(graph, input, column, seen);
   if (!numbers) {
     numbers.emplace(column.categories.size());
     std::iota(numbers->begin(), numbers->end(), 0.0F);
@@ -112,13 +112,13 @@ std::string features_of_column(OnnxGraph& graph, const std::string& input, const
   return graph.node("Where", {graph.node("IsNaN", {given}), given, ones});
 }
 
-std::string floats_of_bytes(OnnxGraph& graph, const std::string& bytes) {
+std::string add_bytes_to_floats(OnnxGraph& graph, const std::string& bytes) {
   return graph.node("Div", {graph.cast(bytes, OnnxType::float32), graph.scalar("white", 255.0F)});
 }
 
 // Adds one input per column and returns their features. The inputs take their names before other values.
-std::vector<std::string> parts_of_columns(OnnxGraph& graph, const std::vector<std::string>& names,
-                                          const Spellings& seen) {
+std::vector<std::string> add_column_inputs(OnnxGraph& graph, const std::vector<std::string>& names,
+                                           const Spellings& seen) {
   std::vector<std::string> parts;
   for (const std::string& name : names) {
     const FeatureColumn column = parse_column(name);
@@ -126,11 +126,11 @@ std::vector<std::string> parts_of_columns(OnnxGraph& graph, const std::vector<st
         graph.input(column.name, categories_as_numbers(column) ? OnnxType::float32 : OnnxType::text, {}));
   }
   for (std::size_t i = 0; i < names.size(); ++i)
-    parts[i] = features_of_column(graph, parts[i], parse_column(names[i]), seen);
+    parts[i] = add_column_features(graph, parts[i], parse_column(names[i]), seen);
   return parts;
 }
 
-std::vector<std::string> parts_of_arrays(OnnxGraph& graph, const std::vector<InputArray>& arrays) {
+std::vector<std::string> add_array_inputs(OnnxGraph& graph, const std::vector<InputArray>& arrays) {
   using Type = InputArray::Type;
   std::vector<std::string> parts;
   for (const InputArray& array : arrays) {
@@ -138,12 +138,12 @@ std::vector<std::string> parts_of_arrays(OnnxGraph& graph, const std::vector<Inp
                           : array.type == Type::integers ? OnnxType::int64
                           : array.type == Type::flags    ? OnnxType::flag
                                                          : OnnxType::float32;
-    parts.push_back(graph.input(array.name, type, converted_extents(array)));
+    parts.push_back(graph.input(array.name, type, channels_first_extents(array)));
   }
   for (std::size_t i = 0; i < arrays.size(); ++i) {
-    const std::string floats = arrays[i].type == Type::bytes ? floats_of_bytes(graph, parts[i])
+    const std::string floats = arrays[i].type == Type::bytes ? add_bytes_to_floats(graph, parts[i])
                                                              : graph.cast(parts[i], OnnxType::float32);
-    parts[i] = graph.batch_of(floats, {element_count(arrays[i].extents)});
+    parts[i] = graph.reshape_to_batch(floats, {element_count(arrays[i].extents)});
   }
   return parts;
 }
@@ -167,12 +167,12 @@ std::string add_inputs(OnnxGraph& graph, const DataDescription& data, bool as_fl
   const ExampleShape& shape = data.shape;
   if (shape.kind == FeatureKind::tokens) return graph.input("tokens", OnnxType::int64, shape.features);
   if (!as_floats && (shape.arrays.size() > 1 || (!shape.names.empty() && shape.kind == FeatureKind::reals))) {
-    const auto parts = shape.arrays.size() > 1 ? parts_of_arrays(graph, shape.arrays)
-                                               : parts_of_columns(graph, shape.names, data.form.spellings);
-    return graph.batch_of(graph.node("Concat", parts, {{"axis", std::int64_t{1}}}), shape.features);
+    const auto parts = shape.arrays.size() > 1 ? add_array_inputs(graph, shape.arrays)
+                                               : add_column_inputs(graph, shape.names, data.form.spellings);
+    return graph.reshape_to_batch(graph.node("Concat", parts, {{"axis", std::int64_t{1}}}), shape.features);
   }
   if (!as_floats && shape.kind == FeatureKind::pixels)
-    return floats_of_bytes(graph, graph.input("pixels", OnnxType::uint8, shape.features));
+    return add_bytes_to_floats(graph, graph.input("pixels", OnnxType::uint8, shape.features));
   return graph.input("features", OnnxType::float32, shape.features);
 }
 

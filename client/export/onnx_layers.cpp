@@ -8,7 +8,7 @@ namespace {
 
 // Reorders LSTM gates from PyTorch's (input, forget, cell, output) to ONNX's (input, output, forget, cell).
 template <class T>
-std::vector<T> with_onnx_gates(std::vector<T> values) {
+std::vector<T> in_onnx_gate_order(std::vector<T> values) {
   const std::ptrdiff_t gate = std::ssize(values) / 4;
   std::rotate(values.begin() + gate, values.begin() + 3 * gate, values.end());
   return values;
@@ -81,7 +81,7 @@ class LayerWriter {
     OnnxShape shape = trained_.network.tensor(name).shape;
     const std::int64_t rows = shape.front();
     if (has_gates) shape.insert(shape.begin(), 1);
-    const auto ordered = [&](const auto& values) { return has_gates ? with_onnx_gates(values) : values; };
+    const auto ordered = [&](const auto& values) { return has_gates ? in_onnx_gate_order(values) : values; };
     const std::map<std::string, OnnxAttribute> by_row{{"axis", std::int64_t{0}}};
     if (const auto bias = integers_.biases.find(name); bias != integers_.biases.end())
       return graph_.node(
@@ -113,9 +113,9 @@ class LayerWriter {
 
   std::string add_dense(const Operation& operation, const std::string& x) {
     const bool has_steps = operation.shape.size() > 1;
-    const std::string rows = has_steps ? graph_.batch_of(x, {input_shape(operation).back()}) : x;
+    const std::string rows = has_steps ? graph_.reshape_to_batch(x, {input_shape(operation).back()}) : x;
     const std::string y = graph_.node("Gemm", node_inputs(rows, operation), {{"transB", std::int64_t{1}}});
-    return has_steps ? graph_.batch_of(y, operation.shape) : y;
+    return has_steps ? graph_.reshape_to_batch(y, operation.shape) : y;
   }
 
   std::string add_crop(const Operation& operation, const std::string& x) {
@@ -130,8 +130,9 @@ class LayerWriter {
   std::string add_lstm(const Operation& operation, const std::string& x) {
     const std::int64_t width = operation.shape.back();
     const std::map<std::string, OnnxAttribute> swapped{{"perm", OnnxShape{1, 0, 2}}};
-    std::vector<float> biases = with_onnx_gates(trained_.values.at(operation.tensors[2]));
-    for (const float bias : with_onnx_gates(trained_.values.at(operation.tensors[3]))) biases.push_back(bias);
+    std::vector<float> biases = in_onnx_gate_order(trained_.values.at(operation.tensors[2]));
+    for (const float bias : in_onnx_gate_order(trained_.values.at(operation.tensors[3])))
+      biases.push_back(bias);
     const std::string steps =
         graph_.node("LSTM",
                     {graph_.node("Transpose", {x}, swapped), tensor(operation.tensors[0], true),
@@ -148,7 +149,7 @@ class LayerWriter {
                                                       {"pads", OnnxShape(4, operation.padding)}};
     switch (operation.kind) {
       case Operation::Kind::reshape:
-        return graph_.batch_of(x, operation.shape);
+        return graph_.reshape_to_batch(x, operation.shape);
       case Operation::Kind::crop:
         return add_crop(operation, x);
       case Operation::Kind::convolution:
@@ -164,8 +165,8 @@ class LayerWriter {
       case Operation::Kind::add:
         return graph_.node("Add", {x, values_.at(operation.inputs.back())});
       case Operation::Kind::mean:
-        return graph_.batch_of(add_rounding(operation.name, graph_.node("GlobalAveragePool", {x})),
-                               operation.shape);
+        return graph_.reshape_to_batch(add_rounding(operation.name, graph_.node("GlobalAveragePool", {x})),
+                                       operation.shape);
       case Operation::Kind::dropout:
         return x;
       case Operation::Kind::embedding:

@@ -16,18 +16,20 @@ std::string add_projection(OnnxGraph& graph, const std::string& features, const 
   const std::int64_t width = projection.source.shape.feature_count();
   const OnnxTensor directions =
       onnx_tensor(projection.directions, {std::ssize(projection.directions) / width, width});
-  return graph.node("Gemm", {graph.batch_of(features, {width}), graph.constant("directions", directions)},
+  return graph.node("Gemm",
+                    {graph.reshape_to_batch(features, {width}), graph.constant("directions", directions)},
                     {{"transB", std::int64_t{1}}});
 }
 
 // Adds an [n, 1] value: NaN for an example with a non-finite feature, which ReLU or rounding would hide; else
 // 0.
-std::string add_validity(OnnxGraph& graph, const std::string& features, const ExampleShape& shape) {
-  const std::string zeros = graph.batch_of(graph.node("Sub", {features, features}), {shape.feature_count()});
+std::string add_non_finite_marker(OnnxGraph& graph, const std::string& features, const ExampleShape& shape) {
+  const std::string zeros =
+      graph.reshape_to_batch(graph.node("Sub", {features, features}), {shape.feature_count()});
   return graph.node("ReduceSum", {zeros, graph.list("axes", OnnxShape{1})});
 }
 
-// Adds the graph's outputs. `validity` is add_validity()'s value, or empty if all inputs are valid.
+// Adds the graph's outputs. `validity` is add_non_finite_marker()'s value, or empty if all inputs are valid.
 void add_outputs(OnnxGraph& graph, std::string logits, const std::string& validity,
                  const DataDescription& data, const OnnxShape& logits_shape) {
   const ExampleShape& shape = data.shape;
@@ -84,8 +86,9 @@ OnnxGraph onnx_model(const DataDescription& data, const TrainedNetwork& trained,
   std::string features = add_preparation(graph, add_inputs(graph, raw, form.as_floats), raw);
   if (form.projection)
     features = add_preparation(graph, add_projection(graph, features, *form.projection), data);
-  const std::string validity =
-      raw.shape.kind == FeatureKind::reals ? add_validity(graph, features, data.shape) : std::string();
+  const std::string validity = raw.shape.kind == FeatureKind::reals
+                                   ? add_non_finite_marker(graph, features, data.shape)
+                                   : std::string();
   add_outputs(graph, add_layers(graph, features, trained, integers, form.packs_zeros), validity, data,
               trained.operations().back()->shape);
   return graph;

@@ -38,15 +38,15 @@ class WarningsOnce final : public c10::WarningHandler {
   std::set<std::string> logged_;
 };
 
-struct SharedGpu {
+struct ProcessGpuState {
   std::recursive_mutex turns;  // recursive, since a teacher predicts within its student's turn
   WarningsOnce warnings;
   bool allows_tf32 = false;
   std::atomic<bool> trains_strictly = false;
 };
 
-SharedGpu& shared_gpu() {
-  static SharedGpu gpu;
+ProcessGpuState& process_gpu_state() {
+  static ProcessGpuState gpu;
   return gpu;
 }
 
@@ -62,7 +62,7 @@ void replace_tensors(const Model& model, const std::vector<at::Tensor>& by) {
 bool allow_tf32(bool allows) {
   at::globalContext().setAllowTF32CuDNN(allows);
   at::globalContext().setAllowTF32CuBLAS(allows);
-  return std::exchange(shared_gpu().allows_tf32, allows);
+  return std::exchange(process_gpu_state().allows_tf32, allows);
 }
 
 // Sets the process-wide strict deterministic mode during the thread's turn, and returns its old value.
@@ -87,11 +87,11 @@ void set_autocast(bool casts) {
 }
 
 // Allocates pinned host memory, which libtorch keeps for the next call once its copy has finished.
-at::Tensor staging_floats(std::int64_t count, at::Device device) {
+at::Tensor allocate_pinned_floats(std::int64_t count, at::Device device) {
   return at::empty({count}, at::dtype(at::kFloat).pinned_memory(!device.is_cpu()));
 }
 
-std::int64_t aligned_floats(const at::Tensor& tensor) { return (tensor.numel() + 63) / 64 * 64; }
+std::int64_t aligned_float_count(const at::Tensor& tensor) { return (tensor.numel() + 63) / 64 * 64; }
 
 // Moves the tensors to the host in one transfer. At least one must be defined.
 void move_to_host(std::vector<at::Tensor>& tensors) {
@@ -99,7 +99,8 @@ void move_to_host(std::vector<at::Tensor>& tensors) {
   for (const at::Tensor& tensor : tensors) {
     if (tensor.defined()) parts.push_back(tensor.detach().reshape(-1));
   }
-  const at::Tensor flat = at::cat(parts), host = staging_floats(flat.numel(), flat.device()).copy_(flat);
+  const at::Tensor flat = at::cat(parts),
+                   host = allocate_pinned_floats(flat.numel(), flat.device()).copy_(flat);
   std::int64_t begin = 0;
   for (at::Tensor& tensor : tensors) {
     if (!tensor.defined()) continue;
@@ -119,20 +120,20 @@ class OnDevice::Turn {
   Turn(at::Device device, std::optional<Precision> training)
       : device_(device),
         allowed_tf32_(allow_tf32(training.value_or(Precision::float32) != Precision::float32)),
-        was_strict_(use_strict_mode(training && shared_gpu().trains_strictly)) {}
+        was_strict_(use_strict_mode(training && process_gpu_state().trains_strictly)) {}
   ~Turn() {
     allow_tf32(allowed_tf32_);
     use_strict_mode(was_strict_);
   }
 
  private:
-  std::scoped_lock<std::recursive_mutex> lock_{shared_gpu().turns};
-  WarningsOnce::Guard warnings_{&shared_gpu().warnings};
+  std::scoped_lock<std::recursive_mutex> lock_{process_gpu_state().turns};
+  WarningsOnce::Guard warnings_{&process_gpu_state().warnings};
   c10::DeviceGuard device_;
   bool allowed_tf32_, was_strict_;
 };
 
-void set_strict_determinism(bool is_strict) { shared_gpu().trains_strictly = is_strict; }
+void set_strict_determinism(bool is_strict) { process_gpu_state().trains_strictly = is_strict; }
 
 OnDevice::OnDevice(Model& model, at::Device device, std::optional<Precision> training)
     : model_(model), turn_(device.is_cpu() ? nullptr : std::make_unique<Turn>(device, training)) {
@@ -140,10 +141,10 @@ OnDevice::OnDevice(Model& model, at::Device device, std::optional<Precision> tra
   std::int64_t weights = 0;
   for (std::size_t i = 0; i < model.tensors().size(); ++i) {
     host_.push_back(model.tensors()[i].variable_data());
-    begins.push_back(begins.back() + aligned_floats(host_[i]));
+    begins.push_back(begins.back() + aligned_float_count(host_[i]));
     if (!is_buffer_of(model, i)) weights = begins.back();
   }
-  at::Tensor flat = staging_floats(begins.back(), device);
+  at::Tensor flat = allocate_pinned_floats(begins.back(), device);
   const auto part = [&](std::size_t i) {
     return flat.narrow(0, begins[i], host_[i].numel()).view(host_[i].sizes());
   };
@@ -160,7 +161,8 @@ OnDevice::OnDevice(Model& model, at::Device device, std::optional<Precision> tra
 
 OnDevice::~OnDevice() { replace_tensors(model_, host_); }
 
-std::vector<at::Tensor> OnDevice::fetch(std::vector<at::Tensor> tensors, const at::Tensor& before) const {
+std::vector<at::Tensor> OnDevice::copy_to_host(std::vector<at::Tensor> tensors,
+                                               const at::Tensor& before) const {
   const std::size_t asked = tensors.size();
   for (std::size_t i = 0; i < host_.size(); ++i)
     tensors.push_back(is_buffer_of(model_, i) ? model_.tensors()[i] : at::Tensor());

@@ -29,7 +29,7 @@ class OnDevice {
   at::Tensor weights() const { return weights_; }
   // Copies `tensors` from the device to the host in one transfer, together with the model's buffers, and its
   // weights if they differ from `before`. Undefined tensors stay undefined.
-  std::vector<at::Tensor> fetch(std::vector<at::Tensor> tensors, const at::Tensor& before) const;
+  std::vector<at::Tensor> copy_to_host(std::vector<at::Tensor> tensors, const at::Tensor& before) const;
 
  private:
   class Turn;

@@ -26,7 +26,7 @@ class SelectiveDecay final : public ClientOptimizer {
   void begin_step() override { optimizer_->begin_step(); }
   void step(std::span<float> w, std::span<const float> g, std::size_t offset) override {
     while (!w.empty()) {
-      const auto part = std::ranges::upper_bound(parts_, offset, {}, &Part::end);
+      const auto part = std::ranges::upper_bound(parts_, offset, {}, &DecayRange::end);
       const std::size_t size = std::min(part->end - offset, w.size());
       optimizer_->set_weight_decay(part->decays ? decay_ : 0);
       optimizer_->step(w.first(size), g.first(size), offset);
@@ -37,13 +37,13 @@ class SelectiveDecay final : public ClientOptimizer {
   }
 
  private:
-  struct Part {
+  struct DecayRange {
     std::size_t end;
     bool decays;
   };
   std::unique_ptr<ClientOptimizer> optimizer_;
   double decay_;
-  std::vector<Part> parts_;  // one per tensor
+  std::vector<DecayRange> parts_;  // one per tensor
 };
 
 }  // namespace

@@ -104,8 +104,8 @@ bool ClientHost::stays() const {
   return options_.schema().find("site.stay") != nullptr && options_.flag("site.stay");
 }
 
-void ClientHost::expect_returns() {
-  states_.expect_returns();
+void ClientHost::prepare_for_restarts() {
+  states_.prepare_for_restarts();
   answers_.store_in(options_.text("client.state_dir"));
   if (turns_) turns_->store_in(options_.text("client.state_dir"));
   if (SiteSums* const sums = journey_.sums()) sums->store_in(options_.text("client.state_dir"));

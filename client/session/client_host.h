@@ -41,7 +41,7 @@ class ClientHost {
   Result<Parcel> reply(const Assignment& question, Result<CompressedUpdate> answer);
 
   // Prepares for restarts of this process or of a remote coordinator. Call it before the first request.
-  void expect_returns();
+  void prepare_for_restarts();
 
   // Drops the cached updates, so that a repeated request trains again. Needed if updates are valid only
   // together with the server's half of the round.

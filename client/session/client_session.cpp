@@ -17,7 +17,7 @@
 namespace gossamer {
 namespace {
 
-FloatBuffer read_first_layers(const Frame& frame, const Journey& journey) {
+FloatBuffer read_initial_personal_layers(const Frame& frame, const Journey& journey) {
   // Secure aggregation does not cover these layers, so a lying server could give each client different ones.
   if (journey.sums() != nullptr && journey.sums()->has_roster())
     throw RunError("the server sends personal layers, which a site with security.roster does not take");
@@ -46,7 +46,7 @@ ClientSession::ClientSession(ClientHost& host, Transport& transport, SessionSett
       waits_(std::move(settings.waits)) {
   if (waits_) host_.keep_earlier_states();
   // Under mpirun no client outlives its coordinator.
-  if (!transport.endpoint().empty()) host_.expect_returns();
+  if (!transport.endpoint().empty()) host_.prepare_for_restarts();
   // An mpirun job rolls back as a whole, and repeats the sums and turns since its checkpoint: store none.
   if (SiteSums* const sums = host.journey().sums(); sums != nullptr && takes_folders_) sums->store_in({});
   if (host.turns() != nullptr && takes_folders_) host.turns()->store_in({});
@@ -57,7 +57,7 @@ std::optional<Assignment> ClientSession::next(Clock::time_point deadline) {
   if (std::exchange(work_, Work::none) != Work::none) handshake_.renew_patience(Clock::now());
   while (!end_) {
     host_.stopwatch().switch_to(&TimeSpent::exchange_s);
-    send_due();
+    send_due_messages();
     const Clock::time_point wake = std::min(deadline, Clock::now() + kPollInterval);
     if (auto work = step(waits_ ? waits_->next_due(wake) : wake)) {
       work_ = Work::open;
@@ -71,7 +71,7 @@ std::optional<Assignment> ClientSession::next(Clock::time_point deadline) {
 bool ClientSession::called_off(const Assignment& work) {
   if (work_ != Work::called_off && (end_ || mailbox_.is_cancelled(work.client, work.round)))
     work_ = Work::called_off;
-  if (!end_) send_due();
+  if (!end_) send_due_messages();
   return work_ == Work::called_off;
 }
 
@@ -162,7 +162,7 @@ void ClientSession::handle_welcome(const Message& message, bool is_first) {
   if (!is_first) return;
   if (copies_ && message.from > 0) {
     copies_->reset_hellos(message.from);
-    return send_parts(header.client, message.from);
+    return send_frames_to_shard(header.client, message.from);
   }
   served_.erase(header.client);
   // With several shards, the model is requested only once all of them have welcomed the client.
@@ -217,7 +217,7 @@ void ClientSession::handle_notice(const Message& message) {
       return;
     case FrameType::state:
       if (message.from == 0 && is_first_layers(frame.header))
-        host_.states().set_initial_layers(read_first_layers(frame, host_.journey()));
+        host_.states().set_initial_layers(read_initial_personal_layers(frame, host_.journey()));
       return;
     case FrameType::repeat:
       if (!handshake_.is_welcome(client, message.from) || (waits_ && waits_->holds(client, round))) return;
@@ -270,14 +270,14 @@ void ClientSession::skip(ClientId client, Round round) {
 void ClientSession::send_answer(ClientId client, const Parcel& answer) {
   for (std::size_t s = 0; s < answer.frames(); ++s) {
     if (copies_ && s > 0) {
-      send_parts(client, static_cast<Rank>(s));
+      send_frames_to_shard(client, static_cast<Rank>(s));
     } else {
       send(answer[s], static_cast<Rank>(s));
     }
   }
 }
 
-void ClientSession::send_due() {
+void ClientSession::send_due_messages() {
   using Kind = DeviceWaits::Message::Kind;
   while (const auto due = waits_ ? waits_->take_due(Clock::now()) : std::nullopt) {
     if (due->kind == Kind::answer) {
@@ -290,7 +290,7 @@ void ClientSession::send_due() {
 }
 
 // Sends a replicated shard its parts of the latest update. A shard gets them only after its welcome.
-void ClientSession::send_parts(ClientId client, Rank shard) {
+void ClientSession::send_frames_to_shard(ClientId client, Rank shard) {
   const auto answer = host_.answers().update_of(client, copies_->round_of(client));
   if (answer == nullptr || !handshake_.is_welcome(client, shard)) return;
   for (const Frame& part : copies_->frames_for_shard(shard, *answer)) send(part, shard);

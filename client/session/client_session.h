@@ -100,8 +100,8 @@ class ClientSession {
   bool deliver(ClientId client, const Result<Parcel>& answer);
   void skip(ClientId client, Round round);
   void send_answer(ClientId client, const Parcel& answer);
-  void send_due();
-  void send_parts(ClientId client, Rank shard);
+  void send_due_messages();
+  void send_frames_to_shard(ClientId client, Rank shard);
   void leave_after_fault(ClientId client, const Fault& fault, bool comes_back);
   void send(const Frame& frame, Rank to = 0);
   void remove(ClientId client);

@@ -23,7 +23,7 @@ std::optional<Parcel> CopyRoutes::add(Rank from, const Frame& model) {
   const std::size_t range = model.header.shard;
   const auto held = sender == 0 ? std::array<std::size_t, 2>{} : plan_.ranges_of(sender);
   if (std::ranges::find(held, range) == held.end()) return std::nullopt;
-  Servings& servings = clients_[model.header.client];
+  ReceivedModelParts& servings = clients_[model.header.client];
   servings.newest[{range, sender}] = model;
 
   const auto first = servings.newest.find({0, 0});
@@ -42,7 +42,8 @@ std::optional<Parcel> CopyRoutes::add(Rank from, const Frame& model) {
   return parcel;
 }
 
-const Frame* CopyRoutes::find(const Servings& servings, std::size_t range, std::uint64_t serving) const {
+const Frame* CopyRoutes::find(const ReceivedModelParts& servings, std::size_t range,
+                              std::uint64_t serving) const {
   for (const std::size_t holder : plan_.holders_of(range)) {
     const auto frame = servings.newest.find({range, holder});
     if (frame != servings.newest.end() && serving_of_model(frame->second.header) == serving)

@@ -39,7 +39,7 @@ class CopyRoutes {
     std::string address;  // empty: the shard is lost
     std::int64_t hellos = 0;
   };
-  struct Servings {
+  struct ReceivedModelParts {
     // The newest frame per range and sender, so a lost holder's late frame cannot displace its replica's.
     std::map<std::pair<std::size_t, std::size_t>, Frame> newest;
     std::uint64_t serving = 0;  // id of the last complete request
@@ -47,11 +47,11 @@ class CopyRoutes {
   };
 
   Address& at(Rank shard) { return shards_.at(static_cast<std::size_t>(shard)); }
-  const Frame* find(const Servings& servings, std::size_t range, std::uint64_t serving) const;
+  const Frame* find(const ReceivedModelParts& servings, std::size_t range, std::uint64_t serving) const;
 
   CopyPlan plan_;
   std::vector<Address> shards_;
-  std::map<ClientId, Servings> clients_;
+  std::map<ClientId, ReceivedModelParts> clients_;
 };
 
 }  // namespace gossamer

@@ -24,7 +24,7 @@ SiteSums::SiteSums(const Options& options, Clients clients)
                       ": security.signing_key is missing, the file with this client's secret signing key");
   // A wrong key is reported before the run, if the client is known.
   if (const ClientId own = options.integer("client.id"); own >= 0) {
-    key_of(own);
+    signing_key_of(own);
   } else if (roster_ && !std::filesystem::is_directory(signing_key_)) {
     secure_sum::read_secret_file(signing_key_);
   }
@@ -133,7 +133,7 @@ SiteSums::LockedMember SiteSums::lock(ClientId client) {
 }
 
 void SiteSums::load(ClientId client, Member& member) {
-  member.key = key_of(client);
+  member.key = signing_key_of(client);
   if (settings_.scheme == secure_sum::Scheme::bonawitz) {
     std::optional<secure_sum::Identity> identity;
     if (member.key) identity = {*member.key, roster_};
@@ -145,7 +145,7 @@ void SiteSums::load(ClientId client, Member& member) {
   if (ledger_) member.folder->restore(*ledger_);
 }
 
-std::optional<secure_sum::SigningKey> SiteSums::key_of(ClientId client) const {
+std::optional<secure_sum::SigningKey> SiteSums::signing_key_of(ClientId client) const {
   if (!roster_) return std::nullopt;
   const std::filesystem::path file =
       std::filesystem::is_directory(signing_key_) ? signing_key_in(signing_key_, client) : signing_key_;

@@ -65,7 +65,7 @@ class SiteSums {
 
   LockedMember lock(ClientId client);
   void load(ClientId client, Member& member);
-  std::optional<secure_sum::SigningKey> key_of(ClientId client) const;
+  std::optional<secure_sum::SigningKey> signing_key_of(ClientId client) const;
   static void save(const Member& member);
 
   const secure_sum::Settings settings_;

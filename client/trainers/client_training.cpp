@@ -32,7 +32,7 @@ void check_finite(const TrainTask& task, const Update& update) {
 
 // Runs `trial`, but ignores device asserts: one example can cause one, which then fails each trial. Only the
 // final exit code reports it.
-void probe_machine(const std::function<void()>& trial) {
+void run_ignoring_device_asserts(const std::function<void()>& trial) {
   try {
     trial();
   } catch (const std::exception& error) {
@@ -99,7 +99,7 @@ std::optional<Fault> ClientTraining::run(const TrainTask& task, const std::funct
   } catch (const std::exception& error) {
     if (machine_fault_line(error)) {
       if (!is_private_) throw;
-      if (trial_) probe_machine(trial_);
+      if (trial_) run_ignoring_device_asserts(trial_);
     }
     return Fault{FaultKind::failed, TrainingError(task.client, task.round, torch_reason(error)).what()};
   }

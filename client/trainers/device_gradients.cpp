@@ -29,7 +29,7 @@ class DeviceGradients final : public Gradients {
     if (!add) std::ranges::fill(gradients_, at::Tensor());
     std::vector<at::Tensor> fresh;
     for (const at::Tensor& parameter : model_.parameters()) fresh.push_back(dense_gradient(parameter));
-    fresh = there.fetch(std::move(fresh), before);
+    fresh = there.copy_to_host(std::move(fresh), before);
     for (std::size_t i = 0; i < gradients_.size(); ++i) {
       if (fresh[i].defined())
         gradients_[i] = gradients_[i].defined() ? gradients_[i].add_(fresh[i]) : fresh[i];
@@ -52,7 +52,7 @@ class DeviceGradients final : public Gradients {
       give_whole(*this, model_, flow);
       return loss;
     }
-    const auto factors = dense_factors(features, labels, share);
+    const auto factors = dense_layer_factors(features, labels, share);
     for (std::size_t i = gradients_.size(); i-- > 0;) {
       const TensorSpec& spec = model_.layout()->tensors()[i];
       if (const std::span<float> room = flow.factors(spec); room.empty()) {
@@ -72,8 +72,8 @@ class DeviceGradients final : public Gradients {
   }
 
   // Returns the gradient factors of each dense layer, by its weight, in the form of GradientFlow::factors().
-  std::map<const at::TensorImpl*, at::Tensor> dense_factors(const at::Tensor& features,
-                                                            const at::Tensor& labels, float share) {
+  std::map<const at::TensorImpl*, at::Tensor> dense_layer_factors(const at::Tensor& features,
+                                                                  const at::Tensor& labels, float share) {
     const OnDevice there(model_, device_, precision_);
     std::vector<LayerTrace> layers;
     const at::Tensor logits = model_.forward_traced(features.to(device_), layers);

@@ -69,10 +69,10 @@ const PhaseHandler* Journey::handler(std::int64_t task) const {
 
 Result<Opened> Journey::open(const Parcel& models, ClientState* state) {
   const FrameHeader& header = models.header();
-  const auto terms = terms_of(header, encoder_ ? encoder_->choices() : 0);
+  const auto terms = terms_of(header, encoder_ ? encoder_->compression_method_count() : 0);
   if (!terms) return malformed("a model that asks for an update by an unknown method");
   Assignment work{header.client, header.round, *terms, {}, {}, header.notes, state, header.run_id};
-  if (auto step = encoder_->answer_step(work, models.first.payload))
+  if (auto step = encoder_->answer_secure_sum_step(work, models.first.payload))
     return as_opened(encode_answer(work, *step));
 
   const PhaseHandler* const phase = handler(terms->task);
@@ -106,7 +106,7 @@ Result<Parcel> Journey::close(const Assignment& work, Result<Update> update) {
 Result<PrivateUpdate> Journey::privatize(const Assignment& work, Result<Update> update) {
   if (!update && !is_private_) return update.fault();
   Update values = update ? std::move(update).value() : zeros_for(update.fault(), plan_.floats());
-  clear_unsent(work, values.values);
+  zero_outside_mask(work, values.values);
   values.info.client = work.client;
   values.info.round = work.round;
   values.info.sequence = static_cast<std::uint64_t>(work.round);

@@ -23,7 +23,7 @@ class Packing;
 class ReceivedMasks;
 class SiteSums;
 class UpdateEncoder;
-struct SummedWork;
+struct SecureSumContext;
 
 // One request of a server to one client: to train, or the question of a phase (terms.task).
 struct Assignment {
@@ -35,7 +35,7 @@ struct Assignment {
   Notes notes{};                 // the notes of the request's header
   ClientState* state = nullptr;  // owned by the caller; null if the client keeps no state
   std::uint64_t run_id = 0;
-  std::shared_ptr<const SummedWork> sum{};   // the secure aggregation to mask the answer for; or null
+  std::shared_ptr<const SecureSumContext> sum{};  // the secure aggregation to mask the answer for; or null
   std::shared_ptr<const Mask> mask{};        // with pruning: the values that training may change; null: all
   std::shared_ptr<const Packing> packing{};  // with a pruned model: its mask and the layout of kept values
   SharedBytes narrow{};                      // the model in 16 bits; replaces `model` (ModelMemory::least)

@@ -103,8 +103,8 @@ Result<SumRequest> ModelDecoder::decode(Parcel request, const PhaseHandler* phas
   if (deltas && payload.size() < received_bytes) request.first = make_frame(request.header(), payload);
   FloatBuffer kept;
   const auto read = deltas   ? deltas->receive(request)
-                    : pruned ? read_whole(request, pruned, kept)
-                             : read_dense(request);
+                    : pruned ? read_whole_model(request, pruned, kept)
+                             : read_dense_model(request);
   if (!read) return read.fault();
   work.model = read.value();
   if (deltas) sum.value().content = {work.model.owner, std::as_bytes(work.model.values)};
@@ -126,8 +126,8 @@ Result<ReceivedMasks::Entry> ModelDecoder::receive_mask(Frame& request) const {
 }
 
 // Decodes a model that is not a delta, in place or else into `buffer`. A pruned model has only kept values.
-Result<SharedFloats> ModelDecoder::read_whole(const Parcel& models, const ReceivedMask* pruned,
-                                              FloatBuffer& buffer) const {
+Result<SharedFloats> ModelDecoder::read_whole_model(const Parcel& models, const ReceivedMask* pruned,
+                                                    FloatBuffer& buffer) const {
   const std::size_t floats = pruned ? pruned->packing->layout()->size() : plan_.floats();
   for (std::size_t s = 0; s < plan_.shards(); ++s) {
     if (base_of(models[s].header) != 0) return malformed("a difference although models are sent whole");
@@ -143,11 +143,11 @@ Result<SharedFloats> ModelDecoder::read_whole(const Parcel& models, const Receiv
   return SharedFloats{nullptr, buffer};
 }
 
-Result<SharedFloats> ModelDecoder::read_dense(const Parcel& models) {
+Result<SharedFloats> ModelDecoder::read_dense_model(const Parcel& models) {
   const std::uint64_t checksum = models.header().payload_checksum;
   if (auto owner = last_.owner.lock(); owner && models.frames() == 1 && checksum == last_.checksum)
     return SharedFloats{std::move(owner), last_.values};
-  auto read = read_whole(models, nullptr, decoded_);
+  auto read = read_whole_model(models, nullptr, decoded_);
   if (!read || memory_ == ModelMemory::journey || read.value().values.data() != decoded_.data()) return read;
   SharedFloats shared = reusable_floats(std::exchange(decoded_, {}));
   last_ = {shared.owner, shared.values, checksum};

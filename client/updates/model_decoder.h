@@ -55,9 +55,9 @@ class ModelDecoder {
 
  private:
   Result<ReceivedMasks::Entry> receive_mask(Frame& request) const;
-  Result<SharedFloats> read_whole(const Parcel& models, const ReceivedMask* pruned,
-                                  FloatBuffer& buffer) const;
-  Result<SharedFloats> read_dense(const Parcel& models);
+  Result<SharedFloats> read_whole_model(const Parcel& models, const ReceivedMask* pruned,
+                                        FloatBuffer& buffer) const;
+  Result<SharedFloats> read_dense_model(const Parcel& models);
 
   ShardPlan plan_;
   bool has_sums_;

@@ -36,7 +36,7 @@ class CompressingEncoder final : public UpdateEncoder {
     keeps_state_ = state_floats() > 0;
   }
 
-  std::size_t choices() const noexcept override { return up_.front()->choices(); }
+  std::size_t compression_method_count() const noexcept override { return up_.front()->choices(); }
 
   std::optional<CompressedUpdate> prepare(Assignment& work, const SumRequest& /*request*/) override {
     if (random_masks_ && work.terms.task == WorkTerms::kTrain)
@@ -113,7 +113,8 @@ class SecureSumEncoder final : public UpdateEncoder {
   SiteSums* sums() const noexcept override { return sums_.get(); }
   void share_sums(std::shared_ptr<SiteSums>&& sums) override { sums_ = std::move(sums); }
 
-  std::optional<CompressedUpdate> answer_step(const Assignment& work, const SharedBytes& question) override {
+  std::optional<CompressedUpdate> answer_secure_sum_step(const Assignment& work,
+                                                         const SharedBytes& question) override {
     if (work.terms.task != WorkTerms::kSum) return std::nullopt;
     return answer_or_decline(work, sums_->answer(work.client, question.bytes));
   }
@@ -127,7 +128,7 @@ class SecureSumEncoder final : public UpdateEncoder {
     const SumRound round{work.round, static_cast<std::uint32_t>(terms.cohort.size()), terms.colluding,
                          terms.lost, request.bounds};
     secure_sum::Bytes encoding;
-    if (is_encoded(work)) {
+    if (is_encoded_as_update(work)) {
       if (auto fault = encoding_->refuse(round)) return answer_or_decline(work, *fault);
       encoding = encoding_->settings(request.bounds);
       // Binds the sum to the pruning mask, or a server could give each client its own and read its values.
@@ -137,8 +138,8 @@ class SecureSumEncoder final : public UpdateEncoder {
     const secure_sum::Digest settings = settings_.with(scale.bytes, encoding);
     const secure_sum::Digest digest =
         request_digest(terms.run, work.terms, request.content.bytes, secure_sum::bytes_of(settings));
-    work.sum =
-        std::make_shared<const SummedWork>(SummedWork{std::move(terms), digest, round, request.invitation});
+    work.sum = std::make_shared<const SecureSumContext>(
+        SecureSumContext{std::move(terms), digest, round, request.invitation});
     return std::nullopt;
   }
 
@@ -149,7 +150,7 @@ class SecureSumEncoder final : public UpdateEncoder {
     const std::span<float> state = residuals(work.state, form_->state_floats());
     PrivateUpdate& update = released.value();
     update.bring_to_host();
-    if (!is_encoded(work))
+    if (!is_encoded_as_update(work))
       return mask_totals(work, {update.info, as_they_are(SharedFloats::of(std::move(update.values)))});
     if (packing_) update.values = packing_->mask()->pack(update.values);
     EncodedUpdate vector = encoding_->encode(form_->pack(std::move(update.values), state, work.round),
@@ -160,11 +161,11 @@ class SecureSumEncoder final : public UpdateEncoder {
 
   Result<CompressedUpdate> reply(const Assignment& question, Result<CompressedUpdate> answer) override {
     if (!answer && is_skip(answer.fault()))
-      return bare_answer(question, question.sum ? decline(skipped().reason) : SharedBytes());
+      return answer_with_blank_header(question, question.sum ? decline(skipped().reason) : SharedBytes());
     if (!answer) return question.sum ? redact_fault(answer.fault(), question) : answer.fault();
     if (question.sum) return mask_totals(question, answer.value());
     sums_->accept_scale(question.content);  // the agreed scale: the only question without a sum
-    return bare_answer(question, {});
+    return answer_with_blank_header(question, {});
   }
 
  private:
@@ -177,7 +178,7 @@ class SecureSumEncoder final : public UpdateEncoder {
 
   // Returns whether the answer is encoded as an update; a line search's gradients stay exact, like its
   // trials.
-  bool is_encoded(const Assignment& work) const {
+  bool is_encoded_as_update(const Assignment& work) const {
     return work.terms.task == WorkTerms::kTrain && !has_line_search(options_);
   }
 
@@ -193,20 +194,20 @@ class SecureSumEncoder final : public UpdateEncoder {
   }
 
   CompressedUpdate mask_vector(const Assignment& work, const EncodedUpdate& vector) const {
-    const SummedWork& sum = *work.sum;
+    const SecureSumContext& sum = *work.sum;
     return answer_or_decline(
         work, sums_->mask(work.client, sum.terms, sum.invitation.bytes,
                           {sum.digest, vector.values, vector.bits, vector.totals, vector.fresh_noise}));
   }
 
   CompressedUpdate answer_or_decline(const Assignment& work, Result<secure_sum::Bytes> answer) const {
-    if (!answer) return bare_answer(work, decline(answer.fault().reason, answer.fault().code));
+    if (!answer) return answer_with_blank_header(work, decline(answer.fault().reason, answer.fault().code));
     const auto held = std::make_shared<const secure_sum::Bytes>(std::move(answer).value());
-    return bare_answer(work, {held, *held});
+    return answer_with_blank_header(work, {held, *held});
   }
 
   // Returns an answer whose header reveals nothing about the client's work.
-  CompressedUpdate bare_answer(const Assignment& work, SharedBytes payload) const {
+  CompressedUpdate answer_with_blank_header(const Assignment& work, SharedBytes payload) const {
     if (work.terms.task != WorkTerms::kTrain) return {{}, {0, std::move(payload)}};
     return {{.sequence = static_cast<std::uint64_t>(work.round), .weight = 1},
             {layout_->size(), std::move(payload)}};

@@ -12,7 +12,7 @@
 namespace gossamer {
 
 // The secure aggregation that an assignment's answer contributes to.
-struct SummedWork {
+struct SecureSumContext {
   secure_sum::Terms terms;
   secure_sum::Digest digest;
   SumRound round;
@@ -28,13 +28,14 @@ class UpdateEncoder {
   // Returns whether the encoder keeps residuals in Assignment::state.
   bool keeps_state() const noexcept { return keeps_state_; }
   // Returns the number of compression methods that a request may choose among.
-  virtual std::size_t choices() const noexcept { return 1; }
+  virtual std::size_t compression_method_count() const noexcept { return 1; }
   // Forwarded from the Journey's methods of the same names.
   virtual SiteSums* sums() const noexcept { return nullptr; }
   virtual void share_sums(std::shared_ptr<SiteSums>&& /*sums*/) {}
 
   // Answers a step of a secure aggregation; not set for any other question.
-  virtual std::optional<CompressedUpdate> answer_step(const Assignment&, const SharedBytes& /*question*/) {
+  virtual std::optional<CompressedUpdate> answer_secure_sum_step(const Assignment&,
+                                                                 const SharedBytes& /*question*/) {
     return std::nullopt;
   }
   // Sets the secure sum or random mask of `work` before it begins. Returns the answer if the client declines.
@@ -55,7 +56,7 @@ class UpdateEncoder {
 };
 
 // Zeroes the update outside the mask, before clipping: a user's loop may train there, wasting the clip norm.
-inline void clear_unsent(const Assignment& work, std::span<float> update) noexcept {
+inline void zero_outside_mask(const Assignment& work, std::span<float> update) noexcept {
   if (work.mask) work.mask->clear_outside(update);
 }
 

@@ -77,14 +77,14 @@ TEST(ClientHost, RepeatsAnAnswerOnlyForTheSameQuestion) {
 
 TEST(ClientHost, StatesFollowAServerThatGoesBackToItsCheckpoint) {
   Hosted site({{"server.checkpoint_every", "2"}}, true);
-  site.host.states().expect_returns();
+  site.host.states().prepare_for_restarts();
   for (Round round = 1; round <= 4; ++round) EXPECT_EQ(site.count(round), static_cast<float>(round));
   EXPECT_EQ(site.count(3), 3);
 }
 
 TEST(ClientHost, FreesAnUpdateForALaterModelAndTrainsItsRoundAgainFromTheEarlierState) {
   Hosted site({{"server.checkpoint_every", "2"}}, true);
-  site.host.states().expect_returns();
+  site.host.states().prepare_for_restarts();
   for (Round round = 1; round <= 3; ++round) site.count(round);
   site.host.answers().release_for(request(0, 3).header());
   site.host.answers().release_for(request(1, 4).header());

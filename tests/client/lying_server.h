@@ -23,7 +23,7 @@ struct SummingSite {
     journey.handle(WorkTerms::kScale, {.subject = "a scale",
                                        .takes_model = false,
                                        .answer = [](const Assignment&) { return CompressedUpdate{}; }});
-    host.expect_returns();
+    host.prepare_for_restarts();
   }
 
   Options options;

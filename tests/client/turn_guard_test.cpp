@@ -53,7 +53,7 @@ struct SiteByTurns {
   }
   explicit SiteByTurns(const Keys& keys)
       : options(by_turns(keys)), journey(options, layout()), host(options, journey) {
-    host.expect_returns();
+    host.prepare_for_restarts();
   }
 
   std::string ask(Round round) {

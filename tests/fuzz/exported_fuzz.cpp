@@ -54,7 +54,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     try {
       const exported::Archive archive("input", in);
       for (const exported::Tensor& tensor : archive.program().tensors)
-        require(archive.record_of(tensor).size() >= tensor.record_bytes);
+        require(archive.read_tensor_record(tensor).size() >= tensor.record_bytes);
     } catch (const gossamer::FileError&) {  // refused, as most inputs should be
     }
     return 0;

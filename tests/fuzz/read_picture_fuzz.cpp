@@ -8,9 +8,9 @@
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   constexpr int kMostExtent = 512;
-  const gossamer::WantedPart part =
-      size % 4 == 0 ? gossamer::centre_part(2, 0.875)
-                    : gossamer::random_part(1 << (size % 5), {0.01, {size, gossamer::Purpose::test}});
+  const gossamer::WantedRegion part =
+      size % 4 == 0 ? gossamer::centre_crop_region(2, 0.875)
+                    : gossamer::random_crop_region(1 << (size % 5), {0.01, {size, gossamer::Purpose::test}});
   try {
     const gossamer::Raster around = gossamer::decode_picture("input.tga", {data, size}, kMostExtent, &part);
     gossamer::Raster crop = gossamer::blank_raster(3, 3, around.channels, around.is_deep);

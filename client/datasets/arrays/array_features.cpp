@@ -36,7 +36,7 @@ std::vector<T> to_row_major(std::span<const T> values, const std::vector<std::in
   return ordered;
 }
 
-InputArray::Type type_of_values(NpyType type) {
+InputArray::Type input_type_of(NpyType type) {
   if (type == NpyType::boolean) return InputArray::Type::flags;
   if (type == NpyType::uint8) return InputArray::Type::bytes;
   return has_floats(type) ? InputArray::Type::reals : InputArray::Type::integers;
@@ -47,7 +47,7 @@ InputArray describe_input(const std::string& file, const NpyArray& x, const std:
                           bool is_alone) {
   if (x.shape.size() < 2 && is_alone)
     refuse_file(file, 0, "one dimension; expected examples x features, or examples x channels x ...");
-  InputArray array{name, {x.shape.begin() + 1, x.shape.end()}, type_of_values(x.type)};
+  InputArray array{name, {x.shape.begin() + 1, x.shape.end()}, input_type_of(x.type)};
   if (has_channels_last(array))
     log_info(file + ": read as images of " + std::to_string(x.shape[1]) + " x " + std::to_string(x.shape[2]) +
              " pixels with the channels last");
@@ -62,7 +62,7 @@ void check_example_count(const std::string& file, std::int64_t found, std::int64
         std::to_string(found) + " examples; expected " + std::to_string(expected) + " as in " + first);
 }
 
-ArrayFeatures read_input(ArrayFile file, const std::string& name, bool may_miss, bool is_alone) {
+ArrayFeatures read_input_array(ArrayFile file, const std::string& name, bool may_miss, bool is_alone) {
   ArrayFeatures features;
   std::vector<std::uint8_t>& x_bytes = file.bytes;
   NpyArray x = parse_npy(file.file, std::as_bytes(std::span(x_bytes)));
@@ -119,7 +119,7 @@ bool has_channels_last(const InputArray& array) {
   return array.extents.size() == 3 && is_channels(array.extents[2]) && !is_channels(array.extents[0]);
 }
 
-std::vector<std::int64_t> converted_extents(const InputArray& array) {
+std::vector<std::int64_t> channels_first_extents(const InputArray& array) {
   std::vector<std::int64_t> extents = array.extents;
   if (has_channels_last(array)) std::rotate(extents.begin(), extents.end() - 1, extents.end());
   if (extents.size() == 2) extents.insert(extents.begin(), 1);
@@ -128,14 +128,14 @@ std::vector<std::int64_t> converted_extents(const InputArray& array) {
 
 void set_arrays(std::vector<InputArray> arrays, ExampleShape& shape) {
   shape.arrays = std::move(arrays);
-  shape.features = converted_extents(shape.arrays.front());
+  shape.features = channels_first_extents(shape.arrays.front());
   if (shape.arrays.size() == 1) return;
   shape.features = {0};
   for (const InputArray& array : shape.arrays) shape.features[0] += product_of(array.extents);
 }
 
 ArrayFeatures read_features(ArrayFile file, bool may_miss) {
-  return read_input(std::move(file), "x", may_miss, true);
+  return read_input_array(std::move(file), "x", may_miss, true);
 }
 
 std::optional<ArrayFeatures> open_inputs(const std::vector<std::filesystem::path>& files,
@@ -174,7 +174,7 @@ ArrayFeatures read_inputs(ArrayFiles& files, const std::vector<std::string>& nam
   for (const std::string& name : names) {
     ArrayFile file = files.get(spellings_of(name));
     const std::string place = file.file;
-    inputs.push_back(read_input(std::move(file), name, may_miss, names.size() == 1));
+    inputs.push_back(read_input_array(std::move(file), name, may_miss, names.size() == 1));
     check_example_count(place, inputs.back().examples, inputs.front().examples, names.front());
   }
   return inputs.size() == 1 ? std::move(inputs.front()) : concatenated_inputs(inputs);
@@ -186,7 +186,7 @@ bool have_same_features(const ExampleShape& one, const ExampleShape& other) {
   return std::ranges::equal(one.arrays, other.arrays, [](const InputArray& a, const InputArray& b) {
     // Byte arrays differ from the other types, since they are divided by 255.
     return (a.type == InputArray::Type::bytes) == (b.type == InputArray::Type::bytes) &&
-           converted_extents(a) == converted_extents(b);
+           channels_first_extents(a) == channels_first_extents(b);
   });
 }
 

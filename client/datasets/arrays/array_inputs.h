@@ -11,7 +11,7 @@ namespace gossamer {
 // Returns whether the array holds images as height x width x channels, as Keras and Pillow do.
 bool has_channels_last(const InputArray& array);
 // Returns the array's shape as features: an image has its channels first, and two axes get one channel.
-std::vector<std::int64_t> converted_extents(const InputArray& array);
+std::vector<std::int64_t> channels_first_extents(const InputArray& array);
 // Sets shape.arrays, and derives shape.features from them.
 void set_arrays(std::vector<InputArray> arrays, ExampleShape& shape);
 

@@ -97,7 +97,7 @@ std::string features_setting(const ExampleShape& shape) {
   return joined(parts, "+");
 }
 
-std::vector<InputArray> described_arrays(const Options& options) {
+std::vector<InputArray> input_arrays_from_settings(const Options& options) {
   const std::vector<std::string> names = input_names(options);
   const std::string& text = options.text("data.features");
   const auto refusal = [&] {

@@ -38,7 +38,7 @@ std::int64_t product_of(const std::vector<std::int64_t>& extents);
 // Returns the value of data.features that describes `shape`, such as "3,32,32:bytes+10".
 std::string features_setting(const ExampleShape& shape);
 // Returns the arrays of data.inputs, as data.features describes them. Throws ConfigError.
-std::vector<InputArray> described_arrays(const Options& options);
+std::vector<InputArray> input_arrays_from_settings(const Options& options);
 
 // Sets the members of `shape` that follow from data.target and the extents of one example's target. Throws
 // ConfigError if data.target needs several labels per example and there is only one.

@@ -28,13 +28,13 @@ constexpr std::uint64_t kMostIdxBytes = std::uint64_t{1} << 30U;
 constexpr std::int64_t kAnyByte = 256;
 
 // The file names under which an IDX data set is published.
-struct IdxNames {
+struct IdxFileNames {
   std::filesystem::path folder;
   std::string train, test;  // prefixes of the files' names
   std::string hint;         // how to download the files
 };
 
-struct IdxPart {
+struct IdxSplit {
   ExampleShape shape;
   PixelBytes pixels;
   std::vector<std::int32_t> labels;
@@ -55,13 +55,14 @@ std::optional<std::filesystem::path> idx_file_if_present(const std::filesystem::
   return std::nullopt;
 }
 
-std::filesystem::path find_idx_file(const IdxNames& names, const std::string& begin, const std::string& end) {
+std::filesystem::path find_idx_file(const IdxFileNames& names, const std::string& begin,
+                                    const std::string& end) {
   if (auto file = idx_file_if_present(names.folder, begin, end)) return std::move(*file);
   return find_data_file(names.folder, begin + "-" + end, names.hint);  // throws the error for a missing file
 }
 
 // Returns the first of the subfolders `below` that has the training images, or else names.folder.
-std::filesystem::path find_folder(const IdxNames& names, const std::vector<std::string>& below) {
+std::filesystem::path find_idx_folder(const IdxFileNames& names, const std::vector<std::string>& below) {
   for (const std::string& name : below) {
     auto folder = name.empty() ? names.folder : names.folder / name;
     if (idx_file_if_present(folder, names.train + "-images", "idx3-ubyte")) return folder;
@@ -69,10 +70,10 @@ std::filesystem::path find_folder(const IdxNames& names, const std::vector<std::
   return names.folder;
 }
 
-IdxPart load_part(const IdxNames& names, const std::string& begin) {
+IdxSplit load_idx_split(const IdxFileNames& names, const std::string& begin) {
   const auto image_file = find_idx_file(names, begin + "-images", "idx3-ubyte");
   const auto label_file = find_idx_file(names, begin + "-labels", "idx1-ubyte");
-  IdxPart part;
+  IdxSplit part;
   part.pixels.bytes = read_data_file(image_file, kMostIdxBytes);
   const IdxImages images = parse_idx_images(image_file.string(), std::as_bytes(std::span(part.pixels.bytes)));
   part.pixels.offset = images.offset;
@@ -87,8 +88,8 @@ IdxPart load_part(const IdxNames& names, const std::string& begin) {
   return part;
 }
 
-std::pair<IdxPart, IdxPart> load_parts(const IdxNames& names) {
-  std::pair parts{load_part(names, names.train), load_part(names, names.test)};
+std::pair<IdxSplit, IdxSplit> load_train_and_test(const IdxFileNames& names) {
+  std::pair parts{load_idx_split(names, names.train), load_idx_split(names, names.test)};
   if (parts.first.shape.features != parts.second.shape.features) {
     throw FileError(find_idx_file(names, names.test + "-images", "idx3-ubyte").string() +
                     ": offset 8: images of another size than the training images");
@@ -96,9 +97,10 @@ std::pair<IdxPart, IdxPart> load_parts(const IdxNames& names) {
   return parts;
 }
 
-std::unique_ptr<FederatedData> divide_parts(const Options& options, const std::string& dataset,
-                                            std::pair<IdxPart, IdxPart> parts, std::int64_t classes) {
-  const auto examples = [&](IdxPart part) {
+std::unique_ptr<FederatedData> divide_among_clients(const Options& options, const std::string& dataset,
+                                                    std::pair<IdxSplit, IdxSplit> parts,
+                                                    std::int64_t classes) {
+  const auto examples = [&](IdxSplit part) {
     part.shape.classes = classes;
     return std::make_shared<const PixelExamples>(std::move(part.shape), std::move(part.pixels),
                                                  std::move(part.labels));
@@ -107,28 +109,28 @@ std::unique_ptr<FederatedData> divide_parts(const Options& options, const std::s
                          examples(std::move(parts.second)));
 }
 
-std::int32_t highest_idx_label(const std::pair<IdxPart, IdxPart>& parts) {
+std::int32_t highest_idx_label(const std::pair<IdxSplit, IdxSplit>& parts) {
   return std::max(std::ranges::max(parts.first.labels), std::ranges::max(parts.second.labels));
 }
 
 // `raw` is the folder in which torchvision keeps the files.
 std::unique_ptr<FederatedData> make_like_mnist(const Options& options, const std::string& name,
                                                const std::string& raw) {
-  IdxNames names{data_path(options, name), "train", "t10k",
-                 download_hint(name) + ", data.path = DIR names the folder"};
-  names.folder = find_folder(names, {"", raw, "raw"});
-  auto parts = load_parts(names);
+  IdxFileNames names{data_path(options, name), "train", "t10k",
+                     download_hint(name) + ", data.path = DIR names the folder"};
+  names.folder = find_idx_folder(names, {"", raw, "raw"});
+  auto parts = load_train_and_test(names);
   constexpr std::int32_t kIdxClasses = 10;
   const std::int32_t highest = std::max(kIdxClasses - 1, highest_idx_label(parts));
   const std::int64_t classes = count_classes(options, names.folder.string(), highest);
   if (highest >= kIdxClasses)
     log_info(names.folder.string() + ": " + std::to_string(classes) +
              " classes; the images of EMNIST are transposed, which data.dataset = emnist puts right");
-  return divide_parts(options, name, std::move(parts), classes);
+  return divide_among_clients(options, name, std::move(parts), classes);
 }
 
 // EMNIST stores images column by column.
-void transpose_images(IdxPart& part) {
+void transpose_images(IdxSplit& part) {
   const auto height = static_cast<std::size_t>(part.shape.features[1]);
   const auto width = static_cast<std::size_t>(part.shape.features[2]);
   std::vector<std::uint8_t> image(height * width);
@@ -156,13 +158,13 @@ std::unique_ptr<FederatedData> make_emnist(const Options& options) {
   const std::string& chosen = options.text("data.emnist.split");
   const EmnistSplit& split = *std::ranges::find(kEmnistSplits, chosen, &EmnistSplit::name);
   const std::string begin = "emnist-" + chosen + "-";
-  IdxNames names{
+  IdxFileNames names{
       data_path(options, "emnist"), begin + "train", begin + "test",
       "torchvision.datasets.EMNIST(DIR, split=..., download=True) downloads it, data.path = DIR names "
       "the folder"};
-  names.folder = find_folder(names, {"", "EMNIST/raw", "raw", "gzip"});
-  auto parts = load_parts(names);
-  for (IdxPart* const part : {&parts.first, &parts.second}) {
+  names.folder = find_idx_folder(names, {"", "EMNIST/raw", "raw", "gzip"});
+  auto parts = load_train_and_test(names);
+  for (IdxSplit* const part : {&parts.first, &parts.second}) {
     transpose_images(*part);
     for (std::int32_t& label : part->labels) {
       label -= split.first_label;
@@ -172,7 +174,7 @@ std::unique_ptr<FederatedData> make_emnist(const Options& options) {
                         " to " + std::to_string(split.first_label + split.classes - 1));
     }
   }
-  return divide_parts(options, "emnist", std::move(parts), split.classes);
+  return divide_among_clients(options, "emnist", std::move(parts), split.classes);
 }
 
 }  // namespace gossamer

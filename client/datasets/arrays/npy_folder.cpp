@@ -32,7 +32,7 @@
 namespace gossamer {
 namespace {
 
-struct Part {
+struct NpySplit {
   ArrayFeatures features;
   ArrayTargets targets;
   std::int32_t highest = 0;  // the largest label
@@ -85,7 +85,7 @@ std::vector<std::int32_t> read_targets(const Options& options, const ArrayFile& 
 
 // Opens array-valued targets for reading on demand. Scans them only if the number of classes is unknown.
 void open_targets(const Options& options, const std::shared_ptr<const StoredArray>& y, PassResults& passes,
-                  Part& part) {
+                  NpySplit& part) {
   const std::vector<std::int64_t>& extents = y->array().shape;
   set_target_extents(options, {extents.begin() + 1, extents.end()}, part.features.shape);
   part.targets = {{}, y, std::bind_front(values_to_labels, options, y->name())};
@@ -95,11 +95,11 @@ void open_targets(const Options& options, const std::shared_ptr<const StoredArra
 }
 
 // Reads the training or test arrays, whose names end with one of `suffixes`.
-Part read_part(const Options& options, ArrayFiles& arrays, const std::vector<std::string>& suffixes,
-               PassResults& passes) {
+NpySplit read_npy_split(const Options& options, ArrayFiles& arrays, const std::vector<std::string>& suffixes,
+                        PassResults& passes) {
   const std::vector<std::string> names = input_names(options),
                                  y_names{"y" + suffixes.front(), "y" + suffixes.back()};
-  Part part{read_inputs(arrays, names, suffixes, missing_rule(options) != MissingRule::refuse), {}};
+  NpySplit part{read_inputs(arrays, names, suffixes, missing_rule(options) != MissingRule::refuse), {}};
   const auto check = [&](const std::string& file, std::int64_t labelled) {
     if (has_class_arrays(options) && part.highest == kIgnoredLabel)
       refuse_file(file, 0, "all labels are data.ignore_index = " + options.raw("data.ignore_index"));
@@ -122,14 +122,14 @@ Part read_part(const Options& options, ArrayFiles& arrays, const std::vector<std
   return part;
 }
 
-std::shared_ptr<const ExampleSet> examples_of_part(Part part, std::shared_ptr<PassResults> passes) {
+std::shared_ptr<const ExampleSet> examples_of_split(NpySplit part, std::shared_ptr<PassResults> passes) {
   if (part.features.stored.empty())
     return make_examples(std::move(part.features), std::move(part.targets.labels));
   return make_stored_examples(std::move(part.features), std::move(part.targets), std::move(passes));
 }
 
-void check_parts_match(const std::filesystem::path& place, const std::string& suffix,
-                       const ExampleShape& train, const ExampleShape& test) {
+void check_splits_match(const std::filesystem::path& place, const std::string& suffix,
+                        const ExampleShape& train, const ExampleShape& test) {
   const std::string& name = train.arrays.front().name;
   if (!have_same_features(train, test) || train.kind != test.kind)
     refuse_file((place / (name + suffix + ".npy")).string(), 0,
@@ -141,7 +141,7 @@ void check_parts_match(const std::filesystem::path& place, const std::string& su
 }
 
 // Returns the test arrays' suffix, such as "_val", or "". Inputs without targets count last, and are refused.
-std::string suffix_of_tests(const Options& options, const ArrayFiles& arrays, const std::string& input) {
+std::string test_array_suffix(const Options& options, const ArrayFiles& arrays, const std::string& input) {
   const bool only_test = options.integer("data.reader_version") == 1 || options.changed("data.test_fraction");
   for (const std::string_view name : std::span(kTestNames).first(only_test ? 1 : kTestNames.size())) {
     std::string suffix = '_' + std::string(name);
@@ -159,9 +159,9 @@ void warn_of_unused_arrays(const Options& options, const ArrayFiles& arrays, con
     std::erase(unused, arrays.has(name + "_train") ? name + "_train" : name);
     if (!suffix.empty()) std::erase(unused, name + suffix);
   }
-  warn_of_unused(unused, "the inputs are data.inputs = " + options.text("data.inputs") +
-                             ", and the test examples " +
-                             (suffix.empty() ? "are held out from them" : "are in " + first + suffix));
+  warn_of_unused_data(unused, "the inputs are data.inputs = " + options.text("data.inputs") +
+                                  ", and the test examples " +
+                                  (suffix.empty() ? "are held out from them" : "are in " + first + suffix));
 }
 
 std::vector<std::int32_t> read_owner_ids(const ArrayFile& file, std::size_t examples) {
@@ -188,18 +188,18 @@ std::unique_ptr<FederatedData> make_npy(const Options& options) {
   const std::filesystem::path place = data_path(options, "npy");
   ArrayFiles arrays(place);
   const auto passes = std::make_shared<PassResults>(options);
-  Part train = read_part(options, arrays, {"_train", ""}, *passes);
+  NpySplit train = read_npy_split(options, arrays, {"_train", ""}, *passes);
   ExampleShape& shape = train.features.shape;
   LabelledExamples examples;
   if (const auto file = arrays.find({std::string(kNpyOwners)}))
     examples.owners = read_owner_ids(*file, static_cast<std::size_t>(train.features.examples));
   std::int32_t highest = train.highest;
-  std::optional<Part> test;
-  const std::string first = shape.arrays.front().name, suffix = suffix_of_tests(options, arrays, first);
+  std::optional<NpySplit> test;
+  const std::string first = shape.arrays.front().name, suffix = test_array_suffix(options, arrays, first);
   warn_of_unused_arrays(options, arrays, suffix);
   if (!suffix.empty()) {
-    test = read_part(options, arrays, {suffix}, *passes);
-    check_parts_match(place, suffix, shape, test->features.shape);
+    test = read_npy_split(options, arrays, {suffix}, *passes);
+    check_splits_match(place, suffix, shape, test->features.shape);
     highest = std::max(highest, test->highest);
   } else {
     log_info("no " + first + "_test.npy: data.test_fraction = " + options.raw("data.test_fraction") +
@@ -209,10 +209,10 @@ std::unique_ptr<FederatedData> make_npy(const Options& options) {
   std::shared_ptr<const ExampleSet> test_examples;
   if (test) {
     test->features.shape = shape;
-    test_examples = examples_of_part(std::move(*test), std::make_shared<PassResults>());
+    test_examples = examples_of_split(std::move(*test), std::make_shared<PassResults>());
   }
   if (!shape.has_label_array()) examples.labels = train.targets.labels;
-  examples.set = examples_of_part(std::move(train), passes);
+  examples.set = examples_of_split(std::move(train), passes);
   return divide_labelled(options, "npy", std::move(examples), test_examples);
 }
 

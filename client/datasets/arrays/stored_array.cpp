@@ -13,7 +13,7 @@
 namespace gossamer {
 
 StoredArray::StoredArray(const std::filesystem::path& path, std::optional<NpyType> type, std::size_t offset)
-    : name_(path.string()), file_(path), written_ns_(written_ns()) {
+    : name_(path.string()), file_(path), written_ns_(modified_time_ns()) {
   if (type) {
     const std::size_t each = npy_value_bytes(*type);
     if (bytes() % each != 0)
@@ -37,7 +37,7 @@ std::shared_ptr<const StoredArray> StoredArray::open(const std::filesystem::path
   return stored;
 }
 
-void StoredArray::read(std::int64_t first, std::span<float> values, Reading reading) const {
+void StoredArray::read(std::int64_t first, std::span<float> values, ReadOptions reading) const {
   const std::size_t each = npy_value_bytes(array_.type), at = static_cast<std::size_t>(first);
   std::vector<std::uint8_t> part(values.size() * each);
   file_.read(array_.offset + at * each, std::as_writable_bytes(std::span(part)));
@@ -48,7 +48,7 @@ void StoredArray::read(std::int64_t first, std::span<float> values, Reading read
   }
 }
 
-std::int64_t StoredArray::written_ns() const {
+std::int64_t StoredArray::modified_time_ns() const {
   struct stat status {};
   return ::fstat(file_.descriptor(), &status) == 0
              ? status.st_mtim.tv_sec * 1'000'000'000 + status.st_mtim.tv_nsec
@@ -56,7 +56,8 @@ std::int64_t StoredArray::written_ns() const {
 }
 
 void StoredArray::check_unchanged() const {
-  if (written_ns() != written_ns_) throw FileError(name_ + ": the file has changed since it was opened");
+  if (modified_time_ns() != written_ns_)
+    throw FileError(name_ + ": the file has changed since it was opened");
 }
 
 float StoredArray::largest(PassResults& passes, float ignored) const {
@@ -72,7 +73,7 @@ float StoredArray::largest(PassResults& passes, float ignored) const {
       for (const float value : values) {
         if (value > most && value != ignored) most = value;
       }
-      progress.reach(first + std::ssize(values));
+      progress.report_done(first + std::ssize(values));
     }
     return std::vector{most};
   };

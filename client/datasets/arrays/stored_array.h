@@ -27,10 +27,10 @@ class StoredArray {
   std::uint64_t bytes() const { return file_.size(); }
 
   // Reads values from index `first` on. `pixels` divides bytes by 255, and `gaps` allows NaN.
-  struct Reading {
+  struct ReadOptions {
     bool pixels = false, gaps = false;
   };
-  void read(std::int64_t first, std::span<float> values, Reading reading) const;
+  void read(std::int64_t first, std::span<float> values, ReadOptions reading) const;
   // Throws if the file has changed since it was opened. Call it after reading.
   void check_unchanged() const;
   // Returns the largest value other than `ignored`, at least -1. Reads all values unless `passes` has the
@@ -38,7 +38,7 @@ class StoredArray {
   float largest(PassResults& passes, float ignored = -1) const;
 
  private:
-  std::int64_t written_ns() const;
+  std::int64_t modified_time_ns() const;
 
   std::string name_;
   InputFile file_;

@@ -29,14 +29,14 @@ struct TokenShard {
   std::int64_t first = 0;  // number of examples in the earlier shards
 };
 
-struct TokenRange {
+struct TokenWindowRange {
   std::vector<TokenShard> shards;
   std::int64_t first = 0, count = 0;  // a range of examples
 };
 
 class TokenWindows final : public FileExamples {
  public:
-  TokenWindows(const ExampleShape& shape, const TokenRange& range, std::shared_ptr<PassResults> passes)
+  TokenWindows(const ExampleShape& shape, const TokenWindowRange& range, std::shared_ptr<PassResults> passes)
       : FileExamples(shape, range.count, {}, std::move(passes)), range_(range) {}
 
   using ExampleSet::gather;
@@ -68,7 +68,7 @@ class TokenWindows final : public FileExamples {
                       " (data.classes)");
   }
 
-  TokenRange range_;
+  TokenWindowRange range_;
 };
 
 bool has_labels_beside(const std::filesystem::path& file) {
@@ -80,10 +80,10 @@ bool has_labels_beside(const std::filesystem::path& file) {
   });
 }
 
-bool is_flat_text(const NpyArray& array) { return array.shape.size() == 1 && !has_floats(array.type); }
+bool is_flat_token_array(const NpyArray& array) { return array.shape.size() == 1 && !has_floats(array.type); }
 
 // Returns whether every second value looks like the upper half of a wider token.
-bool has_halved_tokens(const StoredArray& file) {
+bool looks_like_wider_tokens(const StoredArray& file) {
   std::vector<float> start(2048);
   if (file.array().shape[0] < std::ssize(start)) return false;
   file.read(0, start, {});
@@ -115,20 +115,20 @@ std::shared_ptr<const StoredArray> open_token_file(const Options& options, const
                                              {"int32", NpyType::int32},
                                              {"int64", NpyType::int64}};
   auto file = std::make_shared<const StoredArray>(path, types.at(type), header ? TokenHeader::kBytes : 0);
-  if (has_halved_tokens(*file))
+  if (looks_like_wider_tokens(*file))
     throw ConfigError("data.tokens.type = " + type + ": every second token of " + path.string() +
                       " is about 0; give a wider type, or save the tokens as .npy");
   return file;
 }
 
-TokenRange all_windows(const Options& options, const std::vector<std::filesystem::path>& paths,
-                       const ExampleShape& shape, std::int64_t fewest, std::string& type) {
-  TokenRange range;
+TokenWindowRange all_windows(const Options& options, const std::vector<std::filesystem::path>& paths,
+                             const ExampleShape& shape, std::int64_t fewest, std::string& type) {
+  TokenWindowRange range;
   const std::int64_t each = shape.labels + 1;
   std::int64_t tokens = 0;
   for (const std::filesystem::path& path : paths) {
     const auto file = open_token_file(options, path, type);
-    if (!is_flat_text(file->array()))
+    if (!is_flat_token_array(file->array()))
       throw FileError(file->name() +
                       ": expected integers along one axis; data.dataset = npy reads other arrays");
     range.shards.push_back({file, range.count});
@@ -143,7 +143,7 @@ TokenRange all_windows(const Options& options, const std::vector<std::filesystem
   return range;
 }
 
-std::int64_t vocabulary_size(const TokenRange& range, PassResults& passes) {
+std::int64_t vocabulary_size(const TokenWindowRange& range, PassResults& passes) {
   std::int64_t vocabulary = 2;
   for (const TokenShard& shard : range.shards) {
     const float largest = shard.file->largest(passes);
@@ -171,10 +171,10 @@ TokenFiles chosen_token_files(const Options& options) {
     std::ranges::move(std::exchange(files.test, {given}), std::back_inserter(files.others));
     std::erase_if(files.others, is_given);
   }
-  warn_of_unused({files.others.begin(), files.others.end()},
-                 "the test examples are " +
-                     (files.test.empty() ? "held out" : "in " + files.test.front().string()) +
-                     ", and data.test_path names another file");
+  warn_of_unused_data({files.others.begin(), files.others.end()},
+                      "the test examples are " +
+                          (files.test.empty() ? "held out" : "in " + files.test.front().string()) +
+                          ", and data.test_path names another file");
   return files;
 }
 
@@ -185,7 +185,7 @@ bool has_token_files(const std::filesystem::path& place) {
   if (files.train.empty() || has_labels_beside(files.train.front())) return false;
   const std::filesystem::path& file = files.train.front();
   const auto stored = ending_of(file) == ".npy" ? StoredArray::open(file) : nullptr;
-  return stored ? is_flat_text(stored->array()) : ending_of(file) == ".bin";
+  return stored ? is_flat_token_array(stored->array()) : ending_of(file) == ".bin";
 }
 
 std::unique_ptr<FederatedData> make_tokens(const Options& options) {
@@ -193,7 +193,7 @@ std::unique_ptr<FederatedData> make_tokens(const Options& options) {
   std::string type = options.text("data.tokens.type");
   const std::int64_t window = options.integer("data.tokens.window");
   ExampleShape shape{FeatureKind::tokens, {window}, window, chosen_classes(options).count};
-  TokenRange train = all_windows(options, files.train, shape, 2, type), test;
+  TokenWindowRange train = all_windows(options, files.train, shape, 2, type), test;
   if (!files.test.empty()) test = all_windows(options, files.test, shape, 1, type);
   const auto passes = std::make_shared<PassResults>(options);
   if (shape.classes == 0)

@@ -17,7 +17,7 @@ namespace {
 using Paths = std::vector<std::filesystem::path>;
 
 // Removes the token files of one part, such as "train", from `files`, and returns them.
-Paths extract_part_files(std::set<std::filesystem::path>& files, std::string_view part) {
+Paths extract_split_files(std::set<std::filesystem::path>& files, std::string_view part) {
   Paths found;
   for (const char* ending : {".npy", ".bin"}) {
     const auto whole = std::ranges::find(files, std::filesystem::path(std::string(part) + ending),
@@ -43,9 +43,9 @@ TokenFiles find_token_files(const std::filesystem::path& place) {
         !file.filename().string().starts_with('.'))
       files.insert(file);
   }
-  TokenFiles found{extract_part_files(files, "train"), {}, {}};
+  TokenFiles found{extract_split_files(files, "train"), {}, {}};
   for (const std::string_view name : kTestNames) {
-    if (found.test.empty()) found.test = extract_part_files(files, name);
+    if (found.test.empty()) found.test = extract_split_files(files, name);
   }
   found.others.assign(files.begin(), files.end());
   return found;

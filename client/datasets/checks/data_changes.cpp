@@ -26,27 +26,27 @@ namespace {
 constexpr const char* kChecksumKey = "data.checksum";
 
 template <class T>
-void mix_values(std::uint64_t& sum, const std::vector<T>& values) {
+void add_values_to_checksum(std::uint64_t& sum, const std::vector<T>& values) {
   const std::array<std::uint64_t, 2> both{sum, checksum_of(std::as_bytes(std::span(values)))};
   sum = checksum_of(std::as_bytes(std::span(both)));
 }
 
 template <class Feature>
-void mix_examples(std::uint64_t& sum, const ExampleSet& examples) {
+void add_examples_to_checksum(std::uint64_t& sum, const ExampleSet& examples) {
   constexpr std::int64_t kMostValues = 1 << 24;  // hashing these takes some hundredths of a second
   const std::int64_t width = examples.shape().feature_count();
   std::vector<Feature> features(static_cast<std::size_t>(width));
   std::vector<std::int64_t> labels(static_cast<std::size_t>(examples.shape().labels));
-  mix_values(sum, std::vector<std::int64_t>{examples.size(), width});
+  add_values_to_checksum(sum, std::vector<std::int64_t>{examples.size(), width});
   std::int64_t step = 1 + examples.size() * width / kMostValues;
   if (examples.is_on_demand())
-    step = std::max(step, examples.size() / examples.origin(0).files->most_sampled());
+    step = std::max(step, examples.size() / examples.origin(0).files->max_checksum_examples());
   PassProgress progress(examples.size());
   for (std::int64_t i = 0; i < examples.size(); i += step) {
     examples.gather(std::span<const std::int64_t>(&i, 1), features.data(), labels.data());
-    mix_values(sum, features);
-    mix_values(sum, labels);
-    progress.reach(i + 1);
+    add_values_to_checksum(sum, features);
+    add_values_to_checksum(sum, labels);
+    progress.report_done(i + 1);
   }
 }
 
@@ -56,7 +56,7 @@ std::string checksum_text(std::uint64_t checksum) {
   return text.data();
 }
 
-std::string path_setting(const Options& options) {
+std::string data_path_text(const Options& options) {
   return "data.path = " + data_path(options, options.text("data.dataset")).string();
 }
 
@@ -75,7 +75,7 @@ std::string stored_checksum(const RunFolder& folder) {
 // Throws or warns because the examples have changed. `run` and `way_out` are parts of the message.
 void report_changed_data(const Options& options, bool held_out, const std::string& run,
                          const std::string& way_out) {
-  const std::string changed = path_setting(options) + ": the examples have changed since " + run;
+  const std::string changed = data_path_text(options) + ": the examples have changed since " + run;
   const bool keep_sides = splits_by_site(options) || splits_by_content(options);
   if (!held_out || (keep_sides && options.text(kChecksumKey) == "new")) {
     log_warning(changed + "; it goes on with the new ones");
@@ -92,14 +92,14 @@ void report_changed_data(const Options& options, bool held_out, const std::strin
 
 std::uint64_t checksum_of_examples(const LabelledExamples& train, const ExampleSet* test) {
   std::uint64_t sum = 0;
-  mix_values(sum, train.labels);
-  mix_values(sum, train.owners);
+  add_values_to_checksum(sum, train.labels);
+  add_values_to_checksum(sum, train.owners);
   for (const ExampleSet* examples : {train.set.get(), test}) {
     if (examples == nullptr) continue;
     if (examples->shape().kind == FeatureKind::tokens) {
-      mix_examples<std::int64_t>(sum, *examples);
+      add_examples_to_checksum<std::int64_t>(sum, *examples);
     } else {
-      mix_examples<float>(sum, *examples);
+      add_examples_to_checksum<float>(sum, *examples);
     }
   }
   return sum;
@@ -117,7 +117,7 @@ void settle_checksum(Options& options, const FederatedData& data) {
                           "begin a new run");
   }
   if (resumes && is_private_run(options) && source.held_out && !splits_by_content(options))
-    log_info(path_setting(options) +
+    log_info(data_path_text(options) +
              ": a private run keeps no checksum; with data.split = position the examples must be the same");
   options.set(kChecksumKey, now);
 }
@@ -146,7 +146,7 @@ void warn_of_changed_data(const Options& given, const FederatedData& data) {
   const std::string& before = given.text(kChecksumKey);
   if (!source.held_out || !source.checksum || before.empty() || before == checksum_text(*source.checksum))
     return;
-  log_warning(path_setting(given) +
+  log_warning(data_path_text(given) +
               ": these are not the examples of the run (data.checksum); if they include its training "
               "examples, some of those may be held out now");
 }

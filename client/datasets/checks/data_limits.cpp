@@ -17,7 +17,7 @@ namespace {
 
 // Clears privacy.not_covered, except for values that an earlier start found in the data (they look user-given
 // now), and for the test examples that gossamer pca held out.
-void forget_earlier_limits(Options& options) {
+void clear_uncovered_facts(Options& options) {
   for (const std::string& name : not_covered(options)) {
     const bool stays = name == "classes" || name == "categories" || name == "row_count" ||
                        (name == "test_rows" && options.real("privacy.setup_noise") > 0);
@@ -45,7 +45,7 @@ bool infers_classes(const Options& options, const ExampleShape& shape) {
 }
 
 // Returns whether the examples name their owners; otherwise there are no owners, or each has a file.
-bool examples_name_owners(const Options& options) {
+bool examples_have_owners(const Options& options) {
   const std::string& name = options.text("data.dataset");
   if (name == "csv") return !options.text("data.client_column").empty();
   if (name == "npy") return npy_has_owners(data_path(options, name));
@@ -57,7 +57,7 @@ bool examples_name_owners(const Options& options) {
 void list_data_limits(Options& options, const ExampleShape& shape, bool held_out, DataUser user) {
   if (options.schema().find("privacy.not_covered") == nullptr) return;
   if (!is_private_run(options) && !splits_by_content(options)) return;
-  forget_earlier_limits(options);
+  clear_uncovered_facts(options);
   const std::string& name = options.text("data.dataset");
   if (name == "digits") return;
   const auto list_if = [&](bool applies, const char* limit) {
@@ -75,9 +75,9 @@ void list_data_limits(Options& options, const ExampleShape& shape, bool held_out
   list_if(held_out && user != DataUser::client, "test_rows");
   list_if(!splits_by_content(options) && (held_out || dealt), "split");
   list_if(natural &&
-              (has_central_noise(options) || has_distributed_noise(options) || examples_name_owners(options)),
+              (has_central_noise(options) || has_distributed_noise(options) || examples_have_owners(options)),
           "clients");
-  list_if(dealt && !has_example_noise(options) && examples_name_owners(options), "shares");
+  list_if(dealt && !has_example_noise(options) && examples_have_owners(options), "shares");
 }
 
 }  // namespace gossamer

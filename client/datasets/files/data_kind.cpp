@@ -38,7 +38,7 @@ bool has_picture_folders(const std::filesystem::path& folder, int depth) {
 }
 
 // Returns the kinds of data set that fit a folder. Tables beside train's class folders describe its images.
-std::vector<std::string> kinds_in_folder(const std::filesystem::path& place) {
+std::vector<std::string> dataset_kinds_in_folder(const std::filesystem::path& place) {
   std::vector<std::string> kinds;
   const bool has_tokens = !has_file_ending(place, {".npz"}) && has_token_files(place);
   if (has_file_ending(place, {".npy", ".npz"}) && !has_tokens) kinds.emplace_back("npy");
@@ -65,12 +65,12 @@ std::optional<std::string> dataset_at(const std::filesystem::path& place) {
     if (has_token_files(place)) return "tokens";
     return std::nullopt;
   }
-  const std::vector<std::string> kinds = kinds_in_folder(place);
+  const std::vector<std::string> kinds = dataset_kinds_in_folder(place);
   return kinds.size() == 1 ? std::optional(kinds.front()) : std::nullopt;
 }
 
 void refuse_several_kinds(const std::filesystem::path& place) {
-  if (const std::vector<std::string> kinds = kinds_in_folder(place); kinds.size() > 1)
+  if (const std::vector<std::string> kinds = dataset_kinds_in_folder(place); kinds.size() > 1)
     throw ConfigError(place.string() +
                       ": has data of several kinds; give data.dataset = " + joined(kinds, " or "));
 }

@@ -15,7 +15,7 @@ bool has_word(std::string_view name, std::string_view word) {
   return words.find(' ' + std::string(word) + ' ') != std::string::npos;
 }
 
-void warn_of_unused(const std::vector<std::string>& names, const std::string& used) {
+void warn_of_unused_data(const std::vector<std::string>& names, const std::string& used) {
   constexpr std::ptrdiff_t kMostNamed = 4;
   if (names.empty()) return;
   const std::ptrdiff_t more = std::max<std::ptrdiff_t>(0, std::ssize(names) - kMostNamed);

@@ -16,6 +16,6 @@ inline constexpr auto kTestNames =
 bool has_word(std::string_view name, std::string_view word);
 
 // Logs one warning that lists the unused files or arrays `names`, if there are any.
-void warn_of_unused(const std::vector<std::string>& names, const std::string& used);
+void warn_of_unused_data(const std::vector<std::string>& names, const std::string& used);
 
 }  // namespace gossamer

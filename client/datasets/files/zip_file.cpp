@@ -59,11 +59,11 @@ class Archive {
   std::uint64_t size_ = 0;
 };
 
-struct Directory {
+struct CentralDirectory {
   std::uint64_t offset = 0, size = 0;
 };
 
-Directory find_directory(const Archive& archive) {
+CentralDirectory find_central_directory(const Archive& archive) {
   constexpr std::uint64_t kEnd = 22, kLongestComment = 65'535, kLocator = 20, kEnd64 = 56;
   const std::uint64_t tail_size = std::min(archive.size(), kEnd + kLongestComment);
   const std::uint64_t tail_offset = archive.size() - tail_size;
@@ -71,7 +71,7 @@ Directory find_directory(const Archive& archive) {
   const std::size_t at = tail.rfind(std::string_view("PK\5\6", 4));
   if (at == std::string::npos || tail.size() - at < kEnd)
     archive.refuse(archive.size(), "no directory at the end; expected a whole ZIP archive");
-  Directory directory{read_zip_integer(tail, at + 16, 4), read_zip_integer(tail, at + 12, 4)};
+  CentralDirectory directory{read_zip_integer(tail, at + 16, 4), read_zip_integer(tail, at + 12, 4)};
   if (directory.offset != kIn64Bits && directory.size != kIn64Bits) return directory;
   const std::uint64_t end = tail_offset + at;
   if (end < kLocator) archive.refuse(end, "no 64-bit directory");
@@ -83,7 +83,7 @@ Directory find_directory(const Archive& archive) {
 }
 
 // Reads a member's ZIP64 record (id 1), which lists those of its sizes and offset that exceed 32 bits.
-void read_64_bits(const Archive& archive, std::string_view extra, ZipMember& member) {
+void read_zip64_record(const Archive& archive, std::string_view extra, ZipMember& member) {
   constexpr std::size_t kRecordHeader = 4;
   while (extra.size() >= kRecordHeader) {
     const std::uint64_t id = read_zip_integer(extra, 0, 2), size = read_zip_integer(extra, 2, 2);
@@ -134,7 +134,7 @@ std::vector<std::uint8_t> inflate_all(const Archive& archive, const ZipMember& m
 std::vector<ZipMember> list_zip(std::string_view file, std::istream& in) {
   constexpr std::size_t kEntry = 46;
   const Archive archive(file, in);
-  const Directory place = find_directory(archive);
+  const CentralDirectory place = find_central_directory(archive);
   if (place.size > kMostDirectory) archive.refuse(place.offset, "a directory that is too large");
   const std::string directory = archive.read(place.offset, place.size);
   std::vector<ZipMember> members;
@@ -156,7 +156,7 @@ std::vector<ZipMember> list_zip(std::string_view file, std::istream& in) {
       archive.refuse(place.offset + at, shown(member.name) + " is packed by method " +
                                             std::to_string(method) +
                                             "; expected 0 or 8, as numpy.savez writes");
-    read_64_bits(archive, entry.substr(kEntry + name, extra), member);
+    read_zip64_record(archive, entry.substr(kEntry + name, extra), member);
     members.push_back(std::move(member));
     at += kEntry + name + extra + comment;
   }
@@ -165,7 +165,7 @@ std::vector<ZipMember> list_zip(std::string_view file, std::istream& in) {
 
 namespace {
 
-std::uint64_t begin_of_member(const Archive& archive, const ZipMember& member) {
+std::uint64_t member_data_offset(const Archive& archive, const ZipMember& member) {
   constexpr std::uint64_t kHeader = 30;
   const std::string header = archive.read(member.offset, kHeader);
   if (!header.starts_with("PK\3\4"))
@@ -187,7 +187,7 @@ void check_zip_member(std::string_view file, std::istream& in, const ZipMember& 
     return;
   }
   const Archive archive(file, in);
-  const std::uint64_t begin = begin_of_member(archive, member);
+  const std::uint64_t begin = member_data_offset(archive, member);
   uLong crc = 0;
   for (std::uint64_t done = 0; done < member.size; done += kPiece) {
     const auto piece =
@@ -201,7 +201,7 @@ std::vector<std::uint8_t> read_zip_member(std::string_view file, std::istream& i
                                           std::uint64_t most_bytes) {
   constexpr std::uint64_t kBestRatio = 1032;  // the highest compression ratio of deflate
   const Archive archive(file, in);
-  const std::uint64_t begin = begin_of_member(archive, member);
+  const std::uint64_t begin = member_data_offset(archive, member);
   const bool possible =
       member.is_deflated ? member.size / kBestRatio <= member.packed : member.size == member.packed;
   if (member.size > most_bytes || !possible)

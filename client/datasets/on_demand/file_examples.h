@@ -24,7 +24,7 @@ class FileExamples : public ExampleSet {
   std::span<const std::int32_t> labels() const { return labels_; }
   const std::shared_ptr<PassResults>& passes() const { return passes_; }
   // Returns the maximum number of examples that data.checksum may read.
-  virtual std::int64_t most_sampled() const { return size_; }
+  virtual std::int64_t max_checksum_examples() const { return size_; }
 
  protected:
   FileExamples(ExampleShape shape, std::int64_t size, std::vector<std::int32_t> labels,

@@ -31,8 +31,8 @@ PassResults::PassResults(const Options& options)
   }
 }
 
-PassResults::Bytes PassResults::bytes_of(const std::string& name,
-                                         const std::function<std::span<const std::byte>()>& compute) {
+PassResults::Bytes PassResults::cached_bytes(const std::string& name,
+                                             const std::function<std::span<const std::byte>()>& compute) {
   std::unique_lock lock(mutex_);
   used_.insert(stored_.extract(name));
   if (const auto known = used_.find(name); known != used_.end()) return known->second;

@@ -25,7 +25,7 @@ class PassResults {
   template <class Compute>
   auto get(const std::string& name, const Compute& compute) {
     decltype(compute()) values;
-    const Bytes bytes = bytes_of(name, [&] {
+    const Bytes bytes = cached_bytes(name, [&] {
       values = compute();
       return std::as_bytes(std::span(values));
     });
@@ -43,7 +43,7 @@ class PassResults {
 
  private:
   using Bytes = std::vector<std::byte>;
-  Bytes bytes_of(const std::string& name, const std::function<std::span<const std::byte>()>& compute);
+  Bytes cached_bytes(const std::string& name, const std::function<std::span<const std::byte>()>& compute);
 
   bool is_kept_ = false;
   mutable std::mutex mutex_;

@@ -7,7 +7,7 @@
 
 namespace gossamer {
 
-void PassProgress::reach(std::int64_t done) {
+void PassProgress::report_done(std::int64_t done) {
   const double seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - start_).count();
   if (seconds < next_s_) return;
   next_s_ = seconds + std::min(seconds, 60.0);

@@ -14,7 +14,7 @@ namespace gossamer {
 class PassProgress {
  public:
   explicit PassProgress(std::int64_t total) : total_(total) {}
-  void reach(std::int64_t done);
+  void report_done(std::int64_t done);
 
  private:
   std::int64_t total_;
@@ -39,7 +39,7 @@ void pass_over(const ExampleSet& examples, const See& see) {
       see(std::span<const Feature>(features.data() + i * width, static_cast<std::size_t>(width)),
           std::span<const std::int64_t>(labels.data() + i * labels_each,
                                         static_cast<std::size_t>(labels_each)));
-    progress.reach(begin + std::ssize(indices));
+    progress.report_done(begin + std::ssize(indices));
   }
 }
 
@@ -51,7 +51,7 @@ std::string name_of_subset(const ExampleSet& examples);
 
 // Returns compute(). For examples that are read on demand it is called once per name and run.
 template <class Compute>
-auto remembered(const ExampleSet& examples, const std::string& name, const Compute& compute) {
+auto cached_pass_result(const ExampleSet& examples, const std::string& name, const Compute& compute) {
   if (!examples.is_on_demand()) return compute();
   return examples.origin(0).files->passes()->get(pass_keys::of_subset(name, name_of_subset(examples)),
                                                  compute);

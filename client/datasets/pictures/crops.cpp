@@ -42,11 +42,11 @@ PixelBox centre_box(int size, double fraction, int width, int height) {
 }  // namespace
 
 // Decodes at least twice the final size, so that the scaler's filter decides the result, not the decoder's.
-WantedPart centre_part(int size, double fraction) {
+WantedRegion centre_crop_region(int size, double fraction) {
   return {std::bind_front(centre_box, size, fraction), 2 * size};
 }
 
-WantedPart random_part(int size, const RandomCrop& crop) {
+WantedRegion random_crop_region(int size, const RandomCrop& crop) {
   return {std::bind_front(random_box, crop), size, /*may_skip=*/true};
 }
 

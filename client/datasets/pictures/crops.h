@@ -15,8 +15,8 @@ struct RandomCrop {
 };
 
 // Return a centre crop and a random crop, for a result of `size` x `size` pixels.
-WantedPart centre_part(int size, double fraction);
-WantedPart random_part(int size, const RandomCrop& crop);
+WantedRegion centre_crop_region(int size, double fraction);
+WantedRegion random_crop_region(int size, const RandomCrop& crop);
 
 // Sets the default of data.pictures.crop. Throws ConfigError if the data cannot be cropped.
 void settle_crops(Options& options);

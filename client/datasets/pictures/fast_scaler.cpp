@@ -63,7 +63,8 @@ constexpr std::size_t kRowsAtOnce = 8;
 using FloatRows = std::vector<float>;  // kRowsAtOnce rows, concatenated
 
 // Resamples rows horizontally. Pointers and counts are copied, or each store would force their reload.
-void blend_pixels(const FloatRows& wide, const FilterTaps& taps, std::size_t channels, FloatRows& narrow) {
+void resample_horizontally(const FloatRows& wide, const FilterTaps& taps, std::size_t channels,
+                           FloatRows& narrow) {
   const std::size_t count = taps.count, from_step = wide.size() / kRowsAtOnce,
                     to_step = narrow.size() / kRowsAtOnce;
   const float *const from = wide.data(), *weight = taps.weights.data();
@@ -88,8 +89,8 @@ void blend_pixels(const FloatRows& wide, const FilterTaps& taps, std::size_t cha
 // Blends rows into row `y`, from sample `i` on while kVectors vectors are left. Returns the next sample. It
 // uses no fused multiply-add, since not all CPUs have one.
 template <class Sample, std::size_t kVectors, class Floats>
-std::size_t blend_rows(Floats floats, const Raster& raster, const FilterTaps& taps, std::size_t y,
-                       std::size_t i, float* blended) {
+std::size_t resample_vertically(Floats floats, const Raster& raster, const FilterTaps& taps, std::size_t y,
+                                std::size_t i, float* blended) {
   const std::size_t length = raster.row_bytes() / sizeof(Sample), lanes = hn::Lanes(floats),
                     count = taps.count;
   const Sample* const rows = reinterpret_cast<const Sample*>(raster.bytes.data()) + taps.first[y] * length;
@@ -110,7 +111,7 @@ std::size_t blend_rows(Floats floats, const Raster& raster, const FilterTaps& ta
 }
 
 template <class Sample>
-void round_row(const float* __restrict sums, std::size_t y, Raster& scaled) {
+void store_rounded_row(const float* __restrict sums, std::size_t y, Raster& scaled) {
   const std::size_t length = scaled.row_bytes() / sizeof(Sample);
   const auto white = static_cast<int>(scaled.white());
   std::uint8_t* const row = &scaled.bytes[y * scaled.row_bytes()];
@@ -134,13 +135,14 @@ void scale_samples(const Raster& raster, Raster& scaled, ScaleFilter filter) {
     const std::size_t rows = std::min(kRowsAtOnce, down.first.size() - top);
     for (std::size_t row = 0; row < rows; ++row) {
       float* const blended = &wide[row * wide_step];
-      std::size_t i = blend_rows<Sample, 4>(hn::ScalableTag<float>(), raster, down, top + row, 0, blended);
-      i = blend_rows<Sample, 1>(hn::CappedTag<float, 4>(), raster, down, top + row, i, blended);
-      blend_rows<Sample, 1>(hn::CappedTag<float, 1>(), raster, down, top + row, i, blended);
+      std::size_t i =
+          resample_vertically<Sample, 4>(hn::ScalableTag<float>(), raster, down, top + row, 0, blended);
+      i = resample_vertically<Sample, 1>(hn::CappedTag<float, 4>(), raster, down, top + row, i, blended);
+      resample_vertically<Sample, 1>(hn::CappedTag<float, 1>(), raster, down, top + row, i, blended);
     }
-    blend_pixels(wide, across, static_cast<std::size_t>(raster.channels), narrow);
+    resample_horizontally(wide, across, static_cast<std::size_t>(raster.channels), narrow);
     for (std::size_t row = 0; row < rows; ++row)
-      round_row<Sample>(&narrow[row * narrow_step], top + row, scaled);
+      store_rounded_row<Sample>(&narrow[row * narrow_step], top + row, scaled);
   }
 }
 

@@ -54,22 +54,22 @@ std::string strip_leading_zeros(std::string_view name) {
 
 using LabelRow = std::vector<std::string>;
 
-struct PictureRows {
+struct PictureLabelRows {
   LabelRow header;
   std::vector<LabelRow> rows;  // one per picture
 };
 
 // Finds each picture's row in the table; not set unless each has exactly one.
-std::optional<PictureRows> rows_of_pictures(const LabelTable& table, const fs::path& folder,
-                                            const std::vector<std::string>& pictures,
-                                            const std::set<std::string>& trained) {
+std::optional<PictureLabelRows> label_rows_of_pictures(const LabelTable& table, const fs::path& folder,
+                                                       const std::vector<std::string>& pictures,
+                                                       const std::set<std::string>& trained) {
   constexpr std::uint64_t kMostBytes = 1U << 28U;
   if (std::error_code ignored; fs::file_size(table.file, ignored) > kMostBytes) return std::nullopt;
   std::map<std::string, std::size_t> places;
   for (std::size_t i = 0; i < pictures.size(); ++i) places[fs::path(pictures[i]).stem().string()] = i;
   const std::vector<std::uint8_t> bytes = read_data_file(table.file, kMostBytes);
   const std::string text = plain_text({bytes.begin(), bytes.end()});
-  PictureRows found{{}, std::vector<LabelRow>(pictures.size())};
+  PictureLabelRows found{{}, std::vector<LabelRow>(pictures.size())};
   TableText rows(text);
   for (TableText::Row row; rows.next(row);) {
     if (found.header.empty()) found.header.assign(row.fields.begin(), row.fields.end());
@@ -97,7 +97,7 @@ std::optional<PictureRows> rows_of_pictures(const LabelTable& table, const fs::p
 
 // Returns the class of each picture; empty unless the column has only classes, and several of them. Bounding
 // boxes may follow a class, after a blank.
-std::vector<std::size_t> classes_in_column(const PictureRows& table, std::size_t column,
+std::vector<std::size_t> classes_in_column(const PictureLabelRows& table, std::size_t column,
                                            const std::map<std::string, std::size_t>& classes) {
   std::vector<std::size_t> found;
   for (const LabelRow& row : table.rows) {
@@ -111,7 +111,7 @@ std::vector<std::size_t> classes_in_column(const PictureRows& table, std::size_t
   return std::ranges::count(found, found.front()) == std::ssize(found) ? std::vector<std::size_t>() : found;
 }
 
-std::vector<std::size_t> classes_in_table(const fs::path& file, const PictureRows& table,
+std::vector<std::size_t> classes_in_table(const fs::path& file, const PictureLabelRows& table,
                                           const std::vector<ClassFolder>& train) {
   std::map<std::string, std::size_t> classes;
   for (std::size_t i = 0; i < train.size(); ++i)
@@ -141,7 +141,7 @@ std::optional<TableLabels> labels_from_table(const fs::path& folder, const std::
     for (const std::string& picture : one.pictures) trained.insert(fs::path(picture).stem().string());
   }
   for (const LabelTable& table : tables) {
-    const auto rows = rows_of_pictures(table, folder, pictures, trained);
+    const auto rows = label_rows_of_pictures(table, folder, pictures, trained);
     const std::vector<std::size_t> classes =
         rows ? classes_in_table(table.file, *rows, train) : std::vector<std::size_t>();
     if (classes.empty()) continue;

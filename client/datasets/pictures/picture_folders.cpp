@@ -77,17 +77,17 @@ PictureList files_below(const std::filesystem::path& folder, std::vector<std::fi
 
 // Returns whether a folder is the split `name`, such as train. Under another spelling it may be a class, so
 // it must then hold folders.
-bool is_part_folder(const std::filesystem::path& folder, std::string_view name) {
+bool is_split_folder(const std::filesystem::path& folder, std::string_view name) {
   const std::string own = folder.filename().string();
   if (in_lower_case(own) != name || !is_picture_folder(folder)) return false;
   return (own == name && name != "testing") || std::ranges::any_of(sorted_entries(folder), is_picture_folder);
 }
 
-std::filesystem::path find_part_folder(const FolderEntries& entries,
-                                       std::span<const std::string_view> names) {
+std::filesystem::path find_split_folder(const FolderEntries& entries,
+                                        std::span<const std::string_view> names) {
   for (const std::string_view name : names) {
     for (const std::filesystem::path& entry : entries) {
-      if (is_part_folder(entry, name)) return entry;
+      if (is_split_folder(entry, name)) return entry;
     }
   }
   return {};
@@ -113,7 +113,7 @@ std::vector<ClassFolder> class_folders(const FolderEntries& entries, const std::
 }
 
 // Returns whether the images lie in the folder itself, or in one subfolder that is not named as a class.
-bool is_flat(const std::filesystem::path& part, const std::vector<ClassFolder>& train) {
+bool lacks_class_folders(const std::filesystem::path& part, const std::vector<ClassFolder>& train) {
   constexpr auto kNoClasses =
       std::to_array<std::string_view>({"images", "imgs", "unknown", "unlabeled", "unlabelled"});
   return std::ranges::all_of(sorted_entries(part), [&](const std::filesystem::directory_entry& entry) {
@@ -125,12 +125,12 @@ bool is_flat(const std::filesystem::path& part, const std::vector<ClassFolder>& 
 }
 
 // Finds the first test split that has labels. Class folders rank before tables, which may be misread.
-void find_test_part(const FolderEntries& entries, const std::filesystem::path& place, PictureFolders& all) {
+void find_test_split(const FolderEntries& entries, const std::filesystem::path& place, PictureFolders& all) {
   std::vector<std::filesystem::path> flat;
   for (const std::string_view name : kTestNames) {
-    const std::filesystem::path part = find_part_folder(entries, {&name, 1});
+    const std::filesystem::path part = find_split_folder(entries, {&name, 1});
     if (part.empty()) continue;
-    if (!is_flat(part, all.train)) {
+    if (!lacks_class_folders(part, all.train)) {
       all.test_place = part;
       all.test = class_folders(sorted_entries(part), place, all);
       return;
@@ -155,17 +155,17 @@ PictureList list_pictures(const std::filesystem::path& folder) { return files_be
 
 PictureFolders find_picture_folders(const std::filesystem::path& place) {
   const FolderEntries entries = sorted_entries(place);
-  const std::filesystem::path train_part = find_part_folder(entries, kTrainFolders);
+  const std::filesystem::path train_part = find_split_folder(entries, kTrainFolders);
   PictureFolders all;
   all.train_place = train_part.empty() ? place : train_part;
   FolderEntries train_entries, others;
   for (const auto& entry : entries) {
     if (entry.path() != train_part)
-      (train_part.empty() && find_part_folder({entry}, kTestNames).empty() ? train_entries : others)
+      (train_part.empty() && find_split_folder({entry}, kTestNames).empty() ? train_entries : others)
           .push_back(entry);
   }
   all.train = class_folders(train_part.empty() ? train_entries : sorted_entries(train_part), place, all);
-  find_test_part(others, place, all);
+  find_test_split(others, place, all);
   for (const auto& entry : others) {
     if (entry.path() != all.test_place) record_ignored(entry, all);
   }
@@ -173,7 +173,7 @@ PictureFolders find_picture_folders(const std::filesystem::path& place) {
   return all;
 }
 
-void warn_of_left_out(const std::vector<std::filesystem::path>& files) {
+void warn_of_skipped_files(const std::vector<std::filesystem::path>& files) {
   if (files.empty()) return;
   // The warning names a folder if there is one, or else a picture, or else any file.
   auto weighty = std::ranges::find_if(files, is_picture_folder);

@@ -31,6 +31,6 @@ struct PictureFolders {
 PictureFolders find_picture_folders(const std::filesystem::path& place);
 
 // Logs one warning with the number of skipped files and one of their names, if there are any.
-void warn_of_left_out(const std::vector<std::filesystem::path>& files);
+void warn_of_skipped_files(const std::vector<std::filesystem::path>& files);
 
 }  // namespace gossamer

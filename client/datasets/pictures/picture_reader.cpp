@@ -15,7 +15,7 @@ namespace gossamer {
 namespace {
 
 // Returns whether the picture has 16 bits, and uses less than an eighth of their range.
-bool is_dark_scan(const Raster& raster) {
+bool is_dark_16_bit_picture(const Raster& raster) {
   for (std::size_t i = 0; raster.is_deep && i < raster.samples(); ++i) {
     if (raster.at(i) > raster.white() / 8) return false;
   }
@@ -24,7 +24,7 @@ bool is_dark_scan(const Raster& raster) {
 
 class PictureExamples final : public FileExamples {
  public:
-  PictureExamples(LabelledFiles listed, PictureReading reading, ExampleShape shape)
+  PictureExamples(LabelledFiles listed, PictureReadOptions reading, ExampleShape shape)
       : FileExamples(std::move(shape), std::ssize(listed.files), std::move(listed.labels), reading.passes),
         files_(std::move(listed.files)),
         reading_(std::move(reading)),
@@ -44,12 +44,12 @@ class PictureExamples final : public FileExamples {
     PassProgress progress(size());
     for (std::int64_t i = 0; i < size() && (is_whole_ || (is_dark && i < kEnoughScans)); ++i) {
       const auto raster = cached_picture(i);
-      is_dark = is_dark && is_dark_scan(*raster);
-      progress.reach(i + 1);
+      is_dark = is_dark && is_dark_16_bit_picture(*raster);
+      progress.report_done(i + 1);
     }
-    if (reading_.channels == 0) reading_.channels = find_channels();
+    if (reading_.channels == 0) reading_.channels = find_channel_count();
     shape_.features = {reading_.channels, reading_.height, reading_.width};
-    remarks_.tell(reading_.channels);
+    remarks_.log_new_changes(reading_.channels);
     if (is_dark)
       log_info(files_.front() +
                " and the others use less than an eighth of their 16 bits' range; training needs "
@@ -60,26 +60,26 @@ class PictureExamples final : public FileExamples {
 
   // Limits the checksum to 100 photos, since shrinking is slow. With stb or no scaler there is no limit, so
   // that stored runs keep their checksums.
-  std::int64_t most_sampled() const override {
+  std::int64_t max_checksum_examples() const override {
     return shape_.crop > 0 || (reading_.scales && reading_.scaler == Scaler::fast) ? 100 : size();
   }
 
   using ExampleSet::gather;
   void gather(std::span<const std::int64_t> indices, float* features, std::int64_t* classes) const override {
     for (const std::int64_t index : indices) {
-      write_planes(*cached_picture(index), reading_.channels, features);
+      write_float_planes(*cached_picture(index), reading_.channels, features);
       features += shape_.feature_count();
       *classes++ = labels()[static_cast<std::size_t>(index)];
     }
-    remarks_.tell(reading_.channels);
+    remarks_.log_new_changes(reading_.channels);
   }
 
   void gather_crop(std::int64_t index, const RandomCrop& crop, float* features,
                    std::int64_t* classes) const override {
-    write_planes(decode_cropped(index, random_part(reading_.width, crop), ScaleFilter::bilinear),
-                 reading_.channels, features);
+    write_float_planes(decode_cropped(index, random_crop_region(reading_.width, crop), ScaleFilter::bilinear),
+                       reading_.channels, features);
     *classes = labels()[static_cast<std::size_t>(index)];
-    remarks_.tell(reading_.channels);
+    remarks_.log_new_changes(reading_.channels);
   }
 
   std::shared_ptr<const ExampleSet> copy(std::span<const std::uint32_t> indices) const override {
@@ -96,12 +96,12 @@ class PictureExamples final : public FileExamples {
   }
 
  private:
-  int find_channels() const {
+  int find_channel_count() const {
     std::uint64_t names = 0;
     for (const std::string& file : files_) names += checksum_of(file);
     const auto search = [&] {
       PassProgress progress(size());
-      for (std::int64_t i = 0; i < size(); progress.reach(++i)) {
+      for (std::int64_t i = 0; i < size(); progress.report_done(++i)) {
         if (cached_picture(i)->channels == 3) return std::vector{3};
       }
       return std::vector{1};
@@ -113,13 +113,13 @@ class PictureExamples final : public FileExamples {
     if (auto known = cache_.find(index)) return known;
     auto raster = std::make_shared<const Raster>(
         shape_.crop > 0
-            ? decode_cropped(index, centre_part(reading_.width, shape_.crop), ScaleFilter::bicubic)
+            ? decode_cropped(index, centre_crop_region(reading_.width, shape_.crop), ScaleFilter::bicubic)
             : decode_resized(index));
     is_whole_ ? cache_.keep(index, raster) : cache_.keep_if_room(index, raster);
     return raster;
   }
 
-  Raster decode_file(std::int64_t index, const WantedPart* part) const {
+  Raster decode_file(std::int64_t index, const WantedRegion* part) const {
     const std::string& file = files_[static_cast<std::size_t>(index)];
     Raster raster = with_data_errors([&] { return read_picture(file, part); });
     remarks_.note(raster, file);
@@ -127,7 +127,7 @@ class PictureExamples final : public FileExamples {
     return raster;
   }
 
-  Raster decode_cropped(std::int64_t index, const WantedPart& part, ScaleFilter filter) const {
+  Raster decode_cropped(std::int64_t index, const WantedRegion& part, ScaleFilter filter) const {
     const Raster raster = decode_file(index, &part);
     Raster scaled = blank_raster(reading_.width, reading_.height, raster.channels, raster.is_deep);
     scale_fast(raster, scaled, filter);
@@ -148,15 +148,15 @@ class PictureExamples final : public FileExamples {
   }
 
   std::vector<std::string> files_;
-  PictureReading reading_;
+  PictureReadOptions reading_;
   bool is_whole_ = false;
   mutable PictureCache cache_;
-  mutable PictureRemarks remarks_;
+  mutable PictureConversionLog remarks_;
 };
 
 }  // namespace
 
-std::shared_ptr<const ExampleSet> read_picture_files(LabelledFiles listed, PictureReading reading,
+std::shared_ptr<const ExampleSet> read_picture_files(LabelledFiles listed, PictureReadOptions reading,
                                                      ExampleShape shape) {
   auto examples = std::make_shared<PictureExamples>(std::move(listed), std::move(reading), std::move(shape));
   examples->open();

@@ -11,7 +11,7 @@
 
 namespace gossamer {
 
-struct PictureReading {
+struct PictureReadOptions {
   // An extent of 0 is taken from the pictures: colour if any has colour, and the size of the first.
   int channels = 0, height = 0, width = 0;
   bool scales = false;  // resize pictures of another size instead of refusing them
@@ -27,7 +27,7 @@ struct LabelledFiles {
 
 // Returns the files as examples, and sets their extents in `shape`. 16-bit pictures keep their depth. A small
 // set is decoded now, and a large one on demand. Requires at least one file. Throws FileError.
-std::shared_ptr<const ExampleSet> read_picture_files(LabelledFiles listed, PictureReading reading,
+std::shared_ptr<const ExampleSet> read_picture_files(LabelledFiles listed, PictureReadOptions reading,
                                                      ExampleShape shape);
 
 }  // namespace gossamer

@@ -6,7 +6,7 @@
 
 namespace gossamer {
 
-void PictureRemarks::note(const Raster& raster, const std::string& file) {
+void PictureConversionLog::note(const Raster& raster, const std::string& file) {
   const std::scoped_lock lock(mutex_);
   const auto count_if = [&](bool applies, Tally& tally) {
     if (applies && tally.count++ == 0) tally.first = file;
@@ -19,7 +19,7 @@ void PictureRemarks::note(const Raster& raster, const std::string& file) {
   count_if(raster.channels == 3, coloured_);
 }
 
-void PictureRemarks::tell(int channels) {
+void PictureConversionLog::log_new_changes(int channels) {
   const std::scoped_lock lock(mutex_);
   const auto tell_of = [](Tally& tally, void (*log)(const std::string&), const char* fact) {
     if (tally.count == 0 || std::exchange(tally.is_told, true)) return;

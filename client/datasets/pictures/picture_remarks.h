@@ -8,11 +8,11 @@
 namespace gossamer {
 
 // Counts the pictures that were changed on reading, for one line of the log per kind. Thread-safe.
-class PictureRemarks {
+class PictureConversionLog {
  public:
   void note(const Raster& raster, const std::string& file);
   // Logs each kind of change that is new since the last call. `channels` is the data set's channel count.
-  void tell(int channels);
+  void log_new_changes(int channels);
 
  private:
   struct Tally {

@@ -24,7 +24,7 @@ namespace {
 
 constexpr std::int64_t kMostListedClasses = 50;
 
-PictureFolders require_folders(const std::filesystem::path& place, const std::string& key) {
+PictureFolders require_picture_folders(const std::filesystem::path& place, const std::string& key) {
   if (std::error_code ignored; !std::filesystem::is_directory(place, ignored))
     throw FileError(place.string() + ": no such folder; " + key + " names one with a folder for each class");
   return find_picture_folders(place);
@@ -84,7 +84,7 @@ void check_class_folders(const PictureFolders& folders) {
       nested->folder.string());
 }
 
-PictureReading extents_of_model(const ExampleShape& shape, const std::filesystem::path& place) {
+PictureReadOptions read_options_for_model(const ExampleShape& shape, const std::filesystem::path& place) {
   if (shape.kind != FeatureKind::pixels || shape.features.size() != 3 ||
       (shape.features[0] != 1 && shape.features[0] != 3))
     throw FileError(place.string() + ": the model was not trained on grey or colour images");
@@ -93,10 +93,10 @@ PictureReading extents_of_model(const ExampleShape& shape, const std::filesystem
 }
 
 std::shared_ptr<const ExampleSet> read_test_pictures(PictureFolders& folders, const ExampleShape& shape,
-                                                     const PictureReading& chosen) {
+                                                     const PictureReadOptions& chosen) {
   const bool has_part = !folders.test_place.empty();
   const std::filesystem::path& place = has_part ? folders.test_place : folders.train_place;
-  PictureReading extents = extents_of_model(shape, place);
+  PictureReadOptions extents = read_options_for_model(shape, place);
   extents.scales = chosen.scales;
   extents.scaler = chosen.scaler;
   extents.budget = chosen.budget;
@@ -114,7 +114,7 @@ std::int64_t cache_bytes(const Options& options) {
   return static_cast<std::int64_t>(memory_room().free / 4) / copies_on_this_host();
 }
 
-PictureReading reading_options(const Options& options) {
+PictureReadOptions reading_options(const Options& options) {
   const auto size = static_cast<int>(options.integer("data.pictures.size"));
   const std::string& channels = options.text("data.pictures.channels");
   return {channels == "auto" ? 0 : std::stoi(channels),
@@ -128,10 +128,10 @@ PictureReading reading_options(const Options& options) {
 
 // Reads the test pictures; null if there are none.
 std::shared_ptr<const ExampleSet> test_pictures(const Options& options, PictureFolders& folders,
-                                                const ExampleShape& shape, const PictureReading& chosen) {
+                                                const ExampleShape& shape, const PictureReadOptions& chosen) {
   const std::string& path = options.text("data.test_path");
   if (path.empty()) return folders.test_place.empty() ? nullptr : read_test_pictures(folders, shape, chosen);
-  PictureFolders others = require_folders(path, "data.test_path");
+  PictureFolders others = require_picture_folders(path, "data.test_path");
   const std::filesystem::path& place = others.test_place.empty() ? others.train_place : others.test_place;
   const auto is_place = [&](const std::filesystem::path& folder) {
     std::error_code ignored;
@@ -140,16 +140,17 @@ std::shared_ptr<const ExampleSet> test_pictures(const Options& options, PictureF
   if (is_place(folders.train_place) || std::ranges::any_of(folders.train, is_place, &ClassFolder::folder))
     throw ConfigError("data.test_path = " + path + ": its images are trained on; expected a folder outside " +
                       folders.train_place.string());
-  if (!folders.test_place.empty() && !is_place(folders.test_place)) warn_of_left_out({folders.test_place});
-  warn_of_left_out(others.left_out);
+  if (!folders.test_place.empty() && !is_place(folders.test_place))
+    warn_of_skipped_files({folders.test_place});
+  warn_of_skipped_files(others.left_out);
   return read_test_pictures(others, shape, chosen);
 }
 
 }  // namespace
 
 std::unique_ptr<FederatedData> make_pictures(const Options& options) {
-  PictureFolders folders = require_folders(data_path(options, "pictures"), "data.path = DIR");
-  warn_of_left_out(folders.left_out);
+  PictureFolders folders = require_picture_folders(data_path(options, "pictures"), "data.path = DIR");
+  warn_of_skipped_files(folders.left_out);
   ExampleShape shape;
   shape.class_names = class_names(options, folders);
   shape.classes = std::max<std::int64_t>(2, std::ssize(shape.class_names));
@@ -161,7 +162,7 @@ std::unique_ptr<FederatedData> make_pictures(const Options& options) {
                     "; expected a folder for each class, with its images");
   check_class_folders(folders);
   LabelledFiles train = labelled_files(folders.train, shape.class_names);
-  const PictureReading reading = reading_options(options);
+  const PictureReadOptions reading = reading_options(options);
   auto examples = read_picture_files({std::move(train.files), train.labels}, reading, shape);
   shape = examples->shape();
   log_info(folders.train_place.string() + ": " + std::to_string(count) + " images of " +
@@ -173,11 +174,11 @@ std::unique_ptr<FederatedData> make_pictures(const Options& options) {
 }
 
 NamedPictures read_named_pictures(const ExampleShape& shape, const std::filesystem::path& place) {
-  const PictureReading extents = extents_of_model(shape, place);
+  const PictureReadOptions extents = read_options_for_model(shape, place);
   std::error_code ignored;
   const bool is_folder = std::filesystem::is_directory(place, ignored);
   const PictureList list = is_folder ? list_pictures(place) : PictureList{{place.string()}, {}};
-  warn_of_left_out(list.left_out);
+  warn_of_skipped_files(list.left_out);
   if (list.pictures.empty()) throw FileError(place.string() + ": no images");
   NamedPictures named;
   named.files.reserve(list.pictures.size());
@@ -195,8 +196,8 @@ std::shared_ptr<const ExampleSet> read_pictures(const ExampleShape& shape,
 
 std::shared_ptr<const ExampleSet> read_labelled_pictures(const ExampleShape& shape,
                                                          const std::filesystem::path& place) {
-  PictureFolders folders = require_folders(place, "--input");
-  warn_of_left_out(folders.left_out);
+  PictureFolders folders = require_picture_folders(place, "--input");
+  warn_of_skipped_files(folders.left_out);
   ExampleShape named = shape;
   // A model that was trained on arrays has no class names, so its folders are named by number.
   for (std::int64_t i = 0; shape.class_names.empty() && i < shape.classes; ++i)

@@ -15,7 +15,7 @@ namespace gossamer::HWY_NAMESPACE {
 namespace {
 namespace hn = hwy::HWY_NAMESPACE;
 
-void convert_pixels(const std::uint8_t* in, float* out, std::size_t n) {
+void bytes_to_unit_floats(const std::uint8_t* in, float* out, std::size_t n) {
   // x * kHigh + x * kLow equals x / 255 bit for bit, and is faster. x * kHigh is exact, so fusing is safe.
   constexpr float kHigh = 257.0F / 65536;
   constexpr auto kLow = static_cast<float>(1.0 / 255 - kHigh);
@@ -32,7 +32,7 @@ void convert_pixels(const std::uint8_t* in, float* out, std::size_t n) {
   for (std::size_t i = whole; i < n; ++i) out[i] = static_cast<float>(in[i]) / 255;
 }
 
-void convert_colours(const std::uint8_t* in, float* out, std::size_t plane) {
+void rgb_to_float_planes(const std::uint8_t* in, float* out, std::size_t plane) {
   constexpr std::size_t kBlock = 1024;
   std::array<std::array<std::uint8_t, kBlock>, 3> colours{};
   for (std::size_t first = 0; first < plane; first += kBlock, in += 3 * kBlock) {
@@ -40,7 +40,8 @@ void convert_colours(const std::uint8_t* in, float* out, std::size_t plane) {
     for (std::size_t i = 0; i < count; ++i) {
       for (std::size_t c = 0; c < 3; ++c) colours[c][i] = in[3 * i + c];
     }
-    for (std::size_t c = 0; c < 3; ++c) convert_pixels(colours[c].data(), out + c * plane + first, count);
+    for (std::size_t c = 0; c < 3; ++c)
+      bytes_to_unit_floats(colours[c].data(), out + c * plane + first, count);
   }
 }
 
@@ -51,14 +52,14 @@ HWY_AFTER_NAMESPACE();
 #if HWY_ONCE
 namespace gossamer {
 
-HWY_EXPORT(convert_pixels);
-HWY_EXPORT(convert_colours);
+HWY_EXPORT(bytes_to_unit_floats);
+HWY_EXPORT(rgb_to_float_planes);
 
 void pixels_to_floats(std::span<const std::uint8_t> pixels, float* floats) {
-  HWY_DYNAMIC_DISPATCH(convert_pixels)(pixels.data(), floats, pixels.size());
+  HWY_DYNAMIC_DISPATCH(bytes_to_unit_floats)(pixels.data(), floats, pixels.size());
 }
 
-void write_planes(const Raster& raster, int channels, float* floats) {
+void write_float_planes(const Raster& raster, int channels, float* floats) {
   const std::size_t plane = raster.pixels(), own = static_cast<std::size_t>(raster.channels);
   if (raster.is_deep) {
     for (std::size_t c = 0; c < own; ++c) {
@@ -67,7 +68,7 @@ void write_planes(const Raster& raster, int channels, float* floats) {
             static_cast<float>(raster.at(i * own + c)) / static_cast<float>(raster.white());
     }
   } else if (own == 3) {
-    HWY_DYNAMIC_DISPATCH(convert_colours)(raster.bytes.data(), floats, plane);
+    HWY_DYNAMIC_DISPATCH(rgb_to_float_planes)(raster.bytes.data(), floats, plane);
   } else {
     pixels_to_floats(std::span(raster.bytes).first(plane), floats);
   }

@@ -23,12 +23,12 @@
 namespace gossamer {
 namespace {
 
-std::size_t columns_in_shape(const ExampleShape& shape) {
+std::size_t feature_column_count(const ExampleShape& shape) {
   return shape.names.empty() ? static_cast<std::size_t>(shape.feature_count()) : shape.names.size();
 }
 
 // Returns the layout of a headerless file that these settings could read; unknown if they name columns.
-TableForm form_by_settings(const Options& options, std::size_t features) {
+TableForm table_form_from_settings(const Options& options, std::size_t features) {
   CsvColumns wanted;
   wanted.label = options.text("data.label");
   wanted.client = options.text("data.client_column");
@@ -53,15 +53,16 @@ CsvColumns described_columns(const DataDescription& description) {
   if (columns.classes.empty() && !columns.numbers) columns.classes = {std::to_string(shape.classes)};
   columns.merges = description.merges;
   columns.features = shape.names;
-  columns.known_features = columns_in_shape(shape);
+  columns.known_features = feature_column_count(shape);
   columns.form = description.form;
   columns.may_miss = description.missing != MissingRule::refuse;
   columns.kinds_known = true;
   return columns;
 }
 
-LabelledExamples read_described(const DataDescription& description,
-                                const std::vector<std::filesystem::path>& files, const CsvColumns& columns) {
+LabelledExamples read_described_tables(const DataDescription& description,
+                                       const std::vector<std::filesystem::path>& files,
+                                       const CsvColumns& columns) {
   CsvTable table = read_tables(files, columns);
   if (std::cmp_not_equal(table.columns, columns.known_features))
     refuse_file(files.front().string(), 0,
@@ -74,7 +75,7 @@ bool are_finite_floats(const std::vector<float>& values) {
   return std::ranges::all_of(values, [](float value) { return std::isfinite(value); });
 }
 
-bool form_fits(const TableForm& form, std::size_t columns) {
+bool is_valid_table_form(const TableForm& form, std::size_t columns) {
   constexpr std::int64_t kMostFields = 1 << 24;
   if (form.fields == 0) return true;
   const auto is_inside = [&](std::int64_t at) { return at >= -1 && at < form.fields && at != form.label; };
@@ -99,8 +100,9 @@ DataDescription describe_table(const Options& options, ExampleShape shape, const
     for (const std::string& column : split(options.text("data.columns")))
       described.names.push_back(column_text(parse_column(column)));
   }
-  description.form =
-      source.form.fields > 0 ? source.form : form_by_settings(options, columns_in_shape(described));
+  description.form = source.form.fields > 0
+                         ? source.form
+                         : table_form_from_settings(options, feature_column_count(described));
   // A rare spelling would reveal that its row is in the data.
   if (is_private_run(options) || splits_by_content(options)) description.form.spellings.clear();
   description.label = source.label.empty() ? options.text("data.label") : source.label;
@@ -146,7 +148,7 @@ void check_description(const DataDescription& description, const std::string& fi
               (shape.class_names.empty() || std::ssize(shape.class_names) == shape.classes),
           "classes");
   require(shape.names.empty() || feature_names(shape.names).size() == features, "columns");
-  require(form_fits(description.form, columns_in_shape(shape)), "positions of columns");
+  require(is_valid_table_form(description.form, feature_column_count(shape)), "positions of columns");
   const Preparation& steps = description.preparation;
   require((steps.fill.empty() || steps.fill.size() == features) && are_finite_floats(steps.fill),
           "fill values");
@@ -170,7 +172,7 @@ std::shared_ptr<const ExampleSet> read_new_rows(const DataDescription& descripti
                                                 const std::filesystem::path& file) {
   CsvColumns columns = described_columns(description);
   columns.unlabelled_features = columns.known_features;
-  return read_described(description, {file}, columns).set;
+  return read_described_tables(description, {file}, columns).set;
 }
 
 LabelledExamples read_test_rows(const DataDescription& description, const std::filesystem::path& place) {
@@ -182,8 +184,8 @@ LabelledExamples read_test_rows(const DataDescription& description, const std::f
   columns.is_test = true;
   columns.may_lack_features = description.missing == MissingRule::mean && files.train.size() > 1;
   columns.label_hint = "; rows to evaluate on need their labels";
-  LabelledExamples rows = read_described(description, files.train, columns);
-  if (description.missing == MissingRule::drop) drop_incomplete(place.string(), "test ", rows);
+  LabelledExamples rows = read_described_tables(description, files.train, columns);
+  if (description.missing == MissingRule::drop) drop_incomplete_examples(place.string(), "test ", rows);
   return rows;
 }
 

@@ -24,7 +24,9 @@
 namespace gossamer {
 namespace {
 
-float number_in_label(std::int64_t label) { return std::bit_cast<float>(static_cast<std::int32_t>(label)); }
+float label_bits_as_float(std::int64_t label) {
+  return std::bit_cast<float>(static_cast<std::int32_t>(label));
+}
 
 std::shared_ptr<const FeatureScale> scale_per_feature(const FeatureScale& scale, std::size_t features) {
   auto wide = std::make_shared<FeatureScale>();
@@ -39,7 +41,7 @@ std::shared_ptr<const FeatureScale> scale_per_feature(const FeatureScale& scale,
 FeatureSums sums_of_targets(const ExampleSet& examples) {
   FeatureSums sums(1);
   for_each_label(examples, [&](std::int64_t label) {
-    const float number = number_in_label(label);
+    const float number = label_bits_as_float(label);
     sums.add(std::span<const float>(&number, 1));
   });
   return sums;
@@ -47,7 +49,7 @@ FeatureSums sums_of_targets(const ExampleSet& examples) {
 
 FeatureScale cached_scale(const ExampleSet& examples) {
   const std::uint64_t fill = checksum_of(std::as_bytes(std::span(examples.shape().fill)));
-  const auto both = remembered(examples, pass_keys::scale(fill), [&] {
+  const auto both = cached_pass_result(examples, pass_keys::scale(fill), [&] {
     auto [values, factors] = measure_scale(examples);
     values.insert(values.end(), factors.begin(), factors.end());
     return values;
@@ -88,7 +90,7 @@ bool is_far_from_one(double size) { return size > 20 || (size > 0 && size < 0.06
 void scale_targets(const TargetScale& scale, std::size_t examples, std::int64_t* labels) {
   if (scale.is_identity()) return;
   for (std::int64_t& label : std::span(labels, examples))
-    label = std::bit_cast<std::int32_t>((number_in_label(label) - scale.mean) / scale.deviation);
+    label = std::bit_cast<std::int32_t>((label_bits_as_float(label) - scale.mean) / scale.deviation);
 }
 
 std::shared_ptr<const ExampleSet> prepared(std::shared_ptr<const ExampleSet> examples,
@@ -125,8 +127,8 @@ Preparation measure_preparation(const Options& options, const std::string& datas
   Preparation steps;
   if (missing_rule(options) == MissingRule::mean && !fills_together(options)) {
     const auto measure = [&] { return fill_of(options, dataset, *training); };
-    steps.fill =
-        options.text("data.fill").empty() ? remembered(*training, pass_keys::kFill, measure) : measure();
+    steps.fill = options.text("data.fill").empty() ? cached_pass_result(*training, pass_keys::kFill, measure)
+                                                   : measure();
     training = filled(std::move(training), steps.fill);
   }
   if (options.flag("data.standardize")) {
@@ -135,14 +137,14 @@ Preparation measure_preparation(const Options& options, const std::string& datas
     steps.scales.push_back(cached_scale(*training));
   }
   if (options.flag("data.standardize_target") && !scales_together(options)) {
-    const auto scale =
-        remembered(*training, pass_keys::kTargetScale, [&] { return sums_of_targets(*training).scale(); });
+    const auto scale = cached_pass_result(*training, pass_keys::kTargetScale,
+                                          [&] { return sums_of_targets(*training).scale(); });
     steps.target = {scale[0], scale[1] > 0 ? scale[1] : 1.0F};
   }
   return steps;
 }
 
-void warn_of_scale(const Options& options, const std::shared_ptr<const ExampleSet>& training) {
+void warn_of_unscaled_data(const Options& options, const std::shared_ptr<const ExampleSet>& training) {
   const ExampleShape& shape = training->shape();
   // A private run must not log statistics of its examples.
   if (shape.kind != FeatureKind::reals || is_private_run(options)) return;

@@ -41,12 +41,12 @@ struct DataSource {
   TableForm form{};
   std::string label{};  // the name of a table's column of labels; empty without a header
   // Mismatches between a table and data.columns.
-  struct Misfits {
+  struct ColumnMismatches {
     std::vector<std::string> unusable, unlisted;  // columns without a usable value; with unlisted categories
     std::int64_t spare_columns = 0;
     bool has_doubtful_commas = false;
   };
-  Misfits misfits{};
+  ColumnMismatches misfits{};
   std::shared_ptr<PassResults> passes{};  // null unless the examples are read on demand
 };
 
@@ -66,6 +66,6 @@ Preparation measure_preparation(const Options& options, const std::string& datas
                                 std::shared_ptr<const ExampleSet> training);
 
 // Warns if features or regression targets are far from unit scale and no setting scales them.
-void warn_of_scale(const Options& options, const std::shared_ptr<const ExampleSet>& training);
+void warn_of_unscaled_data(const Options& options, const std::shared_ptr<const ExampleSet>& training);
 
 }  // namespace gossamer

@@ -34,7 +34,7 @@ class AbsentData final : public FederatedData {
   std::shared_ptr<const ExampleSet> nothing_;
 };
 
-void set_absent_target(const Options& options, const std::string& why, ExampleShape& shape) {
+void set_target_shape_from_settings(const Options& options, const std::string& why, ExampleShape& shape) {
   const std::string& text = options.text("data.target_shape");
   if (text.empty() && has_class_arrays(options))
     throw ConfigError(why + "the extents of an example's target: data.target_shape");
@@ -63,7 +63,7 @@ std::unique_ptr<FederatedData> make_absent_data(const Options& options) {
       ": the server reads no data, so it has to be told ";
   ExampleShape shape;
   shape.kind = FeatureKind::reals;
-  set_absent_target(options, why, shape);
+  set_target_shape_from_settings(options, why, shape);
   shape.classes = has_numbers(options) ? 1 : shape.is_multi_label ? 2 : chosen_classes(options).count;
   if (shape.classes == 0) throw ConfigError(why + "the number of classes: data.classes");
   if (options.text("data.dataset") == "tokens") {
@@ -76,7 +76,7 @@ std::unique_ptr<FederatedData> make_absent_data(const Options& options) {
     if (options.text("data.dataset") == "npy" ||
         (is_added(options, "data.dataset") &&
          (features.ends_with(":integers") || options.changed("data.inputs")))) {
-      set_arrays(described_arrays(options), shape);
+      set_arrays(input_arrays_from_settings(options), shape);
       if (shape.arrays.size() == 1 && shape.arrays[0].type == InputArray::Type::bytes)
         shape.kind = FeatureKind::pixels;
     } else {

@@ -29,7 +29,7 @@ std::uint64_t checksum_of_pair(std::uint64_t first, std::uint64_t second) {
 }
 
 template <class Feature>
-std::vector<std::uint64_t> typed_checksums(const ExampleSet& examples) {
+std::vector<std::uint64_t> example_checksums_as(const ExampleSet& examples) {
   std::vector<std::uint64_t> sums;
   sums.reserve(static_cast<std::size_t>(examples.size()));
   pass_over<Feature>(examples, [&](auto features, auto labels) {
@@ -40,15 +40,15 @@ std::vector<std::uint64_t> typed_checksums(const ExampleSet& examples) {
 }
 
 std::vector<std::uint64_t> example_checksums(const ExampleSet& examples) {
-  return examples.shape().kind == FeatureKind::tokens ? typed_checksums<std::int64_t>(examples)
-                                                      : typed_checksums<float>(examples);
+  return examples.shape().kind == FeatureKind::tokens ? example_checksums_as<std::int64_t>(examples)
+                                                      : example_checksums_as<float>(examples);
 }
 
 // Returns a checksum per example, which must be unprepared. One pass over the files serves all subsets.
-std::vector<std::uint64_t> stored_checksums(const ExampleSet& examples) {
+std::vector<std::uint64_t> raw_example_checksums(const ExampleSet& examples) {
   if (!examples.is_on_demand()) return example_checksums(examples);
   const FileExamples& files = *examples.origin(0).files;
-  const auto all = remembered(files, pass_keys::kChecksums, [&] { return example_checksums(files); });
+  const auto all = cached_pass_result(files, pass_keys::kChecksums, [&] { return example_checksums(files); });
   std::vector<std::uint64_t> sums;
   sums.reserve(static_cast<std::size_t>(examples.size()));
   for (std::int64_t i = 0; i < examples.size(); ++i)
@@ -86,9 +86,9 @@ void settle_split(Options& options) {
   }
 }
 
-std::vector<double> draws_by_content(const LabelledExamples& examples, bool by_owner, std::uint64_t seed,
-                                     std::uint64_t stream) {
-  const std::vector<std::uint64_t> sums = stored_checksums(*examples.set);
+std::vector<double> uniform_draws_by_content(const LabelledExamples& examples, bool by_owner,
+                                             std::uint64_t seed, std::uint64_t stream) {
+  const std::vector<std::uint64_t> sums = raw_example_checksums(*examples.set);
   // Duplicates are counted per owner, so that one owner's examples do not move another's.
   std::map<std::pair<std::int32_t, std::uint64_t>, std::uint32_t> copies;
   std::vector<double> draws;
@@ -116,13 +116,13 @@ void number_owners_by_name(LabelledExamples& examples) {
 }
 
 std::uint64_t fingerprint_of(const ExampleSet& examples) {
-  const auto sums =
-      remembered(examples, pass_keys::kPreparedChecksums, [&] { return example_checksums(examples); });
+  const auto sums = cached_pass_result(examples, pass_keys::kPreparedChecksums,
+                                       [&] { return example_checksums(examples); });
   return checksum_of(std::as_bytes(std::span(sums)));
 }
 
 void check_readable(const ExampleSet& examples) {
-  if (examples.is_on_demand()) stored_checksums(examples);
+  if (examples.is_on_demand()) raw_example_checksums(examples);
 }
 
 }  // namespace gossamer

@@ -21,8 +21,8 @@ bool splits_by_site(const Options& options);
 
 // Returns one uniform number in [0, 1) per example, from its features, its labels and, with `by_owner`, its
 // owner's name. Equal examples get independent numbers. Each use has its own `stream`.
-std::vector<double> draws_by_content(const LabelledExamples& examples, bool by_owner, std::uint64_t seed,
-                                     std::uint64_t stream);
+std::vector<double> uniform_draws_by_content(const LabelledExamples& examples, bool by_owner,
+                                             std::uint64_t seed, std::uint64_t stream);
 
 // Renumbers the owners by name, since a single row can change their order of appearance.
 void number_owners_by_name(LabelledExamples& examples);
@@ -30,7 +30,7 @@ void number_owners_by_name(LabelledExamples& examples);
 // A checksum of all examples in their order.
 std::uint64_t fingerprint_of(const ExampleSet& examples);
 
-// Reads all examples once, in the pass that draws_by_content() needs too. Throws FileError if one fails.
+// Reads all examples once, in the pass that uniform_draws_by_content() needs too. Throws FileError.
 void check_readable(const ExampleSet& examples);
 
 }  // namespace gossamer

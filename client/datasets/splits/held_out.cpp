@@ -48,7 +48,7 @@ HeldOutSplit split_by_position(const std::string& dataset, const LabelledExample
   PartitionTask all;
   all.examples = examples.set->size();
   const auto counts =
-      examples.owners.empty() ? std::vector<std::int64_t>{all.examples} : count_owners(examples.owners);
+      examples.owners.empty() ? std::vector<std::int64_t>{all.examples} : examples_per_owner(examples.owners);
   std::vector<std::int64_t> wanted = held_out_counts(counts, fraction);
   if (std::ranges::all_of(wanted, [](std::int64_t count) { return count == 0; }))
     throw FileError(dataset + ": one example" + (counts.size() > 1 ? " of each client" : "") +
@@ -81,7 +81,7 @@ void log_held_out(std::vector<std::uint32_t> held) {
 
 }  // namespace
 
-std::vector<std::int64_t> count_owners(std::span<const std::int32_t> owners) {
+std::vector<std::int64_t> examples_per_owner(std::span<const std::int32_t> owners) {
   std::vector<std::int64_t> counts(owners.empty() ? 0
                                                   : static_cast<std::size_t>(std::ranges::max(owners)) + 1);
   for (const std::int32_t owner : owners) ++counts[static_cast<std::size_t>(owner)];
@@ -107,9 +107,10 @@ std::vector<std::uint32_t> all_indices(std::int64_t examples) {
   return all;
 }
 
-void drop_incomplete(const std::string& dataset, const std::string& which, LabelledExamples& examples) {
-  const auto incomplete = remembered(*examples.set, pass_keys::kIncomplete,
-                                     [&] { return count_missing(*examples.set).examples; });
+void drop_incomplete_examples(const std::string& dataset, const std::string& which,
+                              LabelledExamples& examples) {
+  const auto incomplete = cached_pass_result(*examples.set, pass_keys::kIncomplete,
+                                             [&] { return count_missing(*examples.set).examples; });
   if (incomplete.empty()) return;
   std::vector<std::uint32_t> rest;
   std::ranges::set_difference(all_indices(examples.set->size()), incomplete, std::back_inserter(rest));
@@ -119,15 +120,15 @@ void drop_incomplete(const std::string& dataset, const std::string& which, Label
   keep_examples(examples, std::move(rest));
 }
 
-LabelledExamples hold_out(const Options& options, const std::string& dataset, HeldFor use, bool natural,
-                          LabelledExamples& examples) {
-  const bool tests = use == HeldFor::testing;
+LabelledExamples hold_out(const Options& options, const std::string& dataset, HoldOutPurpose use,
+                          bool natural, LabelledExamples& examples) {
+  const bool tests = use == HoldOutPurpose::testing;
   const double fraction = tests ? test_fraction(options) : options.real("data.validation_fraction");
   const std::uint64_t stream = tests ? kHeldOut : kValidated;
   const auto seed = static_cast<std::uint64_t>(options.integer("run.seed"));
   HeldOutSplit parts =
       splits_by_content(options) || splits_by_site(options)
-          ? split_by_draws(draws_by_content(examples, natural, seed, stream), fraction)
+          ? split_by_draws(uniform_draws_by_content(examples, natural, seed, stream), fraction)
           : split_by_position(dataset, examples, fraction, Rng(seed, Purpose::partition, stream));
   if (tests && !splits_by_content(options)) log_held_out(parts.held);
   LabelledExamples held = examples;

@@ -7,9 +7,9 @@
 namespace gossamer {
 namespace {
 
-class OwnData final : public WrappedData {
+class SingleSiteData final : public WrappedData {
  public:
-  OwnData(std::unique_ptr<FederatedData> site, std::int64_t clients)
+  SingleSiteData(std::unique_ptr<FederatedData> site, std::int64_t clients)
       : WrappedData(std::move(site)), clients_(clients) {}
 
   std::int64_t clients() const override { return clients_; }
@@ -26,7 +26,7 @@ class OwnData final : public WrappedData {
 }  // namespace
 
 std::unique_ptr<FederatedData> make_own_data(std::unique_ptr<FederatedData> site, std::int64_t clients) {
-  return std::make_unique<OwnData>(std::move(site), clients);
+  return std::make_unique<SingleSiteData>(std::move(site), clients);
 }
 
 }  // namespace gossamer

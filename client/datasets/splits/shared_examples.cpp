@@ -33,7 +33,7 @@ class SharedData final : public WrappedData {
   }
 
   std::int64_t examples(ClientId client) const override {
-    return data_->examples(client) + ends_.back() - own_size(client);
+    return data_->examples(client) + ends_.back() - own_shared_count(client);
   }
   std::shared_ptr<const ExampleSet> client(ClientId client) const override {
     auto own = data_->client(client);
@@ -41,7 +41,7 @@ class SharedData final : public WrappedData {
     std::vector<std::uint32_t> others(static_cast<std::size_t>(ends_.back()));
     std::iota(others.begin(), others.end(), 0U);
     const auto end = others.begin() + ends_[static_cast<std::size_t>(client)];
-    others.erase(end - own_size(client), end);
+    others.erase(end - own_shared_count(client), end);
     if (others.empty()) return own;
     std::vector<std::shared_ptr<const ExampleSet>> sets;
     if (own->size() > 0) sets.push_back(std::move(own));
@@ -60,7 +60,7 @@ class SharedData final : public WrappedData {
     indices.resize(static_cast<std::size_t>(count));
     return indices;
   }
-  std::int64_t own_size(ClientId client) const {
+  std::int64_t own_shared_count(ClientId client) const {
     const auto at = static_cast<std::size_t>(client);
     return ends_[at] - (at == 0 ? 0 : ends_[at - 1]);
   }

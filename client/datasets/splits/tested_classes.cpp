@@ -19,7 +19,7 @@ std::vector<std::int64_t> collect_labels(const ExampleSet& examples) {
   return labels;
 }
 
-class TestedClasses final : public WrappedData {
+class TestsOfTrainedClasses final : public WrappedData {
  public:
   using WrappedData::WrappedData;
 
@@ -46,7 +46,7 @@ std::unique_ptr<FederatedData> with_tested_classes(const Options& options,
   if (shape.kind == FeatureKind::tokens || shape.labels != 1 || shape.has_numbers())
     throw ConfigError(std::string(kKey) + " = classes: the examples of data.dataset = " +
                       options.text("data.dataset") + " have no class each; leave it out");
-  return std::make_unique<TestedClasses>(std::move(data));
+  return std::make_unique<TestsOfTrainedClasses>(std::move(data));
 }
 
 }  // namespace gossamer

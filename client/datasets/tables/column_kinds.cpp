@@ -18,7 +18,7 @@ bool is_number(const TableText& text, std::string_view field) {
 
 // Returns whether a field is groups of digits with separators or signs of money, percent or angles: $1,200,
 // 45 %, 2024-01-31, 12:30. A range (20-29) or a bound (3+) counts as a category instead.
-bool is_number_with_signs(std::string_view field) {
+bool is_number_with_symbols(std::string_view field) {
   constexpr std::array<std::string_view, 8> kSigns{"$", "%", "€", "£", "¥", "°", "'", ","};
   const auto is_letter = [](char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_'; };
   const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
@@ -68,7 +68,7 @@ std::vector<ColumnKind> find_kinds(TableText rows, const std::vector<std::size_t
       if (is_missing_number(field)) continue;
       if (is_number(rows, field)) {
         ++counts[i].numbers;
-      } else if (is_number_with_signs(field)) {
+      } else if (is_number_with_symbols(field)) {
         if (counts[i].with_signs++ == 0) kinds[i].with_signs = field;
       } else {
         ++counts[i].words;

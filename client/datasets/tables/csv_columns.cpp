@@ -46,27 +46,27 @@ class ColumnPlanner {
       : file_(file), first_(first), named_(named), wanted_(wanted), free_(blank) {
     free_.flip();
     for (const std::string& name : first) names_.push_back(plain_column_name(name));
-    keep_empty_features();
+    keep_empty_columns_as_features();
     while (last_ > 0 && !free_[last_]) --last_;
   }
 
   CsvPlan plan() {
-    if (wanted_.form.fields > 0 && !matches_by_name()) return plan_by_form();
+    if (wanted_.form.fields > 0 && !matches_by_name()) return plan_from_known_layout();
     for (const std::string& column : wanted_.drop) {
       // A site may lack a column that data.drop would remove anyway.
       if (!find(column) && named_ && wanted_.may_lack_features && !wanted_.features.empty()) continue;
       free_[require_column(column, "data.drop")] = false;
     }
-    if (has_client()) {
+    if (has_client_column()) {
       plan_.client = require_column(wanted_.client, "data.client_column");
       free_[*plan_.client] = false;
     }
     if (has_row_numbers()) free_[0] = false;
-    if (has_label()) {
-      choose_label();
+    if (has_label_column()) {
+      choose_label_column();
       free_[*plan_.label] = false;
     }
-    choose_features();
+    choose_feature_columns();
     if (named_ && !wanted_.features.empty()) plan_.spare = std::ranges::count(free_, true);
     mark_categorical();
     if (std::ranges::all_of(plan_.features, [](std::size_t i) { return i == kAbsentColumn; }))
@@ -87,7 +87,7 @@ class ColumnPlanner {
   }
 
   // Without a header, a column of empty fields is a feature if the row would be too short otherwise.
-  void keep_empty_features() {
+  void keep_empty_columns_as_features() {
     const std::size_t features = wanted_.features.empty() ? wanted_.known_features : wanted_.features.size();
     if (named_ || features == 0 || wanted_.unlabelled_features > 0) return;
     std::set<std::string> others(wanted_.drop.begin(), wanted_.drop.end());
@@ -98,7 +98,7 @@ class ColumnPlanner {
   }
 
   // Returns whether the file has a client column. A test file may lack it; its number then means another.
-  bool has_client() const {
+  bool has_client_column() const {
     if (wanted_.client.empty() || !wanted_.is_test) return !wanted_.client.empty();
     return find(wanted_.client) &&
            (std::ssize(first_) >= wanted_.form.fields || !std::ranges::all_of(wanted_.client, is_digit));
@@ -141,7 +141,7 @@ class ColumnPlanner {
     return width == features ? needed : all;
   }
 
-  CsvPlan plan_by_form() {
+  CsvPlan plan_from_known_layout() {
     const std::vector<bool> present = present_columns();
     const auto here = [&](std::int64_t at) {
       if (at < 0 || !present[static_cast<std::size_t>(at)]) return kAbsentColumn;
@@ -186,13 +186,13 @@ class ColumnPlanner {
                       std::to_string(first_.size()) + hint);
   }
 
-  bool has_label() const {
+  bool has_label_column() const {
     if (wanted_.unlabelled_features == 0) return true;
     if (named_ && !wanted_.features.empty()) return false;  // the features are known by their names
     return std::cmp_greater(std::ranges::count(free_, true), wanted_.unlabelled_features);
   }
 
-  void choose_label() {
+  void choose_label_column() {
     if (!wanted_.label.empty()) {
       if (!wanted_.label_hint.empty() && !find(wanted_.label))
         refuse_file(file_, 0, "no column " + wanted_.label + wanted_.label_hint);
@@ -206,12 +206,12 @@ class ColumnPlanner {
       constexpr std::array<std::string_view, 3> kNames{"label", "class", "target"};
       if (free_[i] && std::ranges::find(kNames, names_[i]) != kNames.end()) found.push_back(i);
     }
-    if (named_ && found.size() != 1) found = columns_beside_features();
+    if (named_ && found.size() != 1) found = non_feature_columns();
     plan_.label = found.size() == 1 ? found[0] : label;
     plan_.label_found_by_name = plan_.label != last_;
   }
 
-  std::vector<std::size_t> columns_beside_features() const {
+  std::vector<std::size_t> non_feature_columns() const {
     std::vector<std::size_t> beside;
     for (std::size_t i = 0; i < names_.size() && !wanted_.features.empty(); ++i) {
       const bool is_feature = std::ranges::any_of(wanted_.features, [&](const std::string& feature) {
@@ -222,7 +222,7 @@ class ColumnPlanner {
     return beside;
   }
 
-  void choose_features() {
+  void choose_feature_columns() {
     if (!wanted_.features.empty() && named_) {
       for (const std::string& feature : wanted_.features) add_planned_feature(feature);
       return;

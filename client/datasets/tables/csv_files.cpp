@@ -57,7 +57,7 @@ CsvColumns column_settings(const Options& options) {
 }
 
 // Warns if no example has class 0: classes are numbered from 0, but many files begin with 1.
-void warn_of_first_class(const std::string& file, const CsvTable& table) {
+void warn_of_empty_class_zero(const std::string& file, const CsvTable& table) {
   const std::int32_t least = std::ranges::min(table.labels);
   if (least == 0) return;
   constexpr std::int64_t kMostNamed = 20;
@@ -108,7 +108,7 @@ std::string text_of_categories(const CsvTable& table) {
   return text;
 }
 
-void warn_of_columns(const std::string& file, const CsvTable& table) {
+void warn_of_suspect_columns(const std::string& file, const CsvTable& table) {
   for (const std::string& name : table.names) {
     const FeatureColumn column = parse_column(name);
     warn_of_similar_names(file, "categories of " + column.name, column.categories);
@@ -137,16 +137,16 @@ void log_table_summary(const std::string& file, const CsvTable& table, const Csv
   std::vector<std::string> classes = table.class_names.empty() ? columns.classes : table.class_names;
   std::erase_if(classes, [](const std::string& name) { return TableText("").number(name).has_value(); });
   warn_of_similar_names(file, "classes", classes);  // without numbers: -1 and 1 are no typo
-  warn_of_columns(file, table);
+  warn_of_suspect_columns(file, table);
   if (table.label_found_by_name && columns.features.empty())
     log_warning(file + ": the class is taken from column " + table.label_column +
                 ", not from the last one; data.label = COLUMN settles it");
   if (columns.classes.empty() && !columns.numbers && table.class_names.empty())
-    warn_of_first_class(file, table);
+    warn_of_empty_class_zero(file, table);
 }
 
-DataSource::Misfits table_misfits(const CsvTable& table) {
-  DataSource::Misfits misfits{{}, {}, table.spare, !table.doubtful_number.empty()};
+DataSource::ColumnMismatches column_mismatches(const CsvTable& table) {
+  DataSource::ColumnMismatches misfits{{}, {}, table.spare, !table.doubtful_number.empty()};
   const auto width = static_cast<std::size_t>(table.columns);
   for (std::size_t f = 0; f < width; ++f) {
     const FeatureColumn column = parse_column(table.names.empty() ? std::to_string(f + 1) : table.names[f]);
@@ -191,7 +191,7 @@ std::vector<std::filesystem::path> test_files(const Options& options, const CsvF
 
 CsvTable read_test_tables(const Options& options, const std::vector<std::filesystem::path>& files,
                           const CsvTable& train, const CsvColumns& columns) {
-  CsvColumns in_test = matching_columns(train, columns);
+  CsvColumns in_test = columns_for_further_file(train, columns);
   in_test.is_test = true;
   in_test.categorical.clear();
   in_test.drop.clear();  // the features are known, by their names or positions
@@ -275,7 +275,7 @@ std::unique_ptr<FederatedData> make_csv(const Options& options) {
     refuse_file(what, 0, "one row; expected at least one to train and one to test on");
   DataSource source;
   source.form = table.form;
-  if (own) source.misfits = table_misfits(table);
+  if (own) source.misfits = column_mismatches(table);
   if (table.form.has_header) source.label = table.label_column;
   std::int64_t classes = table.classes;
   LabelledExamples test;

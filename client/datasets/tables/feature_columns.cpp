@@ -14,7 +14,7 @@ namespace gossamer {
 namespace {
 
 // Replaces control characters and `marks`, which separate the entries of data.columns, by blanks.
-std::string blank_separators(std::string_view text, std::string_view marks) {
+std::string separators_to_blanks(std::string_view text, std::string_view marks) {
   std::string plain(text);
   std::ranges::replace_if(
       plain,
@@ -88,7 +88,7 @@ std::string column_text(const FeatureColumn& column) {
 }
 
 std::string plain_column_name(std::string_view name) {
-  std::string plain(trimmed(blank_separators(name, ",=|"), " "));
+  std::string plain(trimmed(separators_to_blanks(name, ",=|"), " "));
   std::ranges::transform(plain, plain.begin(),
                          [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
   return plain;
@@ -97,7 +97,7 @@ std::string plain_column_name(std::string_view name) {
 std::string plain_category(std::string_view text, std::optional<double> number) {
   constexpr double kMostWhole = 1e15;
   if (!number || !std::isfinite(*number)) {
-    const std::string plain = blank_separators(text, ",|");
+    const std::string plain = separators_to_blanks(text, ",|");
     const std::string_view name = trimmed(plain, " ");
     return name.empty() ? "_" : std::string(name);  // the text had only separators
   }

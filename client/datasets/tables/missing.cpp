@@ -20,7 +20,7 @@ namespace {
 const char* const kMissing = "data.missing";
 const char* const kFill = "data.fill";
 
-std::vector<float> given_fill(const Options& options, std::size_t features) {
+std::vector<float> parse_fill_values(const Options& options, std::size_t features) {
   const std::string& text = options.text(kFill);
   std::vector<float> fill;
   const auto refuse = [&](const std::string& word) {
@@ -95,7 +95,7 @@ MissingCount count_missing(const ExampleSet& examples) {
 std::vector<float> fill_of(const Options& options, std::string_view dataset, const ExampleSet& training) {
   const ExampleShape& shape = training.shape();
   const auto width = static_cast<std::size_t>(shape.feature_count());
-  if (!options.text(kFill).empty()) return given_fill(options, width);
+  if (!options.text(kFill).empty()) return parse_fill_values(options, width);
   std::vector<double> sums(width), counts(width);
   for_each_example(training, [&](std::span<const float> features) {
     for (std::size_t f = 0; f < width; ++f) {

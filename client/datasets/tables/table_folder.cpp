@@ -38,7 +38,7 @@ std::string bare_file_name(const std::filesystem::path& file) {
 }
 
 // Returns whether a file is documentation, a script, settings or a backup.
-bool is_side_file(const std::filesystem::path& file) {
+bool is_non_data_file(const std::filesystem::path& file) {
   constexpr std::array<std::string_view, 8> kNames{"readme",   "license", "licence", "copying",
                                                    "citation", "notes",   "index",   "changelog"};
   constexpr std::array<std::string_view, 19> kEndings{
@@ -48,7 +48,7 @@ bool is_side_file(const std::filesystem::path& file) {
          std::ranges::count(kEndings, ending_of(file)) > 0;
 }
 
-CsvFiles find_in_folder(const std::filesystem::path& place, bool all_endings) {
+CsvFiles find_table_files(const std::filesystem::path& place, bool all_endings) {
   std::error_code ignored;
   if (std::filesystem::is_regular_file(place, ignored)) return {{place}, {}};
   for (const std::string name : {"data.csv", "data.csv.gz"}) {
@@ -62,7 +62,7 @@ CsvFiles find_in_folder(const std::filesystem::path& place, bool all_endings) {
     const std::filesystem::path& file = entry.path();
     const std::string ending = ending_of(file);
     if (file.filename().string().starts_with('.')) continue;
-    if (ending != ".csv" && (!entry.is_regular_file(ignored) || is_side_file(file))) continue;
+    if (ending != ".csv" && (!entry.is_regular_file(ignored) || is_non_data_file(file))) continue;
     files.insert(file);
     has_csv = has_csv || (ending == ".csv" && bare_file_name(file) != "test");
     if (!endings.contains(ending) && looks_like_table(file)) endings.insert(ending);
@@ -105,8 +105,8 @@ bool looks_like_table(const std::filesystem::path& file) {
   return judged > 0 && alike * 10 >= judged * 9 && (has_number || (rows.separator() != ' ' && judged > 3));
 }
 
-CsvFiles find_csv_files(const std::filesystem::path& place) { return find_in_folder(place, false); }
+CsvFiles find_csv_files(const std::filesystem::path& place) { return find_table_files(place, false); }
 
-CsvFiles find_tables(const std::filesystem::path& place) { return find_in_folder(place, true); }
+CsvFiles find_tables(const std::filesystem::path& place) { return find_table_files(place, true); }
 
 }  // namespace gossamer

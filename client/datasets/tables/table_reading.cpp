@@ -158,7 +158,7 @@ std::vector<bool> features_without_values(const CsvTable& table) {
 
 // Returns how many empty columns of a first, headerless file were ignored, if a further file has values
 // there.
-std::size_t empty_features(const CsvTable& first, const CsvTable& further) {
+std::size_t wrongly_ignored_columns(const CsvTable& first, const CsvTable& further) {
   std::size_t empty = 0;
   bool has_values = false;
   for (std::size_t i = 0; std::cmp_less(i, first.form.fields) && i < further.blank.size(); ++i) {
@@ -179,7 +179,7 @@ std::string site_name(const std::filesystem::path& place) {
   return (is_numbered ? file.filename() : file.stem()).string();
 }
 
-CsvColumns matching_columns(const CsvTable& first, CsvColumns columns) {
+CsvColumns columns_for_further_file(const CsvTable& first, CsvColumns columns) {
   if (!first.names.empty()) columns.features = first.names;
   if (columns.label.empty() && first.form.has_header) columns.label = first.label_column;
   columns.known_features = static_cast<std::size_t>(first.columns);
@@ -195,7 +195,7 @@ CsvTable read_tables(const std::vector<std::filesystem::path>& files, const CsvC
   for (const std::filesystem::path& file : files) ++files_per_name[site_name(file)];
   for (const std::filesystem::path& file : files) {
     const bool is_first = all.labels.empty();
-    CsvColumns here = is_first || columns.kinds_known ? columns : matching_columns(all, columns);
+    CsvColumns here = is_first || columns.kinds_known ? columns : columns_for_further_file(all, columns);
     here.is_part = files.size() > 1;
     if (!columns.kinds_known) {
       here.more_categories = !have_categories(columns.features);
@@ -204,9 +204,9 @@ CsvTable read_tables(const std::vector<std::filesystem::path>& files, const CsvC
     CsvTable table =
         within_memory(file.string(), [&] { return parse_table_file(file, here, !columns.kinds_known); });
     if (!is_first && columns.known_features == 0 && columns.features.empty() &&
-        empty_features(all, table) > 0) {
+        wrongly_ignored_columns(all, table) > 0) {
       CsvColumns wider = columns;
-      wider.known_features = static_cast<std::size_t>(all.columns) + empty_features(all, table);
+      wider.known_features = static_cast<std::size_t>(all.columns) + wrongly_ignored_columns(all, table);
       return read_tables(files, wider);
     }
     if (!is_first && table.columns != all.columns)

@@ -18,7 +18,7 @@ CsvTable read_tables(const std::vector<std::filesystem::path>& files, const CsvC
 std::string site_name(const std::filesystem::path& place);
 
 // Returns the settings that find the columns of `first`, which was read with `columns`, in a further file.
-CsvColumns matching_columns(const CsvTable& first, CsvColumns columns);
+CsvColumns columns_for_further_file(const CsvTable& first, CsvColumns columns);
 
 // Converts a table into examples, with categories one-hot encoded.
 LabelledExamples examples_of_table(CsvTable table, std::int64_t classes);

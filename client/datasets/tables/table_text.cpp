@@ -63,7 +63,7 @@ char infer_separator(std::string_view text) {
   return words > 1 ? ' ' : ',';
 }
 
-bool may_be_thousands(std::string_view number, std::size_t mark) {
+bool may_be_thousands_separator(std::string_view number, std::size_t mark) {
   const std::size_t sign = number[0] == '-' ? 1 : 0;
   const std::string_view before = number.substr(sign, mark - sign);
   return number.size() == mark + 4 && !before.empty() && before.size() <= 3 && before[0] != '0';
@@ -186,7 +186,7 @@ std::optional<std::string> DecimalMarks::note(std::string_view number) {
   const bool comma = number[mark] == ',';
   std::string& first = comma ? comma_ : point_;
   if (first.empty()) first = number;
-  are_decimal_ = are_decimal_ || (comma && !may_be_thousands(number, mark));
+  are_decimal_ = are_decimal_ || (comma && !may_be_thousands_separator(number, mark));
   const std::string& other = comma ? point_ : comma_;
   return other.empty() ? std::nullopt : std::optional(other);
 }

@@ -22,7 +22,7 @@ struct FixedWeights {
 // linear() of a contiguous x, without gradients for the weights. `tap`, [rows, out], is not read, and gets
 // the gradient of the result. It is one autograd node, since a small layer's nodes and views cost as much as
 // its products.
-struct TappedLinear : torch::autograd::Function<TappedLinear> {
+struct LinearWithGradientTap : torch::autograd::Function<LinearWithGradientTap> {
   static at::Tensor forward(torch::autograd::AutogradContext* ctx, const at::Tensor& x,
                             const at::Tensor& /*tap*/, const FixedWeights& weights) {
     if (x.requires_grad()) ctx->saved_data["weight"] = weights.weight;
@@ -60,7 +60,7 @@ struct ConvGeometry {
 };
 
 // A convolution with per-example weight gradients: `weights` repeats the one weight for each example.
-struct ExpandedConvolution : torch::autograd::Function<ExpandedConvolution> {
+struct PerExampleConvolution : torch::autograd::Function<PerExampleConvolution> {
   static at::Tensor forward(torch::autograd::AutogradContext* ctx, const at::Tensor& x,
                             const at::Tensor& weights, const ConvGeometry& geometry) {
     ctx->save_for_backward({x, weights});
@@ -93,7 +93,8 @@ struct ExpandedConvolution : torch::autograd::Function<ExpandedConvolution> {
 
 // Reshapes a tensor with one value per channel, or one for all, to broadcast along the channels of the
 // batched `x`: the second axis that the module sees.
-at::Tensor channel_view(const BatchedCall& call, const at::Tensor& per_channel, const at::Tensor& x) {
+at::Tensor broadcast_along_channels(const BatchedCall& call, const at::Tensor& per_channel,
+                                    const at::Tensor& x) {
   call.require(x.dim() >= 3 && call.values.rank_of(per_channel) <= 1);
   Extents sizes(static_cast<std::size_t>(x.dim()), 1);
   sizes[0] = call.values.examples();
@@ -111,17 +112,17 @@ at::Tensor add_traced_bias(const BatchedCall& call, LayerTrace& trace, const at:
     if (call.values.is_parameter(bias)) std::swap(bias, trace.bias);
     Extents sizes(static_cast<std::size_t>(y.dim() - 1), 1);
     sizes[0] = -1;
-    trace.output =
-        expanded_leaf(trace.bias.defined() ? trace.bias.detach().view(sizes) : at::zeros({}), y.sizes());
+    trace.output = expand_as_autograd_leaf(
+        trace.bias.defined() ? trace.bias.detach().view(sizes) : at::zeros({}), y.sizes());
     y.add_(trace.output);
   }
   if (!bias.defined()) return y;
   const at::Tensor apart = y.unflatten(0, {call.values.examples(), -1});
-  return (apart + channel_view(call, bias, apart)).flatten(0, 1);
+  return (apart + broadcast_along_channels(call, bias, apart)).flatten(0, 1);
 }
 
 bool is_shared_weight(const BatchedCall& call, const at::Tensor& weight) {
-  return call.values.is_parameter(weight) || !call.values.varies(weight);
+  return call.values.is_parameter(weight) || !call.values.has_non_constant_tensor(weight);
 }
 
 bool is_dense_floats(const at::Tensor& tensor, at::IntArrayRef sizes) {
@@ -138,11 +139,12 @@ at::Tensor traced_linear(const BatchedCall& call, const at::Tensor& x, const at:
   const bool trains = call.values.is_parameter(weight),
              trains_bias = trains && call.values.is_parameter(bias);
   FixedWeights fixed{weight, c10::nullopt};
-  if (bias.defined() && (trains_bias || !call.values.varies(bias)) && is_dense_floats(bias, {out}))
+  if (bias.defined() && (trains_bias || !call.values.has_non_constant_tensor(bias)) &&
+      is_dense_floats(bias, {out}))
     fixed.bias = bias.contiguous();
   const at::Tensor input = x.contiguous();
   const at::Tensor tap = at::empty_strided({x.numel() / in, out}, {0, 0}, at::kFloat).requires_grad_(trains);
-  at::Tensor y = TappedLinear::apply(input, tap, fixed);
+  at::Tensor y = LinearWithGradientTap::apply(input, tap, fixed);
   if (trains) {
     call.values.add_layer({.kind = LayerTrace::Kind::dense,
                            .weight = weight,
@@ -150,7 +152,7 @@ at::Tensor traced_linear(const BatchedCall& call, const at::Tensor& x, const at:
                            .input = input.detach().view({-1, in}),
                            .output = tap});
   }
-  return !bias.defined() || fixed.bias ? y : y + call.values.aligned(bias, y.dim() - 1);
+  return !bias.defined() || fixed.bias ? y : y + call.values.batched_with_rank(bias, y.dim() - 1);
 }
 
 // Returns the call's stride, padding and dilation. Pads x if the padding is "same" and not symmetric.
@@ -183,14 +185,14 @@ ConvGeometry geometry_of_call(const BatchedCall& call, const at::Tensor& weight,
 }
 
 // Returns whether this is a plain square 2-D convolution, the only kind that a LayerTrace can describe.
-bool is_square(const ConvGeometry& geometry, const at::Tensor& weight) {
+bool is_plain_square_convolution(const ConvGeometry& geometry, const at::Tensor& weight) {
   return weight.dim() == 4 && weight.size(2) == weight.size(3) && !geometry.transposed &&
          geometry.groups == 1 && geometry.stride[0] == geometry.stride[1] &&
          geometry.padding[0] == geometry.padding[1] && geometry.dilation == Extents{1, 1};
 }
 
 // Takes a norm's scale or shift out of its arguments.
-at::Tensor take_affine(const BatchedCall& call, std::string_view name) {
+at::Tensor take_affine_argument(const BatchedCall& call, std::string_view name) {
   at::Tensor tensor = call.tensor(name);
   if (tensor.defined()) call.argument(name) = c10::IValue();
   return tensor;
@@ -211,8 +213,8 @@ LstmStates trace_lstm_direction(const BatchedCall& call, const at::Tensor& x, co
   const at::Tensor rows = x.transpose(0, 1).reshape({call.values.examples(), -1, x.size(2)});
   const at::Tensor of_input = traced_linear(call, rows, weights.of_input, weights.input_bias);
   const at::Tensor sums = add_traced_bias(call, trace, at::_unsafe_view(of_input, {n * steps, -1}));
-  LstmStates states =
-      lstm_steps(sums.view({n, steps, -1}).transpose(0, 1).contiguous(), weights.of_hidden.detach(), start);
+  LstmStates states = run_lstm_recurrence(sums.view({n, steps, -1}).transpose(0, 1).contiguous(),
+                                          weights.of_hidden.detach(), start);
   const at::Tensor earlier = states.hidden.detach().narrow(0, 0, steps - 1).transpose(0, 1);
   trace.input = at::cat({start.hidden.detach().unsqueeze(1), earlier}, 1).flatten(0, 1);
   call.values.add_layer(std::move(trace));
@@ -233,7 +235,7 @@ void linear_rule(const BatchedCall& call) {
   const at::Tensor y =
       at::bmm(x.reshape({x.size(0), -1, x.size(-1)}), call.values.batched(weight).transpose(1, 2))
           .view(sizes);
-  call.set_result(bias.defined() ? y + call.values.aligned(bias, y.dim() - 1) : y);
+  call.set_result(bias.defined() ? y + call.values.batched_with_rank(bias, y.dim() - 1) : y);
 }
 
 void convolution_rule(const BatchedCall& call) {
@@ -241,8 +243,8 @@ void convolution_rule(const BatchedCall& call) {
   call.require(is_shared_weight(call, weight) && weight.dim() >= 3 && apart.dim() == weight.dim() + 1);
   at::Tensor x = channels_first(apart.flatten(0, 1));
   const ConvGeometry geometry = geometry_of_call(call, weight, x);
-  const bool expands =
-      call.values.is_parameter(weight) && !(is_square(geometry, weight) && apart.size(1) == 1);
+  const bool expands = call.values.is_parameter(weight) &&
+                       !(is_plain_square_convolution(geometry, weight) && apart.size(1) == 1);
   LayerTrace trace{.kind = LayerTrace::Kind::convolution,
                    .weight = expands ? at::Tensor() : weight,
                    .bias = call.tensor("bias"),
@@ -251,7 +253,7 @@ void convolution_rule(const BatchedCall& call) {
                    .input = x};
   const at::Tensor y =
       add_traced_bias(call, trace,
-                      expands ? ExpandedConvolution::apply(x, call.values.batched(weight), geometry)
+                      expands ? PerExampleConvolution::apply(x, call.values.batched(weight), geometry)
                               : geometry.convolve(x, weight.detach()));
   call.values.add_layer(std::move(trace));
   Extents sizes = y.sizes().vec();
@@ -267,7 +269,8 @@ void embedding_rule(const BatchedCall& call) {
   const at::Tensor y = at::embedding(weight.detach(), tokens);
   if (!call.values.is_parameter(weight)) return call.set_result(y);
   const at::Tensor rows = tokens.reshape({tokens.size(0), -1}).to(at::kLong);
-  const at::Tensor zeros = expanded_leaf(at::zeros({}), {rows.size(0), rows.size(1), weight.size(1)});
+  const at::Tensor zeros =
+      expand_as_autograd_leaf(at::zeros({}), {rows.size(0), rows.size(1), weight.size(1)});
   call.values.add_layer(
       {.kind = LayerTrace::Kind::embedding, .weight = weight, .bias = {}, .input = rows, .output = zeros});
   const std::int64_t padding = call.argument("padding_idx").toInt();
@@ -285,14 +288,14 @@ void lstm_rule(const BatchedCall& call) {
   };
   const auto apart = [&](const at::Tensor& tensor, bool swapped) {
     const at::Tensor all = tensor.unflatten(1, {call.values.examples(), -1}).transpose(0, 1);
-    return call.values.mark(swapped ? all.transpose(1, 2) : all);
+    return call.values.mark_batched(swapped ? all.transpose(1, 2) : all);
   };
   LstmStack stack{merged(call.tensor("input"), batch_first), call.argument("hx").toTensorVector(),
                   call.argument("params").toTensorVector(),  call.argument("has_biases").toBool(),
                   call.argument("num_layers").toInt(),       call.argument("dropout").toDouble(),
                   call.argument("train").toBool(),           call.argument("bidirectional").toBool()};
   for (at::Tensor& state : stack.start) state = merged(state, false);
-  call.require(stack.fits());
+  call.require(stack.is_supported());
   const auto [output, hidden, cell] =
       stack.run([&](const at::Tensor& x, const LstmWeights& weights, const LstmStates& start) {
         return trace_lstm_direction(call, x, weights, start);
@@ -303,11 +306,11 @@ void lstm_rule(const BatchedCall& call) {
 void trailing_norm_rule(const BatchedCall& call) {
   const std::int64_t rank = call.values.rank_of(call.stack[0].toTensor());
   call.require(std::ssize(call.argument("normalized_shape").toListRef()) <= rank);
-  at::Tensor scale = take_affine(call, "weight"), shift = take_affine(call, "bias");
+  at::Tensor scale = take_affine_argument(call, "weight"), shift = take_affine_argument(call, "bias");
   call.stack[0] = call.values.batched(call.stack[0].toTensor());
   call.run();
   for (at::Tensor* affine : {&scale, &shift}) {
-    if (affine->defined()) *affine = call.values.aligned(*affine, rank);
+    if (affine->defined()) *affine = call.values.batched_with_rank(*affine, rank);
   }
   set_affine_result(call, scale, shift);
 }
@@ -315,17 +318,17 @@ void trailing_norm_rule(const BatchedCall& call) {
 void channel_norm_rule(const BatchedCall& call) {
   call.require(!call.tensor("running_mean").defined() && !call.tensor("running_var").defined() &&
                call.values.rank_of(call.stack[0].toTensor()) >= 2);
-  at::Tensor scale = take_affine(call, "weight"), shift = take_affine(call, "bias");
-  call.run_merged();
+  at::Tensor scale = take_affine_argument(call, "weight"), shift = take_affine_argument(call, "bias");
+  call.run_with_merged_batch_axis();
   for (at::Tensor* affine : {&scale, &shift}) {
-    if (affine->defined()) *affine = channel_view(call, *affine, call.stack[0].toTensor());
+    if (affine->defined()) *affine = broadcast_along_channels(call, *affine, call.stack[0].toTensor());
   }
   set_affine_result(call, scale, shift);
 }
 
 void prelu_rule(const BatchedCall& call) {
   const at::Tensor x = call.values.batched(call.stack[0].toTensor());
-  call.set_result(at::where(x > 0, x, x * channel_view(call, call.tensor("weight"), x)));
+  call.set_result(at::where(x > 0, x, x * broadcast_along_channels(call, call.tensor("weight"), x)));
 }
 
 }  // namespace gossamer

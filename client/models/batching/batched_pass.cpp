@@ -34,7 +34,7 @@ c10::IValue map_tensors(const c10::IValue& value,
 
 // Runs a node that only packs or unpacks containers, for which TorchScript has no operator. Returns false for
 // any other node.
-bool run_packing(const torch::jit::Node* node, torch::jit::Stack& stack) {
+bool try_run_container_node(const torch::jit::Node* node, torch::jit::Stack& stack) {
   namespace prim = c10::prim;
   const c10::Symbol kind = node->kind();
   if (kind == prim::ListConstruct) {
@@ -70,7 +70,7 @@ bool is_no_grad(const torch::jit::Value* value) {
 }
 
 // Runs a node of `with torch.no_grad()`, whose object holds the previous mode. Returns false for others.
-bool run_no_grad(const torch::jit::Node* node, torch::jit::Stack& stack) {
+bool try_run_no_grad_node(const torch::jit::Node* node, torch::jit::Stack& stack) {
   namespace prim = c10::prim;
   const c10::Symbol kind = node->kind();
   if (kind == prim::CreateObject && is_no_grad(node->output())) {
@@ -91,7 +91,7 @@ bool run_no_grad(const torch::jit::Node* node, torch::jit::Stack& stack) {
   return true;
 }
 
-std::string missing_rule(const std::string& name) {
+std::string missing_rule_message(const std::string& name) {
   for (const char* conversion :
        {"aten::Bool", "aten::Int", "aten::Float", "aten::item", "aten::ScalarImplicit"}) {
     if (name == conversion) return "a branch or a number depends on the values of a tensor (" + name + ")";
@@ -131,7 +131,8 @@ std::unique_ptr<torch::jit::Function> BatchedPass::tracing(std::int64_t examples
 
 void BatchedPass::run(torch::jit::Stack& stack, BatchedValues& values) {
   for (c10::IValue& argument : stack)
-    argument = map_tensors(argument, [&](const at::Tensor& x) { return values.mark(x.unsqueeze(1)); });
+    argument =
+        map_tensors(argument, [&](const at::Tensor& x) { return values.mark_batched(x.unsqueeze(1)); });
   run_block(graph_->block(), stack, values);
   stack.at(0) = map_tensors(stack[0], [&](const at::Tensor& y) {
     const at::Tensor all = values.batched(y);
@@ -168,17 +169,17 @@ void BatchedPass::run_node(torch::jit::Node* node, torch::jit::Stack& stack, Bat
   if (kind == c10::prim::Constant) {
     // The names of inlined functions have no value.
     stack.assign(1, torch::jit::toIValue(node->output()).value_or(c10::IValue()));
-    values.protect(stack[0]);
+    values.mark_read_only(stack[0]);
   } else if (kind == c10::prim::GetAttr) {
     stack[0] = stack[0].toObject()->getAttr(node->s(c10::attr::name));
-    values.protect(stack[0]);
+    values.mark_read_only(stack[0]);
   } else if (kind == c10::prim::If) {
     run_block(node->blocks()[torch::jit::pop(stack).toBool() ? 0 : 1], stack, values);
   } else if (kind == c10::prim::Loop) {
     run_loop(node, stack, values);
   } else if (kind == c10::aten::warn) {
     stack.clear();
-  } else if (!run_packing(node, stack) && !run_no_grad(node, stack)) {
+  } else if (!try_run_container_node(node, stack) && !try_run_no_grad_node(node, stack)) {
     run_operator(node, stack, values);
   }
 }
@@ -200,23 +201,23 @@ void BatchedPass::run_operator(torch::jit::Node* node, torch::jit::Stack& stack,
   auto known = operators_.find(node);
   if (known == operators_.end()) {
     if (node->maybeOperator() == nullptr || node->hasAttributes() || !node->blocks().empty())
-      throw NotBatchable(missing_rule(std::string(name)));
+      throw NotBatchable(missing_rule_message(std::string(name)));
     const bool draws = node->isNondeterministic() || name.find("dropout") != std::string_view::npos;
     known = operators_.emplace(node, Operator{node->getOperation(), batching_rule(name), draws}).first;
   }
   auto& [operation, rule, draws] = known->second;
   const c10::FunctionSchema& schema = node->schema();
   const BatchedCall call{values, schema, operation, stack};
-  const bool varies =
-      std::ranges::any_of(stack, [&](const c10::IValue& value) { return values.varies(value); });
+  const bool varies = std::ranges::any_of(
+      stack, [&](const c10::IValue& value) { return values.has_non_constant_tensor(value); });
   for (std::size_t i = 0; i < std::min(stack.size(), schema.arguments().size()); ++i) {
     const auto& alias = schema.arguments()[i].alias_info();
     if (!alias || !alias->isWrite()) continue;
     values.check_writable(stack[i]);
     call.require(i == 0 || !varies);  // a call with batched values may not use out=
   }
-  if (varies && !ignores_contents(name, stack)) {
-    if (rule == nullptr) throw NotBatchable(missing_rule(std::string(name)));
+  if (varies && !needs_no_batching_rule(name, stack)) {
+    if (rule == nullptr) throw NotBatchable(missing_rule_message(std::string(name)));
     return rule(call);
   }
   if (draws) throw NotBatchable("all examples would get the same random numbers from " + std::string(name));

@@ -28,7 +28,7 @@ const void* mutable_address(const c10::IValue& value) {
 
 }  // namespace
 
-at::Tensor expanded_leaf(const at::Tensor& value, at::IntArrayRef sizes) {
+at::Tensor expand_as_autograd_leaf(const at::Tensor& value, at::IntArrayRef sizes) {
   return value.detach().expand(sizes).detach().requires_grad_();
 }
 
@@ -47,17 +47,17 @@ bool BatchedValues::is_parameter(const at::Tensor& tensor) const {
   return parameters_.contains(tensor.unsafeGetTensorImpl());
 }
 
-bool BatchedValues::varies(const c10::IValue& value) const {
+bool BatchedValues::has_non_constant_tensor(const c10::IValue& value) const {
   if (value.isTensor()) return is_batched(value.toTensor()) || value.toTensor().requires_grad();
   return std::ranges::any_of(container_elements(value),
-                             [&](const c10::IValue& element) { return varies(element); });
+                             [&](const c10::IValue& element) { return has_non_constant_tensor(element); });
 }
 
 at::IntArrayRef BatchedValues::shape_of(const at::Tensor& tensor) const {
   return tensor.sizes().slice(is_batched(tensor) ? 1 : 0);
 }
 
-at::Tensor BatchedValues::mark(const at::Tensor& tensor) {
+at::Tensor BatchedValues::mark_batched(const at::Tensor& tensor) {
   if (!tensor.defined() || tensor.dim() == 0 || tensor.size(0) != examples_)
     throw NotBatchable("an operator has changed the axis of the examples");
   return batched_.emplace(tensor.unsafeGetTensorImpl(), tensor).first->second;
@@ -67,22 +67,22 @@ at::Tensor BatchedValues::batched(const at::Tensor& tensor) {
   if (is_batched(tensor)) return tensor;
   std::vector<std::int64_t> sizes = tensor.sizes().vec();
   sizes.insert(sizes.begin(), examples_);
-  protect(tensor);
-  if (!tensor.requires_grad()) return mark(tensor.expand(sizes));
+  mark_read_only(tensor);
+  if (!tensor.requires_grad()) return mark_batched(tensor.expand(sizes));
   if (!is_parameter(tensor)) throw NotBatchable("a weight is tied to a view of another");
   at::Tensor& expanded = parameters_.at(tensor.unsafeGetTensorImpl()).expanded;
   if (!expanded.defined()) {
     use(tensor);
-    expanded = mark(expanded_leaf(tensor, sizes));
+    expanded = mark_batched(expand_as_autograd_leaf(tensor, sizes));
     traces_.push_back({.kind = LayerTrace::Kind::expanded, .weight = tensor, .bias = {}, .output = expanded});
   }
   return expanded;
 }
 
-at::Tensor BatchedValues::aligned(const at::Tensor& tensor, std::int64_t rank) {
+at::Tensor BatchedValues::batched_with_rank(const at::Tensor& tensor, std::int64_t rank) {
   at::Tensor result = batched(tensor);
   while (result.dim() <= rank) result = result.unsqueeze(1);
-  return mark(result);
+  return mark_batched(result);
 }
 
 // Allows one use per parameter: the norms of two layers' gradients do not give the norm of their sum.
@@ -112,9 +112,9 @@ void BatchedValues::finish() {
   }
 }
 
-void BatchedValues::protect(const c10::IValue& value) {
+void BatchedValues::mark_read_only(const c10::IValue& value) {
   if (const void* const memory = mutable_address(value)) protected_.emplace(memory, value);
-  for (const c10::IValue& element : container_elements(value)) protect(element);
+  for (const c10::IValue& element : container_elements(value)) mark_read_only(element);
 }
 
 void BatchedValues::check_writable(const c10::IValue& value) const {

@@ -29,18 +29,18 @@ class BatchedValues {
   std::int64_t examples() const noexcept { return examples_; }
   bool is_parameter(const at::Tensor& tensor) const;
   // Returns whether the value is, or contains, a tensor that is not a constant.
-  bool varies(const c10::IValue& value) const;
+  bool has_non_constant_tensor(const c10::IValue& value) const;
   // Returns the shape that the module sees: without the axis of examples.
   at::IntArrayRef shape_of(const at::Tensor& tensor) const;
   std::int64_t rank_of(const at::Tensor& tensor) const { return std::ssize(shape_of(tensor)); }
 
   // Declares a tensor batched, and returns it.
-  at::Tensor mark(const at::Tensor& tensor);
+  at::Tensor mark_batched(const at::Tensor& tensor);
   // Returns the tensor if it is batched, or else a view of it per example. Autograd then finds each example's
   // gradient of a parameter.
   at::Tensor batched(const at::Tensor& tensor);
   // Returns batched(tensor) with axes of size 1 after the first, so that it broadcasts as a tensor of `rank`.
-  at::Tensor aligned(const at::Tensor& tensor, std::int64_t rank);
+  at::Tensor batched_with_rank(const at::Tensor& tensor, std::int64_t rank);
 
   // Records a layer as the only use of its weight and bias. Ignores a trace without an output.
   void add_layer(LayerTrace trace);
@@ -48,7 +48,7 @@ class BatchedValues {
   void finish();
 
   // Marks a value that all examples share as read-only; check_writable() then refuses it.
-  void protect(const c10::IValue& value);
+  void mark_read_only(const c10::IValue& value);
   void check_writable(const c10::IValue& value) const;
 
  private:
@@ -72,6 +72,6 @@ class BatchedValues {
 };
 
 // Returns `value`, expanded without a copy, as a tensor that autograd can differentiate with respect to.
-at::Tensor expanded_leaf(const at::Tensor& value, at::IntArrayRef sizes);
+at::Tensor expand_as_autograd_leaf(const at::Tensor& value, at::IntArrayRef sizes);
 
 }  // namespace gossamer

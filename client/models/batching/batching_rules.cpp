@@ -17,7 +17,7 @@ void replace_by_zeros(const BatchedCall& call, std::size_t first) {
     const at::Tensor tensor = call.stack[i].toTensor();
     call.stack[i] = at::zeros({}, tensor.scalar_type()).expand(call.values.shape_of(tensor));
   }
-  call.require_constants(first);
+  call.require_constant_arguments(first);
 }
 
 void shape_query_rule(const BatchedCall& call) {
@@ -27,7 +27,7 @@ void shape_query_rule(const BatchedCall& call) {
 
 void conversion_rule(const BatchedCall& call) {
   replace_by_zeros(call, 1);
-  if (!call.values.varies(call.stack[0])) return call.operation(call.stack);
+  if (!call.values.has_non_constant_tensor(call.stack[0])) return call.operation(call.stack);
   call.stack[0] = call.values.batched(call.stack[0].toTensor());
   call.run();
 }
@@ -36,11 +36,12 @@ void conversion_rule(const BatchedCall& call) {
 std::int64_t align_operands(const BatchedCall& call) {
   std::int64_t rank = 0;
   for (const c10::IValue& operand : call.stack) {
-    call.require(operand.isTensor() || !call.values.varies(operand));
+    call.require(operand.isTensor() || !call.values.has_non_constant_tensor(operand));
     if (operand.isTensor()) rank = std::max(rank, call.values.rank_of(operand.toTensor()));
   }
   for (c10::IValue& operand : call.stack) {
-    if (call.values.varies(operand)) operand = call.values.aligned(operand.toTensor(), rank);
+    if (call.values.has_non_constant_tensor(operand))
+      operand = call.values.batched_with_rank(operand.toTensor(), rank);
   }
   return rank;
 }
@@ -49,14 +50,15 @@ void elementwise_rule(const BatchedCall& call) {
   const c10::IValue first = call.stack[0];
   // Type promotion treats a scalar tensor differently from its batched form, so the types must be equal.
   for (const c10::IValue& scalar : call.stack) {
-    if (!scalar.isTensor() || !call.values.varies(scalar) || call.values.rank_of(scalar.toTensor()) > 0)
+    if (!scalar.isTensor() || !call.values.has_non_constant_tensor(scalar) ||
+        call.values.rank_of(scalar.toTensor()) > 0)
       continue;
     for (const c10::IValue& other : call.stack)
       call.require(!other.isTensor() || other.toTensor().scalar_type() == scalar.toTensor().scalar_type());
   }
   const std::int64_t rank = align_operands(call);
   if (call.schema.is_mutable())
-    call.require(call.values.varies(first) && first.isSameIdentity(call.stack[0]));
+    call.require(call.values.has_non_constant_tensor(first) && first.isSameIdentity(call.stack[0]));
   call.run();
   call.require(call.stack.size() == 1 && call.stack[0].isTensor() &&
                call.stack[0].toTensor().dim() == rank + 1);
@@ -68,14 +70,14 @@ void require_matrices(const BatchedCall& call, std::size_t first, std::size_t en
     call.require(!call.stack[i].isTensor() || call.values.rank_of(call.stack[i].toTensor()) >= 2);
 }
 
-void product_rule(const BatchedCall& call) {
+void matmul_rule(const BatchedCall& call) {
   call.require(call.stack.size() == 2);
   require_matrices(call, 0, 2);
   align_operands(call);
   call.set_result(at::matmul(call.stack[0].toTensor(), call.stack[1].toTensor()));
 }
 
-void added_product_rule(const BatchedCall& call) {
+void addmm_rule(const BatchedCall& call) {
   call.require(call.stack.size() == 5);
   require_matrices(call, 1, 3);
   align_operands(call);
@@ -125,7 +127,7 @@ void shift_axes(const BatchedCall& call, std::int64_t new_axes) {
 
 template <std::int64_t kNewAxes>
 void axis_rule(const BatchedCall& call) {
-  call.require_constants(1);
+  call.require_constant_arguments(1);
   shift_axes(call, kNewAxes);
   call.run();
 }
@@ -155,47 +157,47 @@ void matrix_transpose_rule(const BatchedCall& call) {
 
 // The rule of operators whose second argument is the new shape, or a tensor that has it.
 template <bool kExpands>
-void new_shape_rule(const BatchedCall& call) {
+void reshape_rule(const BatchedCall& call) {
   replace_by_zeros(call, 1);
-  if (!call.values.varies(call.stack[0])) return call.operation(call.stack);
+  if (!call.values.has_non_constant_tensor(call.stack[0])) return call.operation(call.stack);
   call.require(call.stack[1].isTensor() || call.stack[1].isIntList());
   const std::vector<std::int64_t> sizes =
       prepend_extent(call.values.examples(), call.stack[1].isTensor() ? call.stack[1].toTensor().sizes().vec()
                                                                       : call.stack[1].toIntVector());
   const at::Tensor x = call.stack[0].toTensor();
-  call.set_result(kExpands ? call.values.aligned(x, std::ssize(sizes) - 1).expand(sizes)
+  call.set_result(kExpands ? call.values.batched_with_rank(x, std::ssize(sizes) - 1).expand(sizes)
                            : call.values.batched(x).reshape(sizes));
 }
 
 void repeat_rule(const BatchedCall& call) {
   const std::vector<std::int64_t> times = call.stack[1].toIntVector();
-  call.set_result(
-      call.values.aligned(call.stack[0].toTensor(), std::ssize(times)).repeat(prepend_extent(1, times)));
+  call.set_result(call.values.batched_with_rank(call.stack[0].toTensor(), std::ssize(times))
+                      .repeat(prepend_extent(1, times)));
 }
 
 // The rule of operators that, given at least kRank axes, treat each index of the first one independently.
 template <std::int64_t kRank>
-void first_axis_rule(const BatchedCall& call) {
+void independent_first_axis_rule(const BatchedCall& call) {
   call.require(call.values.rank_of(call.stack[0].toTensor()) >= kRank);
-  call.run_merged();
+  call.run_with_merged_batch_axis();
 }
 
 // The rule of batch norm, which treats each example independently only with frozen statistics.
 void frozen_norm_rule(const BatchedCall& call) {
   call.require(!call.argument("training").toBool());
-  first_axis_rule<2>(call);
+  independent_first_axis_rule<2>(call);
 }
 
 void padding_rule(const BatchedCall& call) {
   call.require(std::ssize(call.stack[1].toListRef()) < 2 * call.values.rank_of(call.stack[0].toTensor()));
-  call.run_merged();
+  call.run_with_merged_batch_axis();
 }
 
-struct RuleOfNames {
+struct RuleForOperators {
   BatchingRule rule;
   std::string_view names;  // operator names without "aten::", each between blanks
 };
-constexpr RuleOfNames kBatchingRules[] = {
+constexpr RuleForOperators kBatchingRules[] = {
     {shape_query_rule, " size dim numel len prim::shape new_zeros new_ones new_full "},
     {conversion_rule, " to type_as "},
     {elementwise_rule,
@@ -208,8 +210,8 @@ constexpr RuleOfNames kBatchingRules[] = {
      " randn_like reciprocal relu relu6 round rsqrt rsub selu sigmoid sign silu sin softplus softshrink sqrt"
      " square sub tanh threshold true_divide where zeros_like __and__ __or__ gossamer::contiguous_gradient"
      " gossamer::safe_norm_gradient gossamer::dropout "},
-    {product_rule, " matmul mm bmm "},
-    {added_product_rule, " addmm baddbmm "},
+    {matmul_rule, " matmul mm bmm "},
+    {addmm_rule, " addmm baddbmm "},
     {attention_rule, " scaled_dot_product_attention gossamer::attention "},
     {axis_rule<0>,
      " all amax amin any argmax argmin cat chunk concat cumsum flatten flip frobenius_norm glu index_select"
@@ -220,16 +222,16 @@ constexpr RuleOfNames kBatchingRules[] = {
     {gather_rule, " gather "},
     {permute_rule, " permute "},
     {matrix_transpose_rule, " t "},
-    {new_shape_rule<false>, " view view_as reshape reshape_as "},
-    {new_shape_rule<true>, " expand expand_as "},
+    {reshape_rule<false>, " view view_as reshape reshape_as "},
+    {reshape_rule<true>, " expand expand_as "},
     {repeat_rule, " repeat "},
-    {first_axis_rule<2>,
+    {independent_first_axis_rule<2>,
      " adaptive_avg_pool1d adaptive_max_pool1d avg_pool1d max_pool1d max_pool1d_with_indices feature_dropout"
      " gossamer::feature_dropout "},
-    {first_axis_rule<3>,
+    {independent_first_axis_rule<3>,
      " adaptive_avg_pool2d adaptive_max_pool2d avg_pool2d max_pool2d max_pool2d_with_indices __interpolate"
      " upsample_linear1d upsample_nearest1d "},
-    {first_axis_rule<4>,
+    {independent_first_axis_rule<4>,
      " adaptive_avg_pool3d avg_pool3d max_pool3d pixel_shuffle pixel_unshuffle upsample_bicubic2d"
      " upsample_bilinear2d upsample_nearest2d upsample_nearest3d upsample_trilinear3d "},
     {padding_rule,
@@ -274,8 +276,8 @@ void BatchedCall::require(bool condition) const {
   if (!condition) throw NotBatchable("this use of " + schema.name() + " is not known to keep examples apart");
 }
 
-void BatchedCall::require_constants(std::size_t first) const {
-  for (std::size_t i = first; i < stack.size(); ++i) require(!values.varies(stack[i]));
+void BatchedCall::require_constant_arguments(std::size_t first) const {
+  for (std::size_t i = first; i < stack.size(); ++i) require(!values.has_non_constant_tensor(stack[i]));
 }
 
 void BatchedCall::run() const {
@@ -284,20 +286,20 @@ void BatchedCall::run() const {
     require(result.isTensor() || result.isTensorList());
     for (const at::Tensor& part :
          result.isTensor() ? std::vector{result.toTensor()} : result.toTensorVector())
-      values.mark(part);
+      values.mark_batched(part);
   }
 }
 
-void BatchedCall::run_merged() const {
-  require_constants(1);
+void BatchedCall::run_with_merged_batch_axis() const {
+  require_constant_arguments(1);
   const at::Tensor x = values.batched(stack[0].toTensor());
   stack[0] = x.flatten(0, 1).contiguous();
   operation(stack);
   for (c10::IValue& result : stack)
-    result = values.mark(result.toTensor().unflatten(0, x.sizes().slice(0, 2)));
+    result = values.mark_batched(result.toTensor().unflatten(0, x.sizes().slice(0, 2)));
 }
 
-void BatchedCall::set_result(const at::Tensor& result) const { stack.assign(1, values.mark(result)); }
+void BatchedCall::set_result(const at::Tensor& result) const { stack.assign(1, values.mark_batched(result)); }
 
 BatchingRule batching_rule(std::string_view name) {
   const bool in_place = name.ends_with('_') && !name.ends_with("__");
@@ -308,7 +310,7 @@ BatchingRule batching_rule(std::string_view name) {
   return nullptr;
 }
 
-bool ignores_contents(std::string_view name, const torch::jit::Stack& arguments) {
+bool needs_no_batching_rule(std::string_view name, const torch::jit::Stack& arguments) {
   if (is_among(
           name,
           " __is__ __isnot__ _unwrap_optional prim::unchecked_unwrap_optional prim::TupleIndex prim::device"

@@ -24,11 +24,11 @@ struct BatchedCall {
   // Throws NotBatchable unless the condition holds.
   void require(bool condition) const;
   // Requires that the arguments from this position on are constants.
-  void require_constants(std::size_t first) const;
+  void require_constant_arguments(std::size_t first) const;
   // Runs the operator on the stack; all results are batched.
   void run() const;
   // Runs the operator with the axis of examples merged into the first axis of its first argument.
-  void run_merged() const;
+  void run_with_merged_batch_axis() const;
   void set_result(const at::Tensor& result) const;
 };
 
@@ -42,6 +42,6 @@ BatchingRule batching_rule(std::string_view name);
 
 // Returns whether an operator only moves values in and out of containers, or reads the type of a tensor. It
 // then needs no rule.
-bool ignores_contents(std::string_view name, const torch::jit::Stack& arguments);
+bool needs_no_batching_rule(std::string_view name, const torch::jit::Stack& arguments);
 
 }  // namespace gossamer

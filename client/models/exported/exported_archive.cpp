@@ -20,7 +20,9 @@ bool is_format_record(const ZipMember& record) {
 }
 
 // Returns whether a record is the graph of an archive from before PyTorch 2.8.
-bool is_old_graph(const ZipMember& record) { return record.name == "serialized_exported_program.json"; }
+bool is_old_format_graph(const ZipMember& record) {
+  return record.name == "serialized_exported_program.json";
+}
 
 }  // namespace
 
@@ -29,7 +31,8 @@ bool is_exported_file(const std::string& path) {
   std::ifstream bytes(path, std::ios::binary);
   try {
     const std::vector<ZipMember> records = list_zip(path, bytes);
-    return std::ranges::any_of(records, is_format_record) || std::ranges::any_of(records, is_old_graph);
+    return std::ranges::any_of(records, is_format_record) ||
+           std::ranges::any_of(records, is_old_format_graph);
   } catch (const FileError&) {
     return bytes.is_open() && path.ends_with(".pt2");
   }
@@ -54,7 +57,7 @@ void Archive::list_records() {
   for (const ZipMember& record : records) {
     if (record.name.starts_with(folder) &&
         !records_.emplace(record.name.substr(folder.size()), record).second)
-      throw Refusal("has two records " + shown_name(record.name) + "; export the module again");
+      throw Refusal("has two records " + printable_name(record.name) + "; export the module again");
   }
 }
 
@@ -70,7 +73,7 @@ std::string Archive::text_record(const std::string& name) const {
 void Archive::read_program() {
   if (const std::string version = text_record("archive_version"); version != "0")
     throw Refusal(
-        "has version '" + shown_name(version) +
+        "has version '" + printable_name(version) +
         "' of the archive of torch.export; version 0 is accepted, so export it with PyTorch 2.9 to 2.16");
   if (text_record("byteorder") == "big")
     throw Refusal("has big-endian tensors; export it on a little-endian machine");
@@ -98,7 +101,7 @@ void Archive::check_tensors(const Program& program) const {
   for (const Tensor& tensor : program.tensors) {
     const auto record = records_.find(tensor.record);
     if (record == records_.end() || record->second.size < tensor.record_bytes)
-      throw Refusal("lacks values of its tensor " + shown_name(tensor.name) +
+      throw Refusal("lacks values of its tensor " + printable_name(tensor.name) +
                     "; export a module with real weights, whose forward() does not use .data");
     if (counted.insert(tensor.record).second) memory += std::min(record->second.size, kBeyondAnyMemory);
     if (tensor.bytes > tensor.record_bytes) memory += tensor.bytes;  // as after expand()
@@ -106,7 +109,7 @@ void Archive::check_tensors(const Program& program) const {
   require_memory(path_, memory);
 }
 
-std::vector<std::uint8_t> Archive::record_of(const Tensor& tensor) const {
+std::vector<std::uint8_t> Archive::read_tensor_record(const Tensor& tensor) const {
   const ZipMember& record = records_.at(tensor.record);
   return read_zip_member(path_, bytes_, record, record.size);
 }

@@ -24,7 +24,7 @@ class Archive {
   const Program& program() const noexcept { return program_; }
   // Returns the evaluation graph that gossamer.torch.save() adds. It shares all tensors but its constants.
   const std::optional<Program>& evaluation() const noexcept { return evaluation_; }
-  std::vector<std::uint8_t> record_of(const Tensor& tensor) const;
+  std::vector<std::uint8_t> read_tensor_record(const Tensor& tensor) const;
 
  private:
   void list_records();

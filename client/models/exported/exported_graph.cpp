@@ -68,9 +68,9 @@ c10::TypePtr script_type(Argument::Type type) {
   }
 }
 
-class Emitter {
+class GraphEmitter {
  public:
-  Emitter(std::vector<jit::Value*> variables, jit::Graph& graph)
+  GraphEmitter(std::vector<jit::Value*> variables, jit::Graph& graph)
       : variables_(std::move(variables)), graph_(graph) {}
 
   void emit(const Program& program) {
@@ -99,7 +99,7 @@ class Emitter {
     std::string shape;
     for (const std::int64_t size : input.sizes)
       shape += shape.empty() ? "[N" : size == Input::kAnySize ? ", any" : ", " + std::to_string(size);
-    const std::string message = "its input " + shown_name(input.name) + " was exported as " + shape +
+    const std::string message = "its input " + printable_name(input.name) + " was exported as " + shape +
                                 (has_floats ? "] floats" : "] integers") +
                                 "; export it with an example like that batch";
     const auto require_equal = [&](jit::Value* found, const c10::IValue& wanted) {
@@ -177,7 +177,7 @@ class Emitter {
       return node->kind() == c10::prim::TupleConstruct ? node->prev() : node;
     } catch (const jit::ErrorReport&) {
       const bool is_known = !jit::getAllOperatorsFor(symbol).empty();
-      throw Refusal(lacks_operator_clause(shown_name(name) + (is_known ? " in a newer form" : "")));
+      throw Refusal(lacks_operator_clause(printable_name(name) + (is_known ? " in a newer form" : "")));
     }
   }
 
@@ -214,7 +214,7 @@ class Emitter {
 void emit_program(const Program& program, std::vector<torch::jit::Value*> variables,
                   torch::jit::Graph& graph) {
   supply_newer_operators();
-  Emitter(std::move(variables), graph).emit(program);
+  GraphEmitter(std::move(variables), graph).emit(program);
 }
 
 }  // namespace gossamer::exported

@@ -17,7 +17,7 @@ double apply_functor(double a, double b) {
   return static_cast<double>(Functor()(a, b));
 }
 
-struct Infix {
+struct InfixOperator {
   std::string_view sign;
   int precedence;
   Operation operation;
@@ -25,21 +25,21 @@ struct Infix {
 
 constexpr int kComparison = 3, kPower = 6;
 // Python's infix operators. Each comes before those that are its prefixes, so "<=" before "<".
-constexpr Infix kInfixes[] = {{"or", 1, apply_functor<std::logical_or<>>},
-                              {"and", 2, apply_functor<std::logical_and<>>},
-                              {"==", kComparison, apply_functor<std::equal_to<>>},
-                              {"!=", kComparison, apply_functor<std::not_equal_to<>>},
-                              {"<=", kComparison, apply_functor<std::less_equal<>>},
-                              {">=", kComparison, apply_functor<std::greater_equal<>>},
-                              {"<", kComparison, apply_functor<std::less<>>},
-                              {">", kComparison, apply_functor<std::greater<>>},
-                              {"+", 4, apply_functor<std::plus<>>},
-                              {"-", 4, apply_functor<std::minus<>>},
-                              {"**", kPower, [](double a, double b) { return std::pow(a, b); }},
-                              {"*", 5, apply_functor<std::multiplies<>>},
-                              {"//", 5, [](double a, double b) { return std::floor(a / b); }},
-                              {"/", 5, apply_functor<std::divides<>>},
-                              {"%", 5, [](double a, double b) { return a - b * std::floor(a / b); }}};
+constexpr InfixOperator kInfixes[] = {{"or", 1, apply_functor<std::logical_or<>>},
+                                      {"and", 2, apply_functor<std::logical_and<>>},
+                                      {"==", kComparison, apply_functor<std::equal_to<>>},
+                                      {"!=", kComparison, apply_functor<std::not_equal_to<>>},
+                                      {"<=", kComparison, apply_functor<std::less_equal<>>},
+                                      {">=", kComparison, apply_functor<std::greater_equal<>>},
+                                      {"<", kComparison, apply_functor<std::less<>>},
+                                      {">", kComparison, apply_functor<std::greater<>>},
+                                      {"+", 4, apply_functor<std::plus<>>},
+                                      {"-", 4, apply_functor<std::minus<>>},
+                                      {"**", kPower, [](double a, double b) { return std::pow(a, b); }},
+                                      {"*", 5, apply_functor<std::multiplies<>>},
+                                      {"//", 5, [](double a, double b) { return std::floor(a / b); }},
+                                      {"/", 5, apply_functor<std::divides<>>},
+                                      {"%", 5, [](double a, double b) { return a - b * std::floor(a / b); }}};
 
 // The functions in guards. Each is folded over its arguments, beginning with the first one twice.
 constexpr std::pair<std::string_view, Operation> kGuardFunctions[] = {
@@ -131,7 +131,7 @@ class GuardReader {
     double value = ++depth > kDeepest ? fail() : read_operand(depth);
     while (true) {
       const auto* const infix =
-          std::ranges::find_if(kInfixes, [&](const Infix& one) { return is_next(one.sign); });
+          std::ranges::find_if(kInfixes, [&](const InfixOperator& one) { return is_next(one.sign); });
       if (infix == std::end(kInfixes) || infix->precedence < least_precedence) return value;
       consume(infix->sign);
       value = infix->operation(value, read_expression(std::min(infix->precedence + 1, kPower), depth));

@@ -27,7 +27,7 @@ namespace jit = torch::jit;
 constexpr const char* kExportedClass = "__torch__.gossamer.Exported";
 
 // Returns whether a name is safe in a saved module's code, into which libtorch writes it unescaped.
-bool fits_into_code(const std::string& name) {
+bool is_safe_name_in_code(const std::string& name) {
   const auto is_plain = [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; };
   if (name.empty() || name.starts_with("__") || !std::ranges::all_of(name, is_plain)) return false;
   const bool is_word = std::ranges::all_of(name, [](unsigned char c) { return std::isalpha(c) != 0; });
@@ -45,15 +45,16 @@ std::vector<std::string> split_tensor_name(const Tensor& tensor) {
       names.back() += c;
     }
   }
-  if (tensor.name.size() > kLongest || names.size() > kDeepest || !std::ranges::all_of(names, fits_into_code))
+  if (tensor.name.size() > kLongest || names.size() > kDeepest ||
+      !std::ranges::all_of(names, is_safe_name_in_code))
     throw Refusal(
-        "has a tensor " + shown_name(tensor.name) +
+        "has a tensor " + printable_name(tensor.name) +
         ", whose name libtorch cannot save; use short ASCII names, without quotes and keywords of Python");
   return names;
 }
 
 // Refuses long chains of single-use results, along which libtorch's interpreter would overflow the stack.
-void refuse_long_chains(jit::Graph& graph) {
+void refuse_long_node_chains(jit::Graph& graph) {
   constexpr std::size_t kLongest = 3000;
   std::map<const jit::Node*, std::size_t> lengths;
   for (const jit::Node* node : graph.nodes()) {
@@ -113,7 +114,7 @@ class ModuleBuilder {
   at::Tensor read(const Tensor& tensor) {
     at::Tensor& storage = storages_[tensor.record];
     if (!storage.defined()) {
-      const std::vector<std::uint8_t> bytes = archive_.record_of(tensor);
+      const std::vector<std::uint8_t> bytes = archive_.read_tensor_record(tensor);
       storage = at::empty({std::ssize(bytes)}, at::kByte);
       std::ranges::copy(bytes, storage.data_ptr<std::uint8_t>());
     }
@@ -135,7 +136,7 @@ class ModuleBuilder {
     owner.register_attribute(names.back(), c10::TensorType::get(), placeholder_, !is_buffer, is_buffer);
   }
 
-  std::shared_ptr<jit::Graph> build_graph(const Program& program, StoredValues& stored) {
+  std::shared_ptr<jit::Graph> build_graph(const Program& program, StoredTensorByValue& stored) {
     auto graph = std::make_shared<jit::Graph>();
     jit::Value* const self = graph->addInput("self")->setType(root_.type());
     std::map<std::pair<jit::Value*, std::string>, jit::Value*> attributes;
@@ -155,7 +156,7 @@ class ModuleBuilder {
     }
     emit_program(program, std::move(variables), *graph);
     adapt_exported_graph(*graph, stored);
-    refuse_long_chains(*graph);
+    refuse_long_node_chains(*graph);
     return graph;
   }
 
@@ -165,7 +166,7 @@ class ModuleBuilder {
     for (const Tensor& tensor : program.tensors) {
       if (tensor.role != Tensor::Role::constant) declare_tensor(tensor);
     }
-    StoredValues stored;
+    StoredTensorByValue stored;
     const auto training = build_graph(program, stored),
                evaluation = second ? build_graph(*second, stored) : training;
     root_.register_attribute(kExportWarning, c10::StringType::get(),

@@ -45,10 +45,10 @@ bool is_updated_statistic(const jit::Use& use) {
 }
 
 // Keeps evaluation from changing a stored tensor. ScriptState copies each buffer that forward() assigns.
-void protect_tensor(jit::Node* source, const Tensor& tensor, bool is_written) {
+void protect_from_evaluation(jit::Node* source, const Tensor& tensor, bool is_written) {
   if (tensor.role == Tensor::Role::constant &&
       (is_written || std::ranges::any_of(source->output()->uses(), is_updated_statistic)))
-    throw Refusal("changes its tensor " + shown_name(tensor.name) +
+    throw Refusal("changes its tensor " + printable_name(tensor.name) +
                   ", which is not in its state_dict; make it a persistent buffer");
   if (is_written && tensor.role == Tensor::Role::buffer && !tensor.name.ends_with("num_batches_tracked"))
     source->owningGraph()
@@ -75,7 +75,7 @@ void make_mask_follow_mode(jit::Node* division) {
   draw->destroy();
 }
 
-bool is_sole_use(const jit::Value* value, std::initializer_list<c10::Symbol> sources) {
+bool is_single_use_result_of(const jit::Value* value, std::initializer_list<c10::Symbol> sources) {
   return value->uses().size() == 1 && std::ranges::count(sources, value->node()->kind()) > 0;
 }
 
@@ -91,7 +91,7 @@ jit::Node* find_mask_division(const jit::Value* mask, double divisor) {
   const auto [user, place] = mask->uses().front();
   std::vector<jit::Node*> nodes{user};
   if (user->kind() == c10::aten::mul && user->inputs().size() == 2) {
-    if (is_sole_use(user->input(1 - place), {c10::aten::div}))
+    if (is_single_use_result_of(user->input(1 - place), {c10::aten::div}))
       nodes.push_back(user->input(1 - place)->node());
     if (user->output()->uses().size() == 1) nodes.push_back(user->output()->uses().front().user);
   }
@@ -104,12 +104,12 @@ jit::Node* find_mask_division(const jit::Value* mask, double divisor) {
 
 // Makes stochastic depth of the form floor(rand() + p), with a division by p, follow the training mode.
 void make_floor_follow_mode(jit::Node* floor) {
-  if (!is_sole_use(floor->input(0), {c10::aten::add, c10::aten::add_})) return;
+  if (!is_single_use_result_of(floor->input(0), {c10::aten::add, c10::aten::add_})) return;
   jit::Node *const sum = floor->input(0)->node(), *const draw = sum->input(0)->node();
   const double kept = constant_input(sum, 1);
   jit::Node* const division = find_mask_division(floor->output(), kept);
   if (division == nullptr || kept <= 0 || kept > 1 || constant_input(sum, 2) != 1 ||
-      !is_sole_use(sum->input(0), {c10::aten::rand, c10::aten::rand_like}) ||
+      !is_single_use_result_of(sum->input(0), {c10::aten::rand, c10::aten::rand_like}) ||
       find_input_index(draw, {"generator"}))
     return;
   jit::Graph& graph = *floor->owningGraph();
@@ -123,7 +123,7 @@ void make_floor_follow_mode(jit::Node* floor) {
 }
 
 // Guesses whether a trained part was exported in evaluation mode. Frozen norms and frozen parts do not count.
-bool trains_in_evaluation_mode(jit::Graph& graph, const StoredValues& stored) {
+bool trains_in_evaluation_mode(jit::Graph& graph, const StoredTensorByValue& stored) {
   Values trained;
   for (const auto& [value, tensor] : stored) {
     if (tensor->role == Tensor::Role::trained) trained.insert(value);
@@ -141,16 +141,16 @@ bool trains_in_evaluation_mode(jit::Graph& graph, const StoredValues& stored) {
 
 }  // namespace
 
-void adapt_exported_graph(torch::jit::Graph& graph, const StoredValues& stored) {
+void adapt_exported_graph(torch::jit::Graph& graph, const StoredTensorByValue& stored) {
   const Values written = written_values(graph);
   for (jit::Node* node : all_nodes(graph.block())) {
     if (node->outputs().size() != 1) continue;
     const bool is_written = written.contains(node->output());
     if (const auto tensor = stored.find(node->output()); tensor != stored.end()) {
-      protect_tensor(node, *tensor->second, is_written);
+      protect_from_evaluation(node, *tensor->second, is_written);
     } else if (node->kind() == c10::aten::div_) {
       make_mask_follow_mode(node);
-    } else if (is_sole_use(node->output(), {c10::aten::floor, c10::aten::floor_})) {
+    } else if (is_single_use_result_of(node->output(), {c10::aten::floor, c10::aten::floor_})) {
       make_floor_follow_mode(node);
     } else if (node->kind() == c10::aten::view && find_input_index(node, {"size"}) && !is_written) {
       // view() becomes reshape(): the exporter drops a no-op contiguous(), but layouts differ here.
@@ -161,7 +161,7 @@ void adapt_exported_graph(torch::jit::Graph& graph, const StoredValues& stored) 
 }
 
 std::vector<std::string> differences_from_pytorch(torch::jit::Graph& training, torch::jit::Graph& evaluation,
-                                                  const StoredValues& stored) {
+                                                  const StoredTensorByValue& stored) {
   std::vector<std::string> clauses;
   if (trains_in_evaluation_mode(training, stored))
     clauses.emplace_back(

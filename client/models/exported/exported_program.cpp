@@ -45,7 +45,7 @@ const std::string& json_string(const Json& value) { return value.get_ref<const s
 const Json::array_t& json_list(const Json& value) { return value.get_ref<const Json::array_t&>(); }
 
 // Returns the only field of an object, which is how the schema stores a union.
-const Json::object_t::value_type& union_field(const Json& value) {
+const Json::object_t::value_type& sole_union_field(const Json& value) {
   expect(value.is_object() && value.size() == 1, "an object with one field");
   return *value.get_ref<const Json::object_t&>().begin();
 }
@@ -97,7 +97,7 @@ std::int64_t parse_memory_format(const Json& value) {
 }
 
 // Returns a * b + c, and refuses the file if the terms are too large.
-std::uint64_t checked_size(std::uint64_t a, std::int64_t b, std::uint64_t c = 0) {
+std::uint64_t checked_multiply_add(std::uint64_t a, std::int64_t b, std::uint64_t c = 0) {
   constexpr std::uint64_t kLargest = std::uint64_t{1} << 48U;
   expect(!__builtin_mul_overflow(a, b, &a) && a <= kLargest && c <= kLargest, "smaller tensors");
   return a + c;
@@ -109,16 +109,17 @@ void read_geometry(const Json& meta, Tensor& tensor) {
   tensor.element_type = type.in_libtorch;
   tensor.offset = json_size(meta.at("storage_offset"));
   tensor.bytes = type.bytes;
-  tensor.record_bytes = checked_size(type.bytes, tensor.offset, type.bytes);
+  tensor.record_bytes = checked_multiply_add(type.bytes, tensor.offset, type.bytes);
   check_limit(meta.at("sizes").size(), kMostAxes, "axes");
   for (const Json& entry : json_list(meta.at("sizes"))) {
     const std::int64_t size = json_size(entry),
                        stride = json_size(meta.at("strides").at(tensor.sizes.size()));
     tensor.sizes.push_back(size);
     tensor.strides.push_back(stride);
-    tensor.bytes = checked_size(tensor.bytes, size);
+    tensor.bytes = checked_multiply_add(tensor.bytes, size);
     if (size > 0)
-      tensor.record_bytes = checked_size(checked_size(type.bytes, stride), size - 1, tensor.record_bytes);
+      tensor.record_bytes =
+          checked_multiply_add(checked_multiply_add(type.bytes, stride), size - 1, tensor.record_bytes);
   }
   if (tensor.bytes == 0) tensor.record_bytes = 0;
 }
@@ -138,7 +139,7 @@ Json tree_keys(const Json& tree) {
 }
 
 // Returns the prediction's index among the graph's outputs, which are the leaves of forward()'s result.
-std::size_t place_of_prediction(const Json& tree, const Json& named_tuples) {
+std::size_t prediction_output_index(const Json& tree, const Json& named_tuples) {
   const Json::array_t& children = json_list(tree.at("children_spec"));
   if (children.empty()) return 0;
   const bool is_tuple = tree.at("type") == "collections.namedtuple";
@@ -155,7 +156,7 @@ std::size_t place_of_prediction(const Json& tree, const Json& named_tuples) {
   }
   std::size_t before = 0;
   for (std::size_t i = 0; i < chosen; ++i) before += count_leaves(children[i]);
-  return before + place_of_prediction(children[chosen], named_tuples);
+  return before + prediction_output_index(children[chosen], named_tuples);
 }
 
 void check_schema(const Json& root) {
@@ -177,7 +178,8 @@ void add_guard(const std::string& guard, Program& program) {
 }
 
 // Adds guards for a size's bounds, which the file stores separately, by symbol. Every size is at least 2.
-void add_bounds(const Json& ranges, std::string_view formula, const std::string& size, Program& program) {
+void add_size_bound_guards(const Json& ranges, std::string_view formula, const std::string& size,
+                           Program& program) {
   constexpr std::string_view kOpening = "Symbol('";
   if (!formula.starts_with(kOpening)) return;
   formula.remove_prefix(kOpening.size());
@@ -232,7 +234,7 @@ class ProgramParser {
     const Json::array_t& specs = json_list(module.at("signature").at("input_specs"));
     check_limit(specs.size(), kMostInputs, "tensors");
     for (const Json& spec : specs) {
-      const auto& [kind, fields] = union_field(spec);
+      const auto& [kind, fields] = sole_union_field(spec);
       if (kind == "user_input") {
         add_input(fields.at("arg"), graph, root.at("range_constraints"));
       } else if (kind != "constant_input") {
@@ -245,7 +247,7 @@ class ProgramParser {
     const Json tree =
         parse_json(json_string(module.at("module_call_graph").at(0).at("signature").at("out_spec")));
     const Json& output =
-        graph.at("outputs").at(place_of_prediction(tree.at(1), module.at("treespec_namedtuple_fields")));
+        graph.at("outputs").at(prediction_output_index(tree.at(1), module.at("treespec_namedtuple_fields")));
     const Operand prediction = output.contains("as_tensor") ? operand(output) : Operand();
     if (!std::holds_alternative<Variable>(prediction))
       throw Refusal("returns no tensor first; export a wrapper that returns the prediction");
@@ -271,12 +273,13 @@ class ProgramParser {
     check_limit(meta.at("sizes").size(), kMostAxes, "axes");
     for (const Json& size : json_list(meta.at("sizes"))) {
       if (size.contains("as_expr"))
-        add_bounds(ranges, json_string(size.at("as_expr").at("expr_str")),
-                   "L['" + input.name + "'].size()[" + std::to_string(input.sizes.size()) + ']', program_);
+        add_size_bound_guards(ranges, json_string(size.at("as_expr").at("expr_str")),
+                              "L['" + input.name + "'].size()[" + std::to_string(input.sizes.size()) + ']',
+                              program_);
       input.sizes.push_back(size.contains("as_expr") ? Input::kAnySize : json_size(size));
     }
     if (input.sizes.empty() || input.sizes.front() != Input::kAnySize)
-      throw Refusal("has a fixed batch size in its input " + shown_name(input.name) +
+      throw Refusal("has a fixed batch size in its input " + printable_name(input.name) +
                     "; write it with gossamer.torch.save(), or export it with at least 2 examples and "
                     "dynamic_shapes=[{0: torch.export.Dim.DYNAMIC}], "
                     "one entry per input");
@@ -285,14 +288,15 @@ class ProgramParser {
 
   void add_tensor(const std::string& kind, const Json& spec) {
     if (kind != "parameter" && kind != "buffer" && kind != "tensor_constant")
-      throw Refusal("needs a " + shown_name(kind) + " beside its tensors; train the module in a Python loop");
+      throw Refusal("needs a " + printable_name(kind) +
+                    " beside its tensors; train the module in a Python loop");
     Tensor& tensor = program_.tensors.emplace_back();
     tensor.name = json_string(spec.at(kind + "_name"));
     tensor.variable = define_variable(spec.at("arg").at("name"));
     const bool is_weight = kind == "parameter" || (kind == "buffer" && spec.at("persistent").get<bool>());
     const Json& entry = (is_weight ? weights_ : constants_).at("config").at(tensor.name);
     if (entry.at("use_pickle").get<bool>())
-      throw Refusal("has pickled its tensor " + shown_name(tensor.name) +
+      throw Refusal("has pickled its tensor " + printable_name(tensor.name) +
                     ", and no pickle is run; export plain tensors, not subclasses");
     tensor.record = (is_weight ? "data/weights/" : "data/constants/") + json_string(entry.at("path_name"));
     const Json& meta = entry.at("tensor_meta");
@@ -304,7 +308,7 @@ class ProgramParser {
   }
 
   Operand operand(const Json& value, bool is_result = false) {
-    const auto& [kind, content] = union_field(value);
+    const auto& [kind, content] = sole_union_field(value);
     return operand(kind, content, is_result);
   }
 
@@ -327,14 +331,14 @@ class ProgramParser {
     if (kind == "as_scalar_type") return std::int64_t{parse_element_type(value).in_libtorch};
     if (kind == "as_layout") return parse_dense_layout(value);
     if (kind == "as_memory_format") return parse_memory_format(value);
-    throw Refusal("has an argument of the unsupported kind " + shown_name(kind) +
+    throw Refusal("has an argument of the unsupported kind " + printable_name(kind) +
                   "; train the module in a Python loop");
   }
 
   Argument argument(const Json& value, bool is_result) {
     using Type = Argument::Type;
-    std::string_view kind = union_field(value).first;
-    const Json& content = union_field(value).second;
+    std::string_view kind = sole_union_field(value).first;
+    const Json& content = sole_union_field(value).second;
     Argument found;
     found.is_list = kind.ends_with('s');
     if (found.is_list) {
@@ -391,7 +395,7 @@ class ProgramParser {
   }
 
   static std::string argument_name(const Json& value) {
-    const Json& content = union_field(value).second;
+    const Json& content = sole_union_field(value).second;
     return content.is_object() ? content.value("name", content.value("as_name", "")) : "";
   }
 
@@ -433,13 +437,13 @@ Program parse_program(std::string_view graph, std::string_view weights, std::str
     return ProgramParser(parse_json(weights), parse_json(constants)).parse(root);
   } catch (const Json::exception& error) {
     const std::string_view reason = error.what();
-    throw Refusal("is damaged: " + shown_name(reason.substr(reason.find(' ') + 1)) +
+    throw Refusal("is damaged: " + printable_name(reason.substr(reason.find(' ') + 1)) +
                   "; export the module again");
   }
 }
 
 void refuse_foreign_operator(std::string_view target) {
-  throw Refusal("needs the operator " + shown_name(target) +
+  throw Refusal("needs the operator " + printable_name(target) +
                 "; write that step with plain tensor operators, or train the module in a Python loop");
 }
 
@@ -449,7 +453,7 @@ void check_limit(std::size_t count, std::size_t most, const char* things) {
                   "; train the module in a Python loop");
 }
 
-std::string shown_name(std::string_view name) {
+std::string printable_name(std::string_view name) {
   constexpr std::size_t kLongest = 100;
   return printable(name.substr(0, kLongest)) + (name.size() > kLongest ? "..." : "");
 }

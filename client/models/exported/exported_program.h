@@ -86,6 +86,6 @@ Program parse_program(std::string_view graph, std::string_view weights, std::str
 // Throws Refusal if `count` exceeds `most`. `things` names the counted items in the message.
 void check_limit(std::size_t count, std::size_t most, const char* things);
 // Returns a name from the file in a form that is safe for a message.
-std::string shown_name(std::string_view name);
+std::string printable_name(std::string_view name);
 
 }  // namespace gossamer::exported

@@ -53,7 +53,8 @@ bool has_built_in_network(const ModelDescription& description) {
 }
 
 // Refuses a description that needs more weights than the file has, before the model is allocated from it.
-void check_enough_weights(const std::string& path, const ModelDescription& description, double floats) {
+void check_file_has_enough_weights(const std::string& path, const ModelDescription& description,
+                                   double floats) {
   const auto key = [&](const std::string& name) {
     const auto found = description.keys.find(name);
     return found == description.keys.end() ? std::string() : found->second;
@@ -149,7 +150,7 @@ ModelFileFacts inspect_model_file(const std::string& path) {
   double floats = 0;
   for (const StoredTensor& tensor : content.tensors)
     floats += static_cast<double>(tensor.bytes.size()) / sizeof(float);
-  if (facts.description) check_enough_weights(path, *facts.description, floats);
+  if (facts.description) check_file_has_enough_weights(path, *facts.description, floats);
   return facts;
 }
 

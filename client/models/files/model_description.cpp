@@ -102,11 +102,11 @@ DescriptionJson privacy_json(const PrivacyGuarantee& guarantee) {
 }
 
 // A value of the JSON with its name, for messages. Its readers throw std::invalid_argument.
-class DescribedField {
+class DescriptionField {
  public:
-  DescribedField(const DescriptionJson& value, std::string name) : value_(&value), name_(std::move(name)) {}
+  DescriptionField(const DescriptionJson& value, std::string name) : value_(&value), name_(std::move(name)) {}
 
-  DescribedField operator[](const std::string& key) const {
+  DescriptionField operator[](const std::string& key) const {
     const std::string name = name_.empty() ? key : name_ + '.' + key;
     if (!value_->contains(key)) throw std::invalid_argument(name + " is missing");
     return {value_->at(key), name};
@@ -139,7 +139,7 @@ class DescribedField {
     if (value_->is_string()) return value_->get<std::string>();
     expect(value_->is_array(), "a text");
     std::string bytes;
-    for (const DescribedField& byte : list()) bytes += static_cast<char>(byte.integer(0, 255));
+    for (const DescriptionField& byte : list()) bytes += static_cast<char>(byte.integer(0, 255));
     return bytes;
   }
   template <class Enum, std::size_t kCount>
@@ -150,9 +150,9 @@ class DescribedField {
     return static_cast<Enum>(found - names.begin());
   }
 
-  std::vector<DescribedField> list() const {
+  std::vector<DescriptionField> list() const {
     expect(value_->is_array(), "a list");
-    std::vector<DescribedField> fields;
+    std::vector<DescriptionField> fields;
     fields.reserve(value_->size());
     for (const DescriptionJson& element : *value_) fields.emplace_back(element, name_);
     return fields;
@@ -161,7 +161,7 @@ class DescribedField {
   std::vector<std::int64_t> extents() const {
     std::vector<std::int64_t> values;
     std::int64_t product = 1;
-    for (const DescribedField& field : list()) {
+    for (const DescriptionField& field : list()) {
       values.push_back(field.integer(1, kMostDescribed / product));
       product *= values.back();
     }
@@ -169,19 +169,19 @@ class DescribedField {
   }
   std::vector<float> as_float_list() const {
     std::vector<float> values;
-    for (const DescribedField& field : list()) values.push_back(field.as_float());
+    for (const DescriptionField& field : list()) values.push_back(field.as_float());
     return values;
   }
   std::vector<std::string> texts() const {
     std::vector<std::string> values;
-    for (const DescribedField& field : list()) values.push_back(field.text());
+    for (const DescriptionField& field : list()) values.push_back(field.text());
     return values;
   }
   std::map<std::string, ValueRange> ranges_by_name() const {
     expect(value_->is_object(), "ranges by their names");
     std::map<std::string, ValueRange> ranges;
     for (auto entry = value_->begin(); entry != value_->end(); ++entry) {
-      const DescribedField field = (*this)[entry.key()];
+      const DescriptionField field = (*this)[entry.key()];
       const std::vector<float> bounds = field.as_float_list();
       field.expect(bounds.size() == 2 && ValueRange{bounds[0], bounds[1]}.is_sane(), "two numbers around 0");
       ranges[entry.key()] = {bounds[0], bounds[1]};
@@ -201,41 +201,41 @@ class DescribedField {
   std::string name_;
 };
 
-void read_described_table(const DescribedField& table, DataDescription& data) {
+void read_table_description(const DescriptionField& table, DataDescription& data) {
   data.form.has_header = table["header"].flag();
   data.form.fields = table["fields"].integer(0);
   data.form.blank_fields = table["blank_fields"].integer(0);
-  for (const DescribedField& position : table["positions"].list())
+  for (const DescriptionField& position : table["positions"].list())
     data.form.features.push_back(position.integer(-1));
   data.form.label = table["label_position"].integer(-1);
   data.label = table["label"].text();
   data.client_column = table["client_column"].text();
   data.merges = table["merge_classes"].text();
   if (!table.has("spellings")) return;
-  for (const DescribedField& pair : table["spellings"].list()) {
+  for (const DescriptionField& pair : table["spellings"].list()) {
     const std::vector<std::string> texts = pair.texts();
     pair.expect(texts.size() == 2, "pairs of a spelling and its category");
     data.form.spellings[texts[0]] = texts[1];
   }
 }
 
-DataDescription described_data(const DescribedField& input, const DescribedField& output) {
+DataDescription read_data_description(const DescriptionField& input, const DescriptionField& output) {
   DataDescription data;
   data.shape.kind = input["kind"].choice<FeatureKind>(kFeatureKindNames);
   data.shape.features = input["shape"].extents();
   if (input.has("arrays")) {
-    for (const DescribedField& array : input["arrays"].list())
+    for (const DescriptionField& array : input["arrays"].list())
       data.shape.arrays.push_back({array["name"].text(), array["shape"].extents(),
                                    array["type"].choice<InputArray::Type>(kArrayTypeNames)});
   }
   input["shape"].expect(!data.shape.features.empty(), "at least one extent");
-  for (const DescribedField& column : input["columns"].list())
+  for (const DescriptionField& column : input["columns"].list())
     data.shape.names.push_back(column_text({column["name"].text(), column["categories"].texts()}));
   data.missing = input["missing"].choice<MissingRule>(kMissingRuleNames);
   data.preparation.fill = input["fill"].as_float_list();
-  for (const DescribedField& scale : input["scales"].list())
+  for (const DescriptionField& scale : input["scales"].list())
     data.preparation.scales.push_back({scale["mean"].as_float_list(), scale["factor"].as_float_list()});
-  read_described_table(input["table"], data);
+  read_table_description(input["table"], data);
   data.shape.classes = output["classes"].integer(1);
   if (output.has("shape")) {
     data.shape.label_extents = output["shape"].extents();
@@ -249,7 +249,7 @@ DataDescription described_data(const DescribedField& input, const DescribedField
   return data;
 }
 
-PrivacyGuarantee described_privacy(const DescribedField& privacy) {
+PrivacyGuarantee read_privacy_guarantee(const DescriptionField& privacy) {
   PrivacyGuarantee guarantee;
   guarantee.mechanism = privacy["mechanism"].text();
   guarantee.placement = privacy["placement"].text();
@@ -261,21 +261,21 @@ PrivacyGuarantee described_privacy(const DescribedField& privacy) {
   return guarantee;
 }
 
-ModelDescription read_description_json(const DescribedField& root) {
+ModelDescription read_description_json(const DescriptionField& root) {
   if (const std::int64_t version = root["version"].integer(1); version != ModelDescription::kVersion)
     throw std::invalid_argument("version is " + std::to_string(version) + "; this program reads version " +
                                 std::to_string(ModelDescription::kVersion));
   ModelDescription description;
   description.keys = root["keys"].texts_by_name();
   description.is_torchscript = root["torchscript"].flag();
-  description.data = described_data(root["input"], root["output"]);
+  description.data = read_data_description(root["input"], root["output"]);
   description.lacks_scale = root["lacks_scale"].flag();
   description.lacks_fill = root["lacks_fill"].flag();
   description.roles = root["roles"].texts_by_name();
   description.personal = root["personal"].texts();
   description.has_personal_layers = root["has_personal_layers"].flag();
   if (!root["site"].is_null()) description.site = root["site"].text();
-  if (!root["privacy"].is_null()) description.privacy = described_privacy(root["privacy"]);
+  if (!root["privacy"].is_null()) description.privacy = read_privacy_guarantee(root["privacy"]);
   description.weights_sha256 = root["weights_sha256"].text();
   if (root.has("ranges")) description.ranges = root["ranges"].ranges_by_name();
   return description;

@@ -45,7 +45,7 @@ struct Value {
   std::variant<Nothing, Mark, std::int64_t, Text, Global, Tuple, Dictionary, Storage, Tensor> content;
 };
 
-struct Entries {
+struct DictionaryEntries {
   std::vector<std::pair<Text, Value>> items;  // a key that is not a string is null
   bool has_only_tensors = true;
 };
@@ -93,7 +93,9 @@ class Unpickler {
  public:
   explicit Unpickler(std::span<const std::byte> bytes) : bytes_(bytes) {}
 
-  const Entries& entries_of(const Dictionary& dictionary) const { return dictionaries_[dictionary.index]; }
+  const DictionaryEntries& entries_of(const Dictionary& dictionary) const {
+    return dictionaries_[dictionary.index];
+  }
 
   Value run() {
     for (;;) {
@@ -332,7 +334,7 @@ class Unpickler {
     const Dictionary* const dictionary = std::get_if<Dictionary>(&target.content);
     if (dictionary == nullptr) return;  // the target is a subclass of dict
     const Text* const word = std::get_if<Text>(&key.content);
-    Entries& entries = dictionaries_[dictionary->index];
+    DictionaryEntries& entries = dictionaries_[dictionary->index];
     entries.items.emplace_back(word == nullptr ? nullptr : *word, value);
     if (word == nullptr || !std::holds_alternative<Tensor>(value.content)) entries.has_only_tensors = false;
   }
@@ -366,12 +368,12 @@ class Unpickler {
   std::size_t at_ = 0;
   std::vector<Value> stack_;
   std::map<std::uint32_t, Value> memo_;
-  std::vector<Entries> dictionaries_;
+  std::vector<DictionaryEntries> dictionaries_;
 };
 
 // Returns the weights in a checkpoint: under one of the usual keys, or else its only dictionary of tensors.
 // Null if it has no such dictionary.
-const Entries* find_weights(const Entries& checkpoint, const Unpickler& unpickler) {
+const DictionaryEntries* find_weights(const DictionaryEntries& checkpoint, const Unpickler& unpickler) {
   for (const char* const usual :
        {"state_dict", "model_state_dict", "model", "model_state", "net", "module"}) {
     for (const auto& [key, value] : checkpoint.items) {
@@ -379,12 +381,12 @@ const Entries* find_weights(const Entries& checkpoint, const Unpickler& unpickle
       if (key != nullptr && *key == usual && inner != nullptr) return &unpickler.entries_of(*inner);
     }
   }
-  const Entries* only = nullptr;
+  const DictionaryEntries* only = nullptr;
   Text only_key;
   for (const auto& [key, value] : checkpoint.items) {
     const Dictionary* const inner = std::get_if<Dictionary>(&value.content);
     if (key == nullptr || inner == nullptr) continue;
-    const Entries& entries = unpickler.entries_of(*inner);
+    const DictionaryEntries& entries = unpickler.entries_of(*inner);
     if (!entries.has_only_tensors || entries.items.empty()) continue;
     if (only != nullptr)
       refuse("holds weights under " + *only_key + " and under " + *key + ", and none under model");
@@ -401,9 +403,9 @@ std::vector<PickledTensor> unpickle_state_dict(std::span<const std::byte> pickle
   const Value value = unpickler.run();
   const Dictionary* const whole = std::get_if<Dictionary>(&value.content);
   if (whole == nullptr) refuse("holds no dictionary, but another object, such as a whole module");
-  const Entries* weights = &unpickler.entries_of(*whole);
+  const DictionaryEntries* weights = &unpickler.entries_of(*whole);
   for (int depth = 0; depth < kDeepest && !weights->has_only_tensors; ++depth) {
-    const Entries* const inner = find_weights(*weights, unpickler);
+    const DictionaryEntries* const inner = find_weights(*weights, unpickler);
     if (inner == nullptr) break;
     weights = inner;
   }

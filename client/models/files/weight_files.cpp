@@ -125,12 +125,13 @@ std::string type_and_shape(const at::Tensor& tensor) {
   return text.str();
 }
 
-[[noreturn]] void refuse_untied(const std::string& path, const std::string& one, const std::string& other) {
+[[noreturn]] void refuse_differing_tied_tensors(const std::string& path, const std::string& one,
+                                                const std::string& other) {
   throw FileError(path + ": tensors " + one + " and " + other + " differ, but the model ties them");
 }
 
-void check_fit(const std::string& path, const std::string& name, const at::Tensor& source,
-               const WeightSlot& slot) {
+void check_tensor_fits_slot(const std::string& path, const std::string& name, const at::Tensor& source,
+                            const WeightSlot& slot) {
   if (source.sizes() != slot.tensor.sizes() || source.is_floating_point() != slot.tensor.is_floating_point())
     throw FileError(path + ": tensor " + name + " is " + type_and_shape(source) + ", but the model's is " +
                     type_and_shape(slot.tensor));
@@ -222,10 +223,10 @@ void fill_slots(const std::string& path, const NamedTensors& found, const std::v
     is_used[*place] = true;
     if (slots[i].rule == WeightSlot::Rule::ignored) continue;
     const auto& [name, source] = found[*place];
-    check_fit(path, name, source, slots[i]);
+    check_tensor_fits_slot(path, name, source, slots[i]);
     const auto [first, is_new] = sources.emplace(slots[i].tensor.unsafeGetTensorImpl(), *place);
     if (!is_new && !has_stored_values(found[first->second].second, source))
-      refuse_untied(path, theirs[first->second], name);
+      refuse_differing_tied_tensors(path, theirs[first->second], name);
   }
   for (const WeightSlot& slot : slots) {
     if (slot.rule == WeightSlot::Rule::needed && !sources.contains(slot.tensor.unsafeGetTensorImpl()))

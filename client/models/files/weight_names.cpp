@@ -9,12 +9,12 @@ namespace gossamer {
 namespace {
 
 using WeightNames = std::vector<std::string>;
-using WeightPlaces = std::vector<std::optional<std::size_t>>;
+using WeightIndices = std::vector<std::optional<std::size_t>>;
 
 constexpr int kMostWrappers = 4;
 
 // Returns the first part of all names with its dot, or nothing if they differ in it.
-std::string shared_first_part(const WeightNames& names) {
+std::string common_name_prefix(const WeightNames& names) {
   if (names.empty()) return {};
   const std::string part = names.front().substr(0, names.front().find('.') + 1);
   const bool is_shared =
@@ -22,7 +22,7 @@ std::string shared_first_part(const WeightNames& names) {
   return is_shared ? part : std::string();
 }
 
-void remove_first_part(WeightNames& names, const std::string& part) {
+void remove_name_prefix(WeightNames& names, const std::string& part) {
   for (std::string& name : names) name.erase(0, part.size());
 }
 
@@ -34,16 +34,16 @@ WeightNames without_known_wrappers(WeightNames names) {
       name.erase(at, kCompiled.size());
   }
   for (int depth = 0; depth < kMostWrappers; ++depth) {
-    const std::string part = shared_first_part(names);
-    if (part == "module." || part == "_module.") remove_first_part(names, part);
+    const std::string part = common_name_prefix(names);
+    if (part == "module." || part == "_module.") remove_name_prefix(names, part);
   }
   return names;
 }
 
-WeightPlaces places_of_names(const WeightNames& of_model, const WeightNames& of_file) {
+WeightIndices indices_in_file(const WeightNames& of_model, const WeightNames& of_file) {
   std::map<std::string_view, std::size_t> positions;
   for (std::size_t i = 0; i < of_file.size(); ++i) positions.emplace(of_file[i], i);
-  WeightPlaces places;
+  WeightIndices places;
   for (const std::string& name : of_model) {
     const auto found = positions.find(name);
     places.push_back(found == positions.end() ? std::nullopt : std::optional(found->second));
@@ -51,25 +51,25 @@ WeightPlaces places_of_names(const WeightNames& of_model, const WeightNames& of_
   return places;
 }
 
-std::ptrdiff_t count_of_places(const WeightPlaces& places) {
+std::ptrdiff_t count_matched_names(const WeightIndices& places) {
   return std::ranges::count_if(places, [](const auto& place) { return place.has_value(); });
 }
 
 }  // namespace
 
-WeightPlaces match_weight_names(const WeightNames& of_model, const WeightNames& of_file) {
-  WeightPlaces best = places_of_names(of_model, of_file);
+WeightIndices match_weight_names(const WeightNames& of_model, const WeightNames& of_file) {
+  WeightIndices best = indices_in_file(of_model, of_file);
   const auto consider = [&](const WeightNames& ours, const WeightNames& theirs) {
-    WeightPlaces places = places_of_names(ours, theirs);
-    if (count_of_places(places) > count_of_places(best)) best = std::move(places);
+    WeightIndices places = indices_in_file(ours, theirs);
+    if (count_matched_names(places) > count_matched_names(best)) best = std::move(places);
   };
   const WeightNames ours = without_known_wrappers(of_model), theirs = without_known_wrappers(of_file);
   WeightNames our_inner = ours, their_inner = theirs;
   for (int depth = 0; depth <= kMostWrappers; ++depth) {
     consider(ours, their_inner);
     consider(our_inner, theirs);
-    remove_first_part(our_inner, shared_first_part(our_inner));
-    remove_first_part(their_inner, shared_first_part(their_inner));
+    remove_name_prefix(our_inner, common_name_prefix(our_inner));
+    remove_name_prefix(their_inner, common_name_prefix(their_inner));
   }
   return best;
 }

@@ -37,7 +37,7 @@ HWY_INLINE void store_partial(FloatVector values, std::size_t count, float* to) 
   for (std::size_t i = 0; i < count; ++i) to[i] = lanes[i];
 }
 
-void drop_chunks(const DropoutMask& mask, const float* x, std::size_t count, float* y) {
+void apply_dropout_in_chunks(const DropoutMask& mask, const float* x, std::size_t count, float* y) {
   const auto least = hn::Set(Integers(), static_cast<std::int32_t>(std::lround(mask.probability * 65536)));
   const auto scale =
       hn::Set(Floats(), mask.probability < 1 ? static_cast<float>(1 / (1 - mask.probability)) : 0);
@@ -100,7 +100,7 @@ HWY_AFTER_NAMESPACE();
 #if HWY_ONCE
 namespace gossamer {
 
-HWY_EXPORT(drop_chunks);
+HWY_EXPORT(apply_dropout_in_chunks);
 HWY_EXPORT(softmax_row);
 HWY_EXPORT(softmax_row_back);
 
@@ -118,7 +118,7 @@ struct KeyBand {
     return {all[first], all.step};
   }
   template <class Float>
-  MatrixLines<Float> corner(Float* scores, std::size_t step) const {
+  MatrixLines<Float> score_block(Float* scores, std::size_t step) const {
     return {scores + first * step + first, step};
   }
   float keep() const { return first == 0 ? 0 : 1; }
@@ -132,7 +132,7 @@ std::vector<KeyBand> key_bands(const AttentionHead& head) {
   return bands;
 }
 
-std::size_t keys_in_bands(const AttentionHead& head, std::size_t query) {
+std::size_t banded_key_count(const AttentionHead& head, std::size_t query) {
   return head.is_causal ? std::min(head.keys, (query / kBandKeys + 1) * kBandKeys) : head.keys;
 }
 
@@ -140,26 +140,26 @@ std::size_t keys_in_bands(const AttentionHead& head, std::size_t query) {
 const float* weights_after_dropout(const AttentionHead& head, FloatBuffer& room) {
   if (head.dropout.probability == 0) return head.weights;
   room.resize(head.queries * head.keys);
-  drop_values(head.dropout, head.weights, room.size(), room.data());
+  apply_dropout_mask(head.dropout, head.weights, room.size(), room.data());
   return room.data();
 }
 
 }  // namespace
 
-void drop_values(const DropoutMask& mask, const float* x, std::size_t count, float* y) {
-  HWY_DYNAMIC_DISPATCH(drop_chunks)(mask, x, count, y);
+void apply_dropout_mask(const DropoutMask& mask, const float* x, std::size_t count, float* y) {
+  HWY_DYNAMIC_DISPATCH(apply_dropout_in_chunks)(mask, x, count, y);
 }
 
 void attend(const AttentionHead& head, MatrixLines<const float> addend, MatrixLines<float> y) {
   const std::vector<KeyBand> bands = key_bands(head);
   for (const KeyBand& band : bands) {
     const ProductFactor queries{band.rows(head.query)}, keys{band.rows(head.key), true};
-    const auto scores = band.corner(head.weights, head.keys);
+    const auto scores = band.score_block(head.weights, head.keys);
     multiply_matrices({band.queries, band.keys, head.width, queries, keys, scores, 0, head.scale});
   }
   for (std::size_t query = 0; query < head.queries; ++query) {
     float* const row = head.weights + query * head.keys;
-    const std::size_t length = keys_in_bands(head, query);
+    const std::size_t length = banded_key_count(head, query);
     if (head.is_causal) std::fill(row + query + 1, row + length, -std::numeric_limits<float>::infinity());
     if (head.dropout.probability > 0) std::fill(row + length, row + head.keys, 0.0F);  // dropout reads all
     HWY_DYNAMIC_DISPATCH(softmax_row)(row, length, addend.values == nullptr ? nullptr : addend[query]);
@@ -167,7 +167,7 @@ void attend(const AttentionHead& head, MatrixLines<const float> addend, MatrixLi
   FloatBuffer room;
   const float* const kept = weights_after_dropout(head, room);
   for (const KeyBand& band : bands) {
-    const ProductFactor weights{band.corner(kept, head.keys)}, values{band.rows(head.value)};
+    const ProductFactor weights{band.score_block(kept, head.keys)}, values{band.rows(head.value)};
     multiply_matrices(
         {band.queries, head.value_width, band.keys, weights, values, band.rows(y), band.keep()});
   }
@@ -179,18 +179,18 @@ void attend_back(const AttentionHead& head, MatrixLines<const float> grad_y,
   FloatBuffer room, gradient(head.queries * head.keys);
   const float* const kept = weights_after_dropout(head, room);
   for (const KeyBand& band : bands) {
-    const ProductFactor weights{band.corner(kept, head.keys), true}, of_y{band.rows(grad_y)},
+    const ProductFactor weights{band.score_block(kept, head.keys), true}, of_y{band.rows(grad_y)},
         values{band.rows(head.value), true};
     const auto of_values = band.rows(gradients.grad_value),
-               of_weights = band.corner(gradient.data(), head.keys);
+               of_weights = band.score_block(gradient.data(), head.keys);
     multiply_matrices({band.keys, head.value_width, band.queries, weights, of_y, of_values});
     multiply_matrices({band.queries, band.keys, head.value_width, of_y, values, of_weights});
   }
   const auto softmax_back = HWY_DYNAMIC_DISPATCH(softmax_row_back);
   for (std::size_t query = 0, at = 0; query < head.queries; ++query, at += head.keys)
-    softmax_back(head.weights + at, kept + at, keys_in_bands(head, query), gradient.data() + at);
+    softmax_back(head.weights + at, kept + at, banded_key_count(head, query), gradient.data() + at);
   for (const KeyBand& band : bands) {
-    const ProductFactor of_scores{band.corner<const float>(gradient.data(), head.keys)},
+    const ProductFactor of_scores{band.score_block<const float>(gradient.data(), head.keys)},
         turned{of_scores.lines, true};
     const ProductFactor queries{band.rows(head.query)}, keys{band.rows(head.key)};
     const auto of_queries = band.rows(gradients.grad_query), of_keys = band.rows(gradients.grad_key);

@@ -15,7 +15,7 @@ struct DropoutMask {
   std::size_t first = 0;  // the index of x[0]
 };
 // Applies dropout: y = x times 0 or 1 / (1 - probability). x and y may be the same array.
-void drop_values(const DropoutMask& mask, const float* x, std::size_t count, float* y);
+void apply_dropout_mask(const DropoutMask& mask, const float* x, std::size_t count, float* y);
 
 // One head of one example: y = dropout(softmax(scale * query key^T + addend)) value. A query without a
 // visible key gives zeros. NaN stays.

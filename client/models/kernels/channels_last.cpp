@@ -8,7 +8,7 @@ namespace gossamer {
 namespace {
 
 // An autograd node that converts images between channels first and channels last.
-struct LayoutNode : torch::autograd::Function<LayoutNode> {
+struct ChannelOrderNode : torch::autograd::Function<ChannelOrderNode> {
   static at::Tensor forward(torch::autograd::AutogradContext* /*context*/, const at::Tensor& x) {
     const bool to_last = x.is_contiguous();
     at::Tensor y = to_last ? empty_channels_last(x.sizes()) : at::empty(x.sizes(), at::kFloat);
@@ -26,7 +26,7 @@ struct LayoutNode : torch::autograd::Function<LayoutNode> {
   }
 };
 
-bool has_floats_in_order(const at::Tensor& x, bool channels_are_last) {
+bool is_host_image_in_layout(const at::Tensor& x, bool channels_are_last) {
   if (!x.is_cpu() || x.scalar_type() != at::kFloat || x.layout() != at::kStrided || x.is_nested() ||
       (x.dim() != 3 && x.dim() != 4) || x.numel() == 0)
     return false;
@@ -38,15 +38,15 @@ bool has_floats_in_order(const at::Tensor& x, bool channels_are_last) {
 }  // namespace
 
 at::Tensor channels_last(const at::Tensor& x) {
-  return x.dim() == 4 && has_floats_in_order(x, false) ? LayoutNode::apply(x)
-                                                       : x.contiguous(at::MemoryFormat::ChannelsLast);
+  return x.dim() == 4 && is_host_image_in_layout(x, false) ? ChannelOrderNode::apply(x)
+                                                           : x.contiguous(at::MemoryFormat::ChannelsLast);
 }
 
 at::Tensor channels_first(const at::Tensor& x) {
   // One channel is contiguous in both layouts, but libtorch chooses its kernels by the strides.
   if (x.dim() == 4 && x.size(1) == 1 && x.suggest_memory_format() == at::MemoryFormat::ChannelsLast)
     return x.contiguous().flatten().view(x.sizes());
-  return has_floats_in_order(x, true) ? LayoutNode::apply(x) : x.contiguous();
+  return is_host_image_in_layout(x, true) ? ChannelOrderNode::apply(x) : x.contiguous();
 }
 
 at::Tensor with_safe_norm_gradient(const at::Tensor& y) {
@@ -59,7 +59,7 @@ at::Tensor with_safe_norm_gradient(const at::Tensor& y) {
   return y;
 }
 
-bool is_narrow_shortcut(const at::Tensor& weight, std::int64_t stride) {
+bool needs_channels_first(const at::Tensor& weight, std::int64_t stride) {
   return weight.dim() == 4 && weight.size(1) < 16 && weight.size(2) * weight.size(3) == 1 && stride != 1;
 }
 
@@ -67,7 +67,7 @@ at::Tensor empty_channels_last(at::IntArrayRef sizes) {
   return at::empty(sizes, at::kFloat, at::MemoryFormat::ChannelsLast);
 }
 
-at::Tensor pixel_rows(const at::Tensor& x) {
+at::Tensor as_pixel_rows(const at::Tensor& x) {
   return x.as_strided({x.numel() / x.size(1), x.size(1)}, {x.size(1), 1});
 }
 

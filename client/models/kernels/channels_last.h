@@ -19,11 +19,11 @@ at::Tensor with_safe_norm_gradient(const at::Tensor& y);
 
 // Returns whether a convolution needs its input's channels first. If they are last and fill no vector
 // register, oneDNN's backward pass of a 1 x 1 kernel with a stride writes beyond its buffer.
-bool is_narrow_shortcut(const at::Tensor& weight, std::int64_t stride);
+bool needs_channels_first(const at::Tensor& weight, std::int64_t stride);
 
 // Allocates an uninitialized batch of float images with their channels last.
 at::Tensor empty_channels_last(at::IntArrayRef sizes);
 // A view of an image as [pixels, channels].
-at::Tensor pixel_rows(const at::Tensor& x);
+at::Tensor as_pixel_rows(const at::Tensor& x);
 
 }  // namespace gossamer

@@ -27,26 +27,26 @@ HWY_INLINE std::size_t tiles_at_once(const ConvolutionShape& shape, std::size_t 
 inline constexpr std::size_t kConvolutionDepth = 256;
 
 // Returns a padded row length, since rows of a power of two would compete for the same cache sets.
-HWY_INLINE std::size_t row_step(std::size_t channels) { return channels + kPanelColumns / 2; }
+HWY_INLINE std::size_t padded_row_length(std::size_t channels) { return channels + kPanelColumns / 2; }
 
 using FourVectors = std::array<RowVector, 4>;
 using Tile = std::array<FourVectors, 4>;
 
-HWY_INLINE FourVectors input_line(const FourVectors& x) {
+HWY_INLINE FourVectors winograd_input(const FourVectors& x) {
   return {hn::Sub(x[0], x[2]), hn::Add(x[1], x[2]), hn::Sub(x[2], x[1]), hn::Sub(x[1], x[3])};
 }
-HWY_INLINE std::array<RowVector, 2> output_line(const FourVectors& x) {
+HWY_INLINE std::array<RowVector, 2> winograd_output(const FourVectors& x) {
   return {hn::Add(x[0], hn::Add(x[1], x[2])), hn::Sub(hn::Sub(x[1], x[2]), x[3])};
 }
-HWY_INLINE FourVectors output_line_back(RowVector a, RowVector b) {
+HWY_INLINE FourVectors winograd_output_gradient(RowVector a, RowVector b) {
   return {a, hn::Add(a, b), hn::Sub(a, b), hn::Neg(b)};
 }
-HWY_INLINE FourVectors weight_line(RowVector a, RowVector b, RowVector c) {
+HWY_INLINE FourVectors winograd_weight(RowVector a, RowVector b, RowVector c) {
   const auto half = hn::Set(RowFloats(), 0.5F);
   const auto outer = hn::Mul(half, hn::Add(a, c)), inner = hn::Mul(half, b);
   return {a, hn::Add(outer, inner), hn::Sub(outer, inner), c};
 }
-HWY_INLINE std::array<RowVector, 3> weight_line_back(const FourVectors& x) {
+HWY_INLINE std::array<RowVector, 3> winograd_weight_gradient(const FourVectors& x) {
   const auto half = hn::Set(RowFloats(), 0.5F);
   const auto sum = hn::Mul(half, hn::Add(x[1], x[2])), difference = hn::Mul(half, hn::Sub(x[1], x[2]));
   return {hn::Add(x[0], sum), difference, hn::Add(sum, x[3])};
@@ -60,25 +60,25 @@ class TiledImages {
 
   std::size_t tiles_per_image() const { return ((height_ + 1) / 2) * ((width_ + 1) / 2); }
 
-  // Transforms `count` input tiles, from `first` on, into `to`: [place][tile][row_step(channels)].
+  // Transforms `count` input tiles, from `first` on, into `to`: [place][tile][padded_row_length(channels)].
   void load_inputs(const float* x, std::size_t first, std::size_t count, float* to) const {
     const RowFloats d;
     for (std::size_t tile = 0; tile < count; ++tile) {
       std::array<const float*, kPlaces> from;
-      const Place place = tile_place(first + tile);
+      const TilePosition place = tile_position(first + tile);
       for (std::size_t i = 0; i < kPlaces; ++i) {
         // The top row of a tile's inputs lies above its outputs; one above the image wraps around to a large
         // number.
         const std::size_t row = place.row + i / 4 - 1, column = place.column + i % 4 - 1;
         from[i] = pixel_or_padding(x, place.image, row, column, nothing_.data());
       }
-      float* const out = to + tile * row_step(channels_);
+      float* const out = to + tile * padded_row_length(channels_);
       for (std::size_t channel = 0; channel < channels_; channel += hn::Lanes(d)) {
         Tile rows;
         for (std::size_t i = 0; i < kPlaces; ++i) rows[i / 4][i % 4] = hn::LoadU(d, from[i] + channel);
-        for (FourVectors& row : rows) row = input_line(row);
+        for (FourVectors& row : rows) row = winograd_input(row);
         for (std::size_t column = 0; column < 4; ++column)
-          store_column(input_line({rows[0][column], rows[1][column], rows[2][column], rows[3][column]}),
+          store_column(winograd_input({rows[0][column], rows[1][column], rows[2][column], rows[3][column]}),
                        column, count, out + channel);
       }
     }
@@ -89,17 +89,17 @@ class TiledImages {
     const RowFloats d;
     for (std::size_t tile = 0; tile < count; ++tile) {
       std::array<const float*, 4> from;
-      const Place place = tile_place(first + tile);
+      const TilePosition place = tile_position(first + tile);
       for (std::size_t i = 0; i < 4; ++i)
         from[i] = pixel_or_padding(y, place.image, place.row + i / 2, place.column + i % 2, nothing_.data());
-      float* const out = to + tile * row_step(channels_);
+      float* const out = to + tile * padded_row_length(channels_);
       for (std::size_t channel = 0; channel < channels_; channel += hn::Lanes(d)) {
         const FourVectors upper =
-            output_line_back(hn::LoadU(d, from[0] + channel), hn::LoadU(d, from[1] + channel));
+            winograd_output_gradient(hn::LoadU(d, from[0] + channel), hn::LoadU(d, from[1] + channel));
         const FourVectors lower =
-            output_line_back(hn::LoadU(d, from[2] + channel), hn::LoadU(d, from[3] + channel));
+            winograd_output_gradient(hn::LoadU(d, from[2] + channel), hn::LoadU(d, from[3] + channel));
         for (std::size_t column = 0; column < 4; ++column)
-          store_column(output_line_back(upper[column], lower[column]), column, count, out + channel);
+          store_column(winograd_output_gradient(upper[column], lower[column]), column, count, out + channel);
       }
     }
   }
@@ -110,7 +110,7 @@ class TiledImages {
     const RowFloats d;
     float beyond[kPanelColumns];
     for (std::size_t tile = 0; tile < count; ++tile) {
-      const Place place = tile_place(first + tile);
+      const TilePosition place = tile_position(first + tile);
       for (std::size_t half = 0; half < panel_columns(); half += hn::Lanes(d)) {
         std::array<FourVectors, 2> lines;
         for (std::size_t column = 0; column < 4; ++column) {
@@ -119,7 +119,7 @@ class TiledImages {
             const std::size_t at = (4 * row + column) * count + tile;
             values[row] = hn::LoadU(d, from + at * panel_columns() + half);
           }
-          const auto pair = output_line(values);
+          const auto pair = winograd_output(values);
           lines[0][column] = pair[0];
           lines[1][column] = pair[1];
         }
@@ -128,17 +128,17 @@ class TiledImages {
           const bool inside = row < height_ && column < width_;
           float* const to =
               inside ? y + ((place.image * height_ + row) * width_ + column) * channels_ + channel : beyond;
-          hn::StoreU(output_line(lines[i / 2])[i % 2], d, to + half);
+          hn::StoreU(winograd_output(lines[i / 2])[i % 2], d, to + half);
         }
       }
     }
   }
 
  private:
-  struct Place {
+  struct TilePosition {
     std::size_t image, row, column;
   };
-  Place tile_place(std::size_t tile) const {
+  TilePosition tile_position(std::size_t tile) const {
     const std::size_t columns = (width_ + 1) / 2, in_image = tile % tiles_per_image();
     return {tile / tiles_per_image(), 2 * (in_image / columns), 2 * (in_image % columns)};
   }
@@ -149,7 +149,7 @@ class TiledImages {
   }
   // Stores one column of a transformed tile, whose first place is at `to`.
   void store_column(const FourVectors& values, std::size_t column, std::size_t tiles, float* to) const {
-    const std::size_t place_step = tiles * row_step(channels_);
+    const std::size_t place_step = tiles * padded_row_length(channels_);
     for (std::size_t row = 0; row < 4; ++row)
       hn::StoreU(values[row], RowFloats(), to + (4 * row + column) * place_step);
   }
@@ -166,7 +166,7 @@ struct Weights {
 };
 
 // Transforms the weights' columns from `column` on into `panel`: [place][rows + 1][panel_columns()].
-void make_panel(const Weights& weights, std::size_t rows, std::size_t column, float* panel) {
+void weights_to_panel(const Weights& weights, std::size_t rows, std::size_t column, float* panel) {
   const RowFloats d;
   const std::size_t width = panel_columns();
   float taps[kTaps][kPanelColumns];
@@ -181,11 +181,11 @@ void make_panel(const Weights& weights, std::size_t rows, std::size_t column, fl
       const auto tap = [&](std::size_t i) {
         return hn::LoadU(d, taps[weights.turned ? kTaps - 1 - i : i] + half);
       };
-      const std::array<FourVectors, 3> lines{weight_line(tap(0), tap(1), tap(2)),
-                                             weight_line(tap(3), tap(4), tap(5)),
-                                             weight_line(tap(6), tap(7), tap(8))};
+      const std::array<FourVectors, 3> lines{winograd_weight(tap(0), tap(1), tap(2)),
+                                             winograd_weight(tap(3), tap(4), tap(5)),
+                                             winograd_weight(tap(6), tap(7), tap(8))};
       for (std::size_t i = 0; i < 4; ++i) {
-        const FourVectors values = weight_line(lines[0][i], lines[1][i], lines[2][i]);
+        const FourVectors values = winograd_weight(lines[0][i], lines[1][i], lines[2][i]);
         for (std::size_t j = 0; j < 4; ++j)
           hn::StoreU(values[j], d, panel + ((4 * j + i) * (rows + 1) + row) * width + half);
       }
@@ -195,7 +195,8 @@ void make_panel(const Weights& weights, std::size_t rows, std::size_t column, fl
 
 // Transforms `sums`, [place][out + 1][panel_columns()], back into the weights' gradients for the input
 // channels from `column` on.
-void read_panel(const float* sums, std::size_t out, std::size_t in, std::size_t column, float* gradient) {
+void panel_to_weight_gradient(const float* sums, std::size_t out, std::size_t in, std::size_t column,
+                              float* gradient) {
   const RowFloats d;
   const std::size_t width = panel_columns();
   float taps[kTaps][kPanelColumns];
@@ -206,11 +207,11 @@ void read_panel(const float* sums, std::size_t out, std::size_t in, std::size_t 
         FourVectors values;
         for (std::size_t j = 0; j < 4; ++j)
           values[j] = hn::LoadU(d, sums + ((4 * j + i) * (out + 1) + row) * width + half);
-        const auto three = weight_line_back(values);
+        const auto three = winograd_weight_gradient(values);
         for (std::size_t j = 0; j < 3; ++j) lines[j][i] = three[j];
       }
       for (std::size_t j = 0; j < 3; ++j) {
-        const auto three = weight_line_back(lines[j]);
+        const auto three = winograd_weight_gradient(lines[j]);
         for (std::size_t i = 0; i < 3; ++i) hn::StoreU(three[i], d, taps[3 * j + i] + half);
       }
     }
@@ -222,11 +223,11 @@ void read_panel(const float* sums, std::size_t out, std::size_t in, std::size_t 
 }
 
 // Convolves x, of `in` channels, into y [examples, height, width, out].
-void filter_images(const ConvolutionShape& shape, const float* x, const Weights& weights, float* y) {
+void convolve_images(const ConvolutionShape& shape, const float* x, const Weights& weights, float* y) {
   const TiledImages inputs(shape.height, shape.width, shape.in),
       outputs(shape.height, shape.width, shape.out);
   const std::size_t tiles = shape.examples * inputs.tiles_per_image(), width = panel_columns();
-  const std::size_t step = row_step(shape.in), panel_size = kPlaces * (shape.in + 1) * width;
+  const std::size_t step = padded_row_length(shape.in), panel_size = kPlaces * (shape.in + 1) * width;
   const std::size_t most = tiles_at_once(shape, tiles);
   // If all tiles fit into one group, each weight panel is used once, so only one is kept at a time.
   const bool once = tiles == most;
@@ -238,13 +239,13 @@ void filter_images(const ConvolutionShape& shape, const float* x, const Weights&
     inputs.load_inputs(x, first, count, transformed.data());
     for (std::size_t column = 0; column < shape.out; column += width) {
       float* const panel = panels.data() + (once ? 0 : column / width) * panel_size;
-      if (first == 0) make_panel(weights, shape.in, column, panel);
+      if (first == 0) weights_to_panel(weights, shape.in, column, panel);
       for (std::size_t place = 0; place < kPlaces; ++place) {
         for (std::size_t k = 0; k < shape.in; k += kConvolutionDepth) {
-          add_all_rows(count, {transformed.data() + place * count * step + k, step, 1},
-                       {panel + (place * (shape.in + 1) + k) * width, width},
-                       std::min(kConvolutionDepth, shape.in - k),
-                       {products.data() + place * count * width, width, k == 0});
+          add_product_of_all_rows(count, {transformed.data() + place * count * step + k, step, 1},
+                                  {panel + (place * (shape.in + 1) + k) * width, width},
+                                  std::min(kConvolutionDepth, shape.in - k),
+                                  {products.data() + place * count * width, width, k == 0});
         }
       }
       outputs.store_outputs(products.data(), first, count, column, y);
@@ -252,22 +253,23 @@ void filter_images(const ConvolutionShape& shape, const float* x, const Weights&
   }
 }
 
-void filter_forward(const ConvolutionShape& shape, const float* x, const float* weight, float* y) {
-  filter_images(shape, x, {weight, kTaps, shape.in * kTaps, false}, y);
+void winograd_forward(const ConvolutionShape& shape, const float* x, const float* weight, float* y) {
+  convolve_images(shape, x, {weight, kTaps, shape.in * kTaps, false}, y);
 }
 
 // Computes the gradient of x: the gradient of y, convolved with the rotated weights.
-void filter_back(const ConvolutionShape& shape, const float* grad_y, const float* weight, float* grad_x) {
+void winograd_backward_input(const ConvolutionShape& shape, const float* grad_y, const float* weight,
+                             float* grad_x) {
   const ConvolutionShape back{shape.examples, shape.height, shape.width, shape.out, shape.in};
-  filter_images(back, grad_y, {weight, shape.in * kTaps, kTaps, true}, grad_x);
+  convolve_images(back, grad_y, {weight, shape.in * kTaps, kTaps, true}, grad_x);
 }
 
-void filter_weight_gradient(const ConvolutionShape& shape, const float* x, const float* grad_y,
-                            float* grad_weight) {
+void winograd_backward_weight(const ConvolutionShape& shape, const float* x, const float* grad_y,
+                              float* grad_weight) {
   const TiledImages inputs(shape.height, shape.width, shape.in),
       outputs(shape.height, shape.width, shape.out);
   const std::size_t tiles = shape.examples * inputs.tiles_per_image(), width = panel_columns();
-  const std::size_t in_step = row_step(shape.in), out_step = row_step(shape.out);
+  const std::size_t in_step = padded_row_length(shape.in), out_step = padded_row_length(shape.out);
   const std::size_t panel_size = kPlaces * (shape.out + 1) * width;
   const std::size_t most = tiles_at_once(shape, tiles);
   // Sizes the blocks so that a panel of sums stays in the cache with few tiles, and a place's deltas with
@@ -284,11 +286,11 @@ void filter_weight_gradient(const ConvolutionShape& shape, const float* x, const
       for (std::size_t place = 0; place < kPlaces; ++place) {
         float* panel = panels.data();
         for (std::size_t column = begin; column < begin + columns; column += width, panel += panel_size) {
-          add_all_rows(shape.out, {deltas.data() + place * count * out_step, 1, out_step},
-                       {transformed.data() + place * count * in_step + column, in_step}, count,
-                       {panel + place * (shape.out + 1) * width, width, first == 0});
+          add_product_of_all_rows(shape.out, {deltas.data() + place * count * out_step, 1, out_step},
+                                  {transformed.data() + place * count * in_step + column, in_step}, count,
+                                  {panel + place * (shape.out + 1) * width, width, first == 0});
           if (first + count == tiles && place + 1 == kPlaces)
-            read_panel(panel, shape.out, shape.in, column, grad_weight);
+            panel_to_weight_gradient(panel, shape.out, shape.in, column, grad_weight);
         }
       }
     }
@@ -301,19 +303,19 @@ HWY_AFTER_NAMESPACE();
 #if HWY_ONCE
 namespace gossamer {
 
-HWY_EXPORT(filter_forward);
-HWY_EXPORT(filter_back);
-HWY_EXPORT(filter_weight_gradient);
+HWY_EXPORT(winograd_forward);
+HWY_EXPORT(winograd_backward_input);
+HWY_EXPORT(winograd_backward_weight);
 
 void convolve(const ConvolutionShape& shape, const float* x, const float* weight, float* y) {
-  HWY_DYNAMIC_DISPATCH(filter_forward)(shape, x, weight, y);
+  HWY_DYNAMIC_DISPATCH(winograd_forward)(shape, x, weight, y);
 }
 void convolve_back(const ConvolutionShape& shape, const float* grad_y, const float* weight, float* grad_x) {
-  HWY_DYNAMIC_DISPATCH(filter_back)(shape, grad_y, weight, grad_x);
+  HWY_DYNAMIC_DISPATCH(winograd_backward_input)(shape, grad_y, weight, grad_x);
 }
 void convolution_weight_gradient(const ConvolutionShape& shape, const float* x, const float* grad_y,
                                  float* grad_weight) {
-  HWY_DYNAMIC_DISPATCH(filter_weight_gradient)(shape, x, grad_y, grad_weight);
+  HWY_DYNAMIC_DISPATCH(winograd_backward_weight)(shape, x, grad_y, grad_weight);
 }
 
 }  // namespace gossamer

@@ -14,7 +14,7 @@ namespace {
 
 // Returns one head's matrix of x [examples, heads, positions, width]; `head` counts over the first two axes.
 template <class Float>
-MatrixLines<Float> lines_of_head(const at::Tensor& x, std::int64_t head) {
+MatrixLines<Float> matrix_of_head(const at::Tensor& x, std::int64_t head) {
   if (!x.defined()) return {nullptr, 0};
   return {x.data_ptr<float>() + head / x.size(1) * x.stride(0) + head % x.size(1) * x.stride(1),
           static_cast<std::size_t>(x.stride(2))};
@@ -42,13 +42,13 @@ struct AttentionCall {
             keys,
             extent(query, 3),
             extent(value, 3),
-            lines_of_head<const float>(query, i),
-            lines_of_head<const float>(key, i),
-            lines_of_head<const float>(value, i),
+            matrix_of_head<const float>(query, i),
+            matrix_of_head<const float>(key, i),
+            matrix_of_head<const float>(value, i),
             static_cast<float>(scale),
             {dropout.key, dropout.probability, static_cast<std::size_t>(i) * queries * keys},
             is_causal,
-            lines_of_head<float>(weights, i).values};
+            matrix_of_head<float>(weights, i).values};
   }
 };
 
@@ -64,8 +64,8 @@ struct AttentionNode : torch::autograd::Function<AttentionNode> {
             ? at::empty_strided(sizes, {queries * heads * width, width, heads * width, 1}, at::kFloat)
             : at::empty(sizes, at::kFloat);
     for (std::int64_t i = 0; i < call.heads(); ++i)
-      attend(call.head(i), lines_of_head<const float>(addend.value_or(at::Tensor()), i),
-             lines_of_head<float>(y, i));
+      attend(call.head(i), matrix_of_head<const float>(addend.value_or(at::Tensor()), i),
+             matrix_of_head<float>(y, i));
     context->save_for_backward({query, key, value, call.weights});
     context->saved_data["scale"] = call.scale;
     context->saved_data["key"] = static_cast<std::int64_t>(call.dropout.key);
@@ -89,9 +89,9 @@ struct AttentionNode : torch::autograd::Function<AttentionNode> {
     const at::Tensor grad_y = with_dense_rows(gradients[0]), grad_query = empty_gradient_like(call.query);
     const at::Tensor grad_key = empty_gradient_like(call.key), grad_value = empty_gradient_like(call.value);
     for (std::int64_t i = 0; i < call.heads(); ++i) {
-      attend_back(call.head(i), lines_of_head<const float>(grad_y, i),
-                  {lines_of_head<float>(grad_query, i), lines_of_head<float>(grad_key, i),
-                   lines_of_head<float>(grad_value, i)});
+      attend_back(call.head(i), matrix_of_head<const float>(grad_y, i),
+                  {matrix_of_head<float>(grad_query, i), matrix_of_head<float>(grad_key, i),
+                   matrix_of_head<float>(grad_value, i)});
     }
     return {grad_query, grad_key, grad_value, at::Tensor(), at::Tensor()};
   }
@@ -122,7 +122,7 @@ bool is_causal_mask(const at::Tensor& mask, std::int64_t keys) {
               .item<bool>();
 }
 
-at::Tensor score_addend(const at::Tensor& mask, at::IntArrayRef scores) {
+at::Tensor additive_mask(const at::Tensor& mask, at::IntArrayRef scores) {
   std::vector<std::int64_t> sizes = mask.sizes().vec();
   sizes.back() = scores.back();
   const at::Tensor addend = mask.scalar_type() == at::kBool
@@ -149,7 +149,7 @@ at::Tensor fused_attention(const at::Tensor& query, const at::Tensor& key, const
   const bool skips_future =
       scores[2] == scores[3] && (is_causal || (mask && is_causal_mask(*mask, scores[3])));
   if (mask || is_causal != skips_future)
-    addend = score_addend(mask ? *mask : at::ones({scores[2], scores[3]}, at::kBool).tril(), scores);
+    addend = additive_mask(mask ? *mask : at::ones({scores[2], scores[3]}, at::kBool).tril(), scores);
   // Without a backward pass all heads share one buffer for their weights.
   const at::Tensor weights = at::GradMode::is_enabled()
                                  ? at::empty(scores, at::kFloat)

@@ -33,7 +33,7 @@ struct GroupShape {
 
 // Replaces the means and variances of one group's channels by the group's mean and inverse standard
 // deviation.
-void merge_moments(std::span<float> mean, std::span<float> variance, double epsilon) {
+void merge_channel_moments(std::span<float> mean, std::span<float> variance, double epsilon) {
   const auto count = static_cast<double>(mean.size());
   double centre = 0, spread = 0;
   for (const float value : mean) centre += static_cast<double>(value) / count;
@@ -63,7 +63,8 @@ struct GroupNormNode : torch::autograd::Function<GroupNormNode> {
       const std::span<float> mean = shape.row(means, example), inverse = shape.row(inverses, example);
       channel_moments(shape.image(x, example), shape.pixels, mean, inverse);
       for (std::size_t first = 0; first < shape.channels; first += shape.group)
-        merge_moments(mean.subspan(first, shape.group), inverse.subspan(first, shape.group), norm.epsilon);
+        merge_channel_moments(mean.subspan(first, shape.group), inverse.subspan(first, shape.group),
+                              norm.epsilon);
       for (std::size_t i = 0; i < shape.channels; ++i) {
         factor[i] = scales[i] * inverse[i];
         addend[i] = shifts[i] - mean[i] * factor[i];

@@ -30,8 +30,8 @@ void add_packed_product(const float* panels, std::size_t rows, std::size_t colum
   for (std::size_t k = 0; k < rows; k += kDepth) {
     const std::size_t depth = std::min(kDepth, rows - k);
     for (std::size_t column = 0; column < columns; column += width) {
-      add_all_rows(count, {x + k, rows, 1}, {panels + column * rows + k * width, width}, depth,
-                   {sum + column, columns, false});
+      add_product_of_all_rows(count, {x + k, rows, 1}, {panels + column * rows + k * width, width}, depth,
+                              {sum + column, columns, false});
     }
   }
 }

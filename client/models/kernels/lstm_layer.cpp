@@ -97,7 +97,7 @@ bool has_float_shape(const at::Tensor& tensor, at::IntArrayRef sizes) {
 
 }  // namespace
 
-LstmStates lstm_steps(const at::Tensor& sums, const at::Tensor& of_hidden, const LstmStates& start) {
+LstmStates run_lstm_recurrence(const at::Tensor& sums, const at::Tensor& of_hidden, const LstmStates& start) {
   constexpr auto kPanel = static_cast<std::int64_t>(kPanelColumns);
   const std::int64_t width = of_hidden.size(1), more = (kPanel - width % kPanel) % kPanel;
   if (more == 0) {
@@ -107,25 +107,25 @@ LstmStates lstm_steps(const at::Tensor& sums, const at::Tensor& of_hidden, const
   }
   // Pads the width with units that have no weights, and so stay at 0.
   const auto wider = [&](const at::Tensor& tensor) { return at::constant_pad_nd(tensor, {0, more}); };
-  const LstmStates states = lstm_steps(
+  const LstmStates states = run_lstm_recurrence(
       wider(sums.unflatten(2, {kGates, width})).contiguous().flatten(2),
       at::constant_pad_nd(of_hidden.unflatten(0, {kGates, width}), {0, more, 0, more}).flatten(0, 1),
       {wider(start.hidden), wider(start.cell)});
   return {states.hidden.narrow(2, 0, width), states.cell.narrow(1, 0, width)};
 }
 
-LstmStates lstm_direction(const at::Tensor& x, const LstmWeights& weights, const LstmStates& start) {
+LstmStates run_lstm_direction(const at::Tensor& x, const LstmWeights& weights, const LstmStates& start) {
   c10::optional<at::Tensor> bias;
   if (weights.input_bias.defined()) bias = weights.input_bias + weights.hidden_bias;
-  return lstm_steps(linear_layer(x.contiguous(), weights.of_input, bias), weights.of_hidden, start);
+  return run_lstm_recurrence(linear_layer(x.contiguous(), weights.of_input, bias), weights.of_hidden, start);
 }
 
 at::Tensor lstm_layer(const at::Tensor& x, const LstmWeights& weights) {
   const at::Tensor zeros = at::zeros({x.size(1), weights.of_hidden.size(1)}, at::kFloat);
-  return lstm_direction(x, weights, {zeros, zeros}).hidden;
+  return run_lstm_direction(x, weights, {zeros, zeros}).hidden;
 }
 
-bool LstmStack::fits() const {
+bool LstmStack::is_supported() const {
   const std::int64_t directions = bidirectional ? 2 : 1, each = has_biases ? 4 : 2;
   if (layers < 1 || layers > std::ssize(weights) || std::ssize(weights) != layers * directions * each ||
       start.size() != 2 || input.dim() != 3 || start[0].dim() != 3 || !has_float_shape(input, input.sizes()))

@@ -18,9 +18,9 @@ struct LstmStates {
 // Runs the recurrent half of an LSTM layer of any width, on floats in host memory. `sums` [steps, n, 4 *
 // width] is contiguous, has the inputs' part of the gates with the biases, and is overwritten. The states in
 // `start` are [n, width]. Returns all hidden states, [steps, n, width] and read-only, and the last cell.
-LstmStates lstm_steps(const at::Tensor& sums, const at::Tensor& of_hidden, const LstmStates& start);
+LstmStates run_lstm_recurrence(const at::Tensor& sums, const at::Tensor& of_hidden, const LstmStates& start);
 // Runs one direction of an LSTM layer on x [steps, n, in]. The biases may be undefined.
-LstmStates lstm_direction(const at::Tensor& x, const LstmWeights& weights, const LstmStates& start);
+LstmStates run_lstm_direction(const at::Tensor& x, const LstmWeights& weights, const LstmStates& start);
 
 // The arguments of at::lstm(), with the steps on the first axis.
 struct LstmStack {
@@ -32,8 +32,8 @@ struct LstmStack {
   bool training, bidirectional;
 
   // Returns whether run() supports these arguments: floats of valid shapes, without projections.
-  bool fits() const;
-  // Returns the results of at::lstm(). `direction` has the contract of lstm_direction().
+  bool is_supported() const;
+  // Returns the results of at::lstm(). `direction` has the contract of run_lstm_direction().
   using Direction = std::function<LstmStates(const at::Tensor&, const LstmWeights&, const LstmStates&)>;
   std::tuple<at::Tensor, at::Tensor, at::Tensor> run(const Direction& direction) const;
 };

@@ -15,7 +15,7 @@ std::size_t matrix_extent(const at::Tensor& matrix, int axis) {
 }
 
 // Views a matrix as a ProductFactor; not set unless its rows or columns are contiguous floats in host memory.
-std::optional<ProductFactor> as_factor(const at::Tensor& matrix) {
+std::optional<ProductFactor> as_product_factor(const at::Tensor& matrix) {
   if (!matrix.is_cpu() || matrix.scalar_type() != at::kFloat || matrix.dim() != 2 || matrix.numel() == 0)
     return std::nullopt;
   const bool transposed = matrix.stride(1) != 1;
@@ -27,7 +27,7 @@ std::optional<ProductFactor> as_factor(const at::Tensor& matrix) {
 // Returns out = a b as a MatrixProduct; not set if it is better left to ATen, which also reports bad shapes.
 std::optional<MatrixProduct> as_matrix_product(const at::Tensor& out, const at::Tensor& a,
                                                const at::Tensor& b) {
-  const auto left = as_factor(a), right = as_factor(b), result = as_factor(out);
+  const auto left = as_product_factor(a), right = as_product_factor(b), result = as_product_factor(out);
   if (!left || !right || !result || result->transposed || result->lines.step < matrix_extent(out, 1) ||
       a.size(1) != b.size(0) || out.size(0) != a.size(0) || out.size(1) != b.size(1) ||
       !products_beat_blas(std::min({matrix_extent(a, 0), matrix_extent(a, 1), matrix_extent(b, 1)})))
@@ -40,15 +40,15 @@ std::optional<MatrixProduct> as_matrix_product(const at::Tensor& out, const at::
                        {out.data_ptr<float>(), result->lines.step}};
 }
 
-at::Tensor last_axis_rows(const at::Tensor& x) { return x.reshape({-1, x.size(-1)}); }
+at::Tensor flatten_to_rows(const at::Tensor& x) { return x.reshape({-1, x.size(-1)}); }
 
 struct LinearNode : torch::autograd::Function<LinearNode> {
   static at::Tensor forward(torch::autograd::AutogradContext* context, const at::Tensor& x,
                             const at::Tensor& weight, const c10::optional<at::Tensor>& bias) {
     std::vector<std::int64_t> sizes = x.sizes().vec();
     sizes.back() = weight.size(0);
-    at::Tensor y = at::empty(sizes, at::kFloat), y_rows = last_axis_rows(y);
-    const at::Tensor x_rows = last_axis_rows(x);
+    at::Tensor y = at::empty(sizes, at::kFloat), y_rows = flatten_to_rows(y);
+    const at::Tensor x_rows = flatten_to_rows(x);
     if (auto product = as_matrix_product(y_rows, x_rows, weight.t())) {
       if (bias) product->bias = bias->data_ptr<float>();
       multiply_matrices(*product);
@@ -67,7 +67,7 @@ struct LinearNode : torch::autograd::Function<LinearNode> {
   static torch::autograd::variable_list backward(torch::autograd::AutogradContext* context,
                                                  const torch::autograd::variable_list& gradients) {
     const torch::autograd::variable_list saved = context->get_saved_variables();
-    const at::Tensor &x_rows = saved[0], &weight = saved[1], grad_y = last_axis_rows(gradients[0]);
+    const at::Tensor &x_rows = saved[0], &weight = saved[1], grad_y = flatten_to_rows(gradients[0]);
     const bool trains_bias = context->saved_data["bias"].toBool();
     at::Tensor grad_x, grad_weight, grad_bias;
     if (x_rows.defined()) {
@@ -84,7 +84,7 @@ struct LinearNode : torch::autograd::Function<LinearNode> {
       std::vector<std::int64_t> sizes = gradients[0].sizes().vec();
       sizes.back() = weight.size(1);
       grad_x = at::empty(sizes, at::kFloat);
-      multiply_into(last_axis_rows(grad_x), grad_y, weight);
+      multiply_into(flatten_to_rows(grad_x), grad_y, weight);
     }
     return {grad_x, grad_weight, grad_bias};
   }

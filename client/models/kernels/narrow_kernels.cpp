@@ -16,7 +16,8 @@ using Floats = hn::ScalableTag<float>;
 
 // Computes kOutputs outputs, two rows at a time (an odd last row twice). Ten sums fit into 16 registers.
 template <std::size_t kOutputs>
-void compute_outputs(NarrowShape shape, const float* x, const float* weight, const float* bias, float* y) {
+void compute_output_columns(NarrowShape shape, const float* x, const float* weight, const float* bias,
+                            float* y) {
   const Floats d;
   const std::size_t whole = shape.inputs - shape.inputs % hn::Lanes(d);
   for (std::size_t upper = 0; upper < shape.rows; upper += 2) {
@@ -48,9 +49,11 @@ void compute_outputs(NarrowShape shape, const float* x, const float* weight, con
   }
 }
 
-void compute_layer(NarrowShape shape, const float* x, const float* weight, const float* bias, float* y) {
-  constexpr decltype(&compute_outputs<1>) kKernels[]{
-      compute_outputs<1>, compute_outputs<2>, compute_outputs<3>, compute_outputs<4>, compute_outputs<5>};
+void compute_narrow_layer(NarrowShape shape, const float* x, const float* weight, const float* bias,
+                          float* y) {
+  constexpr decltype(&compute_output_columns<1>) kKernels[]{
+      compute_output_columns<1>, compute_output_columns<2>, compute_output_columns<3>,
+      compute_output_columns<4>, compute_output_columns<5>};
   for (std::size_t j = 0; j < shape.outputs; j += std::size(kKernels))
     kKernels[std::min(shape.outputs - j, std::size(kKernels)) - 1](shape, x, weight + j * shape.inputs,
                                                                    bias + j, y + j);
@@ -66,7 +69,7 @@ HWY_AFTER_NAMESPACE();
 #if HWY_ONCE
 namespace gossamer {
 
-HWY_EXPORT(compute_layer);
+HWY_EXPORT(compute_narrow_layer);
 HWY_EXPORT(beats_blas);
 
 bool is_narrow(const NarrowShape& shape) {
@@ -75,7 +78,7 @@ bool is_narrow(const NarrowShape& shape) {
 
 void narrow_forward(const NarrowShape& shape, const float* x, const float* weight, const float* bias,
                     float* y) {
-  HWY_DYNAMIC_DISPATCH(compute_layer)(shape, x, weight, bias, y);
+  HWY_DYNAMIC_DISPATCH(compute_narrow_layer)(shape, x, weight, bias, y);
 }
 
 }  // namespace gossamer

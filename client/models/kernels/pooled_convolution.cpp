@@ -16,7 +16,7 @@ PooledShape pooled_shape(const PooledConvolution& layer) {
           size(layer.x.size(2)), size(layer.x.size(3)), size(layer.padding)};
 }
 
-struct PooledNode : torch::autograd::Function<PooledNode> {
+struct PooledConvolutionNode : torch::autograd::Function<PooledConvolutionNode> {
   static at::Tensor forward(torch::autograd::AutogradContext* context, const at::Tensor& x,
                             const at::Tensor& weight, const at::Tensor& bias, std::int64_t padding) {
     at::Tensor winners;
@@ -83,7 +83,7 @@ at::Tensor pooled_convolution(const at::Tensor& x, const at::Tensor& weight, con
   const PooledConvolution layer{x.contiguous(), weight, padding};
   if (!layer.fits()) return max_pool2_relu(at::conv2d(x, weight, bias, 1, padding));
   if (!at::GradMode::is_enabled()) return layer.forward(bias, nullptr);
-  return PooledNode::apply(layer.x, weight, bias, padding);
+  return PooledConvolutionNode::apply(layer.x, weight, bias, padding);
 }
 
 }  // namespace gossamer

@@ -42,7 +42,7 @@ std::vector<std::size_t> window_corners(const PooledShape& shape) {
 // Forward: the lanes of a vector are output channels.
 
 // Packs the filters per vector of output channels: the bias, then the weights as [inputs, 5, 5, lanes].
-FloatBuffer filters_in_lanes(const PooledShape& shape, const float* weight, const float* bias) {
+FloatBuffer pack_filters_by_lane(const PooledShape& shape, const float* weight, const float* bias) {
   const std::size_t lanes = hn::Lanes(Floats()), taps = shape.inputs * kSide * kSide;
   FloatBuffer filters(hwy::RoundUpTo(shape.outputs, lanes) * (taps + 1), 0.0F);
   for (std::size_t first = 0; first < shape.outputs; first += lanes) {
@@ -127,7 +127,7 @@ void pad_planes(const PooledShape& shape, const float* image, float* padded) {
 void forward_pass(const PooledShape& shape, const float* x, const float* weight, const float* bias,
                   PooledOutput y) {
   const std::size_t lanes = hn::Lanes(Floats()), windows = shape.windows();
-  const FloatBuffer filters = filters_in_lanes(shape, weight, bias);
+  const FloatBuffer filters = pack_filters_by_lane(shape, weight, bias);
   const std::vector<std::size_t> corners = window_corners(shape);
   FloatBuffer padded(shape.inputs * shape.padded_height() * shape.padded_width(), 0.0F),
       values(windows * lanes);
@@ -158,24 +158,25 @@ void forward_pass(const PooledShape& shape, const float* x, const float* weight,
 // Backward: images and filters have their channels last, so the 5x5 patch under an output is five dense rows.
 // Both gradients are sums of scaled patches, one term per winner.
 
-struct Term {
+struct ScaledPatch {
   std::uint32_t patch;  // offset of the patch's first float
   float factor;
 };
 
 template <class Float>
-struct Rows {
+struct StridedRows {
   Float* values;
   std::size_t step;
 };
 
 template <class Tag, std::size_t kVectors>
-HWY_INLINE void add_strip(std::span<const Term> terms, Rows<const float> from, Rows<float> to) {
+HWY_INLINE void add_patch_strip(std::span<const ScaledPatch> terms, StridedRows<const float> from,
+                                StridedRows<float> to) {
   const Tag d;
   const std::size_t lanes = hn::Lanes(d);
   hn::Vec<Tag> sums[kSide * kVectors];
   for (auto& sum : sums) sum = hn::Zero(d);
-  for (const Term& term : terms) {
+  for (const ScaledPatch& term : terms) {
     const auto factor = hn::Set(d, term.factor);
 #pragma GCC unroll 10
     for (std::size_t i = 0; i < kSide * kVectors; ++i) {
@@ -192,20 +193,21 @@ HWY_INLINE void add_strip(std::span<const Term> terms, Rows<const float> from, R
 
 // Adds the terms to one patch with rows of `length` floats. Touches floats behind each row, up to the end of
 // a vector.
-HWY_INLINE void add_patches(std::span<const Term> terms, std::size_t length, Rows<const float> from,
-                            Rows<float> to) {
+HWY_INLINE void add_scaled_patches(std::span<const ScaledPatch> terms, std::size_t length,
+                                   StridedRows<const float> from, StridedRows<float> to) {
   if (terms.empty()) return;
-  if (length <= hn::Lanes(FewFloats())) return add_strip<FewFloats, 1>(terms, from, to);
+  if (length <= hn::Lanes(FewFloats())) return add_patch_strip<FewFloats, 1>(terms, from, to);
   const std::size_t lanes = hn::Lanes(Floats());
   std::size_t at = 0;
   for (; at + lanes < length; at += 2 * lanes)
-    add_strip<Floats, 2>(terms, {from.values + at, from.step}, {to.values + at, to.step});
-  if (at < length) add_strip<Floats, 1>(terms, {from.values + at, from.step}, {to.values + at, to.step});
+    add_patch_strip<Floats, 2>(terms, {from.values + at, from.step}, {to.values + at, to.step});
+  if (at < length)
+    add_patch_strip<Floats, 1>(terms, {from.values + at, from.step}, {to.values + at, to.step});
 }
 
 // One padded image and all filters with their channels last, zero at first.
-struct ChannelsLast {
-  explicit ChannelsLast(const PooledShape& of)
+struct ChannelsLastBuffers {
+  explicit ChannelsLastBuffers(const PooledShape& of)
       : shape(of),
         length(kSide * of.inputs),
         image_step(of.padded_width() * of.inputs),
@@ -256,7 +258,7 @@ struct ChannelsLast {
   FloatBuffer image, filters;
 };
 
-float sum_of_winners(PooledGradient grad_y, std::size_t count) {
+float sum_of_winner_gradients(PooledGradient grad_y, std::size_t count) {
   const Floats d;
   const hn::RebindToSigned<Floats> whole;
   Vector sums = hn::Zero(d);
@@ -272,9 +274,9 @@ float sum_of_winners(PooledGradient grad_y, std::size_t count) {
 
 void weight_gradient_pass(const PooledShape& shape, const float* x, PooledGradient grad_y, float* grad_weight,
                           float* grad_bias) {
-  ChannelsLast last(shape);
+  ChannelsLastBuffers last(shape);
   const std::size_t windows = shape.windows();
-  std::vector<Term> terms(windows);
+  std::vector<ScaledPatch> terms(windows);
   std::fill_n(grad_bias, shape.outputs, 0.0F);
   for (std::size_t example = 0; example < shape.examples; ++example, x += shape.image_floats()) {
     last.for_each_pixel([x](std::size_t index, float& pixel) { pixel = x[index]; });
@@ -286,9 +288,9 @@ void weight_gradient_pass(const PooledShape& shape, const float* x, PooledGradie
         terms[count] = {last.image_patch(i, static_cast<std::size_t>(winner)), grad_y.values[i]};
         count += static_cast<std::size_t>(winner != kNoWinner);
       }
-      add_patches({terms.data(), count}, last.length, {last.image.data(), last.image_step},
-                  {&last.filters[last.filter_patch(output)], last.filter_step});
-      grad_bias[output] += sum_of_winners(grad_y, windows);
+      add_scaled_patches({terms.data(), count}, last.length, {last.image.data(), last.image_step},
+                         {&last.filters[last.filter_patch(output)], last.filter_step});
+      grad_bias[output] += sum_of_winner_gradients(grad_y, windows);
       grad_y = {grad_y.values + windows, grad_y.winners + windows};
     }
   }
@@ -298,10 +300,10 @@ void weight_gradient_pass(const PooledShape& shape, const float* x, PooledGradie
 void input_gradient_pass(const PooledShape& shape, const float* weight, PooledGradient grad_y,
                          float* grad_x) {
   constexpr std::size_t kPlaces = kNoWinner, kLists = kPlaces + 1;  // lists per window; the last is unused
-  ChannelsLast last(shape);
+  ChannelsLastBuffers last(shape);
   last.for_each_weight([weight](std::size_t index, float& tap) { tap = weight[index]; });
   const std::size_t windows = shape.windows(), room = shape.outputs + 1;  // + 1 avoids cache conflicts
-  std::vector<Term, BufferAllocator<Term>> terms(windows * kLists * room);
+  std::vector<ScaledPatch, BufferAllocator<ScaledPatch>> terms(windows * kLists * room);
   std::vector<std::uint32_t> counts(windows * kLists);
   for (std::size_t example = 0; example < shape.examples; ++example, grad_x += shape.image_floats()) {
     std::ranges::fill(counts, 0U);
@@ -316,8 +318,9 @@ void input_gradient_pass(const PooledShape& shape, const float* weight, PooledGr
     for (std::size_t i = 0; i < windows; ++i) {
       for (std::size_t place = 0; place < kPlaces; ++place) {
         const std::size_t list = i * kLists + place;
-        add_patches({&terms[list * room], counts[list]}, last.length, {last.filters.data(), last.filter_step},
-                    {&last.image[last.image_patch(i, place)], last.image_step});
+        add_scaled_patches({&terms[list * room], counts[list]}, last.length,
+                           {last.filters.data(), last.filter_step},
+                           {&last.image[last.image_patch(i, place)], last.image_step});
       }
     }
     last.for_each_pixel([grad_x](std::size_t index, float sum) { grad_x[index] = sum; });

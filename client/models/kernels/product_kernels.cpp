@@ -44,7 +44,7 @@ struct PrefetchQueue {
 };
 
 // Rows of the left factor and of the result. Rows beyond `count` repeat the last one.
-struct Strip {
+struct RowStrip {
   std::array<const float*, kStripRows> left;
   std::array<float*, kStripRows> result;
   std::size_t count, step, depth;
@@ -54,7 +54,7 @@ struct Strip {
 };
 
 // Stores the end of a result row that does not fill a vector.
-HWY_NOINLINE void store_row_tail(const Strip& strip, RowVector sums, std::size_t column, std::size_t width,
+HWY_NOINLINE void store_row_tail(const RowStrip& strip, RowVector sums, std::size_t column, std::size_t width,
                                  float* to) {
   const RowFloats d;
   float lanes[kProductLanes] = {};
@@ -67,7 +67,7 @@ HWY_NOINLINE void store_row_tail(const Strip& strip, RowVector sums, std::size_t
 }
 
 template <std::size_t kRows, std::size_t kVectors>
-HWY_INLINE void add_outer_product(const Strip& strip, std::size_t k, const float* panel,
+HWY_INLINE void add_outer_product(const RowStrip& strip, std::size_t k, const float* panel,
                                   RowVector (&sums)[kRows][kVectors]) {
   const RowFloats d;
   RowVector right[kVectors];
@@ -80,7 +80,7 @@ HWY_INLINE void add_outer_product(const Strip& strip, std::size_t k, const float
 }
 
 template <std::size_t kRows, std::size_t kVectors, bool kWhole>
-HWY_INLINE void multiply_tile(const Strip& strip, const float* panel, std::size_t column,
+HWY_INLINE void multiply_tile(const RowStrip& strip, const float* panel, std::size_t column,
                               std::size_t columns) {
   const RowFloats d;
   constexpr std::size_t kWidth = kVectors * kProductLanes;
@@ -137,36 +137,36 @@ HWY_INLINE void multiply_tile(const Strip& strip, const float* panel, std::size_
 }
 
 // Returns the floats between panels. One spare line keeps them from competing for the same cache sets.
-HWY_INLINE std::size_t panel_step(std::size_t depth) { return (depth + 1) * kProductPanel; }
+HWY_INLINE std::size_t panel_stride(std::size_t depth) { return (depth + 1) * kProductPanel; }
 
 // Multiplies a strip by the last columns, which do not fill a panel.
 template <std::size_t kRows, std::size_t kVectors = kPanelVectors>
-HWY_NOINLINE void multiply_rest(const Strip& strip, const float* panel, std::size_t column,
-                                std::size_t columns) {
+HWY_NOINLINE void multiply_last_columns(const RowStrip& strip, const float* panel, std::size_t column,
+                                        std::size_t columns) {
   const std::size_t rest = columns - column;
   if (kVectors < kPanelVectors && rest == kVectors * kProductLanes) {
     multiply_tile<kRows, kVectors, true>(strip, panel, column, columns);
   } else if (rest > (kVectors - 1) * kProductLanes) {
     multiply_tile<kRows, kVectors, false>(strip, panel, column, columns);
   } else if constexpr (kVectors > 1) {
-    multiply_rest<kRows, kVectors - 1>(strip, panel, column, columns);
+    multiply_last_columns<kRows, kVectors - 1>(strip, panel, column, columns);
   }
 }
 
 template <std::size_t kRows = kStripRows>
-HWY_NOINLINE void multiply_strip(const Strip& strip, const float* panels, std::size_t columns) {
+HWY_NOINLINE void multiply_strip(const RowStrip& strip, const float* panels, std::size_t columns) {
   if constexpr (kRows > 2) {
     if (strip.count <= kRows - 2) return multiply_strip<kRows - 2>(strip, panels, columns);
   }
   std::size_t column = 0;
-  for (; column + kProductPanel <= columns; column += kProductPanel, panels += panel_step(strip.depth))
+  for (; column + kProductPanel <= columns; column += kProductPanel, panels += panel_stride(strip.depth))
     multiply_tile<kRows, kPanelVectors, true>(strip, panels, column, columns);
-  if (column < columns) multiply_rest<kRows>(strip, panels, column, columns);
+  if (column < columns) multiply_last_columns<kRows>(strip, panels, column, columns);
 }
 
 // Transposes four lines of `length` floats into the first four floats of to[0] .. to[length - 1].
-HWY_INLINE void transpose_four(const std::array<const float*, 4>& from, std::size_t length,
-                               MatrixLines<float> to) {
+HWY_INLINE void transpose_four_lines(const std::array<const float*, 4>& from, std::size_t length,
+                                     MatrixLines<float> to) {
   const hn::Full128<float> d;
   const hn::Full128<std::uint64_t> pairs;
   std::size_t i = 0;
@@ -198,7 +198,8 @@ HWY_INLINE void transpose_block(MatrixLines<const float> from, std::size_t rows,
                                 MatrixLines<float> to) {
   std::size_t row = 0;
   for (; row + 4 <= rows; row += 4)
-    transpose_four({from[row], from[row + 1], from[row + 2], from[row + 3]}, columns, submatrix(to, 0, row));
+    transpose_four_lines({from[row], from[row + 1], from[row + 2], from[row + 3]}, columns,
+                         submatrix(to, 0, row));
   for (; row < rows; ++row) {
     for (std::size_t column = 0; column < columns; ++column) to[column][row] = from[row][column];
   }
@@ -222,7 +223,7 @@ HWY_INLINE void prefetch_floats(const float* from, std::size_t count) {
   hwy::Prefetch(from + count - 1);
 }
 
-struct Block {
+struct ProductBlock {
   std::size_t first, depth;  // the block's range along the summed axis
   std::size_t column, columns;
 };
@@ -242,8 +243,8 @@ HWY_INLINE void transpose_panel(MatrixLines<const float> from, std::size_t lines
 }
 
 // Packs a block of the right factor as [panel][depth][kProductPanel]. The last panel's vectors are 0-padded.
-void pack_right(const ProductFactor& right, const Block& block, float* panels) {
-  const std::size_t step = panel_step(block.depth), whole = block.columns / kProductPanel;
+void pack_right_factor(const ProductFactor& right, const ProductBlock& block, float* panels) {
+  const std::size_t step = panel_stride(block.depth), whole = block.columns / kProductPanel;
   const std::size_t rest = block.columns % kProductPanel,
                     last_width = parts_of(rest, kProductLanes) * kProductLanes;
   float* const last = panels + whole * step;
@@ -270,7 +271,7 @@ void pack_right(const ProductFactor& right, const Block& block, float* panels) {
 }
 
 // Packs the lines of a transposed left factor as [strip][depth][kStripRows].
-void pack_left(MatrixLines<const float> lines, std::size_t rows, std::size_t depth, float* strips) {
+void pack_left_factor(MatrixLines<const float> lines, std::size_t rows, std::size_t depth, float* strips) {
   for (std::size_t k = 0; k < depth; ++k) {
     const float* const from = lines[k];
     prefetch_floats(lines[std::min(k + kLinesAhead, depth - 1)], rows);
@@ -283,7 +284,7 @@ void pack_left(MatrixLines<const float> lines, std::size_t rows, std::size_t dep
 }
 
 // Adds the sum of each of the strip's rows to `to`. The strip must be packed, so its rows are interleaved.
-HWY_INLINE void add_row_sums(const Strip& strip, float* to) {
+HWY_INLINE void add_row_sums(const RowStrip& strip, float* to) {
   std::array<float, 8 * kStripRows> sums{};
   const float* const values = strip.left[0];
   const std::size_t size = strip.depth * kStripRows;
@@ -299,7 +300,7 @@ HWY_INLINE void add_row_sums(const Strip& strip, float* to) {
 }
 
 // Queues the prefetches of the strip at `row`: the next strip's rows, or its share of the next rows to pack.
-HWY_INLINE void queue_prefetches(const MatrixProduct& product, const Block& block, std::size_t row,
+HWY_INLINE void queue_prefetches(const MatrixProduct& product, const ProductBlock& block, std::size_t row,
                                  PrefetchQueue& queue) {
   const ProductFactor& left = product.left;
   queue.next = queue.end = 0;
@@ -313,13 +314,14 @@ HWY_INLINE void queue_prefetches(const MatrixProduct& product, const Block& bloc
     queue.add(left.lines[block.first + k] + next, std::min(kBlockRows, product.rows - next));
 }
 
-void multiply_block(const MatrixProduct& product, const Block& block, const float* panels, float* strips) {
+void multiply_block(const MatrixProduct& product, const ProductBlock& block, const float* panels,
+                    float* strips) {
   const ProductFactor& left = product.left;
   const bool adds_bias = block.first == 0 && product.bias != nullptr;
   const bool queues = kHasAvx512 && block.columns >= kProductPanel &&
                       product.rows * (product.depth + product.columns) > kBlockFloats;
   PrefetchQueue prefetches;
-  Strip strip{};
+  RowStrip strip{};
   strip.prefetches = &prefetches;
   strip.step = left.transposed ? kStripRows : 1;
   strip.depth = block.depth;
@@ -329,8 +331,8 @@ void multiply_block(const MatrixProduct& product, const Block& block, const floa
   for (std::size_t row = 0; row < product.rows; row += kStripRows) {
     const std::size_t packed = row % kBlockRows;
     if (left.transposed && packed == 0) {
-      pack_left(submatrix(left.lines, block.first, row), std::min(kBlockRows, product.rows - row),
-                block.depth, strips);
+      pack_left_factor(submatrix(left.lines, block.first, row), std::min(kBlockRows, product.rows - row),
+                       block.depth, strips);
     }
     strip.count = std::min(kStripRows, product.rows - row);
     for (std::size_t r = 0; r < kStripRows; ++r) {
@@ -349,14 +351,14 @@ void multiply_blocks(const MatrixProduct& product) {
   const std::size_t depth = parts_of(product.depth, parts_of(product.depth, kBlockDepth));
   const std::size_t all_panels = parts_of(product.columns, kProductPanel);
   const std::size_t panels = parts_of(all_panels, parts_of(all_panels, kBlockFloats / kProductPanel / depth));
-  const std::size_t right_size = panels * panel_step(depth) + kStepsAhead * kProductPanel,
+  const std::size_t right_size = panels * panel_stride(depth) + kStepsAhead * kProductPanel,
                     columns = panels * kProductPanel;
   FloatBuffer packed(right_size + (product.left.transposed ? kBlockRows * depth : 0));
   for (std::size_t column = 0; column < product.columns; column += columns) {
     for (std::size_t first = 0; first < product.depth; first += depth) {
-      const Block block{first, std::min(depth, product.depth - first), column,
-                        std::min(columns, product.columns - column)};
-      pack_right(product.right, block, packed.data());
+      const ProductBlock block{first, std::min(depth, product.depth - first), column,
+                               std::min(columns, product.columns - column)};
+      pack_right_factor(product.right, block, packed.data());
       multiply_block(product, block, packed.data(), packed.data() + right_size);
     }
   }

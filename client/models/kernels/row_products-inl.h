@@ -39,7 +39,7 @@ struct Panel {
   const float* values;
   std::size_t step;
 };
-struct PanelSum {
+struct PanelAccumulator {
   float* values;
   std::size_t step;
   bool fresh;  // overwrite the values instead of adding to them
@@ -47,7 +47,7 @@ struct PanelSum {
 
 // sum += x * panel over `depth`, for kRows rows.
 template <std::size_t kRows>
-HWY_INLINE void add_rows_product(RowFactor x, Panel panel, std::size_t depth, PanelSum sum) {
+HWY_INLINE void add_rows_product(RowFactor x, Panel panel, std::size_t depth, PanelAccumulator sum) {
   const RowFloats d;
   const std::size_t lanes = hn::Lanes(d);
   RowVector left[kRows], right[kRows];
@@ -71,20 +71,22 @@ HWY_INLINE void add_rows_product(RowFactor x, Panel panel, std::size_t depth, Pa
 
 // Calls add_rows_product() for a row count from 1 to kMost that is known only at run time.
 template <std::size_t kMost = kRowsAtOnce>
-HWY_INLINE void add_some_rows(std::size_t rows, RowFactor x, Panel panel, std::size_t depth, PanelSum sum) {
+HWY_INLINE void add_product_of_few_rows(std::size_t rows, RowFactor x, Panel panel, std::size_t depth,
+                                        PanelAccumulator sum) {
   if constexpr (kMost > 0) {
     if (rows == kMost) return add_rows_product<kMost>(x, panel, depth, sum);
-    add_some_rows<kMost - 1>(rows, x, panel, depth, sum);
+    add_product_of_few_rows<kMost - 1>(rows, x, panel, depth, sum);
   }
 }
 
 // Computes sum += x * panel for any number of rows, in groups of about equal size.
-HWY_INLINE void add_all_rows(std::size_t rows, RowFactor x, Panel panel, std::size_t depth, PanelSum sum) {
+HWY_INLINE void add_product_of_all_rows(std::size_t rows, RowFactor x, Panel panel, std::size_t depth,
+                                        PanelAccumulator sum) {
   const std::size_t parts = (rows + kRowsAtOnce - 1) / kRowsAtOnce;
   for (std::size_t part = 0; part < parts; ++part) {
     const std::size_t begin = rows * part / parts, end = rows * (part + 1) / parts;
-    add_some_rows(end - begin, {x.values + begin * x.row_step, x.row_step, x.step}, panel, depth,
-                  {sum.values + begin * sum.step, sum.step, sum.fresh});
+    add_product_of_few_rows(end - begin, {x.values + begin * x.row_step, x.row_step, x.step}, panel, depth,
+                            {sum.values + begin * sum.step, sum.step, sum.fresh});
   }
 }
 

@@ -43,7 +43,7 @@ struct DepthwiseNode : torch::autograd::Function<DepthwiseNode> {
 struct PointwiseNode : torch::autograd::Function<PointwiseNode> {
   static at::Tensor product(const at::Tensor& x, const at::Tensor& matrix) {
     at::Tensor y = empty_channels_last({x.size(0), matrix.size(1), x.size(2), x.size(3)});
-    multiply_into(pixel_rows(y), pixel_rows(x), matrix);
+    multiply_into(as_pixel_rows(y), as_pixel_rows(x), matrix);
     return y;
   }
 
@@ -56,7 +56,7 @@ struct PointwiseNode : torch::autograd::Function<PointwiseNode> {
     const variable_list saved = context->get_saved_variables();
     const at::Tensor &x = saved[0], &matrix = saved[1], grad_y = channels_last(gradients[0]);
     return {x.requires_grad() ? product(grad_y, matrix) : at::Tensor(),
-            matrix.requires_grad() ? at::mm(pixel_rows(grad_y).t(), pixel_rows(x)) : at::Tensor()};
+            matrix.requires_grad() ? at::mm(as_pixel_rows(grad_y).t(), as_pixel_rows(x)) : at::Tensor()};
   }
 };
 

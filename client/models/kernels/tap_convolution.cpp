@@ -29,13 +29,13 @@ std::optional<TapAxis> tap_axis(const at::Tensor& x, const at::Tensor& weight,
   return result;
 }
 
-struct TapNode : torch::autograd::Function<TapNode> {
+struct TapConvolutionNode : torch::autograd::Function<TapConvolutionNode> {
   static at::Tensor forward(torch::autograd::AutogradContext* context, const at::Tensor& x,
                             const at::Tensor& weight, const c10::optional<at::Tensor>& bias,
                             const TapShape& shape) {
     const auto number = [](std::size_t value) { return static_cast<std::int64_t>(value); };
     const at::Tensor image = channels_last(x),
-                     arranged = at::empty({number(arranged_size(shape))}, at::kFloat);
+                     arranged = at::empty({number(arranged_weight_size(shape))}, at::kFloat);
     arrange_weight(shape, weight.data_ptr<float>(), arranged.data_ptr<float>());
     at::Tensor y = empty_channels_last(
         {x.size(0), weight.size(0), number(shape.height.output()), number(shape.width.output())});
@@ -71,7 +71,7 @@ struct TapNode : torch::autograd::Function<TapNode> {
                           grad_weight.data_ptr<float>());
     }
     return {grad_x, grad_weight,
-            context->saved_data["bias"].toBool() ? pixel_rows(grad_y).sum(0) : at::Tensor(), at::Tensor()};
+            context->saved_data["bias"].toBool() ? as_pixel_rows(grad_y).sum(0) : at::Tensor(), at::Tensor()};
   }
 };
 
@@ -102,7 +102,7 @@ bool taps_are_faster(const TapShape& shape) {
 
 at::Tensor tap_convolution(const at::Tensor& x, const at::Tensor& weight,
                            const c10::optional<at::Tensor>& bias, const TapShape& shape) {
-  return TapNode::apply(x, weight, bias, shape);
+  return TapConvolutionNode::apply(x, weight, bias, shape);
 }
 
 }  // namespace gossamer

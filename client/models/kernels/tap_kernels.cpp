@@ -22,7 +22,7 @@ std::size_t input_pixels(const TapShape& shape) { return shape.height.input * sh
 std::size_t output_pixels(const TapShape& shape) { return shape.height.output() * shape.width.output(); }
 
 // Returns the input coordinate that a tap reads for an output; one before the image wraps to a large number.
-std::size_t tap_input(const TapAxis& axis, std::size_t output, std::size_t tap) {
+std::size_t input_coordinate_of_tap(const TapAxis& axis, std::size_t output, std::size_t tap) {
   return output * axis.stride + tap * axis.dilation - axis.padding;
 }
 
@@ -33,8 +33,8 @@ struct OutputRange {
 
 OutputRange unpadded_outputs(const TapAxis& axis, std::size_t tap) {
   OutputRange range{0, axis.output()};
-  while (range.size() > 0 && tap_input(axis, range.begin, tap) >= axis.input) ++range.begin;
-  while (range.size() > 0 && tap_input(axis, range.end - 1, tap) >= axis.input) --range.end;
+  while (range.size() > 0 && input_coordinate_of_tap(axis, range.begin, tap) >= axis.input) ++range.begin;
+  while (range.size() > 0 && input_coordinate_of_tap(axis, range.end - 1, tap) >= axis.input) --range.end;
   return range;
 }
 
@@ -52,7 +52,7 @@ std::vector<std::uint32_t> used_taps(const TapShape& shape) {
   return taps;
 }
 
-std::size_t group_size(const TapShape& shape) {
+std::size_t examples_per_group(const TapShape& shape) {
   return std::clamp<std::size_t>(kGroupPixels / output_pixels(shape), 1, shape.examples);
 }
 
@@ -63,8 +63,8 @@ struct ExampleGroup {
 
 std::vector<ExampleGroup> example_groups(const TapShape& shape) {
   std::vector<ExampleGroup> groups;
-  for (std::size_t first = 0; first < shape.examples; first += group_size(shape)) {
-    groups.push_back({std::min(group_size(shape), shape.examples - first),
+  for (std::size_t first = 0; first < shape.examples; first += examples_per_group(shape)) {
+    groups.push_back({std::min(examples_per_group(shape), shape.examples - first),
                       first * input_pixels(shape) * shape.in, first * output_pixels(shape) * shape.out});
   }
   return groups;
@@ -78,7 +78,7 @@ struct TapPixels {
 
 std::vector<TapPixels> tap_pixels(const TapShape& shape) {
   const TapAxis &height = shape.height, &width = shape.width;
-  const std::size_t examples = group_size(shape), output_rows = height.output(),
+  const std::size_t examples = examples_per_group(shape), output_rows = height.output(),
                     output_columns = width.output();
   std::vector<TapPixels> all;
   for (const std::size_t tap : used_taps(shape)) {
@@ -89,10 +89,12 @@ std::vector<TapPixels> tap_pixels(const TapShape& shape) {
     pixels.outputs.reserve(examples * pixels.per_example);
     for (std::size_t example = 0; example < examples; ++example) {
       for (std::size_t row = rows.begin; row < rows.end; ++row) {
-        const std::size_t input = (example * height.input + tap_input(height, row, tap_row)) * width.input;
+        const std::size_t input =
+            (example * height.input + input_coordinate_of_tap(height, row, tap_row)) * width.input;
         const std::size_t output = (example * output_rows + row) * output_columns;
         for (std::size_t column = columns.begin; column < columns.end; ++column) {
-          pixels.inputs.push_back(static_cast<std::uint32_t>(input + tap_input(width, column, tap_column)));
+          pixels.inputs.push_back(
+              static_cast<std::uint32_t>(input + input_coordinate_of_tap(width, column, tap_column)));
           pixels.outputs.push_back(static_cast<std::uint32_t>(output + column));
         }
       }
@@ -142,12 +144,12 @@ class PatchRows {
       const std::size_t column = pixel % columns, row = pixel / columns % rows,
                         example = pixel / columns / rows;
       for (std::size_t tap = 0; tap < width.kernel;) {
-        const std::size_t left = tap_input(width, column, tap);
+        const std::size_t left = input_coordinate_of_tap(width, column, tap);
         const bool inside = left < width.input;
         const std::size_t taps =
             inside && width.dilation == 1 ? std::min(width.kernel - tap, width.input - left) : 1;
         for (std::size_t tap_row = 0; inside && tap_row < height.kernel; ++tap_row) {
-          const std::size_t top = tap_input(height, row, tap_row);
+          const std::size_t top = input_coordinate_of_tap(height, row, tap_row);
           if (top >= height.input) continue;
           use(values_.data() + (pixel - first_) * length_ + (tap_row * width.kernel + tap) * shape_.in,
               ((example * height.input + top) * width.input + left) * shape_.in, taps * shape_.in);
@@ -163,7 +165,7 @@ class PatchRows {
 };
 
 // The inverse of arrange_weight(), with zeros for the unused taps.
-void restore_weight(const TapShape& shape, const float* arranged, float* weight) {
+void restore_weight_order(const TapShape& shape, const float* arranged, float* weight) {
   const std::vector<std::uint32_t> taps = used_taps(shape);
   const std::size_t step = tap_count(shape);
   for (std::size_t out = 0; out < shape.out; ++out, weight += shape.in * step) {
@@ -186,7 +188,9 @@ bool is_mostly_padding(const TapShape& shape) {
   return 2 * inside < tap_count(shape) * output_pixels(shape);
 }
 
-std::size_t arranged_size(const TapShape& shape) { return shape.out * used_taps(shape).size() * shape.in; }
+std::size_t arranged_weight_size(const TapShape& shape) {
+  return shape.out * used_taps(shape).size() * shape.in;
+}
 
 void arrange_weight(const TapShape& shape, const float* weight, float* arranged) {
   const std::vector<std::uint32_t> taps = used_taps(shape);
@@ -204,7 +208,7 @@ void arrange_weight(const TapShape& shape, const float* weight, float* arranged)
 
 void convolve_taps(const TapShape& shape, const float* x, const float* arranged, const float* bias,
                    float* y) {
-  const std::size_t length = arranged_size(shape) / shape.out;
+  const std::size_t length = arranged_weight_size(shape) / shape.out;
   if (uses_patches(shape)) {
     for (PatchRows patches(shape); patches.next();) {
       const MatrixLines<float> result{y + patches.first() * shape.out, shape.out};
@@ -236,7 +240,7 @@ void convolve_taps(const TapShape& shape, const float* x, const float* arranged,
 }
 
 void convolve_taps_back(const TapShape& shape, const float* grad_y, const float* arranged, float* grad_x) {
-  const std::size_t length = arranged_size(shape) / shape.out;
+  const std::size_t length = arranged_weight_size(shape) / shape.out;
   std::fill_n(grad_x, shape.examples * input_pixels(shape) * shape.in, 0.0F);
   if (uses_patches(shape)) {
     for (PatchRows patches(shape); patches.next();) {
@@ -259,7 +263,7 @@ void convolve_taps_back(const TapShape& shape, const float* grad_y, const float*
 }
 
 void tap_weight_gradient(const TapShape& shape, const float* x, const float* grad_y, float* grad_weight) {
-  FloatBuffer sums(arranged_size(shape));
+  FloatBuffer sums(arranged_weight_size(shape));
   const std::size_t length = sums.size() / shape.out;
   float keep = 0;
   if (uses_patches(shape)) {
@@ -286,7 +290,7 @@ void tap_weight_gradient(const TapShape& shape, const float* x, const float* gra
       keep = 1;
     }
   }
-  restore_weight(shape, sums.data(), grad_weight);
+  restore_weight_order(shape, sums.data(), grad_weight);
 }
 
 }  // namespace gossamer

@@ -21,8 +21,8 @@ struct TapShape {
 // Returns whether more than half of all products of a tap and a pixel see padding.
 bool is_mostly_padding(const TapShape& shape);
 
-// arrange_weight() reorders a weight [out, in, height, width] for the kernels, into arranged_size() floats.
-std::size_t arranged_size(const TapShape& shape);
+// arrange_weight() reorders a weight [out, in, height, width] into arranged_weight_size() floats.
+std::size_t arranged_weight_size(const TapShape& shape);
 void arrange_weight(const TapShape& shape, const float* weight, float* arranged);
 
 // Computes the forward pass with an arranged weight. `bias` is null or [out].

@@ -44,7 +44,7 @@ std::map<std::string, Grid> grids_of_layer_inputs(const NetworkModel& model) {
   if (ranges.empty()) return grids;
   for (const Block& block : model.network().blocks) {
     for (const Operation& operation : block.operations) {
-      if (!has_weight_rows(operation) && operation.kind != Operation::Kind::add) continue;
+      if (!is_dense_or_convolution(operation) && operation.kind != Operation::Kind::add) continue;
       for (const std::string& input : operation.inputs) grids[input] = grid_of(ranges.at(input));
     }
   }
@@ -101,7 +101,7 @@ at::Tensor forward_rounded(Model& model, const at::Tensor& features) {
   const std::map<std::string, Grid> grids = grids_of_layer_inputs(dynamic_cast<const NetworkModel&>(model));
   if (grids.empty()) return model.forward(features);
   const auto round_weight = [](const Operation& operation, std::size_t index, const at::Tensor& tensor) {
-    return index == 0 && has_weight_rows(operation) ? rounded_weight(tensor) : tensor;
+    return index == 0 && is_dense_or_convolution(operation) ? rounded_weight(tensor) : tensor;
   };
   const auto round_output = [&](const std::string& name, const at::Tensor& output) {
     const auto grid = grids.find(name);

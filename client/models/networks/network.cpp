@@ -12,7 +12,7 @@ std::int64_t element_count(const std::vector<std::int64_t>& shape) {
 
 std::int64_t NetworkTensor::size() const { return element_count(shape); }
 
-bool has_weight_rows(const Operation& operation) {
+bool is_dense_or_convolution(const Operation& operation) {
   return operation.kind == Operation::Kind::convolution || operation.kind == Operation::Kind::dense;
 }
 

@@ -61,7 +61,7 @@ struct Operation {
 };
 
 // Returns whether the operation is a convolution or a dense layer, with a weight row per output channel.
-bool has_weight_rows(const Operation& operation);
+bool is_dense_or_convolution(const Operation& operation);
 
 // A group of operations, such as a residual block. Only its last output passes to the next block.
 struct Block {

@@ -24,8 +24,8 @@ NetworkBuilder& NetworkBuilder::append(Operation operation) {
   return *this;
 }
 
-NetworkBuilder& NetworkBuilder::append_plain(Operation::Kind kind, const char* suffix,
-                                             std::vector<std::int64_t> shape) {
+NetworkBuilder& NetworkBuilder::append_without_weights(Operation::Kind kind, const char* suffix,
+                                                       std::vector<std::int64_t> shape) {
   return append({.kind = kind, .name = layer_ + suffix, .shape = std::move(shape)});
 }
 
@@ -105,7 +105,7 @@ NetworkBuilder& NetworkBuilder::lstm(const std::string& module, std::int64_t lay
 }
 
 NetworkBuilder& NetworkBuilder::reshape(const std::vector<std::int64_t>& shape) {
-  return shape == this->shape() ? *this : append_plain(Operation::Kind::reshape, ".reshape", shape);
+  return shape == this->shape() ? *this : append_without_weights(Operation::Kind::reshape, ".reshape", shape);
 }
 
 NetworkBuilder& NetworkBuilder::flatten() { return reshape({element_count(shape())}); }
@@ -117,9 +117,13 @@ NetworkBuilder& NetworkBuilder::crop(std::int64_t size) {
                  .kernel = size});
 }
 
-NetworkBuilder& NetworkBuilder::relu() { return append_plain(Operation::Kind::relu, ".relu", shape()); }
+NetworkBuilder& NetworkBuilder::relu() {
+  return append_without_weights(Operation::Kind::relu, ".relu", shape());
+}
 
-NetworkBuilder& NetworkBuilder::tanh() { return append_plain(Operation::Kind::tanh, ".tanh", shape()); }
+NetworkBuilder& NetworkBuilder::tanh() {
+  return append_without_weights(Operation::Kind::tanh, ".tanh", shape());
+}
 
 NetworkBuilder& NetworkBuilder::max_pool(std::int64_t kernel, std::int64_t stride) {
   const auto after = [&](std::size_t axis) { return (shape().at(axis) - kernel) / stride + 1; };
@@ -131,7 +135,7 @@ NetworkBuilder& NetworkBuilder::max_pool(std::int64_t kernel, std::int64_t strid
 }
 
 NetworkBuilder& NetworkBuilder::mean() {
-  return append_plain(Operation::Kind::mean, ".mean", {shape().front()});
+  return append_without_weights(Operation::Kind::mean, ".mean", {shape().front()});
 }
 
 NetworkBuilder& NetworkBuilder::dropout(double rate) {

@@ -51,7 +51,8 @@ class NetworkBuilder {
 
  private:
   NetworkBuilder& append(Operation operation);
-  NetworkBuilder& append_plain(Operation::Kind kind, const char* suffix, std::vector<std::int64_t> shape);
+  NetworkBuilder& append_without_weights(Operation::Kind kind, const char* suffix,
+                                         std::vector<std::int64_t> shape);
   std::string declare(NetworkTensor tensor);
   std::string declare_uniform(const std::string& name, std::vector<std::int64_t> shape, std::int64_t fan_in);
 

@@ -24,14 +24,14 @@ struct NetworkModel::Step {
 
 namespace {
 
-bool is_random(const Operation& operation) {
+bool draws_random_numbers(const Operation& operation) {
   return operation.kind == Operation::Kind::crop || operation.kind == Operation::Kind::dropout;
 }
 
 bool is_norm(const Operation& operation) { return operation.kind == Operation::Kind::batch_norm; }
 
 // Advances `rng` past the numbers that random_crop() or dropout() would draw for `examples` examples.
-void skip_draws(const Network& network, const Operation& operation, std::int64_t examples, Rng& rng) {
+void skip_random_draws(const Network& network, const Operation& operation, std::int64_t examples, Rng& rng) {
   if (operation.kind == Operation::Kind::dropout) {
     for (std::int64_t i = examples * element_count(operation.shape); i > 0; --i) rng.uniform_float();
     return;
@@ -43,7 +43,7 @@ void skip_draws(const Network& network, const Operation& operation, std::int64_t
 
 // A dense layer of a stage: it adds to its weight's gradient in place, if there is one. Autograd would first
 // make a second tensor of that size, for every micro-batch.
-struct AccumulatingDense : torch::autograd::Function<AccumulatingDense> {
+struct DenseWithInPlaceGradient : torch::autograd::Function<DenseWithInPlaceGradient> {
   static at::Tensor forward(torch::autograd::AutogradContext* context, const at::Tensor& x,
                             const at::Tensor& weight, const at::Tensor& bias, bool relu) {
     at::Tensor y = relu ? dense_relu(x, weight, bias) : dense(x, weight, bias);
@@ -77,7 +77,8 @@ NetworkModel::NetworkModel(const Options& options, Network network, BlockRange b
     : NativeModel(options), network_(std::move(network)), blocks_(blocks) {
   if (blocks.first >= blocks.end || blocks.end > network_.blocks.size())
     throw std::invalid_argument("the network has no such blocks");
-  for (const Block& block : network_.blocks) has_draws_ |= std::ranges::any_of(block.operations, is_random);
+  for (const Block& block : network_.blocks)
+    has_draws_ |= std::ranges::any_of(block.operations, draws_random_numbers);
   declare_tensors();
   seal();
   set_hooks({});
@@ -195,10 +196,10 @@ void NetworkModel::begin_batch(std::int64_t examples) {
   examples_left_ = examples;
   for (std::size_t i = 0; i < network_.blocks.size(); ++i) {
     for (const Operation& operation : network_.blocks[i].operations) {
-      if (!is_random(operation)) continue;
+      if (!draws_random_numbers(operation)) continue;
       if (i >= blocks_.first && i < blocks_.end)
         std::ranges::find(steps_[i - blocks_.first], &operation, &Step::operation)->draws = randomness();
-      skip_draws(network_, operation, examples, randomness());
+      skip_random_draws(network_, operation, examples, randomness());
     }
   }
 }
@@ -252,7 +253,7 @@ at::Tensor NetworkModel::run(Step& step, const at::Tensor& x, const at::Tensor& 
       const at::Tensor rows = x.dim() > 2 ? x.reshape({-1, x.size(-1)}) : x;
       const Layer layer = layer_of(step);
       if (blocks_ != network_.whole() && !has_hooks() && !tracing() && at::GradMode::is_enabled())
-        return reshape_batch(AccumulatingDense::apply(rows, layer.weight, layer.bias, step.relu),
+        return reshape_batch(DenseWithInPlaceGradient::apply(rows, layer.weight, layer.bias, step.relu),
                              operation.shape);
       return reshape_batch(step.relu ? apply_dense_relu(rows, layer) : apply_dense(rows, layer),
                            operation.shape);
@@ -288,7 +289,7 @@ at::Tensor NetworkModel::run_convolution(const Step& step, const at::Tensor& x) 
   at::Tensor y;
   if (step.tensors.size() == 2) {
     y = apply_convolution(x, layer_of(step), operation.padding, operation.stride);
-  } else if (x.is_cpu() && is_narrow_shortcut(weight(step, 0), operation.stride)) {
+  } else if (x.is_cpu() && needs_channels_first(weight(step, 0), operation.stride)) {
     y = at::conv2d(channels_first(x), weight(step, 0), /*bias=*/{}, operation.stride, operation.padding);
   } else {
     // A batch norm follows, which works with the channels last.

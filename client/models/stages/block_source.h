@@ -33,6 +33,6 @@ at::Tensor view_of_tensor(const TensorSpec& tensor, std::span<const float> value
 
 // Copies the tensors of `part`, some blocks of `whole`, from a file of the whole model's weights. The other
 // tensors are only mapped. Throws FileError.
-void load_part(Model& part, const ModelOutline& whole, const std::string& path);
+void load_part_weights(Model& part, const ModelOutline& whole, const std::string& path);
 
 }  // namespace gossamer

@@ -13,7 +13,7 @@ namespace {
 
 constexpr double kImpossible = std::numeric_limits<double>::infinity();
 
-bool can_cut_behind(const ModelOutline& model, std::size_t block) {
+bool can_cut_after(const ModelOutline& model, std::size_t block) {
   return block + 1 < model.blocks.size() && model.blocks[block].no_cut_behind.empty();
 }
 
@@ -53,7 +53,7 @@ std::pair<std::vector<BlockRange>, double> balance_stages(const ModelOutline& mo
   best[0][0].cost = 0;
   for (std::size_t stage = 0; stage < stages; ++stage) {
     for (std::size_t end = 1; end <= blocks; ++end) {
-      if (stage + 1 < stages ? !can_cut_behind(model, end - 1) : end != blocks) continue;
+      if (stage + 1 < stages ? !can_cut_after(model, end - 1) : end != blocks) continue;
       for (std::size_t first = 0; first < end; ++first) {
         if (best[stage][first].cost == kImpossible) continue;
         const double highest = std::max(best[stage][first].cost, cost(stage, {first, end}));
@@ -89,7 +89,7 @@ std::vector<TensorSpec> ModelOutline::tensors(BlockRange range) const {
 std::vector<std::string> ModelOutline::possible_cuts() const {
   std::vector<std::string> names;
   for (std::size_t i = 0; i < blocks.size(); ++i) {
-    if (can_cut_behind(*this, i)) names.push_back(blocks[i].name);
+    if (can_cut_after(*this, i)) names.push_back(blocks[i].name);
   }
   return names;
 }
@@ -128,7 +128,7 @@ std::vector<BlockRange> cut_at(const ModelOutline& model, const std::string& key
     const std::string name = without_blanks(word);
     const auto block = static_cast<std::size_t>(std::ranges::find(model.blocks, name, &BlockOutline::name) -
                                                 model.blocks.begin());
-    if (!can_cut_behind(model, block)) throw refusal(why_no_cut(model, name));
+    if (!can_cut_after(model, block)) throw refusal(why_no_cut(model, name));
     if (block < first) throw refusal(name + " is repeated or out of order");
     stages.push_back({first, block + 1});
     first = block + 1;

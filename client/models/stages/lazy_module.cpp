@@ -83,14 +83,14 @@ LazyModule::LazyModule(const ModuleFile& file) : path_(file.path_), file_(file.f
   std::set<std::uint64_t> claimed;
   for (const at::Tensor& tensor : tensors_in(module_._ivalue())) {
     if (!tensor.has_storage() || tensor.storage().nbytes() < kLargeRecord ||
-        absent_.contains(memory_of(tensor)))
+        absent_.contains(storage_identity(tensor)))
       continue;
     std::uint64_t index = 0;
     std::memcpy(&index, tensor.storage().data_ptr().get(), sizeof index);
     if (index >= file.large_.size() || file.large_[index].size < tensor.storage().nbytes() ||
         !claimed.insert(index).second)
       refuse();
-    absent_[memory_of(tensor)] = {tensor.storage(), file.large_[index]};
+    absent_[storage_identity(tensor)] = {tensor.storage(), file.large_[index]};
     detach(tensor);
   }
   // Every placeholder must be claimed, or a tensor would have an index in place of its elements.
@@ -98,7 +98,7 @@ LazyModule::LazyModule(const ModuleFile& file) : path_(file.path_), file_(file.f
   // Only the weights stay lazy, since the module's checks read all other tensors.
   std::set<const void*> weights;
   for (const at::Tensor& parameter : module_.parameters()) {
-    if (parameter.scalar_type() == at::kFloat) weights.insert(memory_of(parameter));
+    if (parameter.scalar_type() == at::kFloat) weights.insert(storage_identity(parameter));
   }
   std::set<std::string> names;
   for (const auto& parameter : module_.named_parameters()) names.insert(parameter.name);
@@ -107,7 +107,7 @@ LazyModule::LazyModule(const ModuleFile& file) : path_(file.path_), file_(file.f
     for (const at::Tensor& tensor : tensors_in(attribute.value)) {
       // Recurrent layers have their parameters in a list too.
       if (!attribute.value.isList() || !tensor.has_storage() || tensor.nbytes() != tensor.storage().nbytes())
-        weights.erase(memory_of(tensor));
+        weights.erase(storage_identity(tensor));
     }
   }
   for (auto entry = absent_.begin(); entry != absent_.end();) {
@@ -117,7 +117,7 @@ LazyModule::LazyModule(const ModuleFile& file) : path_(file.path_), file_(file.f
   }
 }
 
-void LazyModule::map(const Absent& absent, FileMapping::Access access) const {
+void LazyModule::map(const LazyStorage& absent, FileMapping::Access access) const {
   auto mapping = std::make_unique<FileMapping>(path_, file_->descriptor(), absent.range, access);
   void* const address = mapping->bytes().data();
   const c10::DeleterFnPtr unmap = [](void* context) {
@@ -127,15 +127,16 @@ void LazyModule::map(const Absent& absent, FileMapping::Access access) const {
 }
 
 void LazyModule::attach(const at::Tensor& tensor, FileMapping::Access access) const {
-  if (const auto found = absent_.find(memory_of(tensor)); found != absent_.end()) map(found->second, access);
+  if (const auto found = absent_.find(storage_identity(tensor)); found != absent_.end())
+    map(found->second, access);
 }
 
 void LazyModule::detach(const at::Tensor& tensor) const {
-  if (const auto found = absent_.find(memory_of(tensor)); found != absent_.end())
+  if (const auto found = absent_.find(storage_identity(tensor)); found != absent_.end())
     found->second.storage.set_data_ptr_noswap({});
 }
 
-const void* memory_of(const at::Tensor& tensor) {
+const void* storage_identity(const at::Tensor& tensor) {
   if (!tensor.has_storage()) return tensor.unsafeGetTensorImpl();
   return tensor.storage().unsafeGetStorageImpl();
 }

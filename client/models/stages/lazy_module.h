@@ -41,20 +41,20 @@ class LazyModule {
   void detach(const at::Tensor& tensor) const;
 
  private:
-  struct Absent {
+  struct LazyStorage {
     c10::Storage storage;
     FileMapping::Range range;
   };
-  void map(const Absent& absent, FileMapping::Access access) const;
+  void map(const LazyStorage& absent, FileMapping::Access access) const;
 
   std::string path_;
   std::shared_ptr<const InputFile> file_;
   torch::jit::Module module_;
-  std::map<const void*, Absent> absent_;  // the lazily loaded storages, by memory_of()
+  std::map<const void*, LazyStorage> absent_;  // the lazily loaded storages, by storage_identity()
 };
 
 // Returns an id of the tensor's storage, equal for tensors that share it.
-const void* memory_of(const at::Tensor& tensor);
+const void* storage_identity(const at::Tensor& tensor);
 // Returns the tensors in a value, including those in its lists, tuples, dictionaries and objects.
 std::vector<at::Tensor> tensors_in(const c10::IValue& value);
 

@@ -61,7 +61,7 @@ class AutogradStage final : public ModelStage {
     if (batch.stash_version)
       pass.weights = stash_.copy(*batch.stash_version, values().first(layout()->parameter_count()));
     pass.output = model_->forward(pass.input);
-    return keep_as_result(passes_.emplace(batch.id, std::move(pass)).first->second.output);
+    return store_result(passes_.emplace(batch.id, std::move(pass)).first->second.output);
   }
 
   float loss(std::uint64_t id, std::span<const std::int64_t> labels, float share) override {
@@ -85,7 +85,7 @@ class AutogradStage final : public ModelStage {
       root.backward(grad_root);
     }
     if (shape_.is_first) return {};
-    return keep_as_result(pass.input.grad().defined() ? pass.input.grad() : at::zeros_like(pass.input));
+    return store_result(pass.input.grad().defined() ? pass.input.grad() : at::zeros_like(pass.input));
   }
 
   void abandon() override { passes_.clear(); }
@@ -93,7 +93,7 @@ class AutogradStage final : public ModelStage {
   std::span<const float> evaluate(const StageInput& input) override {
     const at::NoGradGuard no_grad;
     set_training(false);
-    return keep_as_result(model_->forward(input_tensor(input)));
+    return store_result(model_->forward(input_tensor(input)));
   }
 
  private:
@@ -115,7 +115,7 @@ class AutogradStage final : public ModelStage {
     return input.tokens.empty() ? copy_to_tensor(input.floats, sizes) : copy_to_tensor(input.tokens, sizes);
   }
 
-  std::span<const float> keep_as_result(const at::Tensor& tensor) {
+  std::span<const float> store_result(const at::Tensor& tensor) {
     result_ = channels_first(tensor.detach());
     return {result_.data_ptr<float>(), static_cast<std::size_t>(result_.numel())};
   }

@@ -21,8 +21,8 @@ NamedTensors map_module_weights(const std::string& path) {
 }
 
 // Verifies the file's checksum. Weights of another type or name than the model's count as changed.
-void check_whole_checksum(const std::string& path, const NamedTensors& found,
-                          const std::vector<TensorSpec>& tensors) {
+void check_whole_model_checksum(const std::string& path, const NamedTensors& found,
+                                const std::vector<TensorSpec>& tensors) {
   const std::optional<ModelDescription> description =
       is_safetensors_file(path) ? inspect_model_file(path).description : std::nullopt;
   if (!description || description->weights_sha256.empty()) return;
@@ -36,7 +36,7 @@ void check_whole_checksum(const std::string& path, const NamedTensors& found,
 }
 
 // Returns a tensor's loading rule, as in load_module_weights(). Frozen tensors always come from model.file.
-WeightSlot::Rule rule_in_part(const TensorSpec& tensor) {
+WeightSlot::Rule loading_rule_of(const TensorSpec& tensor) {
   if (tensor.role == TensorRole::frozen) return WeightSlot::Rule::fixed;
   const bool is_needed = tensor.role == TensorRole::parameter || tensor.name.ends_with("running_mean") ||
                          tensor.name.ends_with("running_var");
@@ -45,7 +45,7 @@ WeightSlot::Rule rule_in_part(const TensorSpec& tensor) {
 
 }  // namespace
 
-void load_part(Model& part, const ModelOutline& whole, const std::string& path) {
+void load_part_weights(Model& part, const ModelOutline& whole, const std::string& path) {
   const NamedTensors found = is_module_file(path) ? map_module_weights(path) : map_weights(path);
   const std::vector<TensorSpec> all = whole.tensors(whole.whole());
   const std::vector<TensorSpec>& own = part.layout()->tensors();
@@ -55,13 +55,13 @@ void load_part(Model& part, const ModelOutline& whole, const std::string& path) 
     if (spec == own.end()) {
       slots.push_back({tensor.name, {}, WeightSlot::Rule::ignored});
     } else {
-      slots.push_back(
-          {tensor.name, part.tensors()[static_cast<std::size_t>(spec - own.begin())], rule_in_part(tensor)});
+      slots.push_back({tensor.name, part.tensors()[static_cast<std::size_t>(spec - own.begin())],
+                       loading_rule_of(tensor)});
     }
   }
   for (const std::string& name : whole.other_tensors) slots.push_back({name, {}, WeightSlot::Rule::ignored});
   fill_slots(path, found, slots);
-  check_whole_checksum(path, found, all);
+  check_whole_model_checksum(path, found, all);
 }
 
 }  // namespace gossamer

@@ -125,7 +125,7 @@ void ScriptSequence::find_links() {
 }
 
 std::shared_ptr<torch::jit::Graph> ScriptSequence::graph(BlockRange blocks) const {
-  const Border &begin = borders_.at(blocks.first), &end = borders_.at(blocks.end);
+  const BlockBoundary &begin = borders_.at(blocks.first), &end = borders_.at(blocks.end);
   auto graph = std::make_shared<torch::jit::Graph>();
   std::unordered_map<torch::jit::Value*, torch::jit::Value*> copies;
   std::vector<torch::jit::Value*> inputs = graph_->inputs().vec();
@@ -155,7 +155,7 @@ c10::FunctionSchema ScriptSequence::schema(BlockRange blocks) const {
   return blocks.end == links_.size() ? taking : taking.cloneWithReturns({tensor});
 }
 
-void keep_only(const torch::jit::Module& module, BlockRange blocks) {
+void restrict_to_blocks(const torch::jit::Module& module, BlockRange blocks) {
   const ScriptSequence sequence(module);
   const std::shared_ptr<torch::jit::Graph> kept = sequence.graph(blocks);
   const torch::jit::Method method = module.get_method("forward");

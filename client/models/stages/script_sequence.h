@@ -31,7 +31,7 @@ class ScriptSequence {
   c10::FunctionSchema schema(BlockRange blocks) const;
 
  private:
-  struct Border {
+  struct BlockBoundary {
     std::size_t node;          // index of the first node after the border
     torch::jit::Value* value;  // the tensor that crosses it; null before the first block
   };
@@ -41,10 +41,10 @@ class ScriptSequence {
   std::shared_ptr<torch::jit::Graph> graph_;
   std::vector<torch::jit::Node*> nodes_;
   std::vector<Link> links_;
-  std::vector<Border> borders_;  // before, between and after links_
+  std::vector<BlockBoundary> borders_;  // before, between and after links_
 };
 
 // Makes these blocks the module's forward(). Requires that the module has not run yet.
-void keep_only(const torch::jit::Module& module, BlockRange blocks);
+void restrict_to_blocks(const torch::jit::Module& module, BlockRange blocks);
 
 }  // namespace gossamer

@@ -39,23 +39,23 @@ class TensorOwners {
         if (!sequence.links()[block].has_use_of(attribute.name)) continue;
         if (is_assigned) of_assigned_[attribute.name][block] = attribute.name;
         for (const at::Tensor& tensor : tensors_in(attribute.value))
-          of_memory_[memory_of(tensor)].emplace(block, attribute.name);
+          of_memory_[storage_identity(tensor)].emplace(block, attribute.name);
       }
     }
   }
 
   // Returns the first block that uses the tensor. An unused tensor belongs to the last block.
   std::size_t owning_block(const at::Tensor& tensor) const {
-    const auto found = of_memory_.find(memory_of(tensor));
+    const auto found = of_memory_.find(storage_identity(tensor));
     return found == of_memory_.end() ? last_block_ : found->second.begin()->first;
   }
   bool is_used_by(const at::Tensor& tensor, std::size_t block) const {
-    const auto found = of_memory_.find(memory_of(tensor));
+    const auto found = of_memory_.find(storage_identity(tensor));
     return found != of_memory_.end() && found->second.contains(block);
   }
 
   // Returns a clause like "a.weight and b.weight are tied" if a cut after this block would separate users.
-  std::string describe_tie(std::size_t block) const {
+  std::string describe_tie_across_cut(std::size_t block) const {
     std::string tie;
     const auto look_at = [&](const auto& table) {
       for (const auto& entry : table) {
@@ -80,12 +80,12 @@ class TensorOwners {
 };
 
 // A module that runs block by block, with the weights of one block at a time.
-class BlockTrial {
+class BlockwiseTrialRun {
  public:
   static constexpr std::uint64_t kSeed = 1;
   using Watcher = std::function<void(std::size_t block, const at::Tensor& output, const ScriptDraws& draws)>;
 
-  BlockTrial(const ModuleFile& file, const std::string& path)
+  BlockwiseTrialRun(const ModuleFile& file, const std::string& path)
       : lazy(file),
         modes(lazy.module()),
         effects(effects_of(lazy.module())),
@@ -162,7 +162,7 @@ class ScriptSource final : public BlockSource {
         file_(path_),
         outputs_(options, shape) {
     outline_ = {"model.file = " + path_, shape.features, {}};
-    BlockTrial trial(file_, path_);
+    BlockwiseTrialRun trial(file_, path_);
     if (was_exported(trial.lazy.module()))
       throw ConfigError(outline_.name +
                         ": cannot be cut, since it comes from torch.export; save the module as TorchScript");
@@ -176,8 +176,8 @@ class ScriptSource final : public BlockSource {
     if (trial.state.tensors().parameters.empty()) throw FileError(path_ + ": has no parameters to train");
     list_blocks(trial);
     choose_inputs(trial);
-    find_outputs(trial);
-    count_draws(trial);
+    find_output_shapes(trial);
+    count_random_draws(trial);
   }
 
   const ModelOutline& outline() const override { return outline_; }
@@ -228,17 +228,17 @@ class ScriptSource final : public BlockSource {
         for (const at::Tensor& tensor : tensors) lazy.attach(tensor);
       }
     }
-    keep_only(module, blocks);
+    restrict_to_blocks(module, blocks);
     return module;
   }
 
-  void list_blocks(const BlockTrial& trial) {
+  void list_blocks(const BlockwiseTrialRun& trial) {
     for (const ScriptSequence::Link& link : trial.sequence.links()) {
       BlockOutline block{.name = link.name, .tensors = {}, .output = {}, .parts = link.calls};
       for (const auto& part : trial.lazy.module().named_modules()) {
         if (link.has_use_of(part.name)) block.parts.push_back(part.name);
       }
-      if (const std::string tie = trial.owners.describe_tie(outline_.blocks.size()); !tie.empty())
+      if (const std::string tie = trial.owners.describe_tie_across_cut(outline_.blocks.size()); !tie.empty())
         block.no_cut_behind = "no cut is possible behind " + link.name + ", since " + tie;
       outline_.blocks.push_back(std::move(block));
     }
@@ -261,7 +261,7 @@ class ScriptSource final : public BlockSource {
     }
   }
 
-  void choose_inputs(BlockTrial& trial) {
+  void choose_inputs(BlockwiseTrialRun& trial) {
     const std::vector<ScriptInputs> candidates =
         ScriptInputs::candidates(options_, shape_, trial.sequence.schema(outline_.whole()));
     const InputChoice choice =
@@ -275,7 +275,7 @@ class ScriptSource final : public BlockSource {
   }
 
   // Finds each block's output shape. Two batch sizes show whether the first axis counts the examples.
-  void find_outputs(BlockTrial& trial) {
+  void find_output_shapes(BlockwiseTrialRun& trial) {
     for (const std::int64_t examples : {2, 3}) {
       const auto watch = [&](std::size_t index, const at::Tensor& output, const ScriptDraws&) {
         BlockOutline& block = outline_.blocks[index];
@@ -296,7 +296,7 @@ class ScriptSource final : public BlockSource {
     }
   }
 
-  void count_draws(BlockTrial& trial) {
+  void count_random_draws(BlockwiseTrialRun& trial) {
     earlier_.resize(outline_.blocks.size() + 1);
     if (!trial.effects.may_draw) return;
     for (std::size_t block = 0; block < earlier_.size(); ++block) earlier_[block].seed_offset = block;

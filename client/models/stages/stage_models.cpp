@@ -49,15 +49,16 @@ class NetworkSource final : public BlockSource {
   ModelOutline outline_;
 };
 
-std::unique_ptr<Model> make_initial(const BlockSource& source, const Options& options, BlockRange blocks) {
+std::unique_ptr<Model> make_initialized_part(const BlockSource& source, const Options& options,
+                                             BlockRange blocks) {
   std::unique_ptr<Model> model = source.make(blocks);
   if (const std::string warning = model->warning(); !warning.empty()) log_warning(warning);
   if (const std::string& file = options.text("model.initial"); !file.empty())
-    load_part(*model, source.outline(), file);
+    load_part_weights(*model, source.outline(), file);
   return model;
 }
 
-double seconds_of_thread() {
+double thread_cpu_seconds() {
   std::timespec now{};
   ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
   return static_cast<double>(now.tv_sec) + 1e-9 * static_cast<double>(now.tv_nsec);
@@ -67,14 +68,14 @@ double seconds_of_thread() {
 double seconds_of_pass(ModelStage& stage, const StageInput& input, FloatBuffer& output) {
   constexpr int kFewestPasses = 2, kMostPasses = 7;
   constexpr double kEnoughSeconds = 0.05;
-  const double began = seconds_of_thread();
+  const double began = thread_cpu_seconds();
   double shortest = std::numeric_limits<double>::infinity(), now = began;
   for (int pass = 0; pass < kFewestPasses || (pass < kMostPasses && now < began + kEnoughSeconds); ++pass) {
     const double before = now;
     const std::span<const float> result = stage.forward({}, input);
     output.assign(result.begin(), result.end());
     stage.backward(0, output);
-    now = seconds_of_thread();
+    now = thread_cpu_seconds();
     shortest = std::min(shortest, now - before);
   }
   return shortest;
@@ -97,7 +98,8 @@ ModelOutline outline_model(const Options& options, const ExampleShape& shape) {
 
 std::unique_ptr<ModelStage> make_stage(const Options& options, const ExampleShape& shape, BlockRange blocks) {
   const std::unique_ptr<BlockSource> source = make_block_source(options, shape);
-  return make_stage(make_initial(*source, options, blocks), shape_of_stage(source->outline(), blocks));
+  return make_stage(make_initialized_part(*source, options, blocks),
+                    shape_of_stage(source->outline(), blocks));
 }
 
 std::vector<double> measure_blocks(const Options& options, const ExampleShape& shape, std::int64_t examples) {

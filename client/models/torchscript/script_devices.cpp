@@ -11,15 +11,15 @@
 namespace gossamer {
 namespace {
 
-torch::jit::Value* insert_move(torch::jit::Value* tensor, at::Device device) {
+torch::jit::Value* insert_device_move(torch::jit::Value* tensor, at::Device device) {
   return tensor->owningGraph()->insert(c10::aten::to, {tensor, c10::IValue(device)});
 }
 
 // Replaces x.cuda() or x.cpu() by a move to `device`. Returns whether the node was such a call.
-bool replace_move(torch::jit::Node* node, at::Device device) {
+bool replace_device_move(torch::jit::Node* node, at::Device device) {
   const std::string_view name = node->kind().toQualString();
   if (name != "aten::cuda" && (name != "aten::cpu" || device.is_cpu())) return false;
-  node->output()->replaceAllUsesWith(insert_move(node->input(0), device));
+  node->output()->replaceAllUsesWith(insert_device_move(node->input(0), device));
   node->destroy();
   return true;
 }
@@ -41,7 +41,7 @@ bool replace_named_device(torch::jit::Node* node, at::Device device) {
 
 // Moves a constant tensor to the device. Single integers stay: a trace computes sizes from them, for which
 // the host should not wait.
-void move_constant(torch::jit::Node* node, at::Device device) {
+void move_constant_to_device(torch::jit::Node* node, at::Device device) {
   if (node->kind() != c10::prim::Constant || !node->hasAttribute(c10::attr::value) ||
       node->kindOf(c10::attr::value) != torch::jit::AttributeKind::t)
     return;
@@ -63,26 +63,26 @@ void set_factory_device(torch::jit::Node* node, at::Device device) {
 // Moves the lengths of packed sequences to and from the CPU, the only device on which libtorch handles them.
 void move_packed_lengths(torch::jit::Node* node, at::Device device) {
   if (node->kind() == c10::aten::_pack_padded_sequence)
-    node->replaceInput(1, insert_move(node->input(1), at::kCPU));
+    node->replaceInput(1, insert_device_move(node->input(1), at::kCPU));
   if (node->kind() != c10::aten::_pad_packed_sequence) return;
   const torch::jit::WithInsertPoint behind(node->next());
-  torch::jit::Value* const lengths = insert_move(node->output(1), device);
+  torch::jit::Value* const lengths = insert_device_move(node->output(1), device);
   node->output(1)->replaceAllUsesAfterNodeWith(lengths->node(), lengths);
 }
 
 }  // namespace
 
-bool move_graph(torch::jit::Graph& graph, at::Device device) {
+bool move_graph_to_device(torch::jit::Graph& graph, at::Device device) {
   bool changed = !device.is_cpu();
   for (torch::jit::Node* node : all_nodes(graph.block())) {
     const torch::jit::WithInsertPoint before(node);
-    if (replace_move(node, device)) {
+    if (replace_device_move(node, device)) {
       changed = true;
       continue;
     }
     if (replace_named_device(node, device)) changed = true;
     if (device.is_cpu()) continue;
-    move_constant(node, device);
+    move_constant_to_device(node, device);
     set_factory_device(node, device);
     move_packed_lengths(node, device);
   }

@@ -12,7 +12,7 @@ namespace gossamer {
 namespace {
 
 // Returns the thread's ScriptDraws. It is thread-local, since an operator gets nothing but its arguments.
-ScriptDraws*& draws_of_thread() {
+ScriptDraws*& random_scope_of_thread() {
   thread_local ScriptDraws* draws = nullptr;
   return draws;
 }
@@ -26,8 +26,8 @@ struct DropoutNode : torch::autograd::Function<DropoutNode> {
   static at::Tensor forward(torch::autograd::AutogradContext* context, const at::Tensor& x, std::int64_t key,
                             double p) {
     at::Tensor y = at::empty(x.sizes(), at::kFloat);
-    drop_values({static_cast<std::uint64_t>(key), p}, x.contiguous().data_ptr<float>(),
-                static_cast<std::size_t>(x.numel()), y.data_ptr<float>());
+    apply_dropout_mask({static_cast<std::uint64_t>(key), p}, x.contiguous().data_ptr<float>(),
+                       static_cast<std::size_t>(x.numel()), y.data_ptr<float>());
     context->saved_data["key"] = key;
     context->saved_data["p"] = p;
     return y;
@@ -52,11 +52,11 @@ ScriptDraws::ScriptDraws(std::uint64_t seed, bool with_generator)
     generator_before_ = generator.get_state();
     generator.set_current_seed(seed);
   }
-  outer_ = std::exchange(draws_of_thread(), this);
+  outer_ = std::exchange(random_scope_of_thread(), this);
 }
 
 ScriptDraws::~ScriptDraws() {
-  draws_of_thread() = outer_;
+  random_scope_of_thread() = outer_;
   if (!turn_) return;
   at::Generator generator = at::detail::getDefaultCPUGenerator();
   const std::scoped_lock lock(generator.mutex());
@@ -69,7 +69,7 @@ bool ScriptDraws::were_used() const {
 }
 
 std::optional<std::uint64_t> ScriptDraws::next_key() {
-  ScriptDraws* const draws = draws_of_thread();
+  ScriptDraws* const draws = random_scope_of_thread();
   if (draws == nullptr) return std::nullopt;
   ++draws->keys_issued_;
   return draws->keys_.bits64();

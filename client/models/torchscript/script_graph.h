@@ -19,7 +19,9 @@ inline bool was_exported(const torch::jit::Module& module) { return module.hasat
 // empty, and the second unless gossamer.torch.save() has written the file.
 inline constexpr const char* kTrainingGuards = "_gossamer_training_guards";
 inline constexpr const char* kEvaluationGuards = "_gossamer_evaluation_guards";
-inline bool has_both_graphs(const torch::jit::Module& module) { return module.hasattr(kEvaluationGuards); }
+inline bool has_evaluation_graph(const torch::jit::Module& module) {
+  return module.hasattr(kEvaluationGuards);
+}
 
 // Returns the block's nodes in execution order, including those inside branches and loops.
 std::vector<torch::jit::Node*> all_nodes(torch::jit::Block* block);

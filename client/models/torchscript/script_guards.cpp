@@ -22,13 +22,13 @@ ScriptGuards::ScriptGuards(const torch::jit::Module& module, const std::vector<c
     if (module.hasattr(attribute)) guards = module.attr(attribute).to<std::vector<std::string>>();
     std::erase_if(guards, [&](const std::string& guard) {
       if (exported::guard_holds(guard, sizes_).has_value()) return false;
-      warning_ = "is right only if " + exported::shown_name(guard) + ", which Gossamer cannot check";
+      warning_ = "is right only if " + exported::printable_name(guard) + ", which Gossamer cannot check";
       return true;
     });
     return guards;
   };
   of_training_ = known_in(kTrainingGuards);
-  of_evaluation_ = has_both_graphs(module) ? known_in(kEvaluationGuards) : of_training_;
+  of_evaluation_ = has_evaluation_graph(module) ? known_in(kEvaluationGuards) : of_training_;
 }
 
 at::Tensor ScriptGuards::run(bool training, const at::Tensor& features, const Pass& pass) {
@@ -37,10 +37,10 @@ at::Tensor ScriptGuards::run(bool training, const at::Tensor& features, const Pa
   std::vector<at::Tensor> parts;
   for (std::int64_t done = 0, size = 0; done < examples; done += size) {
     const std::int64_t left = examples - done;
-    if (size == 0 || size > left) size = nearest_batch(training, left);
+    if (size == 0 || size > left) size = nearest_allowed_batch_size(training, left);
     if (training || size == 0)
       throw ConfigError(
-          path_ + ": is right only if " + exported::shown_name(*failed_guard(training, examples)) +
+          path_ + ": is right only if " + exported::printable_name(*failed_guard(training, examples)) +
           ", which excludes a batch of " + std::to_string(examples) + "; " +
           (size > 0 ? "let every batch have a size like client.batch_size = " + std::to_string(size)
                     : "export it with an example like the data") +
@@ -62,7 +62,7 @@ const std::string* ScriptGuards::failed_guard(bool training, std::int64_t exampl
 }
 
 // Returns the nearest batch size that the guards allow, a smaller one if possible; 0 if there is none.
-std::int64_t ScriptGuards::nearest_batch(bool training, std::int64_t examples) {
+std::int64_t ScriptGuards::nearest_allowed_batch_size(bool training, std::int64_t examples) {
   constexpr std::int64_t kLargest = 4096;
   for (std::int64_t size = std::min(examples, kLargest); size > 1; --size) {
     if (failed_guard(training, size) == nullptr) return size;

@@ -27,7 +27,7 @@ class ScriptGuards {
 
  private:
   const std::string* failed_guard(bool training, std::int64_t examples);
-  std::int64_t nearest_batch(bool training, std::int64_t examples);
+  std::int64_t nearest_allowed_batch_size(bool training, std::int64_t examples);
 
   std::vector<std::string> of_training_, of_evaluation_;
   exported::InputSizes sizes_;

@@ -46,7 +46,7 @@ void check_arguments(const Options& options, const ExampleShape& shape, const c1
 
 }  // namespace
 
-ScriptInputs::ScriptInputs(const ExampleShape& shape, std::vector<Form> forms)
+ScriptInputs::ScriptInputs(const ExampleShape& shape, std::vector<ArgumentForm> forms)
     : features_(shape.features),
       vocabulary_(shape.kind == FeatureKind::tokens ? shape.classes : 0),
       forms_(std::move(forms)) {
@@ -57,22 +57,24 @@ ScriptInputs::ScriptInputs(const ExampleShape& shape, std::vector<Form> forms)
   }
 }
 
-ScriptInputs::Form ScriptInputs::stored_form(const InputArray& array) {
+ScriptInputs::ArgumentForm ScriptInputs::stored_form(const InputArray& array) {
   using Type = InputArray::Type;
-  return {converted_extents(array), array.extents, has_channels_last(array),
+  return {channels_first_extents(array), array.extents, has_channels_last(array),
           array.type == Type::reals   ? at::kFloat
           : array.type == Type::flags ? at::kBool
                                       : at::kLong,
           array.type == Type::bytes ? 255.0F : 1.0F};
 }
 
-std::vector<ScriptInputs::Form> ScriptInputs::candidate_forms(const InputArray& array,
-                                                              const std::string& rule, bool is_alone) {
+std::vector<ScriptInputs::ArgumentForm> ScriptInputs::candidate_forms(const InputArray& array,
+                                                                      const std::string& rule,
+                                                                      bool is_alone) {
   using Type = InputArray::Type;
-  const Form converted{converted_extents(array), converted_extents(array)};
+  const ArgumentForm converted{channels_first_extents(array), channels_first_extents(array)};
   if (rule == "converted") return {converted};
-  const Form own = stored_form(array), shaped{own.stored, own.given, own.moves_channels};
-  std::vector<Form> forms{own, shaped, {own.stored, own.stored, false, own.type, own.factor}, converted};
+  const ArgumentForm own = stored_form(array), shaped{own.stored, own.given, own.moves_channels};
+  std::vector<ArgumentForm> forms{
+      own, shaped, {own.stored, own.stored, false, own.type, own.factor}, converted};
   // Prefers the converted form for a single array, as built-in models get it, and for images.
   if (is_alone || (array.type == Type::bytes && array.extents.size() >= 2))
     std::rotate(forms.begin(), forms.end() - 1, forms.end());
@@ -81,8 +83,8 @@ std::vector<ScriptInputs::Form> ScriptInputs::candidate_forms(const InputArray& 
     forms.insert(std::ranges::find(forms, own), shaped);
     forms.push_back({own.stored, own.given, own.moves_channels, at::kBool});
   }
-  std::vector<Form> different;
-  for (Form& form : forms) {
+  std::vector<ArgumentForm> different;
+  for (ArgumentForm& form : forms) {
     if (std::ranges::find(different, form) == different.end()) different.push_back(std::move(form));
   }
   return different;
@@ -103,12 +105,12 @@ std::vector<ScriptInputs> ScriptInputs::candidates(const Options& options, const
     return {ScriptInputs(shape, {{shape.features, shape.features}})};
   }
   // All combinations of forms, each with the number of arguments that lack their preferred form.
-  std::vector<std::pair<int, std::vector<Form>>> choices(1);
+  std::vector<std::pair<int, std::vector<ArgumentForm>>> choices(1);
   for (const InputArray& array : shape.arrays) {
-    const std::vector<Form> forms = candidate_forms(array, rule, shape.arrays.size() == 1);
-    std::vector<std::pair<int, std::vector<Form>>> longer;
+    const std::vector<ArgumentForm> forms = candidate_forms(array, rule, shape.arrays.size() == 1);
+    std::vector<std::pair<int, std::vector<ArgumentForm>>> longer;
     for (const auto& choice : choices) {
-      for (const Form& form : forms) {
+      for (const ArgumentForm& form : forms) {
         longer.push_back(choice);
         longer.back().first += form == forms.front() ? 0 : 1;
         longer.back().second.push_back(form);
@@ -128,7 +130,7 @@ std::vector<c10::IValue> ScriptInputs::arguments(const at::Tensor& features) con
   const std::int64_t examples = features.size(0);
   std::vector<c10::IValue> tensors;
   std::int64_t offset = 0;
-  for (const Form& form : forms_) {
+  for (const ArgumentForm& form : forms_) {
     const std::int64_t width = product_of(form.stored);
     at::Tensor x = forms_.size() == 1 ? features : features.narrow(1, offset, width);
     offset += width;
@@ -158,7 +160,7 @@ at::Tensor ScriptInputs::random(std::int64_t examples, const at::Generator& gene
   if (vocabulary_ > 0) return features.random_(vocabulary_, generator);
   features.uniform_(0, 1, generator);
   std::int64_t offset = 0;
-  for (const Form& form : forms_) {
+  for (const ArgumentForm& form : forms_) {
     const std::int64_t width = product_of(form.stored);
     const at::Tensor part = features.view({examples, -1}).narrow(1, offset, width);
     offset += width;
@@ -176,7 +178,7 @@ at::Tensor ScriptInputs::random(std::int64_t examples, const at::Generator& gene
 std::string ScriptInputs::text(std::int64_t examples) const {
   std::vector<std::string> parts;
   parts.reserve(forms_.size());
-  for (const Form& form : forms_) {
+  for (const ArgumentForm& form : forms_) {
     parts.push_back(shown_extents(batch_extents(examples, form.given)));
     if (form.type != at::kFloat) parts.back() += form.type == at::kBool ? " flags" : " integers";
   }
@@ -184,7 +186,7 @@ std::string ScriptInputs::text(std::int64_t examples) const {
 }
 
 bool ScriptInputs::has_integers() const {
-  return std::ranges::any_of(forms_, [](const Form& form) { return form.type != at::kFloat; });
+  return std::ranges::any_of(forms_, [](const ArgumentForm& form) { return form.type != at::kFloat; });
 }
 
 void ScriptInputs::check_unscaled(const Options& options, const std::string& module) const {

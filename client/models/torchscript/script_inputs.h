@@ -38,23 +38,24 @@ class ScriptInputs {
   void check_unscaled(const Options& options, const std::string& module) const;
 
  private:
-  struct Form {
+  struct ArgumentForm {
     std::vector<std::int64_t> stored;  // the array's shape within the features
     std::vector<std::int64_t> given;   // the shape that the module gets
     bool moves_channels = false;       // the channels move to the last axis
     at::ScalarType type = at::kFloat;
     float factor = 1;  // undoes the division of bytes by 255
 
-    bool operator==(const Form&) const = default;
+    bool operator==(const ArgumentForm&) const = default;
   };
 
-  ScriptInputs(const ExampleShape& shape, std::vector<Form> forms);
-  static Form stored_form(const InputArray& array);
-  static std::vector<Form> candidate_forms(const InputArray& array, const std::string& rule, bool is_alone);
+  ScriptInputs(const ExampleShape& shape, std::vector<ArgumentForm> forms);
+  static ArgumentForm stored_form(const InputArray& array);
+  static std::vector<ArgumentForm> candidate_forms(const InputArray& array, const std::string& rule,
+                                                   bool is_alone);
 
   std::vector<std::int64_t> features_;
-  std::int64_t vocabulary_;  // vocabulary size for text; otherwise 0
-  std::vector<Form> forms_;  // one per argument of forward()
+  std::int64_t vocabulary_;          // vocabulary size for text; otherwise 0
+  std::vector<ArgumentForm> forms_;  // one per argument of forward()
   bool is_unchanged_ = true;
 };
 

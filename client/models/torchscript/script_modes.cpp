@@ -80,12 +80,12 @@ ScriptModes::ScriptModes(const torch::jit::Module& module) {
     if (!part.value.hasattr("training")) continue;
     const bool training = part.value.attr("training").toBool(), trains = training || !whole_trains;
     parts_.push_back({part.value, training, trains});
-    if (!has_both_graphs(module) && replace_traced_modes(part.value) && trains) never_trains = true;
+    if (!has_evaluation_graph(module) && replace_traced_modes(part.value) && trains) never_trains = true;
     if (!trains && trained_in_evaluation.empty() && has_trained_parameter(part.value))
       trained_in_evaluation = part.name;
   }
   if (was_exported(module)) {
-    if (!has_both_graphs(module))
+    if (!has_evaluation_graph(module))
       warnings_.emplace_back(
           "is an unchecked export, which loses any custom backward() and the other branch of `if "
           "self.training` "
@@ -104,11 +104,12 @@ ScriptModes::ScriptModes(const torch::jit::Module& module) {
 }
 
 void ScriptModes::set(bool training) const {
-  for (const Part& part : parts_) part.module._ivalue()->setAttr("training", training && part.trains);
+  for (const SubmoduleMode& part : parts_)
+    part.module._ivalue()->setAttr("training", training && part.trains);
 }
 
 void ScriptModes::set_as_saved() const {
-  for (const Part& part : parts_) part.module._ivalue()->setAttr("training", part.saved_training);
+  for (const SubmoduleMode& part : parts_) part.module._ivalue()->setAttr("training", part.saved_training);
 }
 
 }  // namespace gossamer

@@ -25,12 +25,12 @@ class ScriptModes {
   const std::vector<std::string>& warnings() const noexcept { return warnings_; }
 
  private:
-  struct Part {
+  struct SubmoduleMode {
     torch::jit::Module module;
     bool saved_training, trains;
   };
 
-  std::vector<Part> parts_;
+  std::vector<SubmoduleMode> parts_;
   std::vector<std::string> warnings_;
 };
 

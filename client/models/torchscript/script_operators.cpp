@@ -40,7 +40,7 @@ bool is_multiple(std::int64_t channels, std::size_t of) {
 }
 
 // Returns the value of both axes, or -1 if they differ.
-std::int64_t value_of_both_axes(at::IntArrayRef values) {
+std::int64_t common_value_of_axes(at::IntArrayRef values) {
   return !values.empty() && values.size() <= 2 && values.front() == values.back() ? values.front() : -1;
 }
 
@@ -52,12 +52,12 @@ bool is_host_convolution(const at::Tensor& x, const at::Tensor& weight, const Op
 bool is_plain_convolution(const at::Tensor& x, const at::Tensor& weight, const OptionalTensor& bias,
                           at::IntArrayRef dilation, std::int64_t groups) {
   return is_host_convolution(x, weight, bias) && weight.size(2) == weight.size(3) &&
-         x.size(1) == weight.size(1) * groups && value_of_both_axes(dilation) == 1;
+         x.size(1) == weight.size(1) * groups && common_value_of_axes(dilation) == 1;
 }
 
 // Runs a specialized convolution kernel; returns an undefined tensor if none fits.
-at::Tensor convolve_faster(const at::Tensor& x, const at::Tensor& weight, std::int64_t stride,
-                           std::int64_t padding, std::int64_t groups) {
+at::Tensor try_specialized_convolution(const at::Tensor& x, const at::Tensor& weight, std::int64_t stride,
+                                       std::int64_t padding, std::int64_t groups) {
   const std::int64_t kernel = weight.size(2), inputs = x.size(1), outputs = weight.size(0);
   if (kernel == 1 && stride == 1 && padding == 0 && groups == 1) return pointwise_convolution(x, weight);
   if (kernel != 3 || padding != 1) return {};
@@ -69,16 +69,16 @@ at::Tensor convolve_faster(const at::Tensor& x, const at::Tensor& weight, std::i
 }
 
 // Runs the fastest own convolution for these arguments; returns an undefined tensor if none fits.
-at::Tensor fast_convolution(const at::Tensor& x, const at::Tensor& weight, const OptionalTensor& bias,
-                            at::IntArrayRef stride, at::IntArrayRef padding, at::IntArrayRef dilation,
-                            std::int64_t groups) {
+at::Tensor try_fast_convolution(const at::Tensor& x, const at::Tensor& weight, const OptionalTensor& bias,
+                                at::IntArrayRef stride, at::IntArrayRef padding, at::IntArrayRef dilation,
+                                std::int64_t groups) {
   std::optional<TapShape> taps;
   if (groups == 1 && is_host_convolution(x, weight, bias))
     taps = tap_shape(x, weight, stride, padding, dilation);
   if (taps && !taps_are_faster(*taps)) taps.reset();
   if (is_plain_convolution(x, weight, bias, dilation, groups) && !(taps && is_mostly_padding(*taps))) {
-    const at::Tensor y =
-        convolve_faster(x, weight, value_of_both_axes(stride), value_of_both_axes(padding), groups);
+    const at::Tensor y = try_specialized_convolution(x, weight, common_value_of_axes(stride),
+                                                     common_value_of_axes(padding), groups);
     if (y.defined()) return bias ? y.add_(bias->view({-1, 1, 1})) : y;
   }
   return taps ? tap_convolution(x, weight, bias, *taps) : at::Tensor();
@@ -87,9 +87,9 @@ at::Tensor fast_convolution(const at::Tensor& x, const at::Tensor& weight, const
 at::Tensor script_convolution(const at::Tensor& x, const at::Tensor& weight, const OptionalTensor& bias,
                               at::IntArrayRef stride, at::IntArrayRef padding, at::IntArrayRef dilation,
                               std::int64_t groups) {
-  at::Tensor y = fast_convolution(x, weight, bias, stride, padding, dilation, groups);
+  at::Tensor y = try_fast_convolution(x, weight, bias, stride, padding, dilation, groups);
   if (y.defined()) return y;
-  const bool takes_any_layout = groups == 1 && !is_narrow_shortcut(weight, value_of_both_axes(stride));
+  const bool takes_any_layout = groups == 1 && !needs_channels_first(weight, common_value_of_axes(stride));
   // Converts a first layer's input rather than its far larger result: the next layers want channels last.
   if (takes_any_layout && is_host_convolution(x, weight, bias) && x.size(1) == 3 &&
       is_multiple(weight.size(0), kPanelColumns))
@@ -105,8 +105,8 @@ at::Tensor script_sequence_convolution(const at::Tensor& x, const at::Tensor& we
                                        std::int64_t groups) {
   if (is_host_floats(x, 3) && is_host_floats(weight, 3) && stride.size() == 1 && padding.size() == 1 &&
       dilation.size() == 1) {
-    const at::Tensor y = fast_convolution(x.unsqueeze(2), weight.unsqueeze(2), bias, {1, stride[0]},
-                                          {0, padding[0]}, {1, dilation[0]}, groups);
+    const at::Tensor y = try_fast_convolution(x.unsqueeze(2), weight.unsqueeze(2), bias, {1, stride[0]},
+                                              {0, padding[0]}, {1, dilation[0]}, groups);
     if (y.defined()) return y.squeeze(2);
   }
   return at::conv1d(channels_first(x), weight, bias, stride, padding, dilation, groups);
@@ -120,7 +120,7 @@ at::Tensor script_pooled_convolution(const at::Tensor& x, const at::Tensor& weig
                                      const OptionalTensor& bias, at::IntArrayRef stride,
                                      at::IntArrayRef padding, at::IntArrayRef dilation, std::int64_t groups) {
   if (is_plain_convolution(x, weight, bias, dilation, groups) && bias && groups == 1 && weight.size(2) == 5 &&
-      value_of_both_axes(stride) == 1 && value_of_both_axes(padding) >= 0)
+      common_value_of_axes(stride) == 1 && common_value_of_axes(padding) >= 0)
     return pooled_convolution(x, weight, *bias, padding.front());
   const at::Tensor y = script_convolution(x, weight, bias, stride, padding, dilation, groups);
   if (is_host_floats(y, 4) && y.is_contiguous() && std::min(y.size(2), y.size(3)) >= 2)
@@ -189,9 +189,9 @@ std::tuple<at::Tensor, at::Tensor, at::Tensor> script_lstm(const at::Tensor& inp
                         dropout,
                         training,
                         bidirectional};
-  if (!stack.fits())
+  if (!stack.is_supported())
     return at::lstm(input, start, weights, has_biases, layers, dropout, training, bidirectional, batch_first);
-  auto results = stack.run(lstm_direction);
+  auto results = stack.run(run_lstm_direction);
   if (transposed) std::get<0>(results) = std::get<0>(results).transpose(0, 1);
   return results;
 }

@@ -13,7 +13,8 @@ namespace gossamer {
 namespace {
 
 // Returns whether the tensor's shape is the concatenation of `parts`, ignoring axes of length 1.
-bool has_axes(const at::Tensor& tensor, std::initializer_list<std::vector<std::int64_t>> parts) {
+bool has_concatenated_shape(const at::Tensor& tensor,
+                            std::initializer_list<std::vector<std::int64_t>> parts) {
   std::vector<std::int64_t> found = tensor.sizes().vec(), wanted;
   for (const auto& part : parts) wanted.insert(wanted.end(), part.begin(), part.end());
   std::erase(found, 1);
@@ -55,7 +56,7 @@ ScriptOutputs::ScriptOutputs(const Options& options, ExampleShape shape)
   if (shape_.may_ignore_labels()) ignore_index_ = options.integer("data.ignore_index");
 }
 
-std::optional<std::string> ScriptOutputs::learn(const at::Tensor& prediction, std::int64_t examples) {
+std::optional<std::string> ScriptOutputs::infer_layout(const at::Tensor& prediction, std::int64_t examples) {
   if (!prediction.defined()) return "forward() gives no tensor, and no tuple that begins with one";
   if (prediction.scalar_type() != at::kFloat)
     return std::string("forward() gives values of the type ") + c10::toString(prediction.scalar_type()) +
@@ -63,7 +64,7 @@ std::optional<std::string> ScriptOutputs::learn(const at::Tensor& prediction, st
   if (prediction.dim() == 0)
     return "forward() gives a single number; it has to give the prediction, and a loss of its own belongs "
            "into a method loss(output, target), with model.loss = module";
-  if (shape_.has_label_array()) return learn_axes(prediction, examples);
+  if (shape_.has_label_array()) return infer_axes(prediction, examples);
   return check_rows(rows(prediction), examples * shape_.labels);
 }
 
@@ -86,14 +87,14 @@ std::optional<std::string> ScriptOutputs::check_rows(const at::Tensor& output, s
   return std::nullopt;
 }
 
-std::optional<std::string> ScriptOutputs::learn_axes(const at::Tensor& prediction, std::int64_t examples) {
+std::optional<std::string> ScriptOutputs::infer_axes(const at::Tensor& prediction, std::int64_t examples) {
   const std::vector<std::int64_t>& extents = shape_.label_extents;
   const std::int64_t labels = examples * shape_.labels;
   width_ = prediction.numel() / labels;
-  const bool is_last = has_axes(prediction, {{examples}, extents, {width_}}) ||
-                       has_axes(prediction, {{examples, shape_.labels, width_}}) ||
-                       has_axes(prediction, {{labels, width_}});
-  has_classes_first_ = width_ > 1 && has_axes(prediction, {{examples, width_}, extents});
+  const bool is_last = has_concatenated_shape(prediction, {{examples}, extents, {width_}}) ||
+                       has_concatenated_shape(prediction, {{examples, shape_.labels, width_}}) ||
+                       has_concatenated_shape(prediction, {{labels, width_}});
+  has_classes_first_ = width_ > 1 && has_concatenated_shape(prediction, {{examples, width_}, extents});
   std::vector<std::int64_t> target = extents;
   target.insert(target.begin(), examples);
   const std::string found = output_shape_clause(prediction) + " for targets of " + shown_extents(target);

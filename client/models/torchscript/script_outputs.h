@@ -23,10 +23,11 @@ class ScriptOutputs {
   ScriptOutputs(const Options& options, ExampleShape shape);
 
   // Infers the axes from a prediction for at least 2 examples. Returns the reason if it does not fit them.
-  std::optional<std::string> learn(const at::Tensor& prediction, std::int64_t examples);
+  std::optional<std::string> infer_layout(const at::Tensor& prediction, std::int64_t examples);
   // Marks the module as having no prediction: rows() then passes its output on, and target() needs none.
   void drop_prediction() noexcept { has_prediction_ = false; }
-  // Reshapes a prediction to [labels, classes], or [labels, 1] for numbers and single logits. Needs learn().
+  // Reshapes a prediction to [labels, classes], or [labels, 1] for numbers and single logits. Needs
+  // infer_layout().
   at::Tensor rows(const at::Tensor& prediction) const;
   // Returns the labels as a module's own loss gets them: classes as integers [examples, extents...]; numbers
   // and multi_label as floats in the shape of the prediction.
@@ -34,7 +35,7 @@ class ScriptOutputs {
 
  private:
   std::optional<std::string> check_rows(const at::Tensor& output, std::int64_t labels) const;
-  std::optional<std::string> learn_axes(const at::Tensor& prediction, std::int64_t examples);
+  std::optional<std::string> infer_axes(const at::Tensor& prediction, std::int64_t examples);
 
   ExampleShape shape_;
   bool needs_one_logit_, allows_one_logit_;

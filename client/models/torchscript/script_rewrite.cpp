@@ -20,13 +20,14 @@ namespace {
 
 namespace jit = torch::jit;
 
-bool is_any_operator(const jit::Node* node, std::initializer_list<std::string_view> names) {
+bool is_one_of_operators(const jit::Node* node, std::initializer_list<std::string_view> names) {
   return node != nullptr && std::ranges::find(names, node->kind().toQualString()) != names.end();
 }
 
 // Returns whether a node may change the gradient mode, as a `with` block or a call that is not inlined may.
 bool may_switch_gradients(jit::Node* node) {
-  return is_any_operator(node, {"prim::Enter", "prim::Exit", "aten::set_grad_enabled", "prim::CallMethod"}) ||
+  return is_one_of_operators(node,
+                             {"prim::Enter", "prim::Exit", "aten::set_grad_enabled", "prim::CallMethod"}) ||
          std::ranges::any_of(node->blocks(), [](jit::Block* inner) {
            return std::ranges::any_of(all_nodes(inner), may_switch_gradients);
          });
@@ -51,26 +52,26 @@ std::vector<std::int64_t> constant_list(const jit::Value* value) {
 
 bool is_constant_false(const jit::Value* value) { return !jit::constant_as<bool>(value).value_or(true); }
 
-bool is_relu(const jit::Node* node) { return is_any_operator(node, {"aten::relu", "aten::relu_"}); }
+bool is_relu(const jit::Node* node) { return is_one_of_operators(node, {"aten::relu", "aten::relu_"}); }
 
-bool is_pool_of_two(const jit::Node* node) {
+bool is_2x2_max_pool(const jit::Node* node) {
   const auto all_are = [&](std::size_t input, std::int64_t expected) {
     return std::ranges::all_of(constant_list(node->input(input)),
                                [&](std::int64_t value) { return value == expected; });
   };
   // Inputs 1 to 5 are kernel, stride (empty: the kernel's), padding, dilation and ceil_mode.
-  return is_any_operator(node, {"aten::max_pool2d"}) && all_are(1, 2) && all_are(2, 2) && all_are(3, 0) &&
+  return is_one_of_operators(node, {"aten::max_pool2d"}) && all_are(1, 2) && all_are(2, 2) && all_are(3, 0) &&
          all_are(4, 1) && is_constant_false(node->input(5));
 }
 
 // Returns the arguments of conv1d() or conv2d(), by `axes`; empty for other nodes, and for a named padding.
 std::vector<jit::Value*> convolution_arguments(jit::Node* node, std::size_t axes) {
   const auto in = node->inputs();
-  if (is_any_operator(node, {axes == 1 ? "aten::conv1d" : "aten::conv2d"}) &&
+  if (is_one_of_operators(node, {axes == 1 ? "aten::conv1d" : "aten::conv2d"}) &&
       in[4]->type()->kind() == c10::TypeKind::ListType)
     return in.vec();
   // A trace has the general form: in[3] is the stride, in[6] whether it is transposed, in[8] the groups.
-  if (is_any_operator(node, {"aten::_convolution"}) && constant_list(in[3]).size() == axes &&
+  if (is_one_of_operators(node, {"aten::_convolution"}) && constant_list(in[3]).size() == axes &&
       constant_list(in[3]).front() > 0 && is_constant_false(in[6]))
     return {in[0], in[1], in[2], in[3], in[4], in[5], in[8]};
   return {};
@@ -94,7 +95,7 @@ void replace_convolution(jit::Node* node) {
   jit::Node *const second = only_user(node), *const third = only_user(second);
   if (const auto arguments = convolution_arguments(node, 1); !arguments.empty()) {
     replace_chain({node}, kScriptSequenceConvolution, arguments);
-  } else if ((is_relu(second) && is_pool_of_two(third)) || (is_pool_of_two(second) && is_relu(third))) {
+  } else if ((is_relu(second) && is_2x2_max_pool(third)) || (is_2x2_max_pool(second) && is_relu(third))) {
     replace_chain({node, second, third}, kScriptPooledConvolution, convolution_arguments(node, 2));
   } else {
     replace_chain({node}, kScriptConvolution, convolution_arguments(node, 2));
@@ -102,7 +103,7 @@ void replace_convolution(jit::Node* node) {
 }
 
 void replace_norm(jit::Node* node) {
-  const bool of_groups = is_any_operator(node, {"aten::group_norm"});
+  const bool of_groups = is_one_of_operators(node, {"aten::group_norm"});
   if (jit::Node* const next = only_user(node); is_relu(next)) {
     replace_chain({node, next}, of_groups ? kScriptGroupNormRelu : kScriptNormRelu, node->inputs().vec());
   } else {
@@ -111,7 +112,7 @@ void replace_norm(jit::Node* node) {
 }
 
 bool is_attention(const jit::Node* node) {
-  return is_any_operator(node, {"aten::scaled_dot_product_attention"});
+  return is_one_of_operators(node, {"aten::scaled_dot_product_attention"});
 }
 
 // Returns a node's inputs, plus attention's `scale` and `enable_gqa` if an older libtorch lacks them.
@@ -141,7 +142,8 @@ bool replace_operators(jit::Graph& graph, const char* (*operator_for)(const jit:
 const char* product_replacement(const jit::Node* node) {
   if (is_attention(node)) return kScriptFusedAttention;
   // The form with out= has a fourth input, and is left alone.
-  return is_any_operator(node, {"aten::linear"}) && node->inputs().size() == 3 && products_beat_blas(SIZE_MAX)
+  return is_one_of_operators(node, {"aten::linear"}) && node->inputs().size() == 3 &&
+                 products_beat_blas(SIZE_MAX)
              ? kScriptLinear
              : nullptr;
 }
@@ -152,43 +154,43 @@ const char* lstm_replacement(const jit::Node* node) {
 }
 
 // Returns whether the node is one of the fast layers whose result may have its channels last.
-bool is_fast_layer(const jit::Node* node) {
-  return is_any_operator(node, {kScriptConvolution, kScriptPooledConvolution, kScriptSequenceConvolution,
-                                kScriptNorm, kScriptNormRelu, kScriptGroupNorm, kScriptGroupNormRelu});
+bool may_return_channels_last(const jit::Node* node) {
+  return is_one_of_operators(node, {kScriptConvolution, kScriptPooledConvolution, kScriptSequenceConvolution,
+                                    kScriptNorm, kScriptNormRelu, kScriptGroupNorm, kScriptGroupNormRelu});
 }
 
 // Returns whether the operator takes any memory layout, and returns a new tensor that may have the same.
 bool preserves_layout(const jit::Node* node) {
-  if (!is_any_operator(node, {"aten::relu", "aten::hardtanh", "aten::silu", "aten::hardswish",
-                              "aten::leaky_relu", "aten::sigmoid", "aten::tanh", "aten::avg_pool2d",
-                              "aten::add", "aten::mul", "aten::max_pool2d", "aten::adaptive_avg_pool2d",
-                              "aten::max_pool1d", "aten::adaptive_avg_pool1d"}))
+  if (!is_one_of_operators(node, {"aten::relu", "aten::hardtanh", "aten::silu", "aten::hardswish",
+                                  "aten::leaky_relu", "aten::sigmoid", "aten::tanh", "aten::avg_pool2d",
+                                  "aten::add", "aten::mul", "aten::max_pool2d", "aten::adaptive_avg_pool2d",
+                                  "aten::max_pool1d", "aten::adaptive_avg_pool1d"}))
     return false;
   return node->maybeSchema() != nullptr && !node->schema().is_mutable();  // not the form with out=
 }
 
 bool changes_in_place(const jit::Node* node) {
-  return is_any_operator(node, {"aten::relu_", "aten::hardtanh_", "aten::silu_", "aten::hardswish_",
-                                "aten::leaky_relu_", "aten::add_", "aten::mul_"});
+  return is_one_of_operators(node, {"aten::relu_", "aten::hardtanh_", "aten::silu_", "aten::hardswish_",
+                                    "aten::leaky_relu_", "aten::add_", "aten::mul_"});
 }
 
 // Returns whether a use depends on the image's memory layout, as view() and libtorch's random draws do.
-bool layout_matters(const jit::Value* image) {
+bool memory_layout_matters(const jit::Value* image) {
   return std::ranges::any_of(image->uses(), [](const jit::Use& use) {
-    if (changes_in_place(use.user)) return use.offset == 0 && layout_matters(use.user->output());
-    return !is_fast_layer(use.user) && !preserves_layout(use.user) &&
-           !is_any_operator(use.user, {"aten::size", "aten::dim"});
+    if (changes_in_place(use.user)) return use.offset == 0 && memory_layout_matters(use.user->output());
+    return !may_return_channels_last(use.user) && !preserves_layout(use.user) &&
+           !is_one_of_operators(use.user, {"aten::size", "aten::dim"});
   });
 }
 
-void pass_result_through(jit::Node* node, const char* name) {
+void insert_operator_after(jit::Node* node, const char* name) {
   jit::Node* const next = node->owningGraph()->create(c10::Symbol::fromQualString(name));
   node->output()->replaceAllUsesWith(next->insertAfter(node)->output());
   next->addInput(node->output());
 }
 
 // Inserts a node that makes the gradient of this input contiguous.
-void guard_gradient(jit::Node* node, std::size_t input) {
+void make_input_gradient_contiguous(jit::Node* node, std::size_t input) {
   jit::Node* const guard = node->owningGraph()->create(c10::Symbol::fromQualString(kScriptContiguousGradient),
                                                        {node->input(input)});
   node->replaceInput(input, guard->insertBefore(node)->output());
@@ -199,11 +201,11 @@ void guard_gradient(jit::Node* node, std::size_t input) {
 bool guard_fragile_gradients(jit::Graph& graph) {
   bool found = false;
   for (jit::Node* node : all_nodes(graph.block())) {
-    const bool is_norm = is_any_operator(node, {"aten::batch_norm", "aten::instance_norm"});
-    if (!is_norm && !is_any_operator(node, {"aten::gelu", "aten::gelu_"})) continue;
+    const bool is_norm = is_one_of_operators(node, {"aten::batch_norm", "aten::instance_norm"});
+    if (!is_norm && !is_one_of_operators(node, {"aten::gelu", "aten::gelu_"})) continue;
     register_script_operators();
     // The guard's hook stays with the autograd node, whichever node uses the result.
-    pass_result_through(node, is_norm ? kScriptSafeNormGradient : kScriptContiguousGradient);
+    insert_operator_after(node, is_norm ? kScriptSafeNormGradient : kScriptContiguousGradient);
     found = true;
   }
   return found;
@@ -211,11 +213,11 @@ bool guard_fragile_gradients(jit::Graph& graph) {
 
 // Makes the gradients contiguous that leave the channels-last part of the graph through this node.
 void restore_gradient_layouts(jit::Node* node, const std::unordered_set<const jit::Value*>& rearranged) {
-  const std::size_t images = is_fast_layer(node) ? 1 : node->inputs().size();
+  const std::size_t images = may_return_channels_last(node) ? 1 : node->inputs().size();
   for (std::size_t i = 0; i < images; ++i) {
     const jit::Value* const input = node->input(i);
     if (!rearranged.contains(input) && input->type()->kind() == c10::TypeKind::TensorType)
-      guard_gradient(node, i);
+      make_input_gradient_contiguous(node, i);
   }
 }
 
@@ -228,12 +230,12 @@ void restore_layouts(jit::Graph& graph) {
       rearranged.insert(node->output());
       restore_gradient_layouts(node, rearranged);
     }
-    if (!is_fast_layer(node) &&
+    if (!may_return_channels_last(node) &&
         !(preserves_layout(node) && std::ranges::any_of(node->inputs(), is_rearranged)))
       continue;
     restore_gradient_layouts(node, rearranged);
-    if (layout_matters(node->output())) {
-      pass_result_through(node, kScriptContiguous);
+    if (memory_layout_matters(node->output())) {
+      insert_operator_after(node, kScriptContiguous);
     } else {
       rearranged.insert(node->output());
     }
@@ -272,7 +274,7 @@ bool avoid_fused_inference(jit::Node* node) {
 // Drops a traced convolution's arguments after the ninth: the tracing process's TF32 and cuDNN choices.
 void drop_traced_settings(jit::Node* node) {
   constexpr std::size_t kArguments = 9;
-  if (is_any_operator(node, {"aten::_convolution"}))
+  if (is_one_of_operators(node, {"aten::_convolution"}))
     replace_chain({node}, "aten::convolution", node->inputs().slice(0, kArguments).vec());
 }
 
@@ -280,7 +282,7 @@ void drop_traced_settings(jit::Node* node) {
 // become dense, and PyTorch's attention layers do without their fused operators for inference, whose masks
 // have another meaning in older versions of libtorch. Returns whether it has changed the graph.
 bool make_graph_trainable(jit::Graph& graph, at::Device device = at::kCPU) {
-  bool changed = move_graph(graph, device);
+  bool changed = move_graph_to_device(graph, device);
   for (jit::Node* node : all_nodes(graph.block())) {
     if (make_gradient_dense(node) || avoid_fused_inference(node)) changed = true;
   }
@@ -296,10 +298,10 @@ std::shared_ptr<torch::jit::Graph> with_fast_layers(torch::jit::Graph& forward) 
   jit::ConstantPropagation(graph);
   std::vector<jit::Node*> convolutions, norms;
   for (jit::Node* node : all_nodes(graph->block())) {
-    if (is_any_operator(node, {"aten::grad", "aten::backward"}))
+    if (is_one_of_operators(node, {"aten::grad", "aten::backward"}))
       return nullptr;  // the layers have no second derivative
     if (is_convolution(node)) convolutions.push_back(node);
-    if (is_any_operator(node, {"aten::batch_norm", "aten::group_norm"})) norms.push_back(node);
+    if (is_one_of_operators(node, {"aten::batch_norm", "aten::group_norm"})) norms.push_back(node);
   }
   bool is_faster = replace_operators(*graph, product_replacement);
   if (!convolutions.empty()) {

@@ -27,7 +27,7 @@ bool share_elements(const at::Tensor& a, const at::Tensor& b) {
   return marks.as_strided(b.sizes(), b.strides(), b.storage_offset()).any().item<bool>();
 }
 
-bool is_tensor_like(const c10::IValue& value, const at::Tensor& tensor) {
+bool has_same_shape_and_type(const c10::IValue& value, const at::Tensor& tensor) {
   return value.isTensor() && value.toTensor().sizes() == tensor.sizes() &&
          value.toTensor().scalar_type() == tensor.scalar_type();
 }
@@ -40,13 +40,15 @@ bool is_tuple_with_tensors(const c10::IValue& value) {
 }
 
 // Returns whether an attribute still has its given value. Lists and dictionaries are compared only by length.
-bool looks_unchanged(const c10::IValue& now, const c10::IValue& given) {
+bool attribute_looks_unchanged(const c10::IValue& now, const c10::IValue& given) {
   if (given.isTensor())
-    return is_tensor_like(now, given.toTensor()) && has_stored_values(now.toTensor(), given.toTensor());
+    return has_same_shape_and_type(now, given.toTensor()) &&
+           has_stored_values(now.toTensor(), given.toTensor());
   if (given.isList()) return now.isList() && now.toListRef().size() == given.toListRef().size();
   if (is_tuple_with_tensors(given))
-    return now.isTuple() && std::ranges::equal(now.toTupleRef().elements().vec(),
-                                               given.toTupleRef().elements().vec(), looks_unchanged);
+    return now.isTuple() &&
+           std::ranges::equal(now.toTupleRef().elements().vec(), given.toTupleRef().elements().vec(),
+                              attribute_looks_unchanged);
   if (given.isGenericDict())
     return now.isGenericDict() && now.toGenericDict().size() == given.toGenericDict().size();
   return now.isSameIdentity(given) || (given.isScalar() && now.isScalar() && now == given);
@@ -227,7 +229,7 @@ c10::IValue ScriptState::copy_of(const c10::IValue& value, Copies& copies) const
 
 c10::IValue ScriptState::run(bool training, const std::function<c10::IValue()>& pass) {
   Copies copies;
-  for (const Copied& attribute : copied_) {
+  for (const CopiedAttribute& attribute : copied_) {
     if (training && attribute.latest) {
       attribute.slot.set(*attribute.latest);
     } else if (attribute.is_value) {  // the backward pass may need the value before the assignment
@@ -251,11 +253,11 @@ c10::IValue ScriptState::run(bool training, const std::function<c10::IValue()>& 
 
 void ScriptState::restore_attributes(bool keep) {
   const at::NoGradGuard no_grad;
-  for (Copied& attribute : copied_) {
+  for (CopiedAttribute& attribute : copied_) {
     c10::IValue now = attribute.slot.get();
     attribute.slot.set(attribute.given);
     if (!keep) continue;
-    if (attribute.is_value && is_tensor_like(now, attribute.given.toTensor())) {
+    if (attribute.is_value && has_same_shape_and_type(now, attribute.given.toTensor())) {
       attribute.given.toTensor().copy_(now.toTensor().detach());
       attribute.latest.reset();
     } else {  // a buffer whose shape changed does not fit among the model's values
@@ -265,13 +267,13 @@ void ScriptState::restore_attributes(bool keep) {
 }
 
 void ScriptState::reset_local() noexcept {
-  for (Copied& attribute : copied_) attribute.latest.reset();
+  for (CopiedAttribute& attribute : copied_) attribute.latest.reset();
 }
 
 std::vector<std::string> ScriptState::changed_local() const {
   std::vector<std::string> names;
-  for (const Copied& attribute : copied_) {
-    if (attribute.latest && !looks_unchanged(*attribute.latest, attribute.given))
+  for (const CopiedAttribute& attribute : copied_) {
+    if (attribute.latest && !attribute_looks_unchanged(*attribute.latest, attribute.given))
       names.push_back(attribute.slot.name);
   }
   return names;

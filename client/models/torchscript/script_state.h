@@ -68,7 +68,7 @@ class ScriptState {
     at::Tensor of(const at::Tensor& tensor) const;
   };
   // An attribute that each pass gets a copy of, so that the original stays unchanged.
-  struct Copied {
+  struct CopiedAttribute {
     Slot slot;
     c10::IValue given;
     bool is_value;                      // it is one of the model's values
@@ -88,7 +88,7 @@ class ScriptState {
   Tensors tensors_;
   std::unordered_set<const at::TensorImpl*> values_;  // the tensors that are the model's values
   std::vector<View> views_;
-  std::vector<Copied> copied_;
+  std::vector<CopiedAttribute> copied_;
 };
 
 }  // namespace gossamer

@@ -21,7 +21,7 @@ Objective::Objective(const Options& options, ExampleShape shape)
 void Objective::begin(const FederatedData& data, ClientId client) {
   if (options_.text("distillation.teacher").empty()) return;
   if (!teacher_) teacher_ = std::make_unique<Teacher>(options_, shape_);
-  teacher_->expect(data.preparation(client));
+  teacher_->set_batch_preparation(data.preparation(client));
 }
 
 at::Tensor Objective::forward(Model& model, const at::Tensor& features) const {

@@ -77,7 +77,7 @@ Teacher::Teacher(const Options& options, const ExampleShape& shape) : shape_(sha
   }
 }
 
-void Teacher::expect(const Preparation& preparation) {
+void Teacher::set_batch_preparation(const Preparation& preparation) {
   factor_.reset();
   if (!description_ || description_->lacks_scale) return;
   const auto features = static_cast<std::size_t>(shape_.feature_count());

@@ -19,7 +19,7 @@ class Teacher {
   Teacher(const Options& options, const ExampleShape& shape);
 
   // Declares how the following batches are prepared, which may differ from the teacher's own preparation.
-  void expect(const Preparation& preparation);
+  void set_batch_preparation(const Preparation& preparation);
   // Returns the teacher's logits, [labels, classes].
   at::Tensor logits(const at::Tensor& features);
 

@@ -39,7 +39,7 @@ std::vector<OptionSpec> diloco_options() {
 }
 
 // Appends the user-registered training loops to the built-in algorithms, which all train on run.device.
-std::vector<AlgorithmRules> with_added_loops(std::vector<AlgorithmRules> table) {
+std::vector<AlgorithmRules> with_registered_loops(std::vector<AlgorithmRules> table) {
   for (AlgorithmRules& rules : table) rules.traits.trains_on_device = true;
   for (const AddedMethod& loop : added_methods("algorithm.name"))
     table.push_back({.info = loop.info, .plain_training = true});
@@ -49,7 +49,7 @@ std::vector<AlgorithmRules> with_added_loops(std::vector<AlgorithmRules> table) 
 }  // namespace
 
 const std::vector<AlgorithmRules>& algorithm_rules() {
-  static const std::vector<AlgorithmRules> table = with_added_loops({
+  static const std::vector<AlgorithmRules> table = with_registered_loops({
       {.info = {"fedavg", "epochs of local SGD, models averaged by examples", kFedAvg, {}},
        .plain_training = true},
       {.info = {"fedsgd", "one full-batch gradient step per round", kFedAvg, {}},

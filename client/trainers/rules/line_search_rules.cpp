@@ -10,14 +10,16 @@ namespace gossamer {
 namespace {
 
 // Returns whether the schema has the setting; a program that uses the library may have only the clients'.
-bool has_setting(const Options& options, const char* key) { return options.schema().find(key) != nullptr; }
+bool schema_has_setting(const Options& options, const char* key) {
+  return options.schema().find(key) != nullptr;
+}
 
 // Throws one error for all changed settings among `keys`: another algorithm's configuration has several.
 void refuse_if_changed(const Options& options, std::initializer_list<const char*> keys,
                        const std::string& why) {
   std::vector<std::string> changed;
   for (const char* key : keys) {
-    if (has_setting(options, key) && options.changed(key))
+    if (schema_has_setting(options, key) && options.changed(key))
       changed.push_back(std::string(key) + " = " + options.raw(key));
   }
   if (changed.empty()) return;
@@ -53,10 +55,11 @@ void preset_line_search(Options& options) {
   refuse_if_changed(options, {"server.shards", "model.personal"}, "needs the whole gradient in one place");
   preset_whole_cohort(options, name);
   // No outlier filter: at the minimum the gradients cancel, and a small site's may be far longer than others.
-  if (has_setting(options, "server.outlier_factor")) options.preset("server.outlier_factor", "0", name);
+  if (schema_has_setting(options, "server.outlier_factor"))
+    options.preset("server.outlier_factor", "0", name);
 }
 
-OptionSpec gradient_tolerance(const std::string& algorithm) {
+OptionSpec gradient_tolerance_option(const std::string& algorithm) {
   return real_option("algorithm." + algorithm + ".tolerance", 1e-6,
                      "the run has converged if no element of the mean gradient is larger")
       .at_least(0)
@@ -83,7 +86,7 @@ AlgorithmRules lbfgs_rules() {
                     .at_least(1)
                     .at_most(1000)
                     .newer(),
-                gradient_tolerance("lbfgs")}},
+                gradient_tolerance_option("lbfgs")}},
       .traits = line_search_traits(),
       .preset = preset_line_search};
 }
@@ -92,7 +95,7 @@ AlgorithmRules conjugate_gradient_rules() {
   return {.info = {"conjugate_gradient",
                    "as lbfgs, with the memory of one step and more exchanges",
                    "Hestenes, Stiefel: Methods of conjugate gradients for solving linear systems, 1952",
-                   {gradient_tolerance("conjugate_gradient")}},
+                   {gradient_tolerance_option("conjugate_gradient")}},
           .traits = line_search_traits(),
           .preset = preset_line_search};
 }

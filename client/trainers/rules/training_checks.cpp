@@ -16,7 +16,7 @@ namespace {
   throw ConfigError(std::string(key) + " = " + options.raw(key) + ": " + why);
 }
 
-void check_rate(const Options& options) {
+void check_rate_for_delay_compensation(const Options& options) {
   if (options.text("sync.correction") != "delay_compensation" || LearningRate(options).is_constant()) return;
   const bool warms_up = options.integer("client.warmup_rounds") > 0;
   refuse(options, warms_up ? "client.warmup_rounds" : "client.lr_schedule",
@@ -79,7 +79,7 @@ void check_augmentation(const Options& options, const AlgorithmTraits& algorithm
 }  // namespace
 
 void check_training(const Options& options, const AlgorithmTraits& algorithm) {
-  check_rate(options);
+  check_rate_for_delay_compensation(options);
   check_clipping(options, algorithm);
   check_momentum(options);
   check_step_compression(options);

@@ -35,14 +35,14 @@ TrialResults named_results(Model& model, const std::vector<at::Tensor>& sums, co
   return results;
 }
 
-std::vector<at::Tensor> zero_sums(Model& model) {
+std::vector<at::Tensor> zeros_like_parameters(Model& model) {
   std::vector<at::Tensor> sums;
   for (const at::Tensor& parameter : model.parameters()) sums.push_back(at::zeros(parameter.sizes()));
   return sums;
 }
 
 TrialResults results_per_example(Model& model, const at::Tensor& features) {
-  std::vector<at::Tensor> sums = zero_sums(model), outputs;
+  std::vector<at::Tensor> sums = zeros_like_parameters(model), outputs;
   std::vector<double> squares;
   for (std::int64_t i = 0; i < features.size(0); ++i) {
     outputs.push_back(model.forward(features.narrow(0, i, 1)));
@@ -60,13 +60,13 @@ TrialResults results_per_example(Model& model, const at::Tensor& features) {
   return named_results(model, sums, at::cat(outputs), squares);
 }
 
-TrialResults results_of_layers(Model& model, const at::Tensor& features) {
+TrialResults results_from_layer_traces(Model& model, const at::Tensor& features) {
   const std::int64_t examples = features.size(0);
   std::vector<LayerTrace> layers;
   const at::Tensor logits = model.forward_traced(features, layers);
   find_deltas(stand_in_loss(logits, examples), layers);
   const at::NoGradGuard no_grad;
-  const std::vector<at::Tensor> sums = zero_sums(model);
+  const std::vector<at::Tensor> sums = zeros_like_parameters(model);
   std::unordered_map<const at::TensorImpl*, std::span<float>> sum_of;  // empty for a missing bias
   for (std::size_t i = 0; i < sums.size(); ++i)
     sum_of[model.parameters()[i].unsafeGetTensorImpl()] = floats(sums[i]);
@@ -83,7 +83,7 @@ TrialResults results_of_layers(Model& model, const at::Tensor& features) {
   return named_results(model, sums, logits, squares);
 }
 
-std::size_t kept_in_training(Model& model, const at::Tensor& features) {
+std::size_t kept_floats_per_example(Model& model, const at::Tensor& features) {
   constexpr std::int64_t kCopies = 4;  // allows for activations between layers, and their gradients
   std::vector<LayerTrace> layers;
   model.forward_traced(features, layers);
@@ -105,11 +105,11 @@ LayerTrial try_tracing(Model& model) {
   LayerTrial trial;
   try {
     model.set_training(true);
-    trial.kept_floats = kept_in_training(model, batches.front());
+    trial.kept_floats = kept_floats_per_example(model, batches.front());
     model.set_training(false);  // dropout would mask a batch differently from single examples
     std::size_t drawn = 0;
     trial.obstacle = find_difference([&](const at::Tensor& x) { return results_per_example(model, x); },
-                                     [&](const at::Tensor& x) { return results_of_layers(model, x); },
+                                     [&](const at::Tensor& x) { return results_from_layer_traces(model, x); },
                                      [&] { return batches[drawn++ % batches.size()]; });
     if (trial.obstacle) trial.obstacle = "in a trial of the batched pass " + *trial.obstacle;
   } catch (const std::exception& error) {

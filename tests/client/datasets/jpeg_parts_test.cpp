@@ -45,7 +45,7 @@ std::vector<std::uint8_t> subsampled_jpeg(int across, int down) {
 
 std::vector<std::uint8_t> pixels_of_part(const std::vector<std::uint8_t>& file, int least_extent,
                                          bool may_skip) {
-  const WantedPart part{[](int, int) { return PixelBox{136, 104, 128, 128}; }, least_extent, may_skip};
+  const WantedRegion part{[](int, int) { return PixelBox{136, 104, 128, 128}; }, least_extent, may_skip};
   const Raster raster = decode_picture("x.jpg", file, kMostPictureExtent, &part);
   const auto [left, top, width, height] = raster.box;
   std::vector<std::uint8_t> pixels;

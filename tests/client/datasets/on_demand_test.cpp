@@ -104,7 +104,7 @@ TEST_F(TokenFile, IsNamedIfItIsWrittenAgainOrCut) {
 TEST(RandomCrops, LieWithinPicturesOfAnyProportions) {
   for (const auto& [width, height] : {std::pair{1, 1}, {1, 900}, {900, 2}, {500, 375}}) {
     for (std::uint64_t seed = 0; seed < 200; ++seed) {
-      const PixelBox box = random_part(8, {0.08, Rng(seed, Purpose::test)}).choose(width, height);
+      const PixelBox box = random_crop_region(8, {0.08, Rng(seed, Purpose::test)}).choose(width, height);
       ASSERT_TRUE(box.left >= 0 && box.width >= 1 && box.left + box.width <= width);
       ASSERT_TRUE(box.top >= 0 && box.height >= 1 && box.top + box.height <= height);
     }
@@ -116,7 +116,7 @@ TEST(RandomCrops, AreDrawnAsInTorchvision) {
   constexpr int kDraws = 20'000;
   PixelBox sum;
   for (std::uint64_t seed = 0; seed < kDraws; ++seed) {
-    const PixelBox box = random_part(224, {0.08, Rng(seed, Purpose::test)}).choose(500, 375);
+    const PixelBox box = random_crop_region(224, {0.08, Rng(seed, Purpose::test)}).choose(500, 375);
     sum = {sum.left + box.left, sum.top + box.top, sum.width + box.width, sum.height + box.height};
   }
   EXPECT_NEAR(sum.left / kDraws, 109.1, 2);

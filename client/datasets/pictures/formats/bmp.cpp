@@ -44,11 +44,11 @@ class BmpDecoder {
     const bool is_plain = coding_ == kBmpPlain;
     const bool has_masks = coding_ == kBmpMasks || coding_ == kBmpAlphaMasks;
     if ((coding_ == kBmpRunsOf8 && bits_ == 8) || (coding_ == kBmpRunsOf4 && bits_ == 4)) {
-      read_runs();
+      read_run_length_pixels();
     } else if (is_plain && (bits_ == 1 || bits_ == 2 || bits_ == 4 || bits_ == 8)) {
-      read_indices();
+      read_palette_pixels();
     } else if ((is_plain && bits_ == 24) || ((is_plain || has_masks) && (bits_ == 16 || bits_ == 32))) {
-      read_colours();
+      read_true_colour_pixels();
     } else {
       file_.refuse(std::to_string(bits_) + " bits per pixel with compression " + std::to_string(coding_) +
                    "; save it as PNG");
@@ -62,12 +62,12 @@ class BmpDecoder {
   }
 
   // Checks that the file has all rows, the last perhaps without its padding, and allocates the raster.
-  void make_raster_of_rows(int channels) {
+  void check_rows_and_allocate(int channels) {
     file_.part(row_start(height_ - 1), static_cast<std::uint64_t>((width_ * bits_ + 7) / 8));
     raster_ = file_.raster(width_, height_, channels);
   }
 
-  std::size_t first_sample(std::int64_t x, std::int64_t y) const {
+  std::size_t sample_index_of_pixel(std::int64_t x, std::int64_t y) const {
     return static_cast<std::size_t>(((is_top_down_ ? y : height_ - 1 - y) * width_ + x) * raster_.channels);
   }
 
@@ -80,18 +80,18 @@ class BmpDecoder {
     if (x >= width_ || y >= height_) return;  // runs may cover a row's padding
     const std::uint64_t colour = kBmpFileHeader + header_ + index * (header_ == kBmpOldHeader ? 3 : 4);
     if (colour + 3 > start_) file_.refuse("a colour that its palette lacks");
-    std::ranges::reverse_copy(file_.part(colour, 3), &raster_.bytes[first_sample(x, y)]);
+    std::ranges::reverse_copy(file_.part(colour, 3), &raster_.bytes[sample_index_of_pixel(x, y)]);
   }
 
-  void read_indices() {
-    make_raster_of_rows(3);
+  void read_palette_pixels() {
+    check_rows_and_allocate(3);
     for (std::int64_t y = 0; y < height_; ++y) {
       for (std::int64_t x = 0; x < width_; ++x) set_pixel(x, y, palette_index(row_start(y), x));
     }
   }
 
   // Decodes run lengths: pairs of count and index. A count of 0 precedes a command or a number of literals.
-  void read_runs() {
+  void read_run_length_pixels() {
     constexpr std::uint32_t kEndOfRow = 0, kEndOfPicture = 1, kMove = 2;
     raster_ = file_.raster(width_, height_, 3);
     std::int64_t x = 0, y = 0;
@@ -125,17 +125,17 @@ class BmpDecoder {
     return {mask(0), mask(1), mask(2), header_ >= kBmpAlphaHeader || coding_ == kBmpAlphaMasks ? mask(3) : 0};
   }
 
-  void read_colours() {
+  void read_true_colour_pixels() {
     const std::array<std::uint32_t, 4> mask = channel_masks();
     const std::size_t channels = mask[3] != 0 ? 4 : 3, size = bits_ / 8;
-    make_raster_of_rows(static_cast<int>(channels));
+    check_rows_and_allocate(static_cast<int>(channels));
     std::uint32_t any_alpha = 0;
     for (std::int64_t y = 0; y < height_; ++y) {
       for (std::int64_t x = 0; x < width_; ++x) {
         const std::uint32_t pixel =
             file_.little_endian(row_start(y) + static_cast<std::uint64_t>(x) * size, size);
         for (std::size_t i = 0; i < channels; ++i)
-          raster_.set(first_sample(x, y) + i, masked_sample(pixel, mask[i]));
+          raster_.set(sample_index_of_pixel(x, y) + i, masked_sample(pixel, mask[i]));
         any_alpha |= pixel & mask[3];
       }
     }

@@ -11,12 +11,12 @@ void PictureFile::refuse(std::string_view reason) const {
                   std::string(reason));
 }
 
-void PictureFile::refuse_as_cut() const {
+void PictureFile::refuse_as_truncated() const {
   refuse("the file is cut short after " + std::to_string(bytes.size()) + " bytes");
 }
 
 std::span<const std::uint8_t> PictureFile::part(std::uint64_t offset, std::uint64_t count) const {
-  if (offset > bytes.size() || count > bytes.size() - offset) refuse_as_cut();
+  if (offset > bytes.size() || count > bytes.size() - offset) refuse_as_truncated();
   return bytes.subspan(offset, count);
 }
 
@@ -34,7 +34,8 @@ void PictureFile::check_extents(std::int64_t width, std::int64_t height) const {
   }
 }
 
-void PictureFile::check_room(std::int64_t width, std::int64_t height, int channels, bool is_deep) const {
+void PictureFile::check_fits_in_memory(std::int64_t width, std::int64_t height, int channels,
+                                       bool is_deep) const {
   check_extents(width, height);
   constexpr std::int64_t kCopies = 3;  // the raster, and up to two copies in a decoder
   require_memory(
@@ -43,7 +44,7 @@ void PictureFile::check_room(std::int64_t width, std::int64_t height, int channe
 }
 
 Raster PictureFile::raster(std::int64_t width, std::int64_t height, int channels, bool is_deep) const {
-  check_room(width, height, channels, is_deep);
+  check_fits_in_memory(width, height, channels, is_deep);
   return blank_raster(static_cast<int>(width), static_cast<int>(height), channels, is_deep);
 }
 

@@ -18,10 +18,10 @@ struct PictureFile {
   std::string_view format;
   std::span<const std::uint8_t> bytes;
   int most_extent = kMostPictureExtent;
-  const WantedPart* wanted = nullptr;  // optional crop; a decoder that uses it sets Raster::box
+  const WantedRegion* wanted = nullptr;  // optional crop; a decoder that uses it sets Raster::box
 
   [[noreturn]] void refuse(std::string_view reason) const;
-  [[noreturn]] void refuse_as_cut() const;
+  [[noreturn]] void refuse_as_truncated() const;
 
   // Returns `count` bytes from `offset` on. Throws if the file is too short.
   std::span<const std::uint8_t> part(std::uint64_t offset, std::uint64_t count) const;
@@ -29,8 +29,9 @@ struct PictureFile {
 
   void check_extents(std::int64_t width, std::int64_t height) const;
   // Throws if the extents are invalid, or if decoding would not fit into memory.
-  void check_room(std::int64_t width, std::int64_t height, int channels, bool is_deep = false) const;
-  // Allocates a raster, after check_room().
+  void check_fits_in_memory(std::int64_t width, std::int64_t height, int channels,
+                            bool is_deep = false) const;
+  // Allocates a raster, after check_fits_in_memory().
   Raster raster(std::int64_t width, std::int64_t height, int channels, bool is_deep = false) const;
 };
 

@@ -49,7 +49,7 @@ class JpegDecoder {
     });
     if (jpeg_.out_color_space == JCS_UNKNOWN)
       file_.refuse(std::to_string(jpeg_.num_components) + " channels; expected grey, colour or CMYK");
-    file_.check_room(jpeg_.image_width, jpeg_.image_height, jpeg_.num_components);
+    file_.check_fits_in_memory(jpeg_.image_width, jpeg_.image_height, jpeg_.num_components);
     int orientation = 1;
     for (auto* marker = jpeg_.marker_list; marker != nullptr && orientation == 1; marker = marker->next)
       orientation = exif_orientation({marker->data, marker->data_length});
@@ -57,7 +57,7 @@ class JpegDecoder {
     call_libjpeg([&] { jpeg_start_decompress(&jpeg_); });
     const bool has_end = std::ranges::equal(file_.bytes.last(2), std::array{0xFF, JPEG_EOI});
     const bool skips =
-        file_.wanted != nullptr && file_.wanted->may_skip && orientation == 1 && has_end && can_skip();
+        file_.wanted != nullptr && file_.wanted->may_skip && orientation == 1 && has_end && can_skip_pixels();
     const JDIMENSION rows = skips ? skip_to_box(box) : jpeg_.output_height;
     Raster raster = blank_raster(static_cast<int>(jpeg_.output_width), static_cast<int>(rows),
                                  jpeg_.num_components, false);
@@ -90,7 +90,7 @@ class JpegDecoder {
 
   // libjpeg-turbo before 3.0 returns uninitialized pixels if it scales and skips with 4 x 2 or 2 x 4
   // subsampling.
-  bool can_skip() const {
+  bool can_skip_pixels() const {
     return jpeg_.scale_denom == jpeg_.scale_num || jpeg_.max_h_samp_factor * jpeg_.max_v_samp_factor < 8;
   }
 
@@ -116,7 +116,7 @@ class JpegDecoder {
 
   void call_libjpeg(const std::function<void()>& calls) {
     if (runs_without_longjmp(way_out_, calls)) return;
-    if (errors_.msg_code == JWRN_JPEG_EOF) file_.refuse_as_cut();
+    if (errors_.msg_code == JWRN_JPEG_EOF) file_.refuse_as_truncated();
     if (errors_.msg_code == JERR_OUT_OF_MEMORY) throw std::bad_alloc();
     file_.refuse(reason_.data());
   }

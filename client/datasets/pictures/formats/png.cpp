@@ -52,7 +52,7 @@ class PngDecoder {
  private:
   void call_libpng(const std::function<void()>& calls) {
     if (runs_without_longjmp(way_out_, calls)) return;
-    if (is_cut_) file_.refuse_as_cut();
+    if (is_cut_) file_.refuse_as_truncated();
     file_.refuse(reason_.data());
   }
 

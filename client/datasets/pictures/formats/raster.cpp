@@ -7,7 +7,7 @@ namespace gossamer {
 namespace {
 
 // Reduces 16-bit samples to 8 bits if each has two equal bytes, which loses nothing.
-void drop_repeated_bytes(Raster& raster) {
+void narrow_to_8_bits_if_lossless(Raster& raster) {
   const std::size_t samples = raster.samples();
   for (std::size_t i = 0; i < samples; ++i) {
     if (raster.bytes[2 * i] != raster.bytes[2 * i + 1]) return;
@@ -70,8 +70,8 @@ Raster blank_raster(int width, int height, int channels, bool is_deep) {
   return raster;
 }
 
-Raster to_displayed(Raster raster) {
-  if (raster.is_deep) drop_repeated_bytes(raster);
+Raster to_upright_and_opaque(Raster raster) {
+  if (raster.is_deep) narrow_to_8_bits_if_lossless(raster);
   if (raster.channels % 2 == 0) blend_onto_white(raster);
   if (raster.orientation >= 2 && raster.orientation <= 8) turn_upright(raster);
   return raster;

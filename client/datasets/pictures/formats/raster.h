@@ -17,7 +17,7 @@ struct PixelBox {
 };
 
 // Lets a decoder leave out the pixels and the detail that a crop does not need.
-struct WantedPart {
+struct WantedRegion {
   std::function<PixelBox(int width, int height)> choose;  // returns the crop in the upright picture
   int least_extent = 0;                                   // the decoder shrinks the crop no further
   bool may_skip = false;                                  // damage outside the box may go unnoticed
@@ -30,7 +30,7 @@ struct Raster {
   bool is_deep = false;  // samples have 16 bits, in the byte order of the machine
   std::vector<std::uint8_t> bytes{};
 
-  // Decoders set the next members, and to_displayed() applies them.
+  // Decoders set the next members, and to_upright_and_opaque() applies them.
   int orientation = 1;  // as in EXIF and TIFF
   bool is_premultiplied = false;
 
@@ -69,19 +69,19 @@ struct Raster {
 Raster blank_raster(int width, int height, int channels, bool is_deep);
 
 // Returns the raster upright, blended onto white (1 or 3 channels), and in 8 bits if that is lossless.
-Raster to_displayed(Raster raster);
+Raster to_upright_and_opaque(Raster raster);
 // Converts a raster of 1 or 3 channels to grey.
 Raster to_grey(const Raster& raster);
 // Writes `channels` planes of values from 0 to 1. Requires a raster with as many channels, or with one.
-void write_planes(const Raster& raster, int channels, float* floats);
+void write_float_planes(const Raster& raster, int channels, float* floats);
 
 inline constexpr int kMostPictureExtent = 1 << 14;
 
 // Decode a picture as a viewer shows it; the content decides the format. Both throw FileError, with the
 // file's name, if the format is unsupported, or the picture is damaged, truncated or too large.
-Raster read_picture(const std::filesystem::path& file, const WantedPart* part = nullptr);
+Raster read_picture(const std::filesystem::path& file, const WantedRegion* part = nullptr);
 Raster decode_picture(std::string_view name, std::span<const std::uint8_t> bytes,
-                      int most_extent = kMostPictureExtent, const WantedPart* part = nullptr);
+                      int most_extent = kMostPictureExtent, const WantedRegion* part = nullptr);
 
 // Returns whether the extension or the first bytes are a picture's, even of an unsupported format.
 bool is_picture_file(const std::filesystem::path& file);

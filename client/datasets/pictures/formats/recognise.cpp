@@ -68,7 +68,7 @@ bool is_picture_file(const std::filesystem::path& file) {
 }
 
 Raster decode_picture(std::string_view name, std::span<const std::uint8_t> bytes, int most_extent,
-                      const WantedPart* part) {
+                      const WantedRegion* part) {
   auto format = format_by_content(
       {reinterpret_cast<const char*>(bytes.data()), std::min(bytes.size(), kSignatureBytes)});
   if (!format && ending_of(name) == ".tga") format = PictureFormat{"TGA", decode_tga};  // it has no signature
@@ -78,12 +78,12 @@ Raster decode_picture(std::string_view name, std::span<const std::uint8_t> bytes
                                               : "not a readable image";
     throw FileError(std::string(name) + ": " + found + "; " + std::string(kFormatsRead));
   }
-  Raster raster = to_displayed(format->decode({name, format->name, bytes, most_extent, part}));
+  Raster raster = to_upright_and_opaque(format->decode({name, format->name, bytes, most_extent, part}));
   if (part != nullptr && raster.box.width == 0) raster.box = part->choose(raster.width, raster.height);
   return raster;
 }
 
-Raster read_picture(const std::filesystem::path& file, const WantedPart* part) {
+Raster read_picture(const std::filesystem::path& file, const WantedRegion* part) {
   constexpr std::uint64_t kMostPictureBytes = (std::uint64_t{1} << 31U) - 1;  // stb_image counts in int
   const std::string name = file.string();
   return within_memory(name, [&] {

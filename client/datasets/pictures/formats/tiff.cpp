@@ -82,7 +82,7 @@ class TiffDecoder {
     const bool is_grey = model == PHOTOMETRIC_MINISBLACK || model == PHOTOMETRIC_MINISWHITE;
     Raster raster = (is_grey || model == PHOTOMETRIC_RGB) && (bits == 8 || bits == 16)
                         ? read_samples(is_grey ? 1 : 3, bits == 16)
-                        : read_converted(is_grey);
+                        : read_via_rgba(is_grey);
     if (source_.fault.front() != '\0') refuse();
     raster.orientation = read_tag<std::uint16_t>(TIFFTAG_ORIENTATION);
     raster.has_more_frames = TIFFReadDirectory(tiff_.get()) != 0 && !is_preview();
@@ -91,7 +91,7 @@ class TiffDecoder {
 
  private:
   [[noreturn]] void refuse() const {
-    if (source_.is_cut) file_.refuse_as_cut();
+    if (source_.is_cut) file_.refuse_as_truncated();
     file_.refuse(source_.fault.front() == '\0' ? "it is damaged" : source_.fault.data());
   }
 
@@ -110,7 +110,7 @@ class TiffDecoder {
   }
 
   // Returns the meaning (EXTRASAMPLE_*) of the first sample after the colours.
-  std::uint16_t extra_sample() const {
+  std::uint16_t extra_sample_kind() const {
     std::uint16_t count = 0;
     std::uint16_t* kinds = nullptr;
     TIFFGetFieldDefaulted(tiff_.get(), TIFFTAG_EXTRASAMPLES, &count, &kinds);
@@ -125,13 +125,13 @@ class TiffDecoder {
   // Reads grey or RGB samples directly, at their full depth.
   Raster read_samples(int colours, bool is_deep) {
     const int stored = read_tag<std::uint16_t>(TIFFTAG_SAMPLESPERPIXEL);
-    const bool has_alpha = stored == colours + 1 && extra_sample() != EXTRASAMPLE_UNSPECIFIED;
+    const bool has_alpha = stored == colours + 1 && extra_sample_kind() != EXTRASAMPLE_UNSPECIFIED;
     const bool has_padding = colours == 3 && stored == 4;
     if (stored != colours && !has_alpha && !has_padding)
       file_.refuse(std::to_string(stored) +
                    " channels that are neither grey nor colour; data.dataset = npy takes them");
     Raster raster = make_raster(colours + (has_alpha ? 1 : 0), is_deep);
-    raster.is_premultiplied = extra_sample() == EXTRASAMPLE_ASSOCALPHA;
+    raster.is_premultiplied = extra_sample_kind() == EXTRASAMPLE_ASSOCALPHA;
     if (read_tag<std::uint16_t>(TIFFTAG_PLANARCONFIG) == PLANARCONFIG_SEPARATE) {
       for (int plane = 0; plane < raster.channels; ++plane)
         read_plane(raster, static_cast<std::uint16_t>(plane), 1);
@@ -180,7 +180,7 @@ class TiffDecoder {
   }
 
   // Reads palettes, depths below 8 bits, CMYK, YCbCr and Lab through libtiff's conversion to 8 bits.
-  Raster read_converted(bool is_grey) {
+  Raster read_via_rgba(bool is_grey) {
     std::array<char, 1024> reason{};
     if (TIFFRGBAImageOK(tiff_.get(), reason.data()) == 0) file_.refuse(reason.data());
     Raster raster = make_raster(4, false);

@@ -156,9 +156,9 @@ std::vector<bool> features_without_values(const CsvTable& table) {
   return empty;
 }
 
-// Returns how many empty columns of a first, headerless file were ignored, if a further file has values
-// there.
-std::size_t wrongly_ignored_columns(const CsvTable& first, const CsvTable& further) {
+// Counts the columns that are empty in every row of `first` and not among its features, as far as `further`
+// has them too. Returns 0 instead if `first` has a header, or if all of them are empty in `further` as well.
+std::size_t count_missed_features(const CsvTable& first, const CsvTable& further) {
   std::size_t empty = 0;
   bool has_values = false;
   for (std::size_t i = 0; std::cmp_less(i, first.form.fields) && i < further.blank.size(); ++i) {
@@ -204,9 +204,9 @@ CsvTable read_tables(const std::vector<std::filesystem::path>& files, const CsvC
     CsvTable table =
         within_memory(file.string(), [&] { return parse_table_file(file, here, !columns.kinds_known); });
     if (!is_first && columns.known_features == 0 && columns.features.empty() &&
-        wrongly_ignored_columns(all, table) > 0) {
+        count_missed_features(all, table) > 0) {
       CsvColumns wider = columns;
-      wider.known_features = static_cast<std::size_t>(all.columns) + wrongly_ignored_columns(all, table);
+      wider.known_features = static_cast<std::size_t>(all.columns) + count_missed_features(all, table);
       return read_tables(files, wider);
     }
     if (!is_first && table.columns != all.columns)

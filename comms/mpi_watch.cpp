@@ -32,12 +32,12 @@ void MpiWatch::beat() {
   if (is_complete(heartbeat_))
     check_mpi(MPI_Issend(host_.data(), sizeof host_, MPI_CHAR, watcher_, 0, communicator_.get(), &heartbeat_),
               "MPI_Issend");
-  listen();
+  receive_heartbeats();
   const std::chrono::duration<double> gap = now - std::exchange(last_beat_, now);
   if (const std::string warning = silent_.advance_clock(gap.count()); !warning.empty()) log_warning(warning);
 }
 
-void MpiWatch::listen() {
+void MpiWatch::receive_heartbeats() {
   for (;;) {
     int found = 0;
     MPI_Message message = MPI_MESSAGE_NULL;
@@ -53,7 +53,7 @@ void MpiWatch::listen() {
 
 void MpiWatch::await(MPI_Request& request) {
   while (!is_complete(request)) {
-    listen();
+    receive_heartbeats();
     beat();
     std::this_thread::sleep_for(std::chrono::milliseconds(1));
   }

@@ -26,7 +26,7 @@ class MpiWatch {
   using Clock = std::chrono::steady_clock;
   using Host = std::array<char, MPI_MAX_PROCESSOR_NAME>;
 
-  void listen();
+  void receive_heartbeats();
   void await(MPI_Request& request);
 
   const Communicator communicator_;

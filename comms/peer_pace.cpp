@@ -20,7 +20,7 @@ PeerPace::PeerPace(const Options& options)
 
 // Private asynchronous peers may make a quarter more rounds than the mean, and two for the recorder's delay.
 // More would cost noise, and less would let slow peers set the pace.
-Round PeerPace::grant_after(Round version) const noexcept {
+Round PeerPace::last_round_granted_after(Round version) const noexcept {
   // With backup workers all begin together, or a peer that evaluates for the recorder would always be late.
   const Round ahead = exchanges_together_ && backups_ == 0 ? kRoundsAhead : 1;
   if (has_common_rounds_) return std::min(version + staleness_ + ahead, rounds_);

@@ -28,8 +28,8 @@ class PeerPace {
   std::int64_t backups() const noexcept { return backups_; }
 
   // Returns the last round that a peer may begin once `version` is closed.
-  Round grant_after(Round version) const noexcept;
-  Round last_grant() const noexcept { return grant_after(rounds_ - 1); }
+  Round last_round_granted_after(Round version) const noexcept;
+  Round last_grant() const noexcept { return last_round_granted_after(rounds_ - 1); }
   // Returns how many rounds each peer counts as completed if the run begins or resumes at `version`.
   Round completed_rounds_at(Round version) const noexcept;
 

@@ -32,7 +32,7 @@ class DealerWire final : public Wire {
         watch_(settings.limits.heartbeat_timeout),
         endpoint_(route_.server()) {
     make_socket();
-    if (!route_.has_name()) connect_if_due();
+    if (!route_.has_host_name()) connect_if_due();
   }
 
   Rank self() const noexcept override { return 1; }
@@ -157,7 +157,7 @@ class DealerWire final : public Wire {
     try {
       socket_.set(zmq::sockopt::ipv6, address_.ipv6);
       // A silent address must not keep the others from being tried.
-      if (route_.has_name()) socket_.set(zmq::sockopt::connect_timeout, 5'000);
+      if (route_.has_host_name()) socket_.set(zmq::sockopt::connect_timeout, 5'000);
       socket_.connect(address_.text);
     } catch (const zmq::error_t& error) {
       throw ConfigError("server.connect = " + settings_.connect + ": " + error.what() + "; " +
@@ -167,7 +167,7 @@ class DealerWire final : public Wire {
 
   void back_off() {
     next_attempt_ = Clock::now();
-    if (route_.has_untried()) return;
+    if (route_.has_untried_address()) return;
     // While the server may still keep the session, a long pause would miss the link's return.
     const auto kept = settings_.limits.heartbeat_timeout;
     const bool is_urgent = was_ever_greeted_ && next_attempt_ - down_since_ < kept;
@@ -233,7 +233,7 @@ class DealerWire final : public Wire {
     if (!has_keys) return;
     if (*has_keys != settings_.keys.has_value())
       throw ConfigError("server.connect = " + endpoint_ + ": " +
-                        mismatch_of_keys(settings_.keys.has_value()));
+                        key_mismatch_message(settings_.keys.has_value()));
     constexpr std::chrono::seconds kTelling{3};
     if (!settings_.keys || warned_ || was_ever_greeted_) return;
     warned_ = Clock::now() - *first_failure_ > kTelling;

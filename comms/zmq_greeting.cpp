@@ -43,7 +43,7 @@ std::optional<bool> server_has_keys(zmq::context_t& context, const ZmqAddress& a
   return mechanism == "CURVE";
 }
 
-const char* mismatch_of_keys(bool client_has_keys) noexcept {
+const char* key_mismatch_message(bool client_has_keys) noexcept {
   return client_has_keys
              ? "the server has no keys, and this process has; start it with security.key_file and "
                "security.clients"

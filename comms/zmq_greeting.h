@@ -15,6 +15,6 @@ std::optional<bool> server_has_keys(zmq::context_t& context, const ZmqAddress& a
                                     std::chrono::milliseconds patience);
 
 // Returns the error message for a connection on which only one side has keys.
-const char* mismatch_of_keys(bool client_has_keys) noexcept;
+const char* key_mismatch_message(bool client_has_keys) noexcept;
 
 }  // namespace gossamer

@@ -127,7 +127,7 @@ ZmqRoute::ZmqRoute(const ZmqClientSettings& settings) {
 
 std::optional<ZmqAddress> ZmqRoute::next_address() {
   if (untried_.empty())
-    untried_ = has_name() ? resolve_addresses(name_, tcp_port_of(server_)) : std::deque{address_};
+    untried_ = has_host_name() ? resolve_addresses(name_, tcp_port_of(server_)) : std::deque{address_};
   is_unknown_ = untried_.empty();
   if (is_unknown_) return std::nullopt;
   ZmqAddress address = std::move(untried_.front());

@@ -26,13 +26,13 @@ class ZmqRoute {
   // Returns the server's address for messages.
   const std::string& server() const noexcept { return server_; }
   // Returns whether the server has a host name, so that next_address() may wait for DNS.
-  bool has_name() const noexcept { return !name_.empty(); }
+  bool has_host_name() const noexcept { return !name_.empty(); }
 
   bool has_relay() const noexcept { return relay_ != nullptr; }
 
   // Returns the next address to try; nothing if the host name is unknown.
   std::optional<ZmqAddress> next_address();
-  bool has_untried() const noexcept { return !untried_.empty(); }
+  bool has_untried_address() const noexcept { return !untried_.empty(); }
   // Makes an address that has reached the server the next one to try.
   void prefer_address(const ZmqAddress& address) { untried_ = {address}; }
   // Returns, once, why the last attempt failed outside libzmq: in DNS or in the relay.

@@ -79,7 +79,7 @@ class RouterWire final : public Wire {
     const auto port = static_cast<std::uint16_t>(std::stoi(endpoint_.substr(endpoint_.rfind(':') + 1)));
     relay_ = make_server_relay(*web, settings.tls.value_or(TlsFiles{}), port,
                                settings.limits.heartbeat_timeout + std::chrono::minutes(1));
-    monitor_.close_in_forks(relay_->listener());
+    monitor_.close_in_forks(relay_->listening_descriptor());
     endpoint_ = relay_->endpoint();
   }
 
@@ -139,7 +139,8 @@ class RouterWire final : public Wire {
     auto known = ranks_.find(name);
     ended_unread_.erase(fd);
     if (zap_ && frame && !is_frame_permitted(frame.value().header, public_key, {name, from, fd})) {
-      if (known != ranks_.end()) sink(Message{known->second, encode_session_word(SessionWord::skipped)});
+      if (known != ranks_.end())
+        sink(Message{known->second, encode_session_control(SessionControl::skipped)});
       return true;
     }
     if (known != ranks_.end() && peers_.at(known->second).fd != fd) {

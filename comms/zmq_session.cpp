@@ -15,13 +15,13 @@ constexpr std::uint64_t kPlainHandshake = 192, kCurveHandshake = 704;
 
 }  // namespace
 
-SessionWord session_word(const FrameHeader& header) noexcept {
+SessionControl session_control_of(const FrameHeader& header) noexcept {
   const bool is_word = header.type == FrameType::heartbeat &&
-                       header.samples <= static_cast<std::int64_t>(SessionWord::skipped);
-  return is_word ? static_cast<SessionWord>(header.samples) : SessionWord::none;
+                       header.samples <= static_cast<std::int64_t>(SessionControl::skipped);
+  return is_word ? static_cast<SessionControl>(header.samples) : SessionControl::none;
 }
 
-Frame encode_session_word(SessionWord word, std::uint64_t session) {
+Frame encode_session_control(SessionControl word, std::uint64_t session) {
   return make_frame({.run_id = session, .samples = static_cast<std::int64_t>(word)}, {});
 }
 
@@ -42,20 +42,20 @@ void Session::detach() {
 bool Session::write(Wire& wire) {
   if (!connection_) return true;
   if (!has_sent_open_) {
-    Frame open = encode_session_word(SessionWord::open, id_);
+    Frame open = encode_session_control(SessionControl::open, id_);
     open.header.sequence = was_open_ ? 1 : 0;
-    has_sent_open_ = send_word(wire, std::move(open));
+    has_sent_open_ = send_control_frame(wire, std::move(open));
     if (!has_sent_open_) return false;
   }
   if (!may_send_) return true;
   while (next_ < first_ + kept_.size()) {
     const Outgoing& message = kept_[next_ - first_];
     if (!has_stamped_) {
-      Frame stamp = encode_session_word(SessionWord::stamp);
+      Frame stamp = encode_session_control(SessionControl::stamp);
       stamp.header.sequence = next_;
       stamp.header.client = static_cast<ClientId>(length_on_wire(message.frame));
       stamp.header.elements = checksum(message.frame);
-      has_stamped_ = send_word(wire, std::move(stamp));
+      has_stamped_ = send_control_frame(wire, std::move(stamp));
     }
     if (!has_stamped_ || wire.write({*connection_, message.frame, message.departure}) != Sent::yes)
       return false;
@@ -63,18 +63,20 @@ bool Session::write(Wire& wire) {
     has_stamped_ = false;
     written_ = std::max(written_, ++next_);
   }
-  return acknowledged_ == received_ || send_word(wire, encode_session_word(SessionWord::receipt));
+  return acknowledged_ == received_ ||
+         send_control_frame(wire, encode_session_control(SessionControl::receipt));
 }
 
 void Session::write_heartbeat(Wire& wire, const Frame& heartbeat) {
   if (!write(wire) || !connection_ || !may_send_) return;
   // The last receipt may have vanished: libzmq drops a part whose flags say that it is a command.
-  if (heartbeat_ack_ != received_ && send_word(wire, encode_session_word(SessionWord::receipt)))
+  if (heartbeat_ack_ != received_ &&
+      send_control_frame(wire, encode_session_control(SessionControl::receipt)))
     heartbeat_ack_ = received_;
   static_cast<void>(wire.write({*connection_, heartbeat, nullptr}));
 }
 
-bool Session::send_word(Wire& wire, Frame word) {
+bool Session::send_control_frame(Wire& wire, Frame word) {
   word.header.round = static_cast<Round>(received_);
   if (!connection_ || wire.write({*connection_, std::move(word), nullptr}) != Sent::yes) return false;
   acknowledged_ = received_;
@@ -90,17 +92,17 @@ Result<bool> Session::handle_frame(const Frame& frame) {
   // A refusal has no number if it comes from the wire itself, or from a release without sessions.
   if (header.type == FrameType::refuse) return true;
   if (header.type != FrameType::heartbeat) return malformed("a message without its number");
-  const SessionWord word = session_word(header);
-  if (word != SessionWord::none) own_bytes_ += kFrameHeaderBytes;
-  if (word == SessionWord::open) return handle_open_frame(header);
+  const SessionControl word = session_control_of(header);
+  if (word != SessionControl::none) own_bytes_ += kFrameHeaderBytes;
+  if (word == SessionControl::open) return handle_open_frame(header);
   if (!is_open_) return malformed("the session was not opened");
-  if (word == SessionWord::none) {
+  if (word == SessionControl::none) {
     breaks_ = 0;  // a heartbeat follows all repeated messages
     return true;
   }
   if (static_cast<std::uint64_t>(header.round) > next_ || !drop_confirmed(header.round))
     return malformed("a receipt for messages that were not sent");
-  if (word != SessionWord::stamp) return false;
+  if (word != SessionControl::stamp) return false;
   if (header.sequence != received_) return malformed("a message is missing");
   stamp_ = header;
   return false;
@@ -118,7 +120,7 @@ Result<bool> Session::handle_open_frame(const FrameHeader& open) {
 Result<bool> Session::handle_stamped_frame(const Frame& frame) {
   const FrameHeader stamp = stamp_.value_or(FrameHeader{});
   const auto length = static_cast<std::uint64_t>(stamp.client);
-  const bool is_skipped = session_word(frame.header) == SessionWord::skipped;
+  const bool is_skipped = session_control_of(frame.header) == SessionControl::skipped;
   if (!is_skipped && (frame.header.type == FrameType::heartbeat || length_on_wire(frame) != length))
     return malformed("a message is missing");
   if (!is_skipped && checksum(frame) != stamp.elements) return malformed("payload checksum is wrong");

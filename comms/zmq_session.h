@@ -13,7 +13,7 @@ namespace gossamer {
 
 // A session's control words, sent in a heartbeat's `samples`. Its `round` counts the messages that the sender
 // has received.
-enum class SessionWord : std::uint8_t {
+enum class SessionControl : std::uint8_t {
   none = 0,
   open = 1,     // first on each connection; `run_id`: the session; `sequence` 1: the server has known it
   stamp = 2,    // before each message; `sequence`: its number; `client`: its length; `elements`: a checksum
@@ -21,8 +21,8 @@ enum class SessionWord : std::uint8_t {
   close = 4,    // the session `run_id` is over, or unknown
   skipped = 5,  // never sent: stands for a message that the wire has dropped on purpose
 };
-SessionWord session_word(const FrameHeader& header) noexcept;
-Frame encode_session_word(SessionWord word, std::uint64_t session = 0);
+SessionControl session_control_of(const FrameHeader& header) noexcept;
+Frame encode_session_control(SessionControl word, std::uint64_t session = 0);
 
 // One end of a session. Used only by the I/O thread; no clock.
 class Session {
@@ -61,7 +61,7 @@ class Session {
  private:
   std::uint64_t length_on_wire(const Frame& frame) const noexcept;
   std::uint64_t checksum(const Frame& frame) const noexcept;
-  bool send_word(Wire& wire, Frame word);
+  bool send_control_frame(Wire& wire, Frame word);
   bool drop_confirmed(Round received);
   Result<bool> handle_open_frame(const FrameHeader& open);
   Result<bool> handle_stamped_frame(const Frame& frame);

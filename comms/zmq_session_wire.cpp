@@ -102,7 +102,7 @@ class SessionWire final : public Wire {
     const Clock::time_point now = Clock::now();
     if (now >= next_check_) check_progress(now, sink);
     for (const auto& [rank, until] : std::map(broken_)) {
-      if (now >= until && !extends_wait(rank, now - until)) end_session(rank);
+      if (now >= until && !extend_wait_for_needed_peer(rank, now - until)) end_session(rank);
     }
     for (Fault& loss : std::exchange(losses_, {})) sink(std::move(loss));
     if (!is_server_ && peers_.empty()) begin_client_session();
@@ -132,7 +132,7 @@ class SessionWire final : public Wire {
     peer.needed += std::to_string(header.client - needed.first);
   }
 
-  bool extends_wait(Rank rank, Clock::duration overdue) {
+  bool extend_wait_for_needed_peer(Rank rank, Clock::duration overdue) {
     Peer& peer = peers_.at(rank);
     if (peer.needed.empty() || limits_.resume_timeout + overdue >= limits_.heartbeat_timeout) return false;
     const auto connected = std::ssize(peers_) - std::ssize(broken_);
@@ -161,7 +161,7 @@ class SessionWire final : public Wire {
   }
 
   void send_close(Rank connection, std::uint64_t id) {
-    static_cast<void>(wire_->write({connection, encode_session_word(SessionWord::close, id), nullptr}));
+    static_cast<void>(wire_->write({connection, encode_session_control(SessionControl::close, id), nullptr}));
   }
 
   // Waits for the server to end the connection after reading `close`. If the client ended it first, libzmq
@@ -200,7 +200,7 @@ class SessionWire final : public Wire {
     if (rank == kAbandoned) return;
     if (sessionless_.contains(rank)) return forward_sessionless(std::move(item), rank, sink);
     if (!item) return replace_connection(rank, item.fault().reason, sink);
-    if (session_word(item.value().frame.header) == SessionWord::close) {
+    if (session_control_of(item.value().frame.header) == SessionControl::close) {
       end_session(rank);
       if (is_server_) losses_.back().reason += ", since the client has closed it";
       if (is_server_) losses_.back().code = FailureCode::closed;
@@ -211,7 +211,7 @@ class SessionWire final : public Wire {
 
   static void forward_sessionless(Result<Message> item, Rank rank, const Sink& sink) {
     if (!item) return sink(Fault{item.fault().kind, item.fault().reason, rank});
-    if (session_word(item.value().frame.header) != SessionWord::none) return;
+    if (session_control_of(item.value().frame.header) != SessionControl::none) return;
     item.value().from = rank;
     sink(std::move(item));
   }
@@ -221,13 +221,13 @@ class SessionWire final : public Wire {
     if (!item) return sink(Fault{item.fault().kind, item.fault().reason});
     const Rank connection = item.value().from;
     const FrameHeader& header = item.value().frame.header;
-    const SessionWord word = session_word(header);
-    if (word == SessionWord::none) {
+    const SessionControl word = session_control_of(header);
+    if (word == SessionControl::none) {
       connections_[connection] = ++last_rank_;
       sessionless_[last_rank_] = connection;
       return forward_sessionless(std::move(item), last_rank_, sink);
     }
-    if (word != SessionWord::open) return abandon_connection(connection);
+    if (word != SessionControl::open) return abandon_connection(connection);
     auto session = ranks_.find(header.run_id);
     if (session == ranks_.end() && header.sequence != 0) {
       connections_[connection] = kAbandoned;  // the client will end the connection
@@ -241,7 +241,7 @@ class SessionWire final : public Wire {
     // The client may know of a break before this end does.
     if (const auto old = peers_.at(rank).session.connection()) {
       abandon_connection(*old);
-      if (!wait_for_return(rank, sink)) return abandon_connection(connection);
+      if (!await_reconnection(rank, sink)) return abandon_connection(connection);
     }
     attach(rank, connection);
     handle_message(rank, std::move(item).value(), sink);
@@ -274,7 +274,7 @@ class SessionWire final : public Wire {
     Peer& peer = peers_.at(rank);
     peer.damage = damage;
     if (const auto connection = peer.session.connection()) abandon_connection(*connection);
-    wait_for_return(rank, sink);
+    await_reconnection(rank, sink);
   }
 
   void handle_connection_loss(const Fault& loss, const Sink& sink) {
@@ -283,11 +283,11 @@ class SessionWire final : public Wire {
     const Rank rank = connection.mapped();
     if (sessionless_.erase(rank) > 0) return sink(Fault{loss.kind, loss.reason, rank});
     peers_.at(rank).loss = loss.reason;
-    if (wait_for_return(rank, sink) && wire_->has_timed_out(loss.peer)) end_session(rank);
+    if (await_reconnection(rank, sink) && wire_->has_timed_out(loss.peer)) end_session(rank);
   }
 
   // Detaches a session to await a new connection. Returns false if the session is over instead.
-  bool wait_for_return(Rank rank, const Sink& sink) {
+  bool await_reconnection(Rank rank, const Sink& sink) {
     Peer& peer = peers_.at(rank);
     peer.session.detach();
     broken_.try_emplace(rank, Clock::now() + limits_.resume_timeout);

@@ -38,7 +38,7 @@ class Concatenation final : public ByteSource {
 
 }  // namespace
 
-SharedBytes bytes_from(std::shared_ptr<const ByteSource> source, bool finite) {
+SharedBytes bytes_backed_by(std::shared_ptr<const ByteSource> source, bool finite) {
   const ByteSource* const address = source.get();
   return {std::move(source), {}, finite, address};
 }
@@ -72,7 +72,7 @@ SharedBytes in_memory(const SharedBytes& all) {
 }
 
 SharedBytes concatenated(std::vector<SharedBytes> parts) {
-  return bytes_from(std::make_shared<const Concatenation>(std::move(parts)), false);
+  return bytes_backed_by(std::make_shared<const Concatenation>(std::move(parts)), false);
 }
 
 }  // namespace gossamer

@@ -11,7 +11,7 @@ namespace gossamer {
 // The length of a piece that fits the CPU's L2 cache.
 inline constexpr std::size_t kPieceBytes = std::size_t{1} << 17U;
 
-SharedBytes bytes_from(std::shared_ptr<const ByteSource> source, bool finite);
+SharedBytes bytes_backed_by(std::shared_ptr<const ByteSource> source, bool finite);
 
 void read_bytes(const SharedBytes& all, std::size_t offset, std::span<std::byte> into);
 // Returns a range of the bytes: a view if they are in memory, otherwise a copy in `room`.

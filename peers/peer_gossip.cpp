@@ -34,7 +34,7 @@ void PeerProtocol::share_model(ClientId client) {
 // Applies a Gaia centre's update, and sends its significant changes to all other centres.
 void PeerProtocol::publish_update(ClientId client, FloatBuffer update) {
   Peer& peer = peers_.at(client);
-  const Compressed content = peer.centre->publish(std::move(update), peer.model);
+  const Compressed content = peer.centre->apply_and_publish_update(std::move(update), peer.model);
   for (ClientId other = 0; other < population_; ++other) {
     if (other != client) send(FrameType::difference, {client, other, peer.completed + 1, 0, content});
   }
@@ -123,7 +123,7 @@ Result<std::monostate> PeerProtocol::exchange_differences(ClientId client, Clien
   PeerModel model = private_model(peer);
   if (auto read = peer.references->exchange(other, own, theirs, *down_, model); !read) return read;
   FloatBuffer shared(model.values().begin(), model.values().end());
-  peer.references->write_latest(shared, lost_);
+  peer.references->write_mean_of_last_two(shared, lost_);
   peer.model = std::move(model);
   train_from(peer, std::move(shared));
   return std::monostate{};
@@ -162,7 +162,7 @@ void PeerProtocol::handle_share(FrameType type, PeerShare share) {
   Peer& peer = found->second;
   if (!peer.has_model) {
     // Keep the message for later: neighbours' frames may arrive before the recorder's model.
-    const Round ahead = std::max(kRoundsAhead, peer.centre ? peer.centre->max_lead() : 0);
+    const Round ahead = std::max(kRoundsAhead, peer.centre ? peer.centre->max_rounds_of_lead() : 0);
     if (std::ssize(early_messages_) < (ahead + 1) * population_ * std::ssize(peers_))
       early_messages_.emplace_back(type, std::move(share));
   } else if (copies_ && type == FrameType::share) {

@@ -98,7 +98,7 @@ PeerProtocol::Actions PeerProtocol::heard(const Frame& frame) {
       peer.granted =
           pace_.obeys_grants() ? std::max(peer.granted, header.round) : std::numeric_limits<Round>::max();
       while (follows_recorder_ && peer.recorded + 1 < rounds_ &&
-             pace_.grant_after(peer.recorded) < header.round)
+             pace_.last_round_granted_after(peer.recorded) < header.round)
         ++peer.recorded;
       if (header.sequence == 1) peer.shown.insert(header.round);
       start_round_if_granted(header.client);
@@ -206,7 +206,7 @@ PeerProtocol::Actions PeerProtocol::failed(ClientId client, const std::string& r
 PeerProtocol::Actions PeerProtocol::failed(ClientId client, const Fault& fault) {
   if (!search_ || !search_->is_open() || fault.code != FailureCode::diverged)
     return failed(client, fault.reason);
-  sum_for_search(client, search_->overflow_input());
+  sum_for_search(client, search_->input_for_overflow());
   return take_actions();
 }
 
@@ -226,7 +226,7 @@ void PeerProtocol::continue_search(ClientId client, ExchangeBytes exchanged) {
   }
   peer.model.set_last(search_->point().values);
   // The recorder could not know that this round is the last.
-  if (has_ended_search() && client <= PeerSearch::state_keeper(population_))
+  if (has_ended_search() && client <= PeerSearch::peer_that_reports_state(population_))
     peer.shown.insert(peer.completed + 1);
   complete_round(client);
 }
@@ -369,7 +369,7 @@ std::vector<std::span<const float>> PeerProtocol::exchange_state_of(ClientId cli
 void PeerProtocol::report_state(ClientId client) {
   const Peer& peer = peers_.at(client);
   SharedFloats shown = peer.model.share();
-  const bool keeps_search = search_ && client == PeerSearch::state_keeper(population_);
+  const bool keeps_search = search_ && client == PeerSearch::peer_that_reports_state(population_);
   if (const auto kept = exchange_state_of(client); !kept.empty() || keeps_state_ || keeps_search) {
     FloatBuffer all(shown.values.begin(), shown.values.end());
     for (const auto part : kept) all.insert(all.end(), part.begin(), part.end());
@@ -397,7 +397,7 @@ void PeerProtocol::advance_stale_rounds(ClientId client) {
     Peer& peer = peers_.at(client);
     StaleRounds& stale = *peer.stale;
     if (!peer.is_at_work && stale.trained_rounds() > peer.completed) {
-      const StaleRounds::Unsummed update = stale.unsummed();
+      const StaleRounds::UnsummedUpdate update = stale.next_unsummed_update();
       peer.is_at_work = true;
       peer.info = update.info;
       peer.training.staleness = static_cast<std::uint32_t>(stale.staleness_of(peer.completed + 1));

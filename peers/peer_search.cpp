@@ -31,7 +31,7 @@ FloatBuffer PeerSearch::all_reduce_input(const UpdateInfo& info, std::span<const
   return term;
 }
 
-FloatBuffer PeerSearch::overflow_input() const {
+FloatBuffer PeerSearch::input_for_overflow() const {
   FloatBuffer term(parameters_ + 2, std::numeric_limits<float>::infinity());
   return term;
 }

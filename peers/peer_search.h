@@ -21,7 +21,7 @@ class PeerSearch {
   // Returns a peer's all-reduce vector, from its update at the current model or, if is_open(), at point().
   FloatBuffer all_reduce_input(const UpdateInfo& info, std::span<const float> update);
   // Returns the all-reduce vector of a peer whose values at point() are not finite.
-  FloatBuffer overflow_input() const;
+  FloatBuffer input_for_overflow() const;
   // Takes an all-reduce's result, once per local peer, the lowest id first. Throws RunError if the result at
   // the current model is not finite.
   void apply_sums(ClientId client, std::span<const float> sums, std::span<const float> model);
@@ -35,7 +35,7 @@ class PeerSearch {
   void append_state(FloatBuffer& model) const;
   Result<std::monostate> restore(std::span<const float> state);
   // Returns the one peer that reports the search's large, shared state: one that evaluations do not ask.
-  static ClientId state_keeper(std::int64_t population) noexcept { return population > 1 ? 1 : 0; }
+  static ClientId peer_that_reports_state(std::int64_t population) noexcept { return population > 1 ? 1 : 0; }
 
  private:
   LineSearch search_;

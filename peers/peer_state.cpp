@@ -51,8 +51,8 @@ std::size_t most_exchange_floats(const Options& options, const ParameterLayout& 
 }
 
 // Converts a residual to a new number of peers, which decides the compressed mean's form and chunks.
-FloatBuffer regrouped_residual(const Options& options, const ParameterLayout& layout,
-                               std::span<const float> residual, int before, int now) {
+FloatBuffer residual_for_new_peer_count(const Options& options, const ParameterLayout& layout,
+                                        std::span<const float> residual, int before, int now) {
   const auto topology = topologies().make(options);
   const auto from = make_compressed_mean(options, layout, *topology, 0, before);
   const auto to = make_compressed_mean(options, layout, *topology, 0, now);
@@ -95,8 +95,8 @@ std::size_t most_peer_floats(const Options& options, std::size_t floats) {
   return most_peer_floats(options, ParameterLayout({all}));
 }
 
-FloatBuffer regrouped_state(const Options& options, const ParameterLayout& layout,
-                            const std::vector<std::span<const float>>& states) {
+FloatBuffer state_for_new_peer_count(const Options& options, const ParameterLayout& layout,
+                                     const std::vector<std::span<const float>>& states) {
   FloatBuffer state(states.back().begin(), states.back().end());
   if (has_line_search(options))
     return state;  // the last saved state is that of the peer that keeps the search
@@ -123,7 +123,7 @@ FloatBuffer regrouped_state(const Options& options, const ParameterLayout& layou
   if (together || !keeps_state(options)) return state;
   const auto begin = state.begin() + static_cast<std::ptrdiff_t>(layout.size());
   const auto end = state.begin() + static_cast<std::ptrdiff_t>(moments);
-  const FloatBuffer residual = regrouped_residual(options, layout, {begin, end}, before, now);
+  const FloatBuffer residual = residual_for_new_peer_count(options, layout, {begin, end}, before, now);
   state.insert(state.erase(begin, end), residual.begin(), residual.end());
   return state;
 }

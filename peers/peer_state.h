@@ -24,7 +24,7 @@ std::size_t most_peer_floats(const Options& options, std::size_t floats);
 
 // Returns the state with which each of data.clients peers resumes a run whose other number of peers had
 // `states`. Throws FileError if they do not fit.
-FloatBuffer regrouped_state(const Options& options, const ParameterLayout& layout,
-                            const std::vector<std::span<const float>>& states);
+FloatBuffer state_for_new_peer_count(const Options& options, const ParameterLayout& layout,
+                                     const std::vector<std::span<const float>>& states);
 
 }  // namespace gossamer

@@ -33,9 +33,9 @@ void StaleRounds::end_round(const UpdateInfo& info, FloatBuffer update) {
   is_training_ = false;
 }
 
-StaleRounds::Unsummed StaleRounds::unsummed() const {
+StaleRounds::UnsummedUpdate StaleRounds::next_unsummed_update() const {
   const auto& [round, model] = *models_.rbegin();
-  Unsummed next = updates_.at(round + 1);
+  UnsummedUpdate next = updates_.at(round + 1);
   for (std::size_t i = parameters_; i < next.values.size(); ++i) next.values[i] -= model.values[i];
   return next;
 }

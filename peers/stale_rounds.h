@@ -15,7 +15,7 @@ namespace gossamer {
 // steps repeat one another's work and overshoot. Holds 2 lag + 2 vectors at most. Not thread-safe.
 class StaleRounds {
  public:
-  struct Unsummed {
+  struct UnsummedUpdate {
     UpdateInfo info;
     FloatBuffer values;
   };
@@ -33,8 +33,8 @@ class StaleRounds {
   void end_round(const UpdateInfo& info, FloatBuffer update);
 
   // Returns the update for the next all-reduce. Requires a round that is trained and not summed.
-  Unsummed unsummed() const;
-  // Takes the model that results from the all-reduce of unsummed().
+  UnsummedUpdate next_unsummed_update() const;
+  // Takes the model that results from the all-reduce of next_unsummed_update().
   void set_summed_model(SharedFloats model);
 
  private:
@@ -44,7 +44,7 @@ class StaleRounds {
   std::size_t parameters_;  // the floats before the statistics
   bool is_training_ = false;
   std::map<Round, SharedFloats> models_;  // the summed models from round base_round() on
-  std::map<Round, Unsummed>
+  std::map<Round, UnsummedUpdate>
       updates_;  // the updates from round base_round() on, with the statistics as values
 };
 

@@ -124,7 +124,7 @@ double epsilon_against_outsiders(const Options& options, const DistributedReleas
   if (delta <= 0) return kNoGuarantee;
   // The bound for sampling needs only the divergences, so a release of one value stands in for the model.
   constexpr double kUnits = 1e9;
-  const DistributedGaussian release{kUnits, 1, multiplier * rounded_norm(kUnits, 1), 1};
+  const DistributedGaussian release{kUnits, 1, multiplier * norm_bound_after_rounding(kUnits, 1), 1};
   return distributed_epsilon(release, poisson_rate(options), releases.rounds, delta).epsilon;
 }
 

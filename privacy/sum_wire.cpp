@@ -14,7 +14,7 @@ SharedBytes SumRequest::encode() const {
   const secure_sum::Bytes own = bytes_of_bounds(bounds);
   const std::array lengths{static_cast<std::uint32_t>(invitation.size()),
                            static_cast<std::uint32_t>(own.size())};
-  ByteBuffer payload(content.size() + invitation.size() + own_bytes(bounds.size()));
+  ByteBuffer payload(content.size() + invitation.size() + overhead_bytes(bounds.size()));
   auto next = payload.begin();
   for (const secure_sum::ByteSpan part :
        {content.bytes, invitation.bytes, secure_sum::bytes_of(own), secure_sum::bytes_of(lengths)})
@@ -23,9 +23,10 @@ SharedBytes SumRequest::encode() const {
 }
 
 Result<SumRequest> SumRequest::decode(const SharedBytes& payload) {
-  if (payload.size() < own_bytes(0)) return malformed("a request without the terms of a secure aggregation");
-  const secure_sum::ByteSpan parts = payload.bytes.first(payload.size() - own_bytes(0));
-  secure_sum::Cursor lengths(payload.bytes.last(own_bytes(0)));
+  if (payload.size() < overhead_bytes(0))
+    return malformed("a request without the terms of a secure aggregation");
+  const secure_sum::ByteSpan parts = payload.bytes.first(payload.size() - overhead_bytes(0));
+  secure_sum::Cursor lengths(payload.bytes.last(overhead_bytes(0)));
   const std::size_t invitation = lengths.get<std::uint32_t>(), own = lengths.get<std::uint32_t>();
   auto bounds = invitation + own <= parts.size() ? parse_bounds(parts.last(own)) : std::nullopt;
   if (!bounds) return malformed("a request with invalid terms of a secure aggregation");

@@ -32,7 +32,7 @@ struct SumRequest {
   // Decodes an untrusted payload. The parts share the payload's storage.
   static Result<SumRequest> decode(const SharedBytes& payload);
   // Returns the payload's bytes besides the content and the invitation.
-  static constexpr std::size_t own_bytes(std::size_t bounds) noexcept {
+  static constexpr std::size_t overhead_bytes(std::size_t bounds) noexcept {
     return bounds * SumBound::kBytes + 2 * sizeof(std::uint32_t);
   }
 };

@@ -46,14 +46,14 @@ std::pair<double, double> take_mean_and_squares(long double count, PooledTotals&
 }
 
 // Appends a number that may not be finite, after a total that counts the clients at which it is not.
-void append_any_number(double value, AnswerTotals& totals) {
+void append_maybe_nonfinite(double value, AnswerTotals& totals) {
   const std::size_t flag = totals.size();
   totals.push_back(0);
   const bool fits = kMomentDigits.append(value, totals);
   totals[flag] = fits ? 0 : 1;
 }
 
-double take_any_number(PooledTotals& totals) {
+double take_maybe_nonfinite(PooledTotals& totals) {
   const bool is_finite = take_count(totals) == 0;
   const auto sum = static_cast<double>(kMomentDigits.read_sum(totals));
   return is_finite ? sum : std::numeric_limits<double>::quiet_NaN();
@@ -96,10 +96,10 @@ Result<AnswerTotals> evaluation_totals(const CompressedUpdate& answer, std::size
   AnswerTotals totals{static_cast<std::uint64_t>(own.count), own.has_loss ? 0U : 1U,
                       own.has_accuracy ? 0U : 1U};
   kMomentDigits.append(own.correct, totals);
-  append_any_number(own.loss_sum, totals);
+  append_maybe_nonfinite(own.loss_sum, totals);
   append_moments(own.numbers.count, own.numbers.mean, own.numbers.squares, totals);
-  append_any_number(own.numbers.squared_errors, totals);
-  append_any_number(own.numbers.absolute_errors, totals);
+  append_maybe_nonfinite(own.numbers.squared_errors, totals);
+  append_maybe_nonfinite(own.numbers.absolute_errors, totals);
   totals.push_back(static_cast<std::uint64_t>(own.numbers.count));
   append_named_metrics(own.count > 0 ? named_metrics_of(answer.info.notes) : NamedMetrics{}, totals);
   if (own.classes.size() != classes) own.classes.assign(classes, {});
@@ -120,9 +120,9 @@ Result<CompressedUpdate> pooled_evaluation(PooledTotals totals, std::size_t clas
   all.has_loss = take_count(totals) == 0;
   all.has_accuracy = take_count(totals) == 0;
   all.correct = static_cast<double>(std::clamp<long double>(kMomentDigits.read_sum(totals), 0, count));
-  all.loss_sum = take_any_number(totals);
+  all.loss_sum = take_maybe_nonfinite(totals);
   const auto [mean, squares] = take_mean_and_squares(count, totals);
-  const NumberSums numbers{count, mean, squares, take_any_number(totals), take_any_number(totals)};
+  const NumberSums numbers{count, mean, squares, take_maybe_nonfinite(totals), take_maybe_nonfinite(totals)};
   // A user's own loop reports neither regression sums nor class counts.
   if (examples() == all.count) all.numbers = numbers;
   all.metrics = summed_named_metrics(totals.first(kNamedMetricTotals));
@@ -215,9 +215,9 @@ Result<CompressedUpdate> SummedAnswers::decode_sum(std::span<const std::uint64_t
   return pooled_gradient(totals, size_);
 }
 
-bool SummedAnswers::loses_names(std::span<const std::uint64_t> totals) const {
+bool SummedAnswers::omits_named_metrics(std::span<const std::uint64_t> totals) const {
   return task_ == WorkTerms::kEvaluate &&
-         loses_named_metrics(totals.first(kEvaluationTotals).last(kNamedMetricTotals));
+         sum_omits_named_metrics(totals.first(kEvaluationTotals).last(kNamedMetricTotals));
 }
 
 }  // namespace gossamer

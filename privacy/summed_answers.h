@@ -30,7 +30,7 @@ class SummedAnswers {
   // mean loss, with the summed weight and samples; after an overflow the payload is empty.
   Result<CompressedUpdate> decode_sum(std::span<const std::uint64_t> totals) const;
   // Returns whether decode_sum(), which must have succeeded, omits any named metrics.
-  bool loses_names(std::span<const std::uint64_t> totals) const;
+  bool omits_named_metrics(std::span<const std::uint64_t> totals) const;
 
  private:
   std::int64_t task_;

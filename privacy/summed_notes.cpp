@@ -28,7 +28,7 @@ constexpr std::size_t kCellHead = 1 + kNameWords + 1;
 constexpr std::size_t kCellTotals = kCellHead + 2 * kNoteNumber.digits;
 static_assert(kNameRows * kNameColumns * kCellTotals == kNamedMetricTotals);
 
-std::vector<std::uint64_t> cell_head(std::string_view name) {
+std::vector<std::uint64_t> cell_head_for_name(std::string_view name) {
   std::vector<std::uint64_t> head(kCellHead);
   head.front() = 1;
   for (std::size_t at = 0; at < name.size(); at += kNameWordBytes)
@@ -38,8 +38,8 @@ std::vector<std::uint64_t> cell_head(std::string_view name) {
 }
 
 template <class Operation>
-void change_cells(std::span<std::uint64_t> table, std::string_view name, std::span<const std::uint64_t> cell,
-                  Operation operation) {
+void apply_to_cells_of_name(std::span<std::uint64_t> table, std::string_view name,
+                            std::span<const std::uint64_t> cell, Operation operation) {
   std::uint64_t bits = checksum_of(name);
   for (std::size_t row = 0; row < kNameRows; ++row, bits /= kNameColumns) {
     const auto place = table.subspan((row * kNameColumns + bits % kNameColumns) * kCellTotals, kCellTotals);
@@ -58,7 +58,8 @@ std::string sole_name_of_cell(std::span<const std::uint64_t> cell) {
   }
   const std::string name(letters.data());
   const auto is_multiple = [&](std::uint64_t one, std::uint64_t all) { return one * reports == all; };
-  return std::ranges::equal(cell_head(name), cell.first(kCellHead), is_multiple) ? name : std::string();
+  return std::ranges::equal(cell_head_for_name(name), cell.first(kCellHead), is_multiple) ? name
+                                                                                          : std::string();
 }
 
 struct ReadNames {
@@ -77,7 +78,7 @@ ReadNames read_names(std::span<const std::uint64_t> totals) {
       if (name.empty()) continue;
       has_found = true;
       const std::vector<std::uint64_t> cell(&table[at], &table[at] + kCellTotals);
-      change_cells(table, name, cell, std::minus());
+      apply_to_cells_of_name(table, name, cell, std::minus());
       auto numbers = std::span(cell).subspan(kCellHead);
       const auto sum = static_cast<double>(kNoteNumber.read_sum(numbers));
       const NamedMetrics found{{name, {sum, static_cast<double>(kNoteNumber.read_sum(numbers))}}};
@@ -94,9 +95,9 @@ ReadNames read_names(std::span<const std::uint64_t> totals) {
 void append_named_metrics(const NamedMetrics& metrics, std::vector<std::uint64_t>& totals) {
   totals.resize(totals.size() + kNamedMetricTotals);
   for (const auto& [name, metric] : metrics) {
-    std::vector<std::uint64_t> cell = cell_head(name);
+    std::vector<std::uint64_t> cell = cell_head_for_name(name);
     if (kNoteNumber.append(metric.sum, cell) && kNoteNumber.append(metric.weight, cell))
-      change_cells(std::span(totals).last(kNamedMetricTotals), name, cell, std::plus());
+      apply_to_cells_of_name(std::span(totals).last(kNamedMetricTotals), name, cell, std::plus());
   }
 }
 
@@ -104,7 +105,9 @@ NamedMetrics summed_named_metrics(std::span<const std::uint64_t> totals) {
   return read_names(totals).metrics;
 }
 
-bool loses_named_metrics(std::span<const std::uint64_t> totals) { return !read_names(totals).is_complete; }
+bool sum_omits_named_metrics(std::span<const std::uint64_t> totals) {
+  return !read_names(totals).is_complete;
+}
 
 SummedNotes::SummedNotes(const Options& options)
     : is_private_(privacy_plan(options).is_private()),

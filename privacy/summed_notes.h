@@ -20,7 +20,7 @@ void append_named_metrics(const NamedMetrics& metrics, std::vector<std::uint64_t
 // Decodes the sums by name from kNamedMetricTotals untrusted totals. Omits names that cannot be read.
 NamedMetrics summed_named_metrics(std::span<const std::uint64_t> totals);
 // Returns whether summed_named_metrics() omits names. kLostNamedMetrics is the round's note for that.
-bool loses_named_metrics(std::span<const std::uint64_t> totals);
+bool sum_omits_named_metrics(std::span<const std::uint64_t> totals);
 inline constexpr const char* kLostNamedMetrics =
     "some named metrics cannot be read from the secure aggregation; all clients together may report 32 names";
 

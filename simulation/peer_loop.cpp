@@ -73,7 +73,7 @@ void PeerLoop::perform_all() {
 
 void PeerLoop::perform(const PeerProtocol::Train& work) {
   // Deliver a checkpoint's public copies before the first round.
-  if (!sent_.empty() && sent_.front().share.round < work.round) deliver();
+  if (!sent_.empty() && sent_.front().share.round < work.round) deliver_sent_shares();
   granted_.erase(granted_.begin(), granted_.lower_bound(work.round));
   const auto i = static_cast<std::size_t>(work.client);
   round_[i] = work.round;
@@ -103,7 +103,7 @@ Seconds PeerLoop::start_time_of(const PeerProtocol::Train& work) {
 }
 
 // Starts all peers now. Stragglers are cancelled one round trip after all but the backups have trained.
-void PeerLoop::begin_with_backups() {
+void PeerLoop::begin_round_with_backups() {
   std::vector<Seconds> waits, lasts, ends;  // relative to now_, which must not affect their rounding
   for (const PeerProtocol::Train& work : held_) {
     waits.push_back(devices_.waiting_seconds(work.client, now_));
@@ -146,7 +146,7 @@ void PeerLoop::end_training(ClientId client) {
   }
   summing_[i] = std::max(summing_[i], ready_[i]);
   if (!update) return queue_actions(protocol_.failed(client, update.fault()));
-  queue_actions(protocol_.trained(client, std::move(update).value(), peers_.take_bytes(client),
+  queue_actions(protocol_.trained(client, std::move(update).value(), peers_.take_exchanged_bytes(client),
                                   lockstep_ || wires_.is_free(client, now_)));
 }
 
@@ -154,12 +154,12 @@ void PeerLoop::advance_lockstep() {
   if (!sums_.empty()) {
     run_all_reduce();
   } else if (!trainers_.empty()) {
-    if (!held_.empty()) begin_with_backups();
-    if (peers_.exchanges_gradients()) time_steps(peers_.wait_for_all());
+    if (!held_.empty()) begin_round_with_backups();
+    if (peers_.exchanges_gradients()) advance_clocks_by_steps(peers_.wait_for_all());
     for (const ClientId client : std::exchange(trainers_, {})) end_training(client);
     advance_clocks(ready_);
   } else if (!sent_.empty()) {
-    deliver();
+    deliver_sent_shares();
   } else {
     throw std::logic_error("simulation: nothing left to happen");
   }
@@ -172,7 +172,7 @@ void PeerLoop::advance_clocks(const std::vector<Seconds>& clocks) {
 // Returns the round that all remaining peers are in.
 Round PeerLoop::common_round() const { return *std::ranges::max_element(round_); }
 
-void PeerLoop::deliver() {
+void PeerLoop::deliver_sent_shares() {
   std::vector<PeerWires::Message> messages;
   for (const auto& [type, share] : sent_) {
     const auto from = static_cast<std::size_t>(share.from);
@@ -228,7 +228,7 @@ std::vector<ExchangeBytes> PeerLoop::exchange_messages(const std::vector<PeerPro
 }
 
 // Advances the clocks of peers that exchange gradients: each step trains, then all-reduces, without overlap.
-void PeerLoop::time_steps(VirtualPeers::StepExchange floats) {
+void PeerLoop::advance_clocks_by_steps(VirtualPeers::StepExchange floats) {
   const std::int64_t steps = floats.steps;
   std::vector<Seconds> step(ready_.size());
   for (std::size_t i = 0; i < step.size(); ++i)

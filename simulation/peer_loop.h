@@ -43,16 +43,16 @@ class PeerLoop {
   static void perform(const PeerProtocol::Warn& warning);
 
   Seconds start_time_of(const PeerProtocol::Train& work);
-  void begin_with_backups();
+  void begin_round_with_backups();
   void end_training(ClientId client);
   // Advances a lockstep run, in which all peers are in one phase: training, then messages or an all-reduce.
   void advance_lockstep();
   void advance_clocks(const std::vector<Seconds>& clocks);
   Round common_round() const;
-  void deliver();
+  void deliver_sent_shares();
   void run_all_reduce();
   std::vector<ExchangeBytes> exchange_messages(const std::vector<PeerProtocol::Sum>& sums);
-  void time_steps(VirtualPeers::StepExchange floats);
+  void advance_clocks_by_steps(VirtualPeers::StepExchange floats);
   // Advances an asynchronous run, one event after the other.
   void advance_async();
 

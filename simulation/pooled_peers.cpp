@@ -86,7 +86,7 @@ VirtualPeers::StepExchange PooledPeers::wait_for_all() {
   return {step_floats_.summed, step_floats_.gathered, common_steps_per_round(options_, data_), step_means_};
 }
 
-ExchangeBytes PooledPeers::take_bytes(ClientId client) {
+ExchangeBytes PooledPeers::take_exchanged_bytes(ClientId client) {
   return exchanges_.empty() ? ExchangeBytes{} : exchanges_[static_cast<std::size_t>(client)]->take_bytes();
 }
 

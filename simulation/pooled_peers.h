@@ -27,7 +27,7 @@ class PooledPeers final : public VirtualPeers {
 
   bool exchanges_gradients() const override { return !exchanges_.empty(); }
   StepExchange wait_for_all() override;
-  ExchangeBytes take_bytes(ClientId client) override;
+  ExchangeBytes take_exchanged_bytes(ClientId client) override;
 
  private:
   // A peer's running work. It uses a copy of the state, since the peer may report its own meanwhile.

@@ -31,7 +31,7 @@ class VirtualPeers {
   // Waits until all peers have trained, and returns their traffic per step.
   virtual StepExchange wait_for_all() { return {}; }
   // Returns the bytes that a peer has exchanged since the last call.
-  virtual ExchangeBytes take_bytes(ClientId /*client*/) { return {}; }
+  virtual ExchangeBytes take_exchanged_bytes(ClientId /*client*/) { return {}; }
 };
 
 }  // namespace gossamer

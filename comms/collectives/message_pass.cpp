@@ -28,7 +28,7 @@ bool MessagePass::has_sent_stage() const noexcept {
 void MessagePass::begin_stage() {
   outgoing_.clear();
   receive_ = 0;
-  if (is_over()) return;
+  if (are_stages_done()) return;
   const Stopwatch::During compressing(stopwatch_, &TimeSpent::compress_s);
   for (const Send& send : stage().sends) {
     outgoing_.push_back({send.to, handler_->outgoing(stage_, send),
@@ -37,14 +37,14 @@ void MessagePass::begin_stage() {
 }
 
 void MessagePass::end_complete_stages() {
-  while (!is_over() && has_received_stage() && has_sent_stage()) {
+  while (!are_stages_done() && has_received_stage() && has_sent_stage()) {
     ++stage_;
     begin_stage();
   }
 }
 
 bool MessagePass::send_some(Link& link) {
-  if (is_over()) return false;
+  if (are_stages_done()) return false;
   const std::size_t most =
       std::min(link.settings().segment_bytes / sizeof(float), routes_->max_count) * sizeof(float);
   bool any = false;
@@ -75,7 +75,7 @@ std::span<const std::byte> MessagePass::next_segment(const OutgoingMessage& one,
 
 Result<bool> MessagePass::receive_some(Link& link) {
   bool any = false;
-  for (; !is_over() && !has_received_stage(); any = true) {
+  for (; !are_stages_done() && !has_received_stage(); any = true) {
     const Receive& receive = stage().receives[receive_];
     const auto of_sender = [&](const Fault& fault) {
       return Fault{FaultKind::malformed, "rank " + std::to_string(receive.from) + ": " + fault.reason,
@@ -87,7 +87,8 @@ Result<bool> MessagePass::receive_some(Link& link) {
       const std::span<const std::byte> segment = link.front(receive.from);
       if (segment.empty()) break;
       bytes_->received += segment.size();
-      if (const auto appended = append(segment); !appended) return of_sender(appended.fault());
+      if (const auto appended = append_received_segment(segment); !appended)
+        return of_sender(appended.fault());
       link.pop(receive.from);
       continue;
     }
@@ -101,7 +102,7 @@ Result<bool> MessagePass::receive_some(Link& link) {
   return any;
 }
 
-Result<std::monostate> MessagePass::append(std::span<const std::byte> segment) {
+Result<std::monostate> MessagePass::append_received_segment(std::span<const std::byte> segment) {
   if (!message_) {
     std::uint64_t length = 0;
     if (segment.size() < sizeof length) return malformed("a segment without a length");

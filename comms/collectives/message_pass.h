@@ -18,14 +18,14 @@ class MessagePass {
   // the handler's work as compressing on the stopwatch, if there is one.
   MessagePass(const Routes& routes, MessageHandler& handler, ExchangeBytes& bytes, Stopwatch* stopwatch);
 
-  bool sent() const noexcept { return is_over() || (is_last_stage() && has_sent_stage()); }
-  bool received() const noexcept { return is_over() || (is_last_stage() && has_received_stage()); }
+  bool sent() const noexcept { return are_stages_done() || (is_last_stage() && has_sent_stage()); }
+  bool received() const noexcept { return are_stages_done() || (is_last_stage() && has_received_stage()); }
   // Send a segment to each receiver with room, or receive some. Both return whether they made progress.
   bool send_some(Link& link);
   Result<bool> receive_some(Link& link);
   // Returns the rank whose message comes next, or -1.
   Rank awaited() const noexcept {
-    return is_over() || has_received_stage() ? -1 : stage().receives[receive_].from;
+    return are_stages_done() || has_received_stage() ? -1 : stage().receives[receive_].from;
   }
 
  private:
@@ -38,7 +38,7 @@ class MessagePass {
     bool is_sent() const noexcept { return sent == prefix + message.size(); }
   };
 
-  bool is_over() const noexcept { return stage_ == stages_; }
+  bool are_stages_done() const noexcept { return stage_ == stages_; }
   bool is_last_stage() const noexcept { return stage_ + 1 == stages_; }
   const Stage& stage() const noexcept { return routes_->stages[stage_]; }
   bool has_sent_stage() const noexcept;
@@ -46,7 +46,7 @@ class MessagePass {
   void begin_stage();
   void end_complete_stages();
   std::span<const std::byte> next_segment(const OutgoingMessage& one, std::size_t most);
-  Result<std::monostate> append(std::span<const std::byte> segment);
+  Result<std::monostate> append_received_segment(std::span<const std::byte> segment);
 
   const Routes* routes_;
   MessageHandler* handler_;

@@ -27,9 +27,9 @@ ZmqChannel::Sent SocketChannel::send(std::span<const std::byte> segment, bool st
   // The header has reserved room for the payload. libzmq takes a mutable pointer, but does not write to it.
   const bool resends = context_.settings.resends && !context_.is_intact;
   const bool copies = resends || !stays || segment.size() < kWorthNotCopying;
-  zmq::message_t payload =
-      copies ? zmq::message_t(segment.data(), segment.size())
-             : zmq::message_t(const_cast<std::byte*>(segment.data()), segment.size(), count_released, this);
+  zmq::message_t payload = copies ? zmq::message_t(segment.data(), segment.size())
+                                  : zmq::message_t(const_cast<std::byte*>(segment.data()), segment.size(),
+                                                   count_released_segment, this);
   if (resends) kept_.emplace_back().copy(payload);
   (void)socket_.send(payload, zmq::send_flags::dontwait);
   ++sent_;
@@ -37,8 +37,8 @@ ZmqChannel::Sent SocketChannel::send(std::span<const std::byte> segment, bool st
 }
 
 std::span<const std::byte> SocketChannel::front() {
-  if (!has_next()) context_.read();
-  return has_next() ? bytes_in_message(arrived_.front()) : std::span<const std::byte>{};
+  if (!has_next_segment()) context_.read();
+  return has_next_segment() ? bytes_in_message(arrived_.front()) : std::span<const std::byte>{};
 }
 
 void SocketChannel::pop() {
@@ -73,7 +73,7 @@ void SocketChannel::take(const SegmentHeader& header, zmq::message_t payload) {
   }
 }
 
-void SocketChannel::count_released(void*, void* channel) {
+void SocketChannel::count_released_segment(void*, void* channel) {
   auto* const self = static_cast<SocketChannel*>(channel);
   self->released_.fetch_add(1);
   if (self->context_.awaits_release.exchange(false)) self->context_.bell.ring();

@@ -67,9 +67,9 @@ class SocketChannel final : public ZmqChannel {
   std::optional<std::pair<Link::Clock::time_point, std::uint64_t>> expected;
 
  private:
-  static void count_released(void*, void* channel);
+  static void count_released_segment(void*, void* channel);
   bool send_header(SegmentHeader header, zmq::send_flags flags);
-  bool has_next() const noexcept { return !arrived_.empty() && !arrived_.front().empty(); }
+  bool has_next_segment() const noexcept { return !arrived_.empty() && !arrived_.front().empty(); }
   std::uint64_t checksum(std::span<const std::byte> segment) const;
   void take_payload(const SegmentHeader& header, zmq::message_t payload, zmq::message_t& place);
   void send_again(std::uint64_t sequence);

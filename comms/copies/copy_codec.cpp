@@ -7,16 +7,16 @@
 
 namespace gossamer {
 
-std::optional<std::size_t> CopyPlan::server_of(std::size_t range, ShardSet holders) const noexcept {
+std::optional<std::size_t> CopyPlan::serving_holder_of(std::size_t range, ShardSet holders) const noexcept {
   for (const std::size_t shard : holders_of(range)) {
-    if ((holders & only_shard(shard)) != 0) return shard;
+    if ((holders & set_of_one_shard(shard)) != 0) return shard;
   }
   return std::nullopt;
 }
 
 std::optional<std::size_t> CopyPlan::lost_range(ShardSet holders) const noexcept {
   for (std::size_t range = 1; range < shards_; ++range) {
-    if (!server_of(range, holders)) return range;
+    if (!serving_holder_of(range, holders)) return range;
   }
   return std::nullopt;
 }
@@ -37,11 +37,11 @@ void serialize(auto& archive, CopyNotice& notice) {
           notice.traffic.up, notice.traffic.copies);
 }
 
-Frame encode_copies(std::uint64_t run_id, const CopyMessage& message, ClientId client) {
+Frame encode_copy_message(std::uint64_t run_id, const CopyMessage& message, ClientId client) {
   return encode_control(FrameType::copies, run_id, client, message);
 }
 
-Result<CopyMessage> decode_copies(const Frame& frame) {
+Result<CopyMessage> decode_copy_message(const Frame& frame) {
   constexpr std::size_t kMostBytes = 1U << 16U;  // every connection accepts this much
   auto message = decode_control<CopyMessage>(frame, FrameType::copies, kMostBytes);
   if (!message) return message;
@@ -62,7 +62,7 @@ Result<CopyMessage> decode_copies(const Frame& frame) {
 
 Result<std::vector<std::string>> decode_shard_addresses(const Frame& frame) {
   if (frame.header.type == FrameType::roster) return decode_roster(frame);
-  auto roster = decode_copies_as<CopyRoster>(frame);
+  auto roster = decode_copy_message_as<CopyRoster>(frame);
   if (!roster) return roster.fault();
   return std::move(roster).value().addresses;
 }

@@ -19,7 +19,7 @@ namespace gossamer {
 
 // A set of shards, in which bit s stands for shard s.
 using ShardSet = std::uint64_t;
-constexpr ShardSet only_shard(std::size_t shard) noexcept { return ShardSet{1} << shard; }
+constexpr ShardSet set_of_one_shard(std::size_t shard) noexcept { return ShardSet{1} << shard; }
 
 // Places the replicas. Shards 1 to S - 1 form a ring, in which each holds its own range and a replica of its
 // predecessor's (Li et al.: "Scaling distributed machine learning with the parameter server", OSDI 2014). The
@@ -40,7 +40,7 @@ class CopyPlan {
     return {shard, shard == 1 ? shards_ - 1 : shard - 1};
   }
   // Returns the holder that sends the range to clients; nothing if neither is among `holders`.
-  std::optional<std::size_t> server_of(std::size_t range, ShardSet holders) const noexcept;
+  std::optional<std::size_t> serving_holder_of(std::size_t range, ShardSet holders) const noexcept;
   // Returns the first range that none of `holders` holds, if any.
   std::optional<std::size_t> lost_range(ShardSet holders) const noexcept;
 
@@ -95,12 +95,12 @@ struct CopyNotice {
 
 using CopyMessage = std::variant<CopyRegistration, CopyRoster, CopyCommand, CopyDone, CopyNotice>;
 // Encodes a message about replicas. `client` is the receiver of a roster.
-Frame encode_copies(std::uint64_t run_id, const CopyMessage& message, ClientId client = 0);
-Result<CopyMessage> decode_copies(const Frame& frame);
+Frame encode_copy_message(std::uint64_t run_id, const CopyMessage& message, ClientId client = 0);
+Result<CopyMessage> decode_copy_message(const Frame& frame);
 // Decodes a message of the type `Wanted`. Returns `malformed` for any other message too.
 template <class Wanted>
-Result<Wanted> decode_copies_as(const Frame& frame) {
-  auto message = decode_copies(frame);
+Result<Wanted> decode_copy_message_as(const Frame& frame) {
+  auto message = decode_copy_message(frame);
   if (!message) return message.fault();
   if (auto* const wanted = std::get_if<Wanted>(&message.value())) return std::move(*wanted);
   return malformed("an unexpected message about replicas");
@@ -115,7 +115,7 @@ std::vector<std::span<const ShardOrder>> per_frame(std::span<const ShardOrder> o
 inline std::uint64_t serving_of_model(const FrameHeader& model) noexcept {
   return static_cast<std::uint64_t>(model.samples);
 }
-inline Frame with_serving(Frame model, std::uint64_t serving) {
+inline Frame with_serve_order(Frame model, std::uint64_t serving) {
   model.header.samples = static_cast<std::int64_t>(serving);
   return model;
 }
@@ -125,7 +125,7 @@ inline Frame with_serving(Frame model, std::uint64_t serving) {
 inline std::size_t range_of_part(const FrameHeader& part) noexcept {
   return static_cast<std::size_t>(part.samples);
 }
-inline std::uint64_t serving_of_part(const FrameHeader& part) noexcept { return part.sequence; }
+inline std::uint64_t serve_order_of_part(const FrameHeader& part) noexcept { return part.sequence; }
 inline Frame as_part(Frame update, std::size_t range, std::uint64_t serving) {
   update.header.samples = static_cast<std::int64_t>(range);
   update.header.sequence = serving;
@@ -133,7 +133,7 @@ inline Frame as_part(Frame update, std::size_t range, std::uint64_t serving) {
 }
 
 // Marks a section, or a `state` frame with a piece of a snapshot, as belonging to `range`.
-inline Frame for_range(Frame frame, std::size_t range) {
+inline Frame tagged_with_range(Frame frame, std::size_t range) {
   frame.header.shard = static_cast<std::uint8_t>(range);
   return frame;
 }

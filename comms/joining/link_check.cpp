@@ -38,7 +38,7 @@ std::optional<LinkFailure> try_link(const ZmqClientSettings& settings) {
   ZmqRoute route(settings);
   if (!settings.connect.starts_with("ipc://")) {
     const WebAddress server = parse_web_address("server.connect", settings.connect);
-    if (auto failure = try_connection(server, settings.tls.value_or(TlsFiles{}))) return failure;
+    if (auto failure = find_connection_failure(server, settings.tls.value_or(TlsFiles{}))) return failure;
   }
   zmq::context_t context;
   std::optional<ZmqAddress> address;
@@ -46,12 +46,13 @@ std::optional<LinkFailure> try_link(const ZmqClientSettings& settings) {
   do {
     address = route.next_address();
     if (address) has_keys = server_has_keys(context, *address, kLinkStepTimeout);
-  } while (!has_keys && route.has_untried());
+  } while (!has_keys && route.has_untried_address());
   if (!address || !has_keys)
     return LinkFailure{LinkStep::server,
                        "no Gossamer server answers at " + settings.connect +
                            "; check the port, and use wss:// if a web server or an ingress is there"};
-  if (*has_keys != settings.keys.has_value()) return LinkFailure{LinkStep::key, mismatch_of_keys(!*has_keys)};
+  if (*has_keys != settings.keys.has_value())
+    return LinkFailure{LinkStep::key, key_mismatch_message(!*has_keys)};
   return settings.keys ? try_key_handshake(context, *address, *settings.keys) : std::nullopt;
 }
 

@@ -31,7 +31,7 @@ class SilentRanks {
     now_ += std::min<Seconds>(gap, 2);
     std::string names;
     int count = 0;
-    for (const auto& [rank, silence] : heard_.silent_for(kPatience, now_)) {
+    for (const auto& [rank, silence] : heard_.ranks_silent_for(kPatience, now_)) {
       State& state = ranks_[rank];
       if (now_ < state.quiet_until) continue;
       state.quiet_until = now_ + kRepeat;

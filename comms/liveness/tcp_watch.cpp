@@ -25,7 +25,7 @@ std::uint64_t bytes_received(int fd) {
 }
 
 // Returns the kernel's id of the socket behind a descriptor, which is never reused.
-std::uint64_t socket_of(int fd) {
+std::uint64_t kernel_socket_id(int fd) {
   std::uint64_t cookie = 0;
   socklen_t length = sizeof cookie;
   return getsockopt(fd, SOL_SOCKET, SO_COOKIE, &cookie, &length) == 0 ? cookie : 0;
@@ -35,7 +35,7 @@ std::uint64_t socket_of(int fd) {
 
 void TcpWatch::add(int fd) {
   const Clock::time_point now = Clock::now();
-  connections_[fd] = {socket_of(fd), bytes_received(fd), now, now};
+  connections_[fd] = {kernel_socket_id(fd), bytes_received(fd), now, now};
 }
 
 void TcpWatch::heard(int fd) {
@@ -49,7 +49,7 @@ void TcpWatch::heard(int fd) {
 // To libzmq it looks as if the other side had closed the connection, which it then closes too.
 void TcpWatch::end(int fd) {
   const auto found = connections_.find(fd);
-  if (found != connections_.end() && socket_of(fd) == found->second.socket) shutdown(fd, SHUT_RDWR);
+  if (found != connections_.end() && kernel_socket_id(fd) == found->second.socket) shutdown(fd, SHUT_RDWR);
 }
 
 void TcpWatch::time_out(int fd, Connection& connection) {
@@ -65,7 +65,7 @@ bool TcpWatch::has_timed_out(int fd) const {
 // Bytes that arrive between the two system calls make the result too low, never too high.
 std::uint64_t TcpWatch::bytes_read(int fd) const {
   const auto found = connections_.find(fd);
-  if (found == connections_.end() || socket_of(fd) != found->second.socket) return 0;
+  if (found == connections_.end() || kernel_socket_id(fd) != found->second.socket) return 0;
   const std::uint64_t received = bytes_received(fd);
   int waiting = 0;
   if (ioctl(fd, FIONREAD, &waiting) != 0) return 0;

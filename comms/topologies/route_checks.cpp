@@ -40,7 +40,7 @@ void check_route_numbers(const std::vector<Routes>& of_ranks) {
 }
 
 // Runs and checks one collective. A gather is tested as a sum of vectors that are zero outside their chunk.
-void try_collective(const SingleCollectiveTopology& collective, bool gathers) {
+void run_and_check_collective(const SingleCollectiveTopology& collective, bool gathers) {
   check_route_numbers(collective.of_ranks);
   const std::size_t ranks = collective.of_ranks.size(), width = 2 * chunk_size(1, 1);
   const std::size_t count = width * (gathers ? ranks : collective.of_ranks[0].chunks);
@@ -77,7 +77,7 @@ std::optional<std::string> fault_of_routes(const Topology& topology, int world_s
       for (Rank rank = 0; rank < world_size; ++rank)
         collective.of_ranks.push_back(gathers ? topology.gather_routes(rank, world_size)
                                               : topology.all_reduce_routes(rank, world_size).at(i));
-      try_collective(collective, gathers);
+      run_and_check_collective(collective, gathers);
     }
   } catch (const std::logic_error& error) {
     return error.what();

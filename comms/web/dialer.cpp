@@ -58,7 +58,7 @@ class Dialer : public std::enable_shared_from_this<Dialer> {
     const auto connected = [this, self = shared_from_this(), untried](NetError error) {
       if (!error) return route_.proxy ? send_proxy_request() : start_tls();
       ++route_.first_address;
-      if (untried > 1 && tunnel_->local().is_open()) return connect(untried - 1);
+      if (untried > 1 && tunnel_->local_socket().is_open()) return connect(untried - 1);
       const std::string cause =
           error == asio::error::operation_aborted ? "no answer" : in_lower_case(error.message());
       if (route_.proxy)
@@ -169,10 +169,10 @@ class Dialer : public std::enable_shared_from_this<Dialer> {
   void upgrade_to_websocket() {
     const bool is_default = route_.server.port == (route_.tls ? "443" : "80");
     const std::string host = is_default ? server_.substr(0, server_.rfind(':')) : server_;
-    tunnel_->web().async_handshake(upgraded_, host, route_.server.target,
-                                   [self = shared_from_this()](NetError error) {
-                                     error ? self->fail_with_upgrade_error(error) : self->done_(std::nullopt);
-                                   });
+    tunnel_->web_socket().async_handshake(
+        upgraded_, host, route_.server.target, [self = shared_from_this()](NetError error) {
+          error ? self->fail_with_upgrade_error(error) : self->done_(std::nullopt);
+        });
   }
 
   void fail_with_upgrade_error(NetError error) {

@@ -38,7 +38,7 @@ std::thread thread_without_signals(Body body) {
 }
 
 // Resolves the address to listen on. Of several addresses, takes the first that belongs to this machine.
-Tcp::endpoint own_endpoint(asio::io_context& io, const WebAddress& address) {
+Tcp::endpoint resolve_listen_endpoint(asio::io_context& io, const WebAddress& address) {
   const std::string host = address.host == "*"           ? "0.0.0.0"
                            : address.host == "localhost" ? "127.0.0.1"
                                                          : address.host;
@@ -60,7 +60,7 @@ class ListeningRelay final : public Relay {
   using OpenTunnel = std::function<std::shared_ptr<Tunnel>(Tcp::socket, ListeningRelay&)>;
 
   ListeningRelay(WebAddress address, OpenTunnel open) : open_(std::move(open)) {
-    acceptor_ = Tcp::acceptor(io_, own_endpoint(io_, address));
+    acceptor_ = Tcp::acceptor(io_, resolve_listen_endpoint(io_, address));
     listener_ = acceptor_.native_handle();
     close_on_exec(listener_);
     address.port = std::to_string(acceptor_.local_endpoint().port());
@@ -77,7 +77,7 @@ class ListeningRelay final : public Relay {
   ListeningRelay& operator=(const ListeningRelay&) = delete;
 
   std::string endpoint() const override { return endpoint_; }
-  int listener() const override { return listener_; }
+  int listening_descriptor() const override { return listener_; }
 
   std::optional<LinkFailure> take_failure() override {
     const std::lock_guard lock(mutex_);
@@ -148,7 +148,7 @@ struct ServerHandshake : std::enable_shared_from_this<ServerHandshake> {
   void read_request() {
     const TlsStream::Done answer = [self = shared_from_this()](NetError error, std::size_t) {
       if (error) return;
-      self->tunnel->web().async_accept(self->request.get(), [self](NetError refusal) {
+      self->tunnel->web_socket().async_accept(self->request.get(), [self](NetError refusal) {
         if (!refusal) self->connect();
       });
     };
@@ -156,9 +156,10 @@ struct ServerHandshake : std::enable_shared_from_this<ServerHandshake> {
   }
 
   void connect() const {
-    tunnel->local().async_connect({asio::ip::address_v4::loopback(), port}, [held = tunnel](NetError error) {
-      if (!error) held->start_forwarding();
-    });
+    tunnel->local_socket().async_connect({asio::ip::address_v4::loopback(), port},
+                                         [held = tunnel](NetError error) {
+                                           if (!error) held->start_forwarding();
+                                         });
   }
 
   std::shared_ptr<Tunnel> tunnel;
@@ -211,7 +212,7 @@ std::unique_ptr<Relay> make_server_relay(const WebAddress& listen, const TlsFile
   });
 }
 
-std::optional<LinkFailure> try_connection(const WebAddress& server, const TlsFiles& tls) {
+std::optional<LinkFailure> find_connection_failure(const WebAddress& server, const TlsFiles& tls) {
   Route route(server, tls);
   std::optional<LinkFailure> outcome;
   asio::io_context io(1);

@@ -28,7 +28,7 @@ class Relay {
 
   // Returns the address on which the relay listens, with the port that it has bound.
   virtual std::string endpoint() const = 0;
-  virtual int listener() const = 0;
+  virtual int listening_descriptor() const = 0;
   // Returns, once, why a client's last connection did not reach the server. Set before that one is closed.
   virtual std::optional<LinkFailure> take_failure() = 0;
 };
@@ -42,6 +42,6 @@ std::unique_ptr<Relay> make_client_relay(const WebAddress& server, const TlsFile
 std::unique_ptr<Relay> make_server_relay(const WebAddress& listen, const TlsFiles& tls, std::uint16_t port,
                                          std::chrono::milliseconds patience);
 // Connects once, as far as LinkStep::websocket. Returns the failure, if any.
-std::optional<LinkFailure> try_connection(const WebAddress& server, const TlsFiles& tls);
+std::optional<LinkFailure> find_connection_failure(const WebAddress& server, const TlsFiles& tls);
 
 }  // namespace gossamer

@@ -15,7 +15,7 @@
 namespace gossamer {
 namespace {
 
-TlsContext make_tls(const SSL_METHOD* method) {
+TlsContext make_tls_context(const SSL_METHOD* method) {
   TlsContext context(SSL_CTX_new(method), SSL_CTX_free);
   if (!context) throw TransportError("OpenSSL cannot be started");
   SSL_CTX_set_min_proto_version(context.get(), TLS1_2_VERSION);
@@ -28,7 +28,8 @@ TlsContext make_tls(const SSL_METHOD* method) {
   return context;
 }
 
-void require_loaded(int result, const std::string& key, const std::string& file, const char* expected) {
+void require_tls_file_loaded(int result, const std::string& key, const std::string& file,
+                             const char* expected) {
   ERR_clear_error();
   if (result == 1) return;
   static_cast<void>(InputFile(file));  // throws with the reason if the file cannot be read
@@ -52,15 +53,16 @@ void load_system_certificates(SSL_CTX* context) {
 }  // namespace
 
 TlsContext client_tls(const TlsFiles& files) {
-  TlsContext context = make_tls(TLS_client_method());
+  TlsContext context = make_tls_context(TLS_client_method());
   SSL_CTX_set_verify(context.get(), SSL_VERIFY_PEER, nullptr);
   // A trusted certificate need not be a root.
   X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context.get()), X509_V_FLAG_PARTIAL_CHAIN);
   if (files.ca_file.empty()) {
     load_system_certificates(context.get());
   } else {
-    require_loaded(SSL_CTX_load_verify_locations(context.get(), files.ca_file.c_str(), nullptr),
-                   "security.ca_file", files.ca_file, "certificates in PEM; openssl x509 converts others");
+    require_tls_file_loaded(SSL_CTX_load_verify_locations(context.get(), files.ca_file.c_str(), nullptr),
+                            "security.ca_file", files.ca_file,
+                            "certificates in PEM; openssl x509 converts others");
   }
   return context;
 }
@@ -70,12 +72,14 @@ TlsContext server_tls(const TlsFiles& files) {
     throw ConfigError(
         "server.listen = wss://: needs security.certificate and security.certificate_key; behind an ingress "
         "that ends TLS, use ws://");
-  TlsContext context = make_tls(TLS_server_method());
-  require_loaded(SSL_CTX_use_certificate_chain_file(context.get(), files.certificate.c_str()),
-                 "security.certificate", files.certificate, "the server's certificate and its chain, in PEM");
+  TlsContext context = make_tls_context(TLS_server_method());
+  require_tls_file_loaded(SSL_CTX_use_certificate_chain_file(context.get(), files.certificate.c_str()),
+                          "security.certificate", files.certificate,
+                          "the server's certificate and its chain, in PEM");
   SSL_CTX_use_PrivateKey_file(context.get(), files.certificate_key.c_str(), SSL_FILETYPE_PEM);
-  require_loaded(SSL_CTX_check_private_key(context.get()), "security.certificate_key", files.certificate_key,
-                 "the key of security.certificate, in PEM and without a password");
+  require_tls_file_loaded(SSL_CTX_check_private_key(context.get()), "security.certificate_key",
+                          files.certificate_key,
+                          "the key of security.certificate, in PEM and without a password");
   if (X509_cmp_current_time(X509_get0_notAfter(SSL_CTX_get0_certificate(context.get()))) < 0)
     log_warning("security.certificate = " + files.certificate +
                 ": has expired, so sites refuse it; a renewed file is read without a restart");

@@ -31,9 +31,9 @@ class Tunnel : public std::enable_shared_from_this<Tunnel> {
   Tunnel(const Tunnel&) = delete;
   Tunnel& operator=(const Tunnel&) = delete;
 
-  beast::websocket::stream<TlsStream, false>& web() noexcept { return web_; }
+  beast::websocket::stream<TlsStream, false>& web_socket() noexcept { return web_; }
   TlsStream& stream() noexcept { return web_.next_layer(); }
-  Tcp::socket& local() noexcept { return local_; }
+  Tcp::socket& local_socket() noexcept { return local_; }
 
   // Starts forwarding once both sides are connected. Cancels close_after().
   void start_forwarding();

@@ -17,7 +17,7 @@ double clamped_to_floats(double value) {
 // A class's score is its log-odds against the mean of the others. That orders examples as the softmax does,
 // but keeps them apart if probabilities round to 0 or 1, and is near 0, where floats are dense, if all are
 // alike.
-void score_row(std::span<const float> row, std::size_t top, std::span<double> scores) {
+void log_odds_of_row(std::span<const float> row, std::size_t top, std::span<double> scores) {
   const auto logit = [&](std::size_t c) { return clamped_to_floats(static_cast<double>(row[c])); };
   if (row.size() == 2) {
     scores[1] = logit(1) - logit(0);
@@ -69,7 +69,7 @@ void tally_classes(std::span<const float> logits, std::span<const std::int64_t> 
     evaluation.unscored = {{logits.begin(), logits.end()}, {labels.begin(), labels.end()}};
 }
 
-Evaluation with_scores(Evaluation evaluation) {
+Evaluation with_class_scores(Evaluation evaluation) {
   const ModelOutputs outputs = std::exchange(evaluation.unscored, {});
   if (outputs.labels.empty()) return evaluation;
   const std::size_t width = outputs.logits.size() / outputs.labels.size(),
@@ -80,7 +80,7 @@ Evaluation with_scores(Evaluation evaluation) {
     const std::span<const float> row = std::span(outputs.logits).subspan(i * width, width);
     const std::size_t top = index_of_largest(row);
     if (top == width) continue;
-    score_row(row, top, scores);
+    log_odds_of_row(row, top, scores);
     for (std::size_t c = classes == 2 ? 1 : 0; c < classes; ++c) {
       ClassScores& of_class = evaluation.scores[c];
       (std::cmp_equal(c, outputs.labels[i]) ? of_class.positives : of_class.negatives)

@@ -14,6 +14,6 @@ void tally_classes(std::span<const float> logits, std::span<const std::int64_t> 
                    Evaluation& evaluation);
 
 // Converts the model outputs in `evaluation.unscored` into class scores.
-Evaluation with_scores(Evaluation evaluation);
+Evaluation with_class_scores(Evaluation evaluation);
 
 }  // namespace gossamer

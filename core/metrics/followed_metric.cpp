@@ -79,7 +79,7 @@ FollowedMetric followed_metric(const Options& options, bool is_of_loop) {
   const bool is_of_test = metric.name == "accuracy" || metric.name.starts_with(kTestPrefix);
   metric.is_of_training =
       is_of_loop && (metric.name.starts_with(kTrainingPrefix) || (!is_of_test && never_evaluates(options)));
-  if (text_or(options, "run.metric_direction", "auto") == "auto") {
+  if (setting_text_or(options, "run.metric_direction", "auto") == "auto") {
     metric.lower_is_better = has_listed_word(metric.name, kLowerIsBetterWords);
     // Negated names are ambiguous: a higher neg_log_loss is better, but a lower neg_log_likelihood.
     if (has_listed_word(metric.name, "neg negative minus inverse") ||

@@ -89,7 +89,7 @@ Measures measures_of(const Evaluation& evaluation) {
     measures.accuracy = evaluation.accuracy();
     if (evaluation.ranked == evaluation.count)
       measures.top5_accuracy = static_cast<double>(evaluation.in_top) / static_cast<double>(evaluation.count);
-    measure_classes(with_scores(evaluation), measures);
+    measure_classes(with_class_scores(evaluation), measures);
   }
   return measures;
 }

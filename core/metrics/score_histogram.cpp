@@ -20,7 +20,7 @@ void sort_descending(ScoreHistogram& bins) {
   }
   constexpr unsigned kBits = 11, kDigits = 1U << kBits, kPasses = 3;
   const auto digit = [](const ScoreBin& bin, unsigned pass) {
-    return (~key_of_score(bin.score) >> (pass * kBits)) % kDigits;
+    return (~sort_key_of_score(bin.score) >> (pass * kBits)) % kDigits;
   };
   std::vector<std::array<std::size_t, kDigits>> places(kPasses);
   for (const ScoreBin& bin : bins) {
@@ -37,12 +37,12 @@ void sort_descending(ScoreHistogram& bins) {
 
 }  // namespace
 
-std::uint32_t key_of_score(float score) noexcept {
+std::uint32_t sort_key_of_score(float score) noexcept {
   const auto bits = std::bit_cast<std::uint32_t>(score + 0.0F);
   return bits ^ ((0U - (bits >> 31U)) | kScoreSign);
 }
 
-float score_of_key(std::uint32_t key) noexcept {
+float score_of_sort_key(std::uint32_t key) noexcept {
   return std::bit_cast<float>((key & kScoreSign) != 0 ? key ^ kScoreSign : ~key);
 }
 

@@ -39,7 +39,7 @@ struct CurveAreas {
 CurveAreas curve_areas(const ClassScores& scores);
 
 // Convert a score to an integer with the same order, and back. +0 and -0 give the same integer.
-std::uint32_t key_of_score(float score) noexcept;
-float score_of_key(std::uint32_t key) noexcept;
+std::uint32_t sort_key_of_score(float score) noexcept;
+float score_of_sort_key(std::uint32_t key) noexcept;
 
 }  // namespace gossamer

@@ -32,7 +32,7 @@ void put_histogram(ByteBuffer& bytes, const ScoreHistogram& bins) {
   put_leb128(bytes, bins.size());
   std::uint64_t previous = kAboveAllScores;
   for (const ScoreBin& bin : bins) {
-    const std::uint64_t key = key_of_score(bin.score);
+    const std::uint64_t key = sort_key_of_score(bin.score);
     put_leb128(bytes, 2 * (previous - key) + (bin.count > 1 ? 1 : 0));
     if (bin.count > 1) put_leb128(bytes, bin.count);
     previous = key;
@@ -81,7 +81,7 @@ class ReportReader {
     for (ScoreBin& bin : bins) {
       const std::int64_t step = read_integer(2 * key + 1);
       key -= step / 2;
-      bin.score = score_of_key(static_cast<std::uint32_t>(key));
+      bin.score = score_of_sort_key(static_cast<std::uint32_t>(key));
       bin.count = static_cast<std::uint32_t>(step % 2 == 0 ? 1 : read_integer(SiteReport::kMostExamples));
       require(step > 1 && bin.count > 0 && std::isfinite(bin.score));
     }
@@ -129,7 +129,7 @@ ByteBuffer SiteReport::encode() const {
   const std::string_view cut = std::string_view(name).substr(0, kMostNameBytes);
   put_leb128(bytes, cut.size());
   put_raw(bytes, std::as_bytes(std::span(cut.data(), cut.size())));
-  const Evaluation scored = with_scores(evaluation);
+  const Evaluation scored = with_class_scores(evaluation);
   const ReportKind kind = report_kind(scored);
   const bool is_ranked = evaluation.ranked > 0 && evaluation.ranked == evaluation.count;
   put_leb128(bytes, static_cast<std::uint64_t>(kind) + (is_ranked ? kWithTopCount : 0));

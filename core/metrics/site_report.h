@@ -21,8 +21,8 @@ namespace gossamer {
 //   numbers: mean, squares, squared errors and absolute errors (NumberSums), as doubles
 //   classes: their number, and per class its examples, predictions and correct predictions
 //   scores: per class, the histograms of positives and negatives: the number of bins, and per bin
-//           2 * (the previous key_of_score(), at first 2^32, minus its own) + (count > 1), and then such a
-//           count
+//           2 * (the previous sort_key_of_score(), at first 2^32, minus its own) + (count > 1), and then such
+//           a count
 struct SiteReport {
   static constexpr std::size_t kMostNameBytes = 120;
   // The limit on examples, so that the sums of all clients fit into 64 bits, and a bin's count into 32.

@@ -7,7 +7,8 @@ namespace gossamer {
 // Reports no times if they could reveal the number of examples, or include the server's (split learning).
 Stopwatch::Stopwatch(const Options& options)
     : reports_(!is_private_run(options) && !has_secure_aggregation(options) && !is_split_learning(options)),
-      compresses_(has_update_compressor(options) || text_or(options, "compression.down", "none") != "none") {}
+      compresses_(has_update_compressor(options) ||
+                  setting_text_or(options, "compression.down", "none") != "none") {}
 
 Activity Stopwatch::switch_to(Activity activity) {
   const Clock::time_point now = Clock::now();

@@ -50,17 +50,18 @@ std::string_view section_of(std::string_view key) {
   return dot == std::string_view::npos ? std::string_view() : key.substr(0, dot);
 }
 
-std::string_view last_part(std::string_view key) { return key.substr(key.rfind('.') + 1); }
+std::string_view name_without_section(std::string_view key) { return key.substr(key.rfind('.') + 1); }
 
 // Returns the setting that another framework's name means, in the same section if that has it. Examples are
 // client.learning_rate, server.learning_rate and learning_rate.
 std::string setting_for_alias(std::string_view key, const std::vector<std::string>& known) {
-  std::string last(last_part(key));
+  std::string last(name_without_section(key));
   std::ranges::replace(last, '-', '_');
   const auto found =
       std::ranges::find(kSettingAliases, last, &std::pair<std::string_view, std::string_view>::first);
   if (found == kSettingAliases.end()) return {};
-  const std::string there = std::string(section_of(key)) + '.' + std::string(last_part(found->second));
+  const std::string there =
+      std::string(section_of(key)) + '.' + std::string(name_without_section(found->second));
   for (const std::string& candidate : {there, std::string(found->second)}) {
     if (std::ranges::find(known, candidate) != known.end()) return candidate;
   }
@@ -82,7 +83,8 @@ std::string nearest_key(std::string_view given, const std::vector<std::string>& 
     const std::size_t whole = edit_distance(key, one);
     // Ties go to the client section: a bare `lr` more often means client.lr than server.lr.
     const bool of_clients = section_of(one) == "client";
-    return std::tuple(std::min(whole, edit_distance(last_part(key), last_part(one))), whole, !of_clients);
+    return std::tuple(std::min(whole, edit_distance(name_without_section(key), name_without_section(one))),
+                      whole, !of_clients);
   };
   const auto closest = std::ranges::min_element(known, {}, distance);
   return closest == known.end() ? std::string() : *closest;

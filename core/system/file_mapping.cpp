@@ -37,7 +37,7 @@ void FileMapping::map(const std::string& name, int descriptor, Range range, Acce
       ::mmap(nullptr, before + range.size, access == Access::read ? PROT_READ : PROT_READ | PROT_WRITE,
              MAP_PRIVATE, descriptor, static_cast<off_t>(range.offset - before));
   if (address == MAP_FAILED) {
-    if (errno == ENOMEM) refuse_for_memory(name);
+    if (errno == ENOMEM) throw_file_exceeds_memory(name);
     throw FileError(name + ": cannot be mapped: " + std::strerror(errno));
   }
   pages_ = {static_cast<std::byte*>(address), before + range.size};

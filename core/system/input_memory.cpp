@@ -75,7 +75,7 @@ void require_memory(std::string_view what, std::uint64_t bytes, std::string_view
                     std::string(remedy));
 }
 
-void refuse_for_memory(std::string_view file) {
+void throw_file_exceeds_memory(std::string_view file) {
   std::error_code no_file;
   const std::uint64_t size = std::filesystem::file_size(file, no_file);
   throw FileError(std::string(file) + ": the memory ran out while " +

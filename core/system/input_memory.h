@@ -28,7 +28,7 @@ std::optional<std::string> memory_shortage(std::uint64_t bytes);
 void require_memory(std::string_view what, std::uint64_t bytes, std::string_view remedy = {});
 
 // Throws FileError with the file, its size and the limit.
-[[noreturn]] void refuse_for_memory(std::string_view file);
+[[noreturn]] void throw_file_exceeds_memory(std::string_view file);
 
 // Returns read(); if that runs out of memory, the error names the file.
 template <class Read>
@@ -36,7 +36,7 @@ auto within_memory(std::string_view file, const Read& read) {
   try {
     return read();
   } catch (const std::bad_alloc&) {
-    refuse_for_memory(file);
+    throw_file_exceeds_memory(file);
   }
 }
 

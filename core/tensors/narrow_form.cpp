@@ -41,14 +41,15 @@ bool has_narrow_models(const Options& options, std::span<const TensorSpec> tenso
   };
   return std::ranges::any_of(tensors, has_16_bits) && std::ranges::all_of(tensors, &TensorSpec::travels) &&
          has_parameter_server(options) && is_at_most_one(options, "pipeline.stages") &&
-         text_or(options, "compression.down", "none") == "none" && !has_secure_aggregation(options) &&
-         text_or(options, "pruning.method", "none") == "none" && !strategy_has(options, "extra");
+         setting_text_or(options, "compression.down", "none") == "none" && !has_secure_aggregation(options) &&
+         setting_text_or(options, "pruning.method", "none") == "none" && !strategy_has(options, "extra");
 }
 
 bool has_narrow_updates(const Options& options, std::span<const TensorSpec> tensors) {
   return has_narrow_models(options, tensors) && !has_update_compressor(options) && !is_private_run(options) &&
          (options.schema().find("sync.mode") == nullptr || in_lockstep(options)) &&
-         is_at_most_one(options, "server.shards") && text_or(options, "attack.name", "none") == "none";
+         is_at_most_one(options, "server.shards") &&
+         setting_text_or(options, "attack.name", "none") == "none";
 }
 
 class NarrowForm::Rounded final : public ByteSource {
@@ -83,7 +84,7 @@ NarrowForm::NarrowForm(std::span<const TensorSpec> tensors) {
 SharedBytes NarrowForm::of(SharedFloats model) const {
   constexpr std::size_t kMostInMemory = std::size_t{4} << 20U;
   if (model.owner && bytes_ > kMostInMemory)
-    return bytes_from(std::make_shared<const Rounded>(*this, std::move(model)), false);
+    return bytes_backed_by(std::make_shared<const Rounded>(*this, std::move(model)), false);
   ByteBuffer bytes(bytes_);
   write(model.values, 0, bytes);
   return SharedBytes::of(std::move(bytes));

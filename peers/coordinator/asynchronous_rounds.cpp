@@ -13,7 +13,7 @@ bool AsynchronousRounds::add_report(const PeerReport& report) {
 
 bool AsynchronousRounds::add_state(const FrameHeader& header, std::shared_ptr<FloatBuffer> state,
                                    const PeerProgress&, PeerCheckpoints& checkpoints) {
-  if (!checkpoints.take_overdue(header.client) && closing_)
+  if (!checkpoints.take_cancelled_request(header.client) && closing_)
     closing_->states[header.client] = std::move(state);
   return true;
 }
@@ -32,14 +32,14 @@ RoundStep AsynchronousRounds::advance(PeerProgress& progress, PeerCheckpoints& c
     }
     if (all_wait && progress.granted == progress.last_grant && std::ssize(reports_) < present)
       progress.unpaid = round + 1;
-    if (checkpoints.is_due(round, progress)) return {checkpoints.state_senders(round, progress)};
+    if (checkpoints.needs_states(round, progress)) return {checkpoints.state_senders(round, progress)};
     return {{}, std::exchange(closing_, std::nullopt)};
   }
   std::vector<ClientId> missing = checkpoints.state_senders(round, progress);
   std::erase_if(missing, [&](ClientId client) { return closing_->states.contains(client); });
   if (!missing.empty()) {
     // An extra checkpoint does not hold up the round that follows.
-    if (checkpoints.is_required(round, progress) || std::ssize(reports_) < present) return {};
+    if (checkpoints.requires_states(round, progress) || std::ssize(reports_) < present) return {};
     checkpoints.cancel_extra_checkpoints(missing);
   }
   return {{}, std::exchange(closing_, std::nullopt)};

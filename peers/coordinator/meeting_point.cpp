@@ -231,9 +231,9 @@ void MeetingPoint::sync_with_recorder() {
 void MeetingPoint::wait_for_min_peers(bool is_stopped) {
   auto& wait = memberships_->wait(Clock::now());
   if (!wait || recorder_->end()) return;
-  const std::string lack = memberships_->peers() >= min_peers_
+  const std::string lack = memberships_->peer_count() >= min_peers_
                                ? PeerCoordinator::kModelIsLost
-                               : std::to_string(memberships_->peers()) + " of " +
+                               : std::to_string(memberships_->peer_count()) + " of " +
                                      options_.raw("data.clients") +
                                      " peers are left, topology.min_peers = " + std::to_string(min_peers_);
   const std::string limit = std::string(kPeersTimeout) + " = " + options_.raw(kPeersTimeout);
@@ -252,7 +252,7 @@ void MeetingPoint::enter(const membership::Membership& formed) {
     if (!earlier_->can_continue_at(completed, coordinator_->version()))
       return recorder_->fail(PeerCoordinator::kModelIsLost);
     log_info(std::to_string(members.size()) + " peers go on after round " + std::to_string(completed));
-    const Round version = earlier_->record_again(completed, *coordinator_, *run_keeper_);
+    const Round version = earlier_->record_rounds_before(completed, *coordinator_, *run_keeper_);
     start_clock();
     recorder_->begin({}, version);
   }

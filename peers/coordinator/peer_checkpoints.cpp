@@ -17,9 +17,10 @@ namespace {
 
 std::string state_name(ClientId client) { return "peer " + std::to_string(client); }
 
-std::size_t count_savers(const Options& options) {
+std::size_t count_peers_with_saved_state(const Options& options) {
   const std::int64_t peers = options.integer("data.clients");
-  return static_cast<std::size_t>(has_line_search(options) ? PeerSearch::state_keeper(peers) + 1 : peers);
+  return static_cast<std::size_t>(has_line_search(options) ? PeerSearch::peer_that_reports_state(peers) + 1
+                                                           : peers);
 }
 
 }  // namespace
@@ -32,7 +33,7 @@ PeerCheckpoints::PeerCheckpoints(const Options& options, std::shared_ptr<const P
       eval_every_(options.integer("run.eval_every")),
       schedule_(options),
       most_floats_(most_peer_floats(options, *initial->layout)),
-      savers_(count_savers(options)),
+      savers_(count_peers_with_saved_state(options)),
       model_(std::move(initial)) {}
 
 void PeerCheckpoints::plan_extra_checkpoint(Round round, const PeerProgress& progress) {
@@ -47,7 +48,7 @@ void PeerCheckpoints::cancel_extra_checkpoints(const std::vector<ClientId>& over
 }
 
 std::vector<ClientId> PeerCheckpoints::state_senders(Round round, const PeerProgress& progress) const {
-  const bool saves = must_save(round, progress) || extra_rounds_.contains(round);
+  const bool saves = must_save_checkpoint(round, progress) || extra_rounds_.contains(round);
   std::vector<ClientId> peers = progress.participants(round);
   peers.resize(std::min(peers.size(), share_model_ && !(has_own_state_ && saves) ? 1 : savers_));
   return peers;
@@ -66,11 +67,11 @@ std::optional<double> PeerCheckpoints::keep_states(const PeerStates& states, con
   states_.clear();
   for (const ClientId client : state_senders(states_round_, progress)) states_[client] = states.at(client);
   has_all_states_ = states_.size() == std::min(progress.participants(states_round_).size(), savers_);
-  return derive_model();
+  return derive_model_from_states();
 }
 
 // The model becomes the mean of the states, or the first peer's model.
-std::optional<double> PeerCheckpoints::derive_model() {
+std::optional<double> PeerCheckpoints::derive_model_from_states() {
   auto mean = std::make_shared<Parameters>();
   mean->layout = model_->layout;
   const auto take_first = [&] {
@@ -131,7 +132,8 @@ void PeerCheckpoints::restore(const CheckpointReader& reader, const Options& opt
   if (stored > 0 && stored != savers_) {
     std::vector<std::span<const float>> earlier(stored);
     for (std::size_t i = 0; i < stored; ++i) earlier[i] = reader.floats(state_name(static_cast<ClientId>(i)));
-    const auto common = std::make_shared<FloatBuffer>(regrouped_state(options, *model_->layout, earlier));
+    const auto common =
+        std::make_shared<FloatBuffer>(state_for_new_peer_count(options, *model_->layout, earlier));
     for (ClientId client = 0; std::cmp_less(client, savers_); ++client) states_[client] = common;
   }
   for (ClientId client = 0; client < options.integer("data.clients"); ++client) {

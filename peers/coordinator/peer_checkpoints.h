@@ -25,20 +25,20 @@ class PeerCheckpoints {
   // Cancels the extra checkpoints, and plans none until these peers have sent their states.
   void cancel_extra_checkpoints(const std::vector<ClientId>& overdue);
   // Returns whether this peer's state was requested for a cancelled checkpoint.
-  bool take_overdue(ClientId client) { return overdue_.erase(client) > 0; }
+  bool take_cancelled_request(ClientId client) { return overdue_.erase(client) > 0; }
 
   // Returns whether the round needs states for an evaluation, a scheduled checkpoint or the run's end.
-  bool is_required(Round round, const PeerProgress& progress) const {
-    return round % eval_every_ == 0 || must_save(round, progress);
+  bool requires_states(Round round, const PeerProgress& progress) const {
+    return round % eval_every_ == 0 || must_save_checkpoint(round, progress);
   }
-  bool is_due(Round round, const PeerProgress& progress) const {
-    return is_required(round, progress) || extra_rounds_.contains(round);
+  bool needs_states(Round round, const PeerProgress& progress) const {
+    return requires_states(round, progress) || extra_rounds_.contains(round);
   }
   // Returns the peers whose states are needed: all, or one if all have the same model and nothing else is
   // saved.
   std::vector<ClientId> state_senders(Round round, const PeerProgress& progress) const;
-  std::vector<ClientId> senders_if_due(Round round, const PeerProgress& progress) const {
-    return is_due(round, progress) ? state_senders(round, progress) : std::vector<ClientId>{};
+  std::vector<ClientId> state_senders_if_due(Round round, const PeerProgress& progress) const {
+    return needs_states(round, progress) ? state_senders(round, progress) : std::vector<ClientId>{};
   }
 
   Result<std::shared_ptr<FloatBuffer>> decode(const Frame& state) const;
@@ -56,10 +56,10 @@ class PeerCheckpoints {
   void restore(const CheckpointReader& reader, const Options& options, Round version);
 
  private:
-  bool must_save(Round round, const PeerProgress& progress) const {
+  bool must_save_checkpoint(Round round, const PeerProgress& progress) const {
     return progress.is_final_round(round) || schedule_.due(round);
   }
-  std::optional<double> derive_model();
+  std::optional<double> derive_model_from_states();
 
   const bool share_model_;    // an all-reduce leaves all peers with the same model
   const bool has_own_state_;  // peers_show_more()

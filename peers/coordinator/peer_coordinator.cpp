@@ -77,7 +77,7 @@ PeerActions PeerCoordinator::left(ClientId client, const std::string& reason, Se
   if (finished_ || !progress_.members.leave(client, reason) || !running_) return {};
   ++dropped_;
   if (min_peers_ > 0) {  // the driver waits if too few are left
-    if (synchronous() != nullptr) synchronous()->forget_request(client);
+    if (synchronous() != nullptr) synchronous()->forget_state_request(client);
     return advance(now);
   }
   if (checkpoints_.peers_share_model()) {
@@ -145,7 +145,7 @@ PeerActions PeerCoordinator::stop(Seconds) {
   if (finished_ || progress_.is_stopping) return {};
   if (!running_) return finish(true, "signal");
   const Round round = progress_.granted;
-  const auto asked = std::ssize(checkpoints_.senders_if_due(round, progress_));
+  const auto asked = std::ssize(checkpoints_.state_senders_if_due(round, progress_));
   progress_.is_stopping = true;
   if (synchronous() != nullptr) progress_.stop_round = round;
   if (synchronous() == nullptr || asks_late()) return {};
@@ -165,11 +165,11 @@ std::optional<std::string> PeerCoordinator::reason_to_end() const {
 
 PeerActions PeerCoordinator::grant_rounds() {
   PeerActions actions;
-  while (progress_.granted < std::min(pace_.grant_after(version()), progress_.last_grant)) {
+  while (progress_.granted < std::min(pace_.last_round_granted_after(version()), progress_.last_grant)) {
     Grant grant{++progress_.granted, progress_.members.here(), {}};
     if (!asks_late()) {
       checkpoints_.plan_extra_checkpoint(grant.round, progress_);
-      grant.show = checkpoints_.senders_if_due(grant.round, progress_);
+      grant.show = checkpoints_.state_senders_if_due(grant.round, progress_);
     }
     actions.emplace_back(std::move(grant));
   }
@@ -210,9 +210,9 @@ Commit PeerCoordinator::close_round(const CollectedRound& round, Seconds now) {
   if (metrics.clients > 0) metrics.staleness_mean /= static_cast<double>(metrics.clients);
   metrics.train_loss = std::numeric_limits<double>::quiet_NaN();
   if (metrics.samples > 0) metrics.train_loss = loss_sum / static_cast<double>(metrics.samples);
-  if (checkpoints_.is_due(version(), progress_)) {
+  if (checkpoints_.needs_states(version(), progress_)) {
     const std::optional<double> distance = checkpoints_.keep_states(round.states, progress_);
-    if (checkpoints_.is_required(version(), progress_)) metrics.consensus_distance = distance;
+    if (checkpoints_.requires_states(version(), progress_)) metrics.consensus_distance = distance;
   }
   Commit commit{metrics};
   commit.last = progress_.unpaid == progress_.next_round() || progress_.last_search == version();
@@ -234,7 +234,7 @@ PeerActions PeerCoordinator::finish(bool success, std::string reason) {
 SharedFloats PeerCoordinator::start_of(ClientId client) const {
   const PeerStates& states = checkpoints_.states();
   const FloatBuffer& mean = model()->values;
-  const auto found = states.find(goal_ ? PeerSearch::state_keeper(population()) : client);
+  const auto found = states.find(goal_ ? PeerSearch::peer_that_reports_state(population()) : client);
   if (found == states.end()) return {model(), mean};
   if (pace_.exchanges_together() || !sends_differences(options_)) return {found->second, *found->second};
   FloatBuffer both = *found->second;

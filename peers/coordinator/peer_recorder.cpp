@@ -16,9 +16,9 @@ namespace {
 void plan_checkpoints(ExtraCheckpoints& extra, PeerCoordinator& coordinator) {
   using Extra = PeerCoordinator::Extra;
   extra.add_cost(coordinator.version(), coordinator.gathering_s());
-  coordinator.gather_states(extra.are_rounds_long() ? Extra::each_round
-                            : extra.is_due()        ? Extra::once
-                                                    : Extra::none);
+  coordinator.gather_states(extra.is_due_every_round() ? Extra::each_round
+                            : extra.is_due()           ? Extra::once
+                                                       : Extra::none);
 }
 
 }  // namespace

@@ -23,7 +23,7 @@ class SynchronousRounds {
                  PeerCheckpoints&);
   RoundStep advance(PeerProgress& progress, PeerCheckpoints& checkpoints, Seconds now);
 
-  void forget_request(ClientId client) { asked_.erase(client); }
+  void forget_state_request(ClientId client) { asked_.erase(client); }
   // See PeerCoordinator::ready() and take_late().
   void add_ready(ClientId client, Round round) { open_[round].ready.insert(client); }
   std::vector<ClientId> take_late(const PeerProgress& progress);

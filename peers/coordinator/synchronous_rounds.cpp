@@ -24,7 +24,7 @@ RoundStep SynchronousRounds::advance(PeerProgress& progress, PeerCheckpoints& ch
   const auto has_reported = [&](ClientId client) { return open.reports.contains(client); };
   if (participants.empty() || !std::ranges::all_of(participants, has_reported)) return {};
   if (!open.reported_at) open.reported_at = now;
-  std::vector<ClientId> missing = checkpoints.senders_if_due(round, progress);
+  std::vector<ClientId> missing = checkpoints.state_senders_if_due(round, progress);
   std::erase_if(missing, [&](ClientId client) { return open.states.contains(client); });
   if (missing.empty()) {
     asked_.clear();

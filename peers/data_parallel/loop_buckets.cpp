@@ -114,7 +114,7 @@ LoopBuckets::Input LoopBuckets::add(std::size_t bucket, Data model, Data gradien
   LoopReplica& replica = replicas_[bucket];
   Input input{replica.input_floats(), {}};
   if (is_whole_ || is_local_) {
-    input = Input::of(replica.input(model, gradients, share.weight));
+    input = Input::of(replica.all_reduce_input(model, gradients, share.weight));
   } else if (gradients == nullptr) {
     throw LoopError(LoopError::Cause::call, "gradients is null");
   } else {
@@ -147,7 +147,7 @@ std::vector<LoopBuckets::Input> LoopBuckets::end(std::span<const std::byte> byte
     flags[self_] = share_.weight > 0 ? 2 : 1;
     std::ranges::copy(overflows_, flags.subspan(population_).begin());
     flags[flags.size() - kVoidFromEnd] = is_void ? 1 : 0;
-    flags[flags.size() - kVetoFromEnd] = is_void || is_likely_skipped() ? 1 : 0;
+    flags[flags.size() - kVetoFromEnd] = is_void || is_step_likely_skipped() ? 1 : 0;
   };
   inputs.emplace_back(Input{population_ + overflows_.size() + kVoidFromEnd, read}).has_veto = true;
   return inputs;
@@ -155,7 +155,7 @@ std::vector<LoopBuckets::Input> LoopBuckets::end(std::span<const std::byte> byte
 
 // Returns whether an overflow is likely to skip the step, which must then not change the residuals. A tensor
 // that keeps overflowing is ignored: perhaps no optimizer reads it, and it would freeze all residuals.
-bool LoopBuckets::is_likely_skipped() const {
+bool LoopBuckets::is_step_likely_skipped() const {
   if (!has_finite_) return std::ranges::any_of(overflows_, std::identity{});
   return !std::ranges::equal(overflows_, known_overflows_, std::less_equal{});
 }

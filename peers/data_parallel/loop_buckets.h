@@ -60,7 +60,7 @@ class LoopBuckets {
   void restore(std::span<const float> moments);
 
  private:
-  bool is_likely_skipped() const;
+  bool is_step_likely_skipped() const;
   std::vector<std::span<const float>> split_state(std::span<const float> state) const;
 
   const bool is_local_, is_whole_;

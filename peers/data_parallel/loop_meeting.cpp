@@ -103,12 +103,12 @@ void LoopMeeting::check(const membership::Answer& answer) {
                    peers_.at(ready.from).introduction.is_running = ready.number > 0;
                    if (!ready.state) expel(ready.from, "it has no model");
                  },
-                 [&](const membership::Waiting& loop) {
+                 [&](const membership::LoopBlocked& loop) {
                    if (peers_.contains(loop.from))
                      peers_.at(loop.from).waits_since = loop.waits ? std::optional(now_) : std::nullopt;
                  },
-                 [&](const membership::Vote& vote) { compare_terms(vote); },
-                 [&](const membership::Copied& one) {
+                 [&](const membership::Vote& vote) { compare_step_terms(vote); },
+                 [&](const membership::StateCopied& one) {
                    if (one.number != group_.number || copying_.erase(one.from) == 0 || !copying_.empty())
                      return;
                    for (const ClientId to : group_.members) tell(to, membership::encode(0, to, one));
@@ -133,7 +133,7 @@ void LoopMeeting::take_introduction(const membership::Introduction& own) {
 }
 
 // Compares the votes' terms before the leader gets the last vote, so that a mismatched sum does not count.
-void LoopMeeting::compare_terms(const membership::Vote& vote) {
+void LoopMeeting::compare_step_terms(const membership::Vote& vote) {
   if (!peers_.contains(vote.from) || vote.number != group_.number ||
       std::ranges::count(group_.members, vote.from) == 0)
     return;
@@ -178,8 +178,9 @@ void LoopMeeting::start_leader_if_ready() {
   };
   if (std::ssize(peers_) < group.population && std::ranges::none_of(peers_, has_waited)) return;
   group_ = {};
-  host_.start_leader(group.min_peers, std::nullopt,
-                     group.needs_majority ? membership::Majority::always : membership::Majority::to_found);
+  host_.start_leader(
+      group.min_peers, std::nullopt,
+      group.needs_majority ? membership::MajorityRule::always : membership::MajorityRule::to_found);
 }
 
 std::string LoopMeeting::describe_missing_peers(const std::string& after) const {
@@ -227,7 +228,7 @@ void LoopMeeting::find_stuck_peers() {
       peers_, [&](const auto& entry) { return entry.second.waits_since && is_member(entry.second); });
   std::set<ClientId> slow, stuck;
   for (auto& [client, peer] : peers_) {
-    const bool is_awaited = member_waits && !peer.waits_since && host_.leader()->depends_on(client);
+    const bool is_awaited = member_waits && !peer.waits_since && host_.leader()->waits_for_peer(client);
     peer.slow_since = is_awaited ? std::optional(peer.slow_since.value_or(now_)) : std::nullopt;
     const FloatSeconds time = now_ - peer.slow_since.value_or(now_);
     if (!std::exchange(peer.is_reported_slow, time > silence) && time > silence) slow.insert(client);

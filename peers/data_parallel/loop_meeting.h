@@ -39,7 +39,7 @@ class LoopMeeting : private MembershipHost::Owner {
   };
 
   void take_introduction(const membership::Introduction& own);
-  void compare_terms(const membership::Vote& vote);
+  void compare_step_terms(const membership::Vote& vote);
   void dismiss_peer(ClientId client, const std::string& reason, FrameType as, FailureCode code);
   void start_leader_if_ready();
   std::string describe_missing_peers(const std::string& after) const;
@@ -64,7 +64,7 @@ class LoopMeeting : private MembershipHost::Owner {
   std::map<ClientId, Peer> peers_;
   LinkGroup group_;
   std::map<ClientId, membership::Vote> votes_;
-  std::set<ClientId> copying_;  // members that have not sent Copied
+  std::set<ClientId> copying_;  // members that have not sent StateCopied
 };
 
 }  // namespace gossamer

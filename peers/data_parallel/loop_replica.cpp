@@ -84,7 +84,7 @@ LoopReplica::LoopReplica(const Options& options, bool is_local, const Model& mod
     moment_sizes_.push_back(moment.size() == values.size() ? layout_.parameter_count() : moment.size());
 }
 
-std::span<const float> LoopReplica::input(Data model, Data gradients, float weight) {
+std::span<const float> LoopReplica::all_reduce_input(Data model, Data gradients, float weight) {
   const float factor = is_plain_ ? weight : 1;
   float* has_gradient = input_.data() + layout_.size() - by_gradient_.size();
   try {
@@ -96,7 +96,7 @@ std::span<const float> LoopReplica::input(Data model, Data gradients, float weig
     for (const Tensor& tensor : by_change_)
       read(tensor, weight > 0 ? require_non_null(model, "model") : nullptr, anchor_of(tensor), factor);
   } catch (const LoopError& error) {
-    if (error.cause == LoopError::Cause::value) write_anchor(model);
+    if (error.cause == LoopError::Cause::value) copy_anchor_to_model(model);
     throw;
   }
   if (is_plain_) input_.back() = weight;
@@ -199,7 +199,7 @@ void LoopReplica::apply(std::span<const float> sum, Data model, Data gradients, 
   if (is_local_) optimizer_->step(std::span(anchor_).first(parameters), change.first(parameters));
   for (std::size_t i = parameters; i < anchor_.size(); ++i) anchor_[i] += change[i];
   for (const Tensor& tensor : by_change_) round_to(tensor.spec.type, anchor_of(tensor));
-  own_share == 0 ? write_anchor(model) : mix_with_anchor(model, own_share);
+  own_share == 0 ? copy_anchor_to_model(model) : mix_with_anchor(model, own_share);
 }
 
 FloatBuffer LoopReplica::pack(Data model, std::span<const std::byte> of_loop) const {
@@ -240,7 +240,7 @@ void LoopReplica::adopt(std::span<const float> state, Data model) {
   PackedState packed = unpack(state);
   std::ranges::copy(packed.anchor, anchor_.begin());
   restore(packed.moments);
-  write_anchor(model);
+  copy_anchor_to_model(model);
   for (const Tensor& tensor : by_gradient_) {
     const std::span<std::byte> bytes = bytes_of(tensor, model);
     std::ranges::copy(packed.parameters.first(bytes.size()), bytes.begin());
@@ -280,7 +280,7 @@ std::span<float> LoopReplica::anchor_of(const Tensor& tensor) {
   return std::span(anchor_).subspan(tensor.spec.offset - first_anchored_, tensor.spec.size);
 }
 
-void LoopReplica::write_anchor(Data model) {
+void LoopReplica::copy_anchor_to_model(Data model) {
   for (const Tensor& tensor : by_change_)
     from_floats(tensor.spec.type, anchor_of(tensor), bytes_of(tensor, model));
 }

@@ -43,10 +43,10 @@ class LoopReplica {
   bool is_uncompressed() const noexcept { return is_plain_; }
 
   // Returns the all-reduce vector, valid until the next call. NaN or Inf resets the model to the anchor.
-  std::span<const float> input(Data model, Data gradients, float weight);
-  // Writes input()'s vector into `vector`, for a replica without buffers. Accepts any value, and may run on
-  // another thread. Unless is_uncompressed(), divides gradients by `scale`, and zeroes a non-finite one, with
-  // a 1 in `overflows` (per declared tensor). Returns whether any other gradient counts.
+  std::span<const float> all_reduce_input(Data model, Data gradients, float weight);
+  // Writes all_reduce_input()'s vector into `vector`, for a replica without buffers. Accepts any value, and
+  // may run on another thread. Unless is_uncompressed(), divides gradients by `scale`, and zeroes a
+  // non-finite one, with a 1 in `overflows` (per declared tensor). Returns whether any other gradient counts.
   bool read_gradients(Data gradients, float weight, float scale, std::span<float> vector,
                       std::span<float> overflows) const;
   std::size_t input_floats() const noexcept { return input_.size(); }
@@ -83,7 +83,7 @@ class LoopReplica {
   std::span<std::byte> bytes_of(const Tensor& tensor, Data data) const;
   std::span<float> anchor_of(const Tensor& tensor);
   void read(const Tensor& tensor, Data data, std::span<const float> anchor, float factor);
-  void write_anchor(Data model);
+  void copy_anchor_to_model(Data model);
   void mix_with_anchor(Data model, float own_share);
   PackedState unpack(std::span<const float> state) const;
 

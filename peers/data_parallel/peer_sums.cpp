@@ -34,7 +34,7 @@ std::unique_ptr<LinkSource> links_of_peer(const Options& options, const PeerSums
 
 }  // namespace
 
-PeerSums::PeerSums(const Options& options, const Layouts& layouts, Settings settings, Caller caller)
+PeerSums::PeerSums(const Options& options, const Layouts& layouts, Settings settings, Callbacks caller)
     : options_(options),
       settings_(std::move(settings)),
       self_(options.integer("client.id")),
@@ -63,13 +63,13 @@ PeerSums::PeerSums(const Options& options, const Layouts& layouts, Settings sett
              .tell = [this](membership::Answer answer) { send_answer(std::move(answer)); },
              .keeps_waiting =
                  [this] {
-                   listen();
+                   handle_arrived_frames();
                    return caller_.keeps_waiting();
                  },
              .means = make_means(layouts),
              .copied =
                  [this] {
-                   send_answer(membership::Copied{self_, sums_.group().number});
+                   send_answer(membership::StateCopied{self_, sums_.group().number});
                  }}) {
   sums_.set_initial_state(initial_state_id(settings_.first_step));
 }
@@ -90,7 +90,7 @@ std::vector<RepeatableMean*> PeerSums::make_means(const Layouts& layouts) {
 }
 
 ElasticAllReduce::Outcome PeerSums::advance() {
-  listen(Clock::now() + (sums_.waits_for_leader() ? kLongestPoll : 0ms));
+  handle_arrived_frames(Clock::now() + (sums_.waits_for_leader() ? kLongestPoll : 0ms));
   ElasticAllReduce::Outcome outcome = sums_.progress(Clock::now() + kLongestPoll);
   if (std::holds_alternative<ElasticAllReduce::Counted>(outcome)) ++seniority_;
   if (sums_.is_at_rest()) introduction_.is_running = true;
@@ -107,24 +107,24 @@ void PeerSums::end_step(std::string terms) {
   sums_.end_step();
 }
 
-void PeerSums::set_waiting(bool waits) noexcept {
+void PeerSums::set_loop_blocked(bool waits) noexcept {
   waits_since_ = waits ? std::min(waits_since_.load(), Clock::now()) : Clock::time_point::max();
 }
 
 void PeerSums::report_waiting() {
   const bool waits = waits_since_.load() < Clock::now() - 1s;  // so a fast step costs no frame
-  if (std::exchange(is_known_to_wait_, waits) != waits) send_answer(membership::Waiting{self_, waits});
+  if (std::exchange(is_known_to_wait_, waits) != waits) send_answer(membership::LoopBlocked{self_, waits});
 }
 
 void PeerSums::leave(const std::string& reason) {
   const auto end = Clock::now() + settings_.meeting.server.limits.heartbeat_timeout;
-  while (others_copy_state_ && Clock::now() < end) listen(Clock::now() + kLongestPoll);
+  while (others_copy_state_ && Clock::now() < end) handle_arrived_frames(Clock::now() + kLongestPoll);
   if (!handshake_.is_welcome(self_)) return;
   static_cast<void>(transport_->send(0, encode_text(FrameType::leave, 0, self_, reason)));
   static_cast<void>(transport_->flush(Clock::now() + 1s));
 }
 
-void PeerSums::listen(Clock::time_point deadline) {
+void PeerSums::handle_arrived_frames(Clock::time_point deadline) {
   handshake_.is_welcome(self_) ? report_waiting() : send_hellos();
   for (;; deadline = Clock::now()) {
     const Result<Message> received = transport_->receive(deadline);
@@ -178,11 +178,11 @@ void PeerSums::handle_frame(const Frame& frame) {
   if (const auto* warning = std::get_if<membership::Warning>(&order))
     return log_warning(name + printable(warning->text));
   // Any other order comes after the copying.
-  others_copy_state_ &= std::holds_alternative<membership::Shrunk>(order);
+  others_copy_state_ &= std::holds_alternative<membership::ShrunkQuorum>(order);
 }
 
 void PeerSums::send_answer(membership::Answer answer) {
-  others_copy_state_ |= std::holds_alternative<membership::Copied>(answer);
+  others_copy_state_ |= std::holds_alternative<membership::StateCopied>(answer);
   if (auto* vote = std::get_if<membership::Vote>(&answer)) {
     vote->seniority = seniority_;
     vote->terms = step_terms_;

@@ -32,17 +32,17 @@ class PeerSums {
     Round first_step = 0;  // a new group takes the state with the highest
     bool needs_majority = false;
   };
-  struct Caller {
+  struct Callbacks {
     std::function<FloatBuffer()> read_state;
     std::function<bool()> keeps_waiting;
   };
 
   // The options and the layouts must outlive this object. Throws ConfigError.
-  PeerSums(const Options& options, const Layouts& layouts, Settings settings, Caller caller);
+  PeerSums(const Options& options, const Layouts& layouts, Settings settings, Callbacks caller);
 
   // Handles the frames that have arrived, and keeps the last outcome valid. Like advance(), throws if the
   // peer is refused or dismissed, or if nobody answers for client.server_timeout_s.
-  void listen() { listen(Clock::now()); }
+  void handle_arrived_frames() { handle_arrived_frames(Clock::now()); }
   // Advances the all-reduce. Waits for milliseconds at most, unless it is connecting a link.
   ElasticAllReduce::Outcome advance();
 
@@ -53,14 +53,14 @@ class PeerSums {
   bool waits_for_input() const noexcept { return sums_.waits_for_input(); }
   bool is_at_rest() const noexcept { return sums_.is_at_rest(); }
   // Records whether the training loop is blocked on an outcome. Thread-safe.
-  void set_waiting(bool waits) noexcept;
+  void set_loop_blocked(bool waits) noexcept;
   // Leaves the group. Since that would end a state transfer, waits for it up to the heartbeat timeout.
   void leave(const std::string& reason);
   // Returns whether other peers are training with the rendezvous that this peer hosts.
   bool hosts_other_peers() const noexcept { return host_ && host_->is_needed(); }
 
  private:
-  void listen(Clock::time_point deadline);
+  void handle_arrived_frames(Clock::time_point deadline);
   membership::StateId initial_state_id(Round step) const noexcept;
   std::vector<RepeatableMean*> make_means(const Layouts& layouts);
   void report_waiting();
@@ -72,7 +72,7 @@ class PeerSums {
   const Options& options_;
   const Settings settings_;
   const ClientId self_;
-  const Caller caller_;
+  const Callbacks caller_;
   const Hello hello_;
   membership::Introduction introduction_;
   std::optional<MeetingThread> host_;

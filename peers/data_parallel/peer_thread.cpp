@@ -32,9 +32,9 @@ PeerThread::~PeerThread() {
 PeerThread::News PeerThread::next(PeerSums::Clock::time_point deadline) {
   if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
   std::unique_lock lock(mutex_);
-  sums_.set_waiting(true);
+  sums_.set_loop_blocked(true);
   if (changed_.wait_until(lock, deadline, [&] { return news_.index() > 0 || error_; }))
-    sums_.set_waiting(false);
+    sums_.set_loop_blocked(false);
   if (news_.index() == 0 && error_) std::rethrow_exception(error_);  // pending news goes before the error
   if (std::holds_alternative<ElasticAllReduce::Adopted>(news_)) orders_ = {};
   return std::exchange(news_, {});
@@ -88,7 +88,7 @@ void PeerThread::run_all_reduces() {
   for (bool is_awaited = true; keeps_running();) {
     is_awaited |= take_orders(!is_awaited || sums_.waits_for_input());
     if (!is_awaited) {
-      sums_.listen();
+      sums_.handle_arrived_frames();
       continue;
     }
     ElasticAllReduce::Outcome outcome = sums_.advance();

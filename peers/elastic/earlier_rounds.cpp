@@ -56,7 +56,7 @@ bool EarlierRounds::can_continue_at(Round round, Round checkpoint) const {
   return has_best_file_ && last >= checkpoint && (round == last || round == last + 1);
 }
 
-Round EarlierRounds::record_again(Round round, const VersionedModel& checkpoint, RunKeeper& keeper) {
+Round EarlierRounds::record_rounds_before(Round round, const VersionedModel& checkpoint, RunKeeper& keeper) {
   auto model = std::make_shared<Parameters>(*checkpoint.model());
   if (best_.size() == model->values.size()) model->values = std::exchange(best_, {});
   const BestModel best(std::move(model));

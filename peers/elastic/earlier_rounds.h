@@ -20,7 +20,7 @@ class EarlierRounds {
   bool can_continue_at(Round round, Round checkpoint) const;
   // Records the rounds before `round` again, and returns the run's new version. Leaves `round` itself to the
   // peers, since the earlier process may have died while recording it. Requires can_continue_at().
-  Round record_again(Round round, const VersionedModel& checkpoint, RunKeeper& keeper);
+  Round record_rounds_before(Round round, const VersionedModel& checkpoint, RunKeeper& keeper);
   // Discards the earlier rounds, if the run continues from its checkpoint instead.
   void discard();
 

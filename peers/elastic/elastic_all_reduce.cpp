@@ -145,11 +145,12 @@ void ElasticAllReduce::connect() {
   link_ = std::move(link).value();
   ++links_made_;
   member_.on_connected();
-  count_ranks_from(member_.duty() == Duty::copy ? rank_in_group(group_by_rank_, group().members.front()) : 0);
+  renumber_ranks_from(member_.duty() == Duty::copy ? rank_in_group(group_by_rank_, group().members.front())
+                                                   : 0);
   if (!callbacks_.means.empty()) messages_.emplace(std::make_unique<BorrowedLink>(*link_, until_));
 }
 
-void ElasticAllReduce::count_ranks_from(Rank first) {
+void ElasticAllReduce::renumber_ranks_from(Rank first) {
   first_rank_ = first;
   all_reduce_ = make_all_reduce(topology_, std::make_unique<BorrowedLink>(*link_, until_, first));
 }
@@ -185,7 +186,7 @@ ElasticAllReduce::Outcome ElasticAllReduce::advance_state_copy() {
     return {};
   }
   under_way_ = ActiveCollective::nothing;
-  count_ranks_from(0);
+  renumber_ranks_from(0);
   Adopted adopted{member_.membership().state.step, std::exchange(state_, {})};
   const bool adopts = member_.lacks_state();
   member_.on_copied();
@@ -201,7 +202,7 @@ void ElasticAllReduce::advance_step() {
   // A compressed mean has the link to itself, since only the sender knows the length of a message.
   while (attempt_.begun < inputs_.size() && attempt_.mean == nullptr &&
          (!inputs_[attempt_.begun].weight || attempt_.complete == attempt_.begun))
-    begin_input();
+    begin_reducing_next_input();
   if (attempt_.complete < attempt_.begun) {
     const std::size_t complete = attempt_.mean != nullptr ? advance_mean() : advance_sums();
     for (; attempt_.complete < complete; ++attempt_.complete) {
@@ -213,14 +214,14 @@ void ElasticAllReduce::advance_step() {
   if (has_all_inputs_ && attempt_.complete == inputs_.size()) vote(attempt_.checksum, attempt_.bytes);
 }
 
-void ElasticAllReduce::begin_input() {
+void ElasticAllReduce::begin_reducing_next_input() {
   const Input& input = inputs_[attempt_.begun];
   if (values_.size() == attempt_.begun) values_.emplace_back();
   FloatBuffer& values = values_[attempt_.begun++];
   values.resize(input.floats);
   input.read(values);
   if (input.weight) {
-    attempt_.mean = &callbacks_.means.at(input.mean)->attempt(link_->self(), link_->world_size());
+    attempt_.mean = &callbacks_.means.at(input.mean)->begin_attempt(link_->self(), link_->world_size());
     attempt_.mean->begin(values, *input.weight, input.context);
     messages_->start(attempt_.mean->routes(), *attempt_.mean);
   } else if (input.is_broadcast) {

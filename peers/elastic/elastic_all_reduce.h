@@ -109,10 +109,10 @@ class ElasticAllReduce {
 
   void listen();
   void connect();
-  void count_ranks_from(Rank first);
+  void renumber_ranks_from(Rank first);
   Outcome advance_state_copy();
   void advance_step();
-  void begin_input();
+  void begin_reducing_next_input();
   std::size_t advance_sums();
   std::size_t advance_mean();
   void drop_inputs() noexcept;

@@ -6,13 +6,13 @@
 
 namespace gossamer::membership {
 
-Leader::Leader(std::size_t min_members, std::set<ClientId> awaited, Majority majority)
+Leader::Leader(std::size_t min_members, std::set<ClientId> awaited, MajorityRule majority)
     : min_members_(std::max<std::size_t>(1, min_members)),
       majority_(majority),
       awaited_(std::move(awaited)) {}
 
 Leader::Actions Leader::add_peer(ClientId client) {
-  if (connected_.insert(client).second) actions_.emplace_back(Send{client, Call{}});
+  if (connected_.insert(client).second) actions_.emplace_back(Send{client, CallForReady{}});
   return take_actions();
 }
 
@@ -26,7 +26,8 @@ Leader::Actions Leader::peer_left(ClientId client) {
   const Quorum before = quorum_;
   quorum_.remove(client);
   for (const ClientId other : connected_) {
-    if (other != client && quorum_ != before) actions_.emplace_back(Send{other, Shrunk{state_, quorum_}});
+    if (other != client && quorum_ != before)
+      actions_.emplace_back(Send{other, ShrunkQuorum{state_, quorum_}});
   }
   return peer_lost(client);
 }
@@ -87,7 +88,7 @@ void Leader::end_membership() {
   for (const ClientId member : std::exchange(members_, {})) {
     if (ready_.contains(member)) continue;
     awaited_.insert(member);
-    actions_.emplace_back(Send{member, Call{}});
+    actions_.emplace_back(Send{member, CallForReady{}});
   }
 }
 
@@ -118,14 +119,14 @@ void Leader::form_membership() {
   missing_.clear();
   if (ready_.size() < min_members_) return;
   const Ready* const founder = has_state_ ? nullptr : newest_ready();
-  const std::optional<StateId> state = has_state_ ? state_ : state_after(founder);
+  const std::optional<StateId> state = has_state_ ? state_ : state_to_continue_from(founder);
   // A member that has missed the last verdict still has the sum, and applies it.
   const auto has_it = [&](const auto& entry) {
     return state && (entry.second.state == state || entry.second.in_doubt == state);
   };
   const auto first = std::ranges::find_if(ready_, has_it);
   if (first == ready_.end()) {
-    if (quorum_.has_ended()) expel_stale();
+    if (quorum_.has_empty_membership()) expel_members_of_ended_group();
     actions_.emplace_back(StateIsLost{});
     return;
   }
@@ -142,8 +143,8 @@ void Leader::form_membership() {
     formed.group.addresses.push_back(ready.address);
   }
   formed.group.number = ++number_;
-  if (majority_ != Majority::always) quorum_ = {};
-  if (majority_ != Majority::never) quorum_.memberships.insert(members_);
+  if (majority_ != MajorityRule::always) quorum_ = {};
+  if (majority_ != MajorityRule::never) quorum_.memberships.insert(members_);
   formed.quorum = quorum_;
   ready_.clear();
   for (const ClientId member : members_) actions_.emplace_back(Send{member, formed});
@@ -152,7 +153,7 @@ void Leader::form_membership() {
 // A restarted peer cannot tell a new leader of later memberships, in which an absent peer may have finished.
 // So it helps to found a group only if no member is absent.
 bool Leader::has_majority(const Quorum& quorum) {
-  if (has_state_ && majority_ != Majority::always) return true;
+  if (has_state_ && majority_ != MajorityRule::always) return true;
   Quorum::Ids voters, present;
   for (const auto& [client, ready] : ready_) {
     present.insert(client);
@@ -163,7 +164,7 @@ bool Leader::has_majority(const Quorum& quorum) {
 }
 
 // Expels former members of a group that has ended. They, and the leader's host, would wait forever.
-void Leader::expel_stale() {
+void Leader::expel_members_of_ended_group() {
   for (const auto& [client, ready] : std::map(ready_)) {
     if (ready.number == 0) continue;
     remove_peer(client);
@@ -191,7 +192,7 @@ void Leader::expel_most_blamed() {
 const Ready* Leader::newest_ready() const {
   const Ready* found = nullptr;
   const auto age = [this](const Ready& ready) {
-    const bool by_steps = majority_ != Majority::never && ready.number > 0;
+    const bool by_steps = majority_ != MajorityRule::never && ready.number > 0;
     return std::tuple(by_steps ? ready.state->step : -1, by_steps && ready.in_doubt, ready.number,
                       ready.state->step);
   };
@@ -203,7 +204,7 @@ const Ready* Leader::newest_ready() const {
 
 // Returns the state to continue from. An earlier leader's verdict may have reached only absent members, so a
 // sum counts if all present members are in doubt about it. If one is not, there was no verdict.
-std::optional<StateId> Leader::state_after(const Ready* newest) const {
+std::optional<StateId> Leader::state_to_continue_from(const Ready* newest) const {
   if (newest == nullptr) return std::nullopt;
   const auto agrees = [&](const auto& entry) {
     const Ready& other = entry.second;

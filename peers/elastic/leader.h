@@ -11,7 +11,7 @@
 namespace gossamer::membership {
 
 // Which memberships need a Quorum. A group is founded again by the first membership of a new leader.
-enum class Majority : std::uint8_t { never, to_found, always };
+enum class MajorityRule : std::uint8_t { never, to_found, always };
 
 // The rendezvous's side of an elastic all-reduce: it numbers memberships, and decides whether a sum counts.
 // It stores nothing, so a new leader can take over from the members' answers. Messages to and from one peer
@@ -37,7 +37,7 @@ class Leader {
 
   // The first membership waits until each of `awaited` is ready or peer_lost(): after a restart, all that may
   // hold the state. No membership has fewer than `min_members`; until then the leader waits.
-  Leader(std::size_t min_members, std::set<ClientId> awaited, Majority majority = Majority::never);
+  Leader(std::size_t min_members, std::set<ClientId> awaited, MajorityRule majority = MajorityRule::never);
 
   // Fixes the first state, handed out by the driver, so no peer's replaces it. Call before any membership.
   void set_first_state(const StateId& state) noexcept {
@@ -57,7 +57,7 @@ class Leader {
   // Returns the absent peers without which there is no majority.
   Quorum::Ids missing_peers() const { return ready_.size() == connected_.size() ? missing_ : Quorum::Ids{}; }
   // Returns whether the next verdict or membership depends on this connected peer.
-  bool depends_on(ClientId client) const {
+  bool waits_for_peer(ClientId client) const {
     return members_.empty() ? !ready_.contains(client) : members_.contains(client);
   }
 
@@ -70,15 +70,15 @@ class Leader {
   void end_membership();
   void issue_verdict();
   void form_membership();
-  void expel_stale();
+  void expel_members_of_ended_group();
   void expel_most_blamed();
   bool has_majority(const Quorum& quorum);
   const Ready* newest_ready() const;
-  std::optional<StateId> state_after(const Ready* newest) const;
+  std::optional<StateId> state_to_continue_from(const Ready* newest) const;
   Actions take_actions() { return std::exchange(actions_, {}); }
 
   const std::size_t min_members_;
-  const Majority majority_;
+  const MajorityRule majority_;
   Quorum quorum_;
   Quorum::Ids missing_;
   std::set<ClientId> connected_;

@@ -22,7 +22,7 @@ void Member::handle_order(const Order& order) {
     if (state_ != formed->state && (!formed->copies || members.front() == self_)) return;
     voted_for_.reset();
     membership_ = *formed;
-    if (!lacks_state()) hold_in_membership();
+    if (!lacks_state()) record_membership_of_state();
     phase_ = Phase::connecting;
   } else if (const auto* verdict = std::get_if<Verdict>(&order)) {
     if (phase_ != Phase::voted || verdict->number != membership_.group.number ||
@@ -34,9 +34,10 @@ void Member::handle_order(const Order& order) {
     phase_ = verdict->is_last ? Phase::called : Phase::summing;
     const auto& members = membership_.group.members;
     if (!quorum_.memberships.empty()) quorum_.memberships = {Quorum::Ids(members.begin(), members.end())};
-  } else if (const auto* shrunk = std::get_if<Shrunk>(&order)) {
+  } else if (const auto* shrunk = std::get_if<ShrunkQuorum>(&order)) {
     if (state_ == shrunk->state) quorum_ = shrunk->quorum;
-  } else if (std::holds_alternative<Call>(order) && phase_ != Phase::ready) {  // else it crossed our Ready
+  } else if (std::holds_alternative<CallForReady>(order) &&
+             phase_ != Phase::ready) {  // else it crossed our Ready
     phase_ = Phase::called;
   }
 }
@@ -71,11 +72,11 @@ Ready Member::on_listening(std::string address) {
 
 void Member::on_copied() {
   state_ = membership_.state;
-  hold_in_membership();
+  record_membership_of_state();
   phase_ = Phase::summing;
 }
 
-void Member::hold_in_membership() {
+void Member::record_membership_of_state() {
   number_of_state_ = membership_.group.number;
   quorum_ = membership_.quorum;
 }

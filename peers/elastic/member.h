@@ -42,7 +42,7 @@ class Member {
  private:
   enum class Phase : std::uint8_t { apart, called, ready, connecting, copying, summing, voted };
 
-  void hold_in_membership();
+  void record_membership_of_state();
 
   ClientId self_;
   Phase phase_ = Phase::apart;

@@ -40,10 +40,10 @@ bool is_valid(const Introduction& own, ClientId peer) {
          own.min_peers <= own.population && own.start_clients >= 0 && own.stuck_timeout_s >= 0;
 }
 
-bool is_valid(const Waiting& /*waiting*/, ClientId /*peer*/) { return true; }
-bool is_valid(const Copied& /*copied*/, ClientId /*peer*/) { return true; }
+bool is_valid(const LoopBlocked& /*waiting*/, ClientId /*peer*/) { return true; }
+bool is_valid(const StateCopied& /*copied*/, ClientId /*peer*/) { return true; }
 
-bool is_valid(const Call& /*call*/, ClientId /*peer*/) { return true; }
+bool is_valid(const CallForReady& /*call*/, ClientId /*peer*/) { return true; }
 
 bool is_valid(const Membership& formed, ClientId peer) {
   const LinkGroup& group = formed.group;
@@ -57,7 +57,7 @@ bool is_valid(const Verdict& verdict, ClientId /*peer*/) {
   return are_valid_counters(verdict.number, verdict.state.step);
 }
 
-bool is_valid(const Shrunk& shrunk, ClientId /*peer*/) { return are_ids(shrunk.quorum); }
+bool is_valid(const ShrunkQuorum& shrunk, ClientId /*peer*/) { return are_ids(shrunk.quorum); }
 
 bool is_valid(const Warning& /*warning*/, ClientId /*peer*/) { return true; }
 

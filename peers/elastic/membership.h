@@ -75,23 +75,23 @@ struct Introduction {
   }
 };
 // Tells a LoopMeeting that the peer's loop has been blocked for a second, or is no longer blocked.
-struct Waiting {
+struct LoopBlocked {
   ClientId from = 0;
   bool waits = false;
 
   void serialize(auto& archive) { archive(waits); }
 };
 // Ends a state transfer: a member's own part if sent to a LoopMeeting, or all members' if sent by it.
-struct Copied {
+struct StateCopied {
   ClientId from = 0;
   std::uint64_t number = 0;
 
   void serialize(auto& archive) { archive(number); }
 };
-using Answer = std::variant<Ready, Vote, Introduction, Waiting, Copied>;
+using Answer = std::variant<Ready, Vote, Introduction, LoopBlocked, StateCopied>;
 
 // Ends a membership, and asks for Ready. A sum without a verdict does not count.
-struct Call {
+struct CallForReady {
   void serialize(auto& /*archive*/) {}
 };
 // Announces a new group. Its first member holds the state; the others follow in the order of their ids.
@@ -109,12 +109,12 @@ struct Membership {
 struct Verdict {
   std::uint64_t number = 0;
   StateId state;
-  bool is_last = false;  // also acts as a Call, since a newcomer waits
+  bool is_last = false;  // also acts as a CallForReady, since a newcomer waits
 
   void serialize(auto& archive) { archive(number, state, is_last); }
 };
 // The quorum after a member has left. Only peers with `state` take it, so an older state wins no majority.
-struct Shrunk {
+struct ShrunkQuorum {
   StateId state;
   Quorum quorum;
 
@@ -126,7 +126,7 @@ struct Warning {
 
   void serialize(auto& archive) { archive(text); }
 };
-using Order = std::variant<Call, Membership, Verdict, Shrunk, Warning, Copied>;
+using Order = std::variant<CallForReady, Membership, Verdict, ShrunkQuorum, Warning, StateCopied>;
 
 Frame encode(std::uint64_t run_id, const Answer& answer);
 Frame encode(std::uint64_t run_id, ClientId to, const Order& order);

@@ -40,7 +40,7 @@ void MembershipHost::handle_frame(const Frame& frame) {
 }
 
 void MembershipHost::start_leader(std::int64_t min_members, std::optional<membership::StateId> first,
-                                  membership::Majority majority) {
+                                  membership::MajorityRule majority) {
   std::set<ClientId> here;
   std::vector<membership::Ready> answers;  // sent to an earlier leader; peers do not repeat them
   for (const auto& [client, ready] : peers_) {
@@ -58,8 +58,9 @@ void MembershipHost::start_leader(std::int64_t min_members, std::optional<member
 }
 
 std::optional<MembershipHost::Wait>& MembershipHost::wait(Clock::time_point now) {
-  const bool waits = leader_ ? peers() < min_members_ || state_is_lost_ || !leader_->missing_peers().empty()
-                             : !peers_.empty();
+  const bool waits = leader_
+                         ? peer_count() < min_members_ || state_is_lost_ || !leader_->missing_peers().empty()
+                         : !peers_.empty();
   return wait_ = waits ? std::optional(wait_.value_or(Wait{now})) : std::nullopt;
 }
 

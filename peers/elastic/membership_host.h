@@ -48,14 +48,14 @@ class MembershipHost {
 
   // Starts a leader, which waits for all added peers. `first`: as Leader::set_first_state().
   void start_leader(std::int64_t min_members, std::optional<membership::StateId> first = std::nullopt,
-                    membership::Majority majority = membership::Majority::never);
+                    membership::MajorityRule majority = membership::MajorityRule::never);
   void stop_leader() noexcept { leader_.reset(); }
   bool has_leader() const noexcept { return leader_.has_value(); }
   const std::optional<membership::Leader>& leader() const noexcept { return leader_; }
   void allow_steps_to(Round step) { perform(leader_->allow_steps_to(step)); }
 
   bool has(ClientId client) const { return peers_.contains(client); }
-  std::int64_t peers() const noexcept { return std::ssize(peers_); }
+  std::int64_t peer_count() const noexcept { return std::ssize(peers_); }
   // Returns the current wait, if peers lack a leader, enough peers, a majority, or a holder of the state.
   std::optional<Wait>& wait(Clock::time_point now);
 

@@ -17,7 +17,7 @@ struct Quorum {
   // Removes a peer that has left from all memberships.
   void remove(ClientId peer);
   // Returns whether all members of some membership have left.
-  bool has_ended() const { return memberships.contains({}); }
+  bool has_empty_membership() const { return memberships.contains({}); }
   // Returns the members that are not `present`, from each membership in which `voters` lack a majority.
   Ids missing_members(const Ids& voters, const Ids& present) const;
   void serialize(auto& archive) { archive(memberships); }

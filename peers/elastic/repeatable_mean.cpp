@@ -12,7 +12,7 @@ RepeatableMean::RepeatableMean(const Options& options, const ParameterLayout& la
       topology_(topology),
       full_place_{form_of_compressed_mean(options, layout, topology, population), self, population} {}
 
-CompressedMean& RepeatableMean::attempt(Rank self, int world_size) {
+CompressedMean& RepeatableMean::begin_attempt(Rank self, int world_size) {
   const bool has_moved = self != place_.self || world_size != place_.world_size;
   if (std::exchange(has_uncommitted_residual_, true) || has_moved) {
     place_ = {possible_form_of_compressed_mean(options_, layout_, topology_, world_size), self, world_size};

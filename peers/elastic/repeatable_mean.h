@@ -20,7 +20,7 @@ class RepeatableMean {
                  int population);
 
   // Returns the mean for a new attempt at this rank and group size, valid until the next call.
-  CompressedMean& attempt(Rank self, int world_size);
+  CompressedMean& begin_attempt(Rank self, int world_size);
   // Keeps the residual of the last attempt, which has counted.
   void commit();
 
@@ -29,13 +29,13 @@ class RepeatableMean {
   Result<std::monostate> restore(std::span<const float> residual);
 
  private:
-  struct Place {
+  struct GroupPosition {
     MeanForm form = MeanForm::gather;
     Rank self = 0;
     int world_size = 0;
 
-    bool operator==(const Place&) const = default;
-    bool has_residual_of(const Place& other) const noexcept {
+    bool operator==(const GroupPosition&) const = default;
+    bool has_residual_of(const GroupPosition& other) const noexcept {
       return *this == other ||
              (form == other.form && form != MeanForm::reduce_scatter && form != MeanForm::stripes);
     }
@@ -44,8 +44,8 @@ class RepeatableMean {
   const Options& options_;
   const ParameterLayout& layout_;
   const Topology& topology_;
-  const Place full_place_;
-  Place place_, residual_place_;  // the places that mean_ and residual_ belong to
+  const GroupPosition full_place_;
+  GroupPosition place_, residual_place_;  // the places that mean_ and residual_ belong to
   std::unique_ptr<CompressedMean> mean_;
   bool has_uncommitted_residual_ = false;  // mean_'s residual differs from residual_
   FloatBuffer residual_;

@@ -33,7 +33,7 @@ Result<std::monostate> EdgeReferences::exchange(ClientId other, const Compressed
   return std::monostate{};
 }
 
-void EdgeReferences::write_latest(std::span<float> mean, const std::set<ClientId>& lost) const {
+void EdgeReferences::write_mean_of_last_two(std::span<float> mean, const std::set<ClientId>& lost) const {
   const std::span<const float> latest = reference_for(latest_.value());
   const std::span<const float> previous =
       previous_ && !lost.contains(*previous_) ? reference_for(*previous_) : latest;

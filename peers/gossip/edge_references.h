@@ -30,7 +30,7 @@ class EdgeReferences {
                                   const Compressor& method, PeerModel& model);
   // Writes the mean reference, without the statistics, of the last two neighbours that this peer exchanged
   // with. On a dense graph, the other references are many rounds old. Requires an earlier exchange.
-  void write_latest(std::span<float> mean, const std::set<ClientId>& lost) const;
+  void write_mean_of_last_two(std::span<float> mean, const std::set<ClientId>& lost) const;
 
  private:
   FloatBuffer first_;  // the initial reference; no reference holds the statistics

@@ -29,7 +29,7 @@ Result<std::monostate> GaiaCentre::begin(Round round, std::span<const float> res
   return std::monostate{};
 }
 
-Compressed GaiaCentre::publish(FloatBuffer update, PeerModel& model) {
+Compressed GaiaCentre::apply_and_publish_update(FloatBuffer update, PeerModel& model) {
   const Round round = ++clocks_[static_cast<std::size_t>(self_)].complete;
   const std::span<float> trained = std::span(update).first(residual_.size());
   const auto centres = static_cast<float>(clocks_.size());

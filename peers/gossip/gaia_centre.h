@@ -29,14 +29,15 @@ class GaiaCentre {
   Result<std::monostate> begin(Round round, std::span<const float> residual);
   // Returns the accumulated changes that the other centres have not been sent.
   std::span<const float> residual() const noexcept { return residual_; }
-  Round max_lead() const noexcept { return max_lead_; }
+  Round max_rounds_of_lead() const noexcept { return max_lead_; }
 
   // Ends a round: applies its update to the model, and returns the message for all other centres.
-  Compressed publish(FloatBuffer update, PeerModel& model);
+  Compressed apply_and_publish_update(FloatBuffer update, PeerModel& model);
   // Applies another centre's message, in any order of rounds. Invalid values leave the model unchanged, but
   // still advance the sender's clock, so that nobody waits for them.
   Result<std::monostate> apply_share(const PeerShare& share, PeerModel& model);
-  // Returns whether this centre leads no other centre, lost ones aside, by more than max_lead() rounds.
+  // Returns whether this centre leads no other centre, lost ones aside, by more than max_rounds_of_lead()
+  // rounds.
   bool may_begin_round(const std::set<ClientId>& lost) const;
 
  private:

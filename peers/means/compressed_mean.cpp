@@ -74,8 +74,8 @@ CompressedMeanCost cost_of_form(MeanForm form, const Options& options, const Par
 }
 
 // Returns the form that compression.all_reduce = auto chooses.
-MeanForm form_by_bytes(const Options& options, const ParameterLayout& layout, const Topology& topology,
-                       int world_size) {
+MeanForm form_chosen_by_auto(const Options& options, const ParameterLayout& layout, const Topology& topology,
+                             int world_size) {
   if (!is_form_possible(MeanForm::reduce_scatter, options, topology, layout, world_size))
     return MeanForm::gather;
   const auto bytes = [&](MeanForm form) {
@@ -90,8 +90,8 @@ MeanForm form_by_bytes(const Options& options, const ParameterLayout& layout, co
 
 // Returns the form for compression.all_reduce = fitted. Gathers sparse messages while that saves enough:
 // their sum is dense, so recompressing it (once in stripes, per hop in a ring) drops most chosen values.
-MeanForm fitted_form(const Options& options, const ParameterLayout& layout, const Topology& topology,
-                     int world_size) {
+MeanForm form_fitted_to_compressor(const Options& options, const ParameterLayout& layout,
+                                   const Topology& topology, int world_size) {
   constexpr double kMostShareBesideStripes = 0.125, kMostShareBesideHops = 0.5;
   const auto bytes = [&](MeanForm form) {
     return static_cast<double>(expected_bytes_of_mean(options, layout, topology, world_size, form));
@@ -106,7 +106,7 @@ MeanForm fitted_form(const Options& options, const ParameterLayout& layout, cons
     if (gathered > std::max(bytes(MeanForm::stripes), is_sparse ? kMostShareBesideStripes * plain : 0))
       form = MeanForm::stripes;
   } else if (!is_sparse || gathered > kMostShareBesideHops * plain) {
-    form = form_by_bytes(options, layout, topology, world_size);
+    form = form_chosen_by_auto(options, layout, topology, world_size);
   }
   return world_size == 1 || bytes(form) < plain ? form : MeanForm::plain;
 }
@@ -194,7 +194,8 @@ MeanForm form_of_compressed_mean(const Options& options, const ParameterLayout& 
                         " sends cannot be passed on chunk by chunk; use gather");
     return *form;
   }
-  return (name == "fitted" ? fitted_form : form_by_bytes)(options, layout, topology, world_size);
+  return (name == "fitted" ? form_fitted_to_compressor : form_chosen_by_auto)(options, layout, topology,
+                                                                              world_size);
 }
 
 MeanForm possible_form_of_compressed_mean(const Options& options, const ParameterLayout& layout,

@@ -15,7 +15,7 @@ namespace {
 
 // Returns whether to apply momentum factor masking. At a high density it would reset each velocity within a
 // few steps, and so remove the momentum.
-bool masks_velocity(const Options& options) {
+bool uses_momentum_factor_masking(const Options& options) {
   constexpr double kLeastUnmaskedDensity = 0.01;
   const std::string& choice = options.text("compression.factor_masking");
   return choice == "on" ||
@@ -29,7 +29,7 @@ class BucketMeans final : public GradientMeans {
               const Topology& topology, Rank self, int world_size)
       : parameters_(layout.parameter_count()),
         peers_(static_cast<float>(world_size)),
-        masks_(masks_velocity(options)) {
+        masks_(uses_momentum_factor_masking(options)) {
     std::vector<StatePiece> pieces;
     std::size_t kept = 0;
     for (GradientBucket& plan : buckets) {

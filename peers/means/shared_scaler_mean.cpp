@@ -20,7 +20,7 @@ namespace {
 using Summands = std::uint32_t;
 
 // Returns the tensors that are sent as ternary numbers, or if not `ternary` all others.
-std::vector<TensorSpec> tensors_of(const Options& options, const ParameterLayout& layout, bool ternary) {
+std::vector<TensorSpec> select_tensors(const Options& options, const ParameterLayout& layout, bool ternary) {
   const TensorWays ways(options);
   std::vector<TensorSpec> tensors;
   for (const TensorSpec& tensor : layout.tensors()) {
@@ -34,7 +34,7 @@ std::size_t total_floats(const std::vector<TensorSpec>& tensors) {
                          [](std::size_t sum, const TensorSpec& tensor) { return sum + tensor.size; });
 }
 
-ChunkRange range_of(std::size_t count, int chunks, int chunk) {
+ChunkRange range_of_chunk(std::size_t count, int chunks, int chunk) {
   return chunk_range(count, chunk_size(count, chunks), chunk);
 }
 
@@ -53,7 +53,7 @@ bool can_share_scalers(const Options& options, const ParameterLayout& layout, in
 
 CompressedMeanCost shared_scaler_cost(const Options& options, const ParameterLayout& layout,
                                       const Topology& topology, int world_size) {
-  const std::vector<TensorSpec> ternary = tensors_of(options, layout, true);
+  const std::vector<TensorSpec> ternary = select_tensors(options, layout, true);
   const std::size_t numbers = total_floats(ternary), floats = layout.size() - numbers;
   const auto peers = static_cast<std::size_t>(world_size);
   CompressedMeanCost cost{MeanForm::shared_scaler, 0, true};
@@ -72,9 +72,9 @@ CompressedMeanCost shared_scaler_cost(const Options& options, const ParameterLay
         const Summands arriving = before[static_cast<std::size_t>(receive.from)][at];
         Summands& held = summands[rank][at];
         held = receive.combine == Combine::copy ? arriving : held + arriving;
-        cost.bytes +=
-            kMessagePrefixBytes + chunk_bytes(range_of(numbers, world_size, receive.chunk).size,
-                                              range_of(floats, world_size, receive.chunk).size, arriving);
+        cost.bytes += kMessagePrefixBytes +
+                      chunk_bytes(range_of_chunk(numbers, world_size, receive.chunk).size,
+                                  range_of_chunk(floats, world_size, receive.chunk).size, arriving);
       }
     }
   }
@@ -86,8 +86,8 @@ SharedScalerMean::SharedScalerMean(const Options& options, const ParameterLayout
     : self_(self),
       seed_(static_cast<std::uint64_t>(options.integer("run.seed"))),
       clip_(options.real("compression.terngrad.clip")),
-      ternary_(tensors_of(options, layout, true)),
-      dense_(tensors_of(options, layout, false)),
+      ternary_(select_tensors(options, layout, true)),
+      dense_(select_tensors(options, layout, false)),
       routes_(routes_of_compressed_mean(topology, self, world_size, MeanForm::shared_scaler)),
       gather_stages_(topology.gather_routes(self, world_size).stages.size()),
       statistics_(static_cast<std::size_t>(world_size)),
@@ -180,8 +180,8 @@ Result<std::monostate> SharedScalerMean::finish() {
 
 SharedScalerMean::Chunk SharedScalerMean::chunk(int number) noexcept {
   const auto world_size = static_cast<int>(statistics_.size());
-  const ChunkRange numbers = range_of(numbers_.size(), world_size, number);
-  const ChunkRange floats = range_of(floats_.size(), world_size, number);
+  const ChunkRange numbers = range_of_chunk(numbers_.size(), world_size, number);
+  const ChunkRange floats = range_of_chunk(floats_.size(), world_size, number);
   return {std::span(numbers_).subspan(numbers.begin, numbers.size),
           std::span(floats_).subspan(floats.begin, floats.size)};
 }

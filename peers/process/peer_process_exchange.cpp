@@ -19,13 +19,13 @@ StepPlan::StepPlan(const Options& options, const Model& model, const Topology& t
     return is_stack && settings_.factors.way_of(tensor) != DenseWay::gradient;
   };
   for (const TensorSpec& tensor : layout.tensors()) {
-    if (has_factors(tensor) && is_shorter_compressed(tensor))
+    if (has_factors(tensor) && compression_beats_gathering(tensor))
       settings_.factors.compressed.push_back(tensor.offset);
   }
   buckets_ = gradient_buckets(options_, layout, topology, world_size, settings_.bucket_floats, has_factors);
 }
 
-bool StepPlan::is_shorter_compressed(const TensorSpec& weight) const {
+bool StepPlan::compression_beats_gathering(const TensorSpec& weight) const {
   const FactorRule& rule = settings_.factors;
   const std::size_t gathered =
       rule.table_of(weight) + (rule.way_of(weight) == DenseWay::rows ? weight.size : 0);

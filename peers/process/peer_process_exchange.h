@@ -21,7 +21,7 @@ class StepPlan {
   std::vector<RoutedMessages> means() const;
 
  private:
-  bool is_shorter_compressed(const TensorSpec& weight) const;
+  bool compression_beats_gathering(const TensorSpec& weight) const;
 
   const Options options_;
   const Model& model_;

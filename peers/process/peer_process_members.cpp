@@ -41,7 +41,7 @@ void PeerProcess::start_elastic_sums() {
 }
 
 // Advances the elastic all-reduce. Returns false if the peer is free to train. So a peer answers the leader's
-// Call between rounds, and nobody waits on a link for a peer that trains.
+// CallForReady between rounds, and nobody waits on a link for a peer that trains.
 bool PeerProcess::advance_elastic_sums() {
   repeat_report();
   if (sums_->is_at_rest()) return false;

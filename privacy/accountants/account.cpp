@@ -42,8 +42,8 @@ class AccountSettings {
   // Fails if the setting is missing. `letter` stands for the value in the command's help.
   void require(const std::string& key, const std::string& letter, bool target_would_do = false) const {
     if (has(key)) return;
-    fail(usage(key, letter) + " is missing" +
-         (target_would_do ? ", or " + usage("target_epsilon", "E") + " in its place" : ""));
+    fail(usage_text(key, letter) + " is missing" +
+         (target_would_do ? ", or " + usage_text("target_epsilon", "E") + " in its place" : ""));
   }
 
   std::optional<double> number(const std::string& key, double least_excluded, double most,
@@ -76,7 +76,7 @@ class AccountSettings {
   }
 
  private:
-  std::string usage(const std::string& key, const std::string& letter) const {
+  std::string usage_text(const std::string& key, const std::string& letter) const {
     return as_flags_ ? name(key) + " " + letter : key;
   }
 
@@ -105,7 +105,7 @@ struct AccountQuestion {
   std::string accountant, conversion;
 };
 
-AccountQuestion account_question(const AccountSettings& settings, const std::string& noise_key) {
+AccountQuestion read_account_question(const AccountSettings& settings, const std::string& noise_key) {
   settings.require("sampling_rate", "Q");
   settings.require("delta", "D");
   AccountQuestion question;
@@ -149,7 +149,7 @@ AccountAnswer account_central(const AccountSettings& settings, NoiseKind mechani
     if (settings.has(key))
       settings.refuse(key, "only used with " + settings.name("mechanism") + " discrete_gaussian");
   }
-  const AccountQuestion question = account_question(settings, "noise_multiplier");
+  const AccountQuestion question = read_account_question(settings, "noise_multiplier");
   const auto schema = std::make_shared<OptionSchema>();
   add_methods(*schema, accountants().describe());
   Options options(schema);
@@ -214,7 +214,7 @@ DistributedGaussian distributed_release(const AccountSettings& settings) {
 
 AccountAnswer account_distributed(const AccountSettings& settings) {
   DistributedGaussian release = distributed_release(settings);
-  const AccountQuestion question = account_question(settings, "sigma");
+  const AccountQuestion question = read_account_question(settings, "sigma");
   if (question.accountant != "rdp") settings.refuse("accountant", "expected rdp with discrete_gaussian");
   const Conversion conversion = question.conversion == "classic" ? Conversion::classic : Conversion::improved;
   const auto spent = [&](double sigma, std::uint64_t steps, double rate) {
@@ -241,13 +241,14 @@ AccountAnswer account_distributed(const AccountSettings& settings) {
   const EpsilonAtOrder best = spent(release.sigma, answer.steps, question.sampling_rate);
   answer.epsilon = best.epsilon;
   answer.noise = release.sigma;
-  answer.explanation = {"discrete Gaussian noise, sigma " + format_nine_digits(release.sigma) +
-                            " from each of " + std::to_string(release.honest_clients) + " honest clients; " +
-                            std::to_string(answer.steps) + " steps",
-                        "clip norm " + format_nine_digits(release.clip_norm) + ", and " +
-                            format_nine_digits(rounded_norm(release.clip_norm, release.dimension)) +
-                            " after rounding " + std::to_string(release.dimension) + " values",
-                        "neighbours differ by one client's update that is replaced by zero"};
+  answer.explanation = {
+      "discrete Gaussian noise, sigma " + format_nine_digits(release.sigma) + " from each of " +
+          std::to_string(release.honest_clients) + " honest clients; " + std::to_string(answer.steps) +
+          " steps",
+      "clip norm " + format_nine_digits(release.clip_norm) + ", and " +
+          format_nine_digits(norm_bound_after_rounding(release.clip_norm, release.dimension)) +
+          " after rounding " + std::to_string(release.dimension) + " values",
+      "neighbours differ by one client's update that is replaced by zero"};
   if (question.sampling_rate < 1) {
     answer.explanation.push_back(
         "against the server and the cohort, a client that takes part in every step has "

@@ -22,8 +22,8 @@ class DivergenceBound {
   explicit DivergenceBound(const DistributedGaussian& release) {
     const auto dimension = static_cast<double>(release.dimension);
     const double deviation = release.sigma * std::sqrt(static_cast<double>(release.honest_clients));
-    const double tau = summation_error(release.sigma, release.honest_clients);
-    const double l2 = rounded_norm(release.clip_norm, release.dimension);
+    const double tau = noise_summation_error(release.sigma, release.honest_clients);
+    const double l2 = norm_bound_after_rounding(release.clip_norm, release.dimension);
     const double l1 = l2 * std::min(std::sqrt(dimension), l2);  // for integers, |x| <= x^2
     slope_ = l2 * l2 / (2 * deviation * deviation);
     offset_ = tau * dimension;
@@ -73,13 +73,13 @@ void check_release(const DistributedGaussian& release) {
 
 }  // namespace
 
-double rounded_norm(double clip_norm, std::uint64_t dimension) {
+double norm_bound_after_rounding(double clip_norm, std::uint64_t dimension) {
   const double root = std::sqrt(static_cast<double>(dimension));
   const double likely = clip_norm * clip_norm + static_cast<double>(dimension) / 4 + clip_norm + root / 2;
   return std::min(clip_norm + root, std::sqrt(likely));
 }
 
-double summation_error(double sigma, std::uint64_t honest_clients) {
+double noise_summation_error(double sigma, std::uint64_t honest_clients) {
   const double exponent = -2 * std::numbers::pi * std::numbers::pi * sigma * sigma;
   double sum = 0;
   for (std::uint64_t k = 1; k < honest_clients; ++k) {

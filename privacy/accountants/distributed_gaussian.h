@@ -22,10 +22,10 @@ struct DistributedGaussian {
 };
 
 // Returns the L2 sensitivity: the norm that conditional rounding allows (beta = exp(-1/2)).
-double rounded_norm(double clip_norm, std::uint64_t dimension);
+double norm_bound_after_rounding(double clip_norm, std::uint64_t dimension);
 
 // Returns the paper's tau: a bound on how far the clients' summed noise is from one discrete Gaussian.
-double summation_error(double sigma, std::uint64_t honest_clients);
+double noise_summation_error(double sigma, std::uint64_t honest_clients);
 
 // Returns a bound on the Renyi divergence of one release without sampling. Requires order > 1.
 double distributed_divergence(const DistributedGaussian& release, double order);

@@ -13,7 +13,7 @@ namespace {
 
 // Magnitudes are ordered as their bits are, with infinity and NaN at the top.
 GOSSAMER_MULTIVERSION
-VectorSurvey survey_floats(const float* values, std::size_t count) {
+VectorStatistics gather_statistics(const float* values, std::size_t count) {
   std::uint32_t peak = 0, sum = 0, parity = 0;
   for (std::size_t i = 0; i < count; ++i) {
     const auto bits = std::bit_cast<std::uint32_t>(values[i]);
@@ -42,7 +42,9 @@ void round_with_dither(const float* __restrict values, std::size_t count, double
 
 }  // namespace
 
-VectorSurvey survey_of(std::span<const float> values) { return survey_floats(values.data(), values.size()); }
+VectorStatistics statistics_of_vector(std::span<const float> values) {
+  return gather_statistics(values.data(), values.size());
+}
 
 BoundedEncoding::BoundedEncoding(unsigned bits, std::uint64_t clients, double bound) : bits_(bits) {
   check_residue_bits(bits);

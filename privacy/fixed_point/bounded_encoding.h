@@ -7,11 +7,11 @@
 namespace gossamer {
 
 // Statistics from one pass over a vector.
-struct VectorSurvey {
+struct VectorStatistics {
   float peak = 0;          // the largest magnitude; not finite if a value is not
   std::uint64_t mark = 0;  // a checksum of all values
 };
-VectorSurvey survey_of(std::span<const float> values);
+VectorStatistics statistics_of_vector(std::span<const float> values);
 
 // Encodes bounded values as fixed-point residues whose sum cannot overflow. Immutable.
 class BoundedEncoding {

@@ -40,7 +40,9 @@ struct BoundedFloats {
   bool are_statistics;
 
   // Returns whether these floats always take 64 bits. A sum of few values is often far below its bound.
-  bool is_always_wide() const noexcept { return are_statistics || floats.size() <= ScaledPart::kSketchSize; }
+  bool always_takes_64_bits() const noexcept {
+    return are_statistics || floats.size() <= ScaledPart::kSketchSize;
+  }
 };
 
 // Groups the floats by bound. A private run hides each tensor's scale, which its noise equalises anyway.
@@ -87,14 +89,14 @@ class BoundedRound final : public RoundEncoding {
       const std::size_t size = parts_[part].floats.size();
       const bool is_wide = bound_of(part, bounds).is_wide;
       all.values += static_cast<std::uint32_t>(is_wide ? 0 : size);
-      all.totals += static_cast<std::uint32_t>(ScaledPart::totals(size, is_wide));
+      all.totals += static_cast<std::uint32_t>(ScaledPart::count_of_totals(size, is_wide));
     }
     return all;
   }
 
   SumBounds usual_bounds() const override {
     SumBounds bounds;
-    for (const BoundedFloats& part : parts_) bounds.push_back({1, part.is_always_wide()});
+    for (const BoundedFloats& part : parts_) bounds.push_back({1, part.always_takes_64_bits()});
     return bounds;
   }
 
@@ -135,7 +137,7 @@ class BoundedRound final : public RoundEncoding {
     const double weight = uniform_ ? 1 : weights.decode(update.totals[kWeightTotal]);
     // Seed the draws with all values, so that a run is repeatable and the server still cannot know them. A
     // private update already has its noise, and no peak of a single tensor.
-    Rng draws(is_private_ ? seed_ : seed_ ^ survey_of(values).mark, Purpose::compression,
+    Rng draws(is_private_ ? seed_ : seed_ ^ statistics_of_vector(values).mark, Purpose::compression,
               static_cast<std::uint64_t>(info.client), static_cast<std::uint64_t>(sum.round));
     std::vector<float> room;
     for (std::size_t part = 0; part < parts_.size(); ++part) {
@@ -175,14 +177,15 @@ class BoundedRound final : public RoundEncoding {
     for (std::size_t part = 0; part < parts_.size(); ++part) {
       auto read = scaled_part_of(part, sum).read_sum(values, totals);
       if (!read) return malformed("a sum whose magnitudes are invalid");
-      mean.next.push_back(next_bound(part, sum, *read));
+      mean.next.push_back(bound_for_next_sum(part, sum, *read));
       if (read->error > mean.worst.error) mean.worst = {read->error, parts_[part].name, read->values.empty()};
       if (read->values.empty()) continue;
       if (const auto rotation = rotation_of(part, sum)) rotation->undo(read->values);
       std::vector<float> decoded(read->values.size());
       std::ranges::transform(read->values, decoded.begin(),
                              [divisor](double value) { return static_cast<float>(value / divisor); });
-      if (!std::isfinite(survey_of(decoded).peak)) return malformed("a sum that is too large for floats");
+      if (!std::isfinite(statistics_of_vector(decoded).peak))
+        return malformed("a sum that is too large for floats");
       parts_[part].floats.scatter(decoded, mean.values);
     }
     return mean;
@@ -203,12 +206,12 @@ class BoundedRound final : public RoundEncoding {
 
   // Returns the next bound. It falls slowly, since large clients may be in only some cohorts, but at once if
   // it costs too much precision. More bits go to precision and to headroom in equal parts.
-  SumBound next_bound(std::size_t part, const SumRound& sum, const ScaledPart::Sum& read) const {
+  SumBound bound_for_next_sum(std::size_t part, const SumRound& sum, const ScaledPart::Sum& read) const {
     const SumBound last = bound_of(part, sum.bounds);
     if (read.peaks == 0) return last;
     // Widen only from 32 bits: a user who has chosen fewer wants to save bytes.
     const bool widens = bits_ == 32 && last.most > 0 && (last.is_wide || read.error >= kWideningError);
-    const bool is_wide = widens || parts_[part].is_always_wide();
+    const bool is_wide = widens || parts_[part].always_takes_64_bits();
     const double half = 0.4 * std::sqrt(BoundedEncoding::units_per_client(bits_, sum.clients));
     const double least = is_wide ? 0x1p16 : std::clamp(half, 3.0, 256.0);
     const double most = is_wide ? 0x1p44 : std::max(half, 4 * least);
@@ -218,7 +221,7 @@ class BoundedRound final : public RoundEncoding {
   }
 
   std::optional<RandomRotation> rotation_of(std::size_t part, const SumRound& sum) const {
-    if (!rotates_ || parts_[part].is_always_wide()) return std::nullopt;
+    if (!rotates_ || parts_[part].always_takes_64_bits()) return std::nullopt;
     return RandomRotation(parts_[part].floats.size(), seed_, static_cast<std::uint64_t>(sum.round));
   }
 

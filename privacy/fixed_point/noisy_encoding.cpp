@@ -23,7 +23,7 @@ std::uint64_t honest_survivors(const NoisySettings& settings) {
 }
 
 // Returns the deviation of one client's noise before scaling.
-double share_deviation(const NoisySettings& settings) {
+double noise_share_deviation(const NoisySettings& settings) {
   return settings.noise_multiplier * settings.clip_norm /
          std::sqrt(static_cast<double>(honest_survivors(settings)));
 }
@@ -46,11 +46,12 @@ void check_noisy_settings(const NoisySettings& settings) {
 }
 
 // Returns the scale that fits a sum of variance up to scale^2 (signal + noise) + clients / 4 (rounding).
-double fitting_scale(const NoisySettings& settings) {
+double scale_that_fits_sum(const NoisySettings& settings) {
   check_noisy_settings(settings);
   const auto clients = static_cast<double>(settings.clients);
-  const double deviation = share_deviation(settings), most_norm = clients * settings.clip_norm;
-  const double signal = most_norm * most_norm / static_cast<double>(RandomRotation::window(settings.values));
+  const double deviation = noise_share_deviation(settings), most_norm = clients * settings.clip_norm;
+  const double signal =
+      most_norm * most_norm / static_cast<double>(RandomRotation::window_size(settings.values));
   const double fitted =
       std::ldexp(1.0, static_cast<int>(settings.bits) - 1) / (settings.bits < kAmpleBits ? 4 : 8);
   const double room = std::max(0.0, fitted * fitted - clients / 4);
@@ -68,10 +69,10 @@ double fitting_scale(const NoisySettings& settings) {
 
 NoisyEncoding::NoisyEncoding(const NoisySettings& settings)
     : settings_(settings),
-      scale_(fitting_scale(settings)),
-      release_{scale_ * settings.clip_norm, settings.values, scale_ * share_deviation(settings),
+      scale_(scale_that_fits_sum(settings)),
+      release_{scale_ * settings.clip_norm, settings.values, scale_ * noise_share_deviation(settings),
                honest_survivors(settings)},
-      // fitting_scale() keeps sigma within the sampler's limit, except for the rounding of doubles.
+      // scale_that_fits_sum() keeps sigma within the sampler's limit, except for the rounding of doubles.
       noise_(std::min(release_.sigma, DiscreteGaussian::kMost)) {}
 
 std::vector<std::int64_t> NoisyEncoding::quantize(std::span<const float> update,
@@ -85,7 +86,7 @@ std::vector<std::int64_t> NoisyEncoding::quantize(std::span<const float> update,
   std::ranges::transform(clipped, scaled.begin(), [this](float value) { return scale_ * value; });
   rotation.apply(scaled);
 
-  const double most_norm = rounded_norm(release_.clip_norm, release_.dimension);
+  const double most_norm = norm_bound_after_rounding(release_.clip_norm, release_.dimension);
   const auto most_squares = static_cast<std::uint64_t>(most_norm * most_norm);
   std::vector<std::int64_t> rounded(scaled.size());
   for (;;) {  // an attempt succeeds with probability 1 - exp(-1/2) at least
@@ -110,8 +111,8 @@ std::vector<std::uint32_t> NoisyEncoding::encode(std::span<const float> update,
   return residues;
 }
 
-void NoisyEncoding::add_shares(std::span<std::uint32_t> sum, std::uint64_t shares,
-                               NoiseSource& secret) const {
+void NoisyEncoding::add_noise_shares(std::span<std::uint32_t> sum, std::uint64_t shares,
+                                     NoiseSource& secret) const {
   ExactCoins coins(secret);
   for (std::uint32_t& residue : sum) {
     std::int64_t value = residue;

@@ -36,8 +36,8 @@ class NoisyEncoding {
   // Returns the release's parameters for the accountant.
   const DistributedGaussian& release() const noexcept { return release_; }
 
-  // Clips, scales, rotates and rounds. The result's norm is at most rounded_norm(), checked in integers. An
-  // update that is not finite counts as zero, since a refusal would depend on the data. Throws
+  // Clips, scales, rotates and rounds. The result's norm is at most norm_bound_after_rounding(), checked in
+  // integers. An update that is not finite counts as zero, since a refusal would depend on the data. Throws
   // std::logic_error if a size differs from the settings.
   std::vector<std::int64_t> quantize(std::span<const float> update, const RandomRotation& rotation,
                                      ExactCoins& coins) const;
@@ -49,7 +49,7 @@ class NoisyEncoding {
                                     NoiseSource& secret) const;
 
   // Adds the noise of `shares` further clients to a sum.
-  void add_shares(std::span<std::uint32_t> sum, std::uint64_t shares, NoiseSource& secret) const;
+  void add_noise_shares(std::span<std::uint32_t> sum, std::uint64_t shares, NoiseSource& secret) const;
 
   // Returns the noisy sum of the clipped updates, not their mean.
   std::vector<float> decode(std::span<const std::uint32_t> sum, const RandomRotation& rotation) const;

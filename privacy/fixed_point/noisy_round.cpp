@@ -44,7 +44,7 @@ std::optional<NoisyEncoding> encoding_with_raised_noise(NoisySettings settings) 
   return std::nullopt;
 }
 
-NoisyEncoding run_encoding(const Options& options, const NoiseShares& shares, std::size_t values) {
+NoisyEncoding noisy_encoding_of_run(const Options& options, const NoiseShares& shares, std::size_t values) {
   const PrivacyPlan plan = privacy_plan(options);
   NoisySettings settings{.values = values,
                          .bits = secure_sum::settings_of(options).value().bits,
@@ -76,7 +76,7 @@ class NoisyRound final : public RoundEncoding {
         floats_(layout.size()),
         bits_(secure_sum::settings_of(options).value().bits),
         seed_(static_cast<std::uint64_t>(options.integer("run.seed"))),
-        encoding_(run_encoding(options, shares_, parameters_.size())) {}
+        encoding_(noisy_encoding_of_run(options, shares_, parameters_.size())) {}
 
   secure_sum::Shape shape(const SumBounds&) const override {
     return {static_cast<std::uint32_t>(parameters_.size()), bits_, 0};
@@ -126,8 +126,9 @@ class NoisyRound final : public RoundEncoding {
     if (shares_.hides_cohorts) {
       PrivacyPlan keyed = plan_;
       keyed.key = key;
-      encoding_.add_shares(filled, shares_.most_clients - survivors,
-                           *make_noise_source(keyed, kServerNoise, static_cast<std::uint64_t>(sum.round)));
+      encoding_.add_noise_shares(
+          filled, shares_.most_clients - survivors,
+          *make_noise_source(keyed, kServerNoise, static_cast<std::uint64_t>(sum.round)));
     }
     std::vector<float> decoded = encoding_.decode(filled, rotation_of(sum));
     for (float& value : decoded) value = static_cast<float>(value / plan_.denominator);

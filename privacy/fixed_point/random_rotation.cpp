@@ -56,15 +56,15 @@ void walsh_hadamard(std::span<double> values) {
 }  // namespace
 
 RandomRotation::RandomRotation(std::size_t size, std::uint64_t seed, std::uint64_t round)
-    : size_(size), signs_(window(size) / 4 + 1) {
+    : size_(size), signs_(window_size(size) / 4 + 1) {
   make_insecure_noise_source(seed, kRotationStream, round)->fill(signs_);
 }
 
-std::size_t RandomRotation::window(std::size_t size) noexcept { return std::bit_floor(size); }
+std::size_t RandomRotation::window_size(std::size_t size) noexcept { return std::bit_floor(size); }
 
 void RandomRotation::apply(std::span<double> values) const {
   check_size(values.size());
-  const std::size_t length = window(size_);
+  const std::size_t length = window_size(size_);
   flip_and_scale(values.first(length), 0);
   walsh_hadamard(values.first(length));
   if (length == size_) return;
@@ -74,7 +74,7 @@ void RandomRotation::apply(std::span<double> values) const {
 
 void RandomRotation::undo(std::span<double> values) const {
   check_size(values.size());
-  const std::size_t length = window(size_);
+  const std::size_t length = window_size(size_);
   if (length != size_) {
     walsh_hadamard(values.last(length));
     flip_and_scale(values.last(length), length);

@@ -60,7 +60,7 @@ struct MeanUpdate {
   double mean_weight = 0;  // the sum of the weights in the mean: info.weight, or the survivors if uniform
   // The tensor whose mean is furthest from the exact one. `error` is the distance over the mean's norm, at
   // most 1. A tensor beyond the range of the sum has zeros, and an error of 1.
-  struct Miss {
+  struct WorstTensorError {
     double error = 0;
     std::string tensor{};
     bool is_left_out = false;

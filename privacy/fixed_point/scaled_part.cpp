@@ -51,13 +51,13 @@ ScaledPart::ScaledPart(std::size_t size, SumBound bound, unsigned bits, std::uin
       units_(bound.is_wide ? kWideUnits : static_cast<double>(BoundedEncoding::units_per_client(bits, 1))),
       clients_(clients) {}
 
-std::size_t ScaledPart::totals(std::size_t size, bool is_wide) noexcept {
+std::size_t ScaledPart::count_of_totals(std::size_t size, bool is_wide) noexcept {
   return kPeakNumber.digits + (is_wide ? size : 0) + std::min(size, kSketchSize);
 }
 
 void ScaledPart::encode(std::span<const float> values, double weight, Rng& draws,
                         EncodedUpdate& update) const {
-  const VectorSurvey survey = survey_of(values);
+  const VectorStatistics survey = statistics_of_vector(values);
   const double peak = weight * survey.peak;
   if (!kPeakNumber.append(peak * (1 + draws.uniform()), update.totals))
     throw RunError("the update holds NaN or infinity (a lower client.lr may help)");

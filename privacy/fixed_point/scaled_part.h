@@ -25,7 +25,7 @@ class ScaledPart {
   // `bits` is the width of a value, unless bound.is_wide. Requires bound.most > 0.
   ScaledPart(std::size_t size, SumBound bound, unsigned bits, std::uint32_t clients);
 
-  static std::size_t totals(std::size_t size, bool is_wide) noexcept;
+  static std::size_t count_of_totals(std::size_t size, bool is_wide) noexcept;
 
   // Appends the tensor to `update`. The server must not know `draws`. Throws RunError on a non-finite value.
   void encode(std::span<const float> values, double weight, Rng& draws, EncodedUpdate& update) const;

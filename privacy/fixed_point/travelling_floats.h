@@ -32,7 +32,7 @@ class TravellingFloats {
   std::span<const float> gather(std::span<const float> whole, std::vector<float>& room) const {
     if (runs_.size() == 1) return whole.subspan(runs_.front().begin, size_);
     room.clear();
-    for (const Run& run : runs_) {
+    for (const FloatRange& run : runs_) {
       const auto values = whole.subspan(run.begin, run.size);
       room.insert(room.end(), values.begin(), values.end());
     }
@@ -40,18 +40,18 @@ class TravellingFloats {
   }
 
   void scatter(std::span<const float> values, std::span<float> whole) const {
-    for (const Run& run : runs_) {
+    for (const FloatRange& run : runs_) {
       std::ranges::copy(values.first(run.size), whole.subspan(run.begin).begin());
       values = values.subspan(run.size);
     }
   }
 
  private:
-  struct Run {
+  struct FloatRange {
     std::size_t begin, size;
   };
 
-  std::vector<Run> runs_;
+  std::vector<FloatRange> runs_;
   std::size_t size_ = 0;
 };
 

@@ -95,7 +95,7 @@ class Cursor {
 
   void fail() noexcept { ok_ = false; }
   bool ok() const noexcept { return ok_; }
-  bool has_exactly(std::size_t bytes) const noexcept { return ok_ && rest_.size() == bytes; }
+  bool has_exactly_left(std::size_t bytes) const noexcept { return ok_ && rest_.size() == bytes; }
   ByteSpan rest() const noexcept { return rest_; }
 
  private:

@@ -38,7 +38,7 @@ Result<Context> Context::of(Terms terms) {
     return malformed("an invalid cohort: expected ascending ids from 0");
   const auto clients = static_cast<std::uint32_t>(cohort.size());
   const Result<Plan> plan = terms.scheme == Scheme::two_servers
-                                ? full_plan(clients, terms.colluding, terms.lost)
+                                ? full_graph_plan(clients, terms.colluding, terms.lost)
                                 : choose_plan(clients, terms.colluding, terms.lost, terms.threat);
   if (!plan) return plan.fault();
   return Context(std::move(terms), plan.value());

@@ -98,7 +98,7 @@ bool unseal(std::span<std::byte> plain, const Key& secret, const PublicKey& own,
                               secret.value.data()) == 0;
 }
 
-Cursor checked_state(ByteSpan state, std::string_view kind) {
+Cursor open_checksummed_state(ByteSpan state, std::string_view kind) {
   require_valid_state(state.size() >= sizeof(Digest), kind);
   const ByteSpan content = state.first(state.size() - sizeof(Digest));
   require_valid_state(Cursor(state.last(sizeof(Digest))).get<Digest>() == hash(kind, content), kind);

@@ -49,7 +49,7 @@ void put_checksum(std::vector<std::byte, Allocator>& state, std::string_view kin
   put(state, hash(kind, state));
 }
 // Returns a saved state's content without its checksum. Throws FileError if the checksum is wrong.
-Cursor checked_state(ByteSpan state, std::string_view kind);
+Cursor open_checksummed_state(ByteSpan state, std::string_view kind);
 // Throws FileError unless `fits`.
 void require_valid_state(bool fits, std::string_view kind);
 

@@ -8,7 +8,7 @@ MaskedSum::MaskedSum(const Context& context) : shape_(context.terms().shape), su
 
 std::optional<Fault> MaskedSum::add(Cursor in) {
   const auto claimed = in.get<Digest>();
-  if (!in.has_exactly(shape_.bytes())) return wrong_length(Step::mask);
+  if (!in.has_exactly_left(shape_.bytes())) return wrong_length(Step::mask);
   // The masks of a vector for another model would not cancel, and the sum would be noise.
   if (claimed != model()) return malformed("a masked vector for another model");
   add_packed(sum_, shape_.bits, in.rest());

@@ -75,7 +75,7 @@ struct SharePair {
 };
 
 inline constexpr std::size_t kShareBoxBytes = sizeof(SharePair) + kBoxOverhead;
-constexpr std::uint32_t share_x(Position holder) noexcept { return holder + 1; }
+constexpr std::uint32_t share_x_coordinate(Position holder) noexcept { return holder + 1; }
 
 // Return upper bounds on the sizes of whole messages of Scheme::bonawitz, for the transport's limits. They
 // hold for all cohorts of at most `clients`.

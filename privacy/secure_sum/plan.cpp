@@ -64,7 +64,7 @@ std::uint32_t count_of_share(double share, std::size_t clients) {
   return static_cast<std::uint32_t>(share * static_cast<double>(clients) + 1e-9);  // 0.29 * 100 < 29
 }
 
-Result<Plan> full_plan(std::uint32_t clients, std::uint32_t colluding, std::uint32_t lost) {
+Result<Plan> full_graph_plan(std::uint32_t clients, std::uint32_t colluding, std::uint32_t lost) {
   if (clients > kMostClients)
     return malformed(std::to_string(clients) + " clients: expected at most " + std::to_string(kMostClients));
   if (std::uint64_t{colluding} + lost + 2 > clients)
@@ -73,7 +73,7 @@ Result<Plan> full_plan(std::uint32_t clients, std::uint32_t colluding, std::uint
 }
 
 Result<Plan> choose_plan(std::uint32_t clients, std::uint32_t colluding, std::uint32_t lost, Threat threat) {
-  Result<Plan> full = full_plan(clients, colluding, lost);
+  Result<Plan> full = full_graph_plan(clients, colluding, lost);
   if (!full) return full;
   if (threat == Threat::lying) {
     // Otherwise two lists of survivors could each get a threshold of signatures.

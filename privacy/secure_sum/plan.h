@@ -25,7 +25,7 @@ struct Plan {
 std::uint32_t count_of_share(double share, std::size_t clients);
 
 // Returns the full graph, with threshold clients - lost. Fails if a sum might have under two honest clients.
-Result<Plan> full_plan(std::uint32_t clients, std::uint32_t colluding, std::uint32_t lost);
+Result<Plan> full_graph_plan(std::uint32_t clients, std::uint32_t colluding, std::uint32_t lost);
 
 // Against a curious server, returns the sparsest ring of Bell et al., "Secure single-server aggregation with
 // (poly)logarithmic overhead" (2020), whose privacy fails with probability at most 2^-40 and whose sum with

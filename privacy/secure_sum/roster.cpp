@@ -68,7 +68,7 @@ bool Roster::lists(ClientId client, const PublicKey& key) const {
   return found != keys_.end() && found->second == key;
 }
 
-bool Roster::verifies(ClientId client, const Digest& statement, const Signature& signature) const {
+bool Roster::is_signed_by(ClientId client, const Digest& statement, const Signature& signature) const {
   const auto found = keys_.find(client);
   return found != keys_.end() && crypto_sign_verify_detached(signature.data(), statement.data(),
                                                              statement.size(), found->second.data()) == 0;

@@ -40,7 +40,7 @@ class Roster {
   bool has(ClientId client) const { return keys_.contains(client); }
   bool lists(ClientId client, const PublicKey& key) const;
   // Returns whether the client has signed the statement; false also if the client is not listed.
-  bool verifies(ClientId client, const Digest& statement, const Signature& signature) const;
+  bool is_signed_by(ClientId client, const Digest& statement, const Signature& signature) const;
 
  private:
   std::map<ClientId, PublicKey> keys_;

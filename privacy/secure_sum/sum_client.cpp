@@ -87,7 +87,7 @@ Result<Bytes> SumClient::advertise_keys(ByteSpan question) {
   Cursor in(question);
   Result<OpenSum> admitted = prepare_sum(read_terms(in, Step::advertise));
   if (!admitted) return admitted.fault();
-  if (!in.has_exactly(0)) return wrong_length(Step::advertise);
+  if (!in.has_exactly_left(0)) return wrong_length(Step::advertise);
   const SumId id = admitted.value().context.terms().id;
   if (id <= latest_)
     return malformed("sum " + std::to_string(id.number) + " of round " + std::to_string(id.round) +
@@ -118,7 +118,7 @@ Result<Bytes> SumClient::share_secrets(const Members& advertised, Cursor in) {
   const Position self = sum_->self;
   Secrets& secrets = sum_->secrets.value;
   const std::size_t record = sizeof(Advert) + (identity_ ? sizeof(Signature) : 0);
-  if (!in.has_exactly(advertised.count_among(context.holders(self)) * record))
+  if (!in.has_exactly_left(advertised.count_among(context.holders(self)) * record))
     return wrong_length(Step::share);
 
   Cursor own(sum_->answered[index_of(Step::advertise)].answer);
@@ -133,14 +133,14 @@ Result<Bytes> SumClient::share_secrets(const Members& advertised, Cursor in) {
   for (Peer& peer : peers) {
     if (!advertised.has(peer.position)) continue;
     const auto advert = in.get<Advert>();
-    if (identity_ &&
-        !identity_->roster->verifies(context.terms().cohort[peer.position],
-                                     advert_statement(context, peer.position, advert), in.get<Signature>()))
+    if (identity_ && !identity_->roster->is_signed_by(context.terms().cohort[peer.position],
+                                                      advert_statement(context, peer.position, advert),
+                                                      in.get<Signature>()))
       return fault_about_client("keys without the signature", context, peer.position);
     keys.insert(keys.end(), {advert.cipher_key, advert.mask_key});
     peer.mask_key = advert.mask_key;
-    const Wiped<SharePair> shares{{Sharing::evaluate(key_polynomial, share_x(peer.position)),
-                                   Sharing::evaluate(seed_polynomial, share_x(peer.position))}};
+    const Wiped<SharePair> shares{{Sharing::evaluate(key_polynomial, share_x_coordinate(peer.position)),
+                                   Sharing::evaluate(seed_polynomial, share_x_coordinate(peer.position))}};
     if (peer.position == self) {
       if (advert != own_advert) return fault_about_client("changed keys", context, self);
       peer.shares = shares.value;
@@ -161,7 +161,7 @@ Result<Bytes> SumClient::share_secrets(const Members& advertised, Cursor in) {
 
 Result<WipedVector<SumClient::Peer>> SumClient::receive_shares(const Members& senders, Cursor in) const {
   const Context& context = sum_->context;
-  if (!in.has_exactly((senders.count_among(context.holders(sum_->self)) - 1) * kShareBoxBytes))
+  if (!in.has_exactly_left((senders.count_among(context.holders(sum_->self)) - 1) * kShareBoxBytes))
     return wrong_length(Step::mask);
   WipedVector<Peer> peers = sum_->peers;
   for (Peer& peer : peers) {
@@ -227,7 +227,7 @@ Digest SumClient::statement_to_sign(const Members& survivors) const {
 }
 
 Result<Bytes> SumClient::confirm_survivors(const Members& survivors, Cursor in) const {
-  if (!in.has_exactly(0)) return wrong_length(Step::consistency);
+  if (!in.has_exactly_left(0)) return wrong_length(Step::consistency);
   Bytes reply = begin_message(Step::consistency, sum_->context);
   put(reply, identity_.value().key.sign(statement_to_sign(survivors)));
   return reply;
@@ -237,11 +237,12 @@ Result<Bytes> SumClient::unmask(const Members& listed, Cursor in) {
   const Context& context = sum_->context;
   // In a signed sum the question lists the signers, and the survivors are those that this client signed.
   const Members& survivors = identity_ ? sum_->members : listed;
-  if (!in.has_exactly(identity_ ? listed.count() * sizeof(Signature) : 0)) return wrong_length(Step::unmask);
+  if (!in.has_exactly_left(identity_ ? listed.count() * sizeof(Signature) : 0))
+    return wrong_length(Step::unmask);
   if (identity_) {
     const Digest statement = statement_to_sign(survivors);
     for (const ClientId signer : listed.clients(context))
-      if (!identity_->roster->verifies(signer, statement, in.get<Signature>()))
+      if (!identity_->roster->is_signed_by(signer, statement, in.get<Signature>()))
         return malformed("client " + std::to_string(signer) +
                          " has not signed these survivors and this model");
   }
@@ -269,12 +270,12 @@ SecretBytes SumClient::save() const {
 }
 
 void SumClient::restore(ByteSpan state) {
-  Cursor in = checked_state(state, kClientState);
+  Cursor in = open_checksummed_state(state, kClientState);
   require_valid_state(in.get<ClientId>() == self_ && in.get<std::uint64_t>() == rules_.run, kClientState);
   const auto latest = in.get<SumId>();
   const auto spent = in.get<SpentModels>();
   std::optional<OpenSum> open;
-  if (!in.has_exactly(0)) {
+  if (!in.has_exactly_left(0)) {
     Result<Context> context = Context::read(in);
     require_valid_state(context.ok(), kClientState);
     // A site that has tightened its rules leaves the open sum, and keeps its memory of earlier ones.
@@ -290,8 +291,8 @@ void SumClient::restore(ByteSpan state) {
         in.get(step.answer, in.get<std::uint64_t>());
       }
       // Earlier versions had rings in small cohorts too. Such an open sum is abandoned.
-      require_valid_state(in.has_exactly(0) || sum.context.size() < kLeastRingClients, kClientState);
-      if (!in.has_exactly(0)) open.reset();
+      require_valid_state(in.has_exactly_left(0) || sum.context.size() < kLeastRingClients, kClientState);
+      if (!in.has_exactly_left(0)) open.reset();
     }
   }
   latest_ = latest;

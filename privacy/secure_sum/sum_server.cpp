@@ -39,7 +39,7 @@ Bytes SumServer::question(ClientId client) const {
   if (step_ == Step::mask) put(message, inboxes_[*position]);
   if (step_ == Step::share || (step_ == Step::unmask && roster_)) {
     const Step before = step_ == Step::share ? Step::advertise : Step::consistency;
-    for (const Position holder : holders_[*position]) put(message, body(before, holder));
+    for (const Position holder : holders_[*position]) put(message, answer_body(before, holder));
   }
   return message;
 }
@@ -66,25 +66,25 @@ std::optional<Fault> SumServer::store_body(Position position, Cursor in) {
 // Validates an answer. A wrong signature that was passed on would make every receiver leave the sum.
 std::optional<Fault> SumServer::check_body(Position position, Cursor in) const {
   const auto signed_by_client = [&](const Digest& statement) -> std::optional<Fault> {
-    if (roster_->verifies(context_.terms().cohort[position], statement, in.get<Signature>()))
+    if (roster_->is_signed_by(context_.terms().cohort[position], statement, in.get<Signature>()))
       return std::nullopt;
     return malformed("a signature that does not match the roster, which is read once at the start");
   };
   const std::vector<Position>& holders = holders_[position];
   switch (step_) {
     case Step::advertise:
-      if (!in.has_exactly(sizeof(Advert) + (roster_ ? sizeof(Signature) : 0))) break;
+      if (!in.has_exactly_left(sizeof(Advert) + (roster_ ? sizeof(Signature) : 0))) break;
       if (!roster_) return std::nullopt;
       return signed_by_client(advert_statement(context_, position, in.get<Advert>()));
     case Step::share:
-      if (!in.has_exactly(sizeof(Digest) + (asked_.count_among(holders) - 1) * kShareBoxBytes)) break;
+      if (!in.has_exactly_left(sizeof(Digest) + (asked_.count_among(holders) - 1) * kShareBoxBytes)) break;
       return std::nullopt;
     case Step::consistency:
-      if (!in.has_exactly(sizeof(Signature))) break;
+      if (!in.has_exactly_left(sizeof(Signature))) break;
       return signed_by_client(survivors_statement(context_, adverts_, masked_.model(), asked_));
     case Step::unmask:
-      if (!in.has_exactly(answered(Step::share).count_among(holders) * sizeof(Share))) break;
-      while (!in.has_exactly(0))
+      if (!in.has_exactly_left(answered(Step::share).count_among(holders) * sizeof(Share))) break;
+      while (!in.has_exactly_left(0))
         if (!is_in_field(in.get<Share>())) return malformed("a share outside the field");
       return std::nullopt;
     default:  // `mask` keeps no body
@@ -116,7 +116,7 @@ void SumServer::deliver_boxes() {
   for (Bytes& inbox : inboxes_) inbox.reserve(context_.plan().neighbours * kShareBoxBytes);
   for (Position sender = 0; sender < context_.size(); ++sender) {
     if (!answered(Step::share).has(sender)) continue;
-    Cursor in(body(Step::share, sender));
+    Cursor in(answer_body(Step::share, sender));
     in.take(sizeof(Digest));
     for (const Position holder : holders_[sender])
       if (holder != sender && asked_.has(holder)) put(inboxes_[holder], in.take(kShareBoxBytes));
@@ -136,7 +136,7 @@ std::optional<Fault> SumServer::unmask() {
     points.clear();
     for (const Position holder : holders_[owner])
       if (answered(Step::unmask).has(holder))
-        points.push_back({share_x(holder), answers[holder].get<Share>()});
+        points.push_back({share_x_coordinate(holder), answers[holder].get<Share>()});
     if (points.size() < threshold)
       return Fault{FaultKind::failed, std::to_string(points.size()) + " shares of client " +
                                           std::to_string(context_.terms().cohort[owner]) +
@@ -153,13 +153,15 @@ std::optional<Fault> SumServer::unmask() {
 // Appends the masks from a recovered secret, after checking it: a wrong share must not give a wrong sum.
 std::optional<Fault> SumServer::add_masks_of(Position owner, const Secret& secret,
                                              std::vector<Mask>& masks) const {
-  const auto mask_key = [&](Position of) { return Cursor(body(Step::advertise, of)).get<Advert>().mask_key; };
+  const auto mask_key = [&](Position of) {
+    return Cursor(answer_body(Step::advertise, of)).get<Advert>().mask_key;
+  };
   const auto invalid = [&](const char* what, Position of) {
     return malformed(what + std::to_string(context_.terms().cohort[of]));
   };
   const Members& survived = answered(Step::mask);
   if (survived.has(owner)) {
-    if (seed_commitment(context_, owner, secret) != Cursor(body(Step::share, owner)).get<Digest>())
+    if (seed_commitment(context_, owner, secret) != Cursor(answer_body(Step::share, owner)).get<Digest>())
       return invalid("the shares do not give the seed of client ", owner);
     masks.push_back(own_mask(context_, masked_.model(), owner, bytes_of(secret)));
     masks.back().subtract = true;

@@ -46,7 +46,7 @@ class SumServer {
 
  private:
   const Members& answered(Step step) const noexcept { return answered_[index_of(step)]; }
-  const Bytes& body(Step step, Position position) const { return bodies_[index_of(step)][position]; }
+  const Bytes& answer_body(Step step, Position position) const { return bodies_[index_of(step)][position]; }
   std::optional<Position> asked_position(ClientId client) const;
   std::optional<Fault> check_body(Position position, Cursor in) const;
   std::optional<Fault> store_body(Position position, Cursor in);

@@ -35,7 +35,7 @@ bool is_authentic(ByteSpan envelope, const Digest& address, ClientId client, con
   Cursor in(envelope);
   const ByteSpan sealed = in.take(kSealedBytes);
   return roster == nullptr ||
-         roster->verifies(client, envelope_statement(address, sealed), in.get<Signature>());
+         roster->is_signed_by(client, envelope_statement(address, sealed), in.get<Signature>());
 }
 
 }  // namespace
@@ -51,7 +51,7 @@ Result<Bytes> TwoServerClient::answer(ByteSpan invitation, const Contribution& c
   Cursor in(invitation);
   const Result<Context> read = read_terms(in, Step::mask);
   if (!read) return read.fault();
-  if (!in.has_exactly(0)) return wrong_length(Step::mask);
+  if (!in.has_exactly_left(0)) return wrong_length(Step::mask);
   const Context& context = read.value();
   if (auto fault = check_terms(context, Scheme::two_servers, rules, key.has_value())) return *fault;
   if (auto fault = contribution.check(context.terms().shape)) return *fault;
@@ -123,7 +123,7 @@ Result<Residues> FirstServer::finish(ByteSpan answer) {
   Cursor& in = opened.value();
   const std::uint32_t bits = context_.terms().shape.bits;
   const auto answered = in.get<Digest>();
-  if (!in.has_exactly(context_.terms().shape.bytes())) return wrong_length(Step::unmask);
+  if (!in.has_exactly_left(context_.terms().shape.bytes())) return wrong_length(Step::unmask);
   if (answered != question_digest(question())) return malformed("the answer to another question");
   step_ = Step::done;
   Residues sum = masked_.take_sum();
@@ -174,7 +174,7 @@ Result<Bytes> SecondServer::answer(ByteSpan question) {
                      std::to_string(most_bytes_));
   const auto model = in.get<Digest>();
   const Members survivors = Members::read(in, context.size());
-  if (!in.has_exactly(survivors.count() * envelope_bytes(context.is_signed())))
+  if (!in.has_exactly_left(survivors.count() * envelope_bytes(context.is_signed())))
     return wrong_length(Step::unmask);
   if (auto fault = check_enough_survivors(survivors, context)) return *fault;
   const Digest digest = question_digest(question);
@@ -204,9 +204,9 @@ Bytes SecondServer::save() const {
 }
 
 void SecondServer::restore(ByteSpan state) {
-  Cursor in = checked_state(state, kSecondState);
+  Cursor in = open_checksummed_state(state, kSecondState);
   require_valid_state(in.get<std::uint64_t>() == rules_.run &&
-                          in.has_exactly(sizeof latest_ + sizeof latest_question_ + sizeof spent_),
+                          in.has_exactly_left(sizeof latest_ + sizeof latest_question_ + sizeof spent_),
                       kSecondState);
   latest_ = in.get<SumId>();
   latest_question_ = in.get<Digest>();

@@ -13,7 +13,8 @@ namespace gossamer {
 namespace {
 
 GOSSAMER_MULTIVERSION
-void mean_of_chosen(RoundUpdates updates, std::span<const std::size_t> chosen, std::span<float> mean) {
+void mean_of_chosen_updates(RoundUpdates updates, std::span<const std::size_t> chosen,
+                            std::span<float> mean) {
   std::ranges::fill(mean, 0.0F);
   for (const std::size_t k : chosen) {
     for (std::size_t i = 0; i < mean.size(); ++i) mean[i] += updates[k][i];
@@ -47,7 +48,7 @@ class NeighbourMixing final : public RangedRounds {
       near.resize(count > bad_ ? count - bad_ : 1);
       std::ranges::sort(near);
       const auto mix = [this, near](std::size_t first, std::span<float> mixed) {
-        mean_of_chosen(read_range(first, mixed.size()), near, mixed);
+        mean_of_chosen_updates(read_range(first, mixed.size()), near, mixed);
       };
       if (are_all_in_memory()) {  // mix once, however often the inner aggregator reads
         mix(0, result);

@@ -15,7 +15,7 @@ void RangedRounds::begin(std::size_t size) {
   for (KeptUpdate& kept : kept_) kept.ranges = {};
 }
 
-RangedRounds::KeptUpdate& RangedRounds::next_slot(std::size_t floats) {
+RangedRounds::KeptUpdate& RangedRounds::next_update_slot(std::size_t floats) {
   if (count_ == kept_.size()) kept_.emplace_back();
   kept_[count_].values.resize(floats);
   return kept_[count_];
@@ -23,18 +23,18 @@ RangedRounds::KeptUpdate& RangedRounds::next_slot(std::size_t floats) {
 
 Result<std::monostate> RangedRounds::accumulate(const Compressed& update, double weight,
                                                 const Compressor& compressor) {
-  auto decoded = compressor.decompress(update, next_slot(size_).values);
+  auto decoded = compressor.decompress(update, next_update_slot(size_).values);
   if (decoded) shrink(kept_[count_++].values, weight);
   return decoded;
 }
 
 void RangedRounds::accumulate(std::span<const float> update, double weight) {
-  std::ranges::copy(update, next_slot(size_).values.begin());
+  std::ranges::copy(update, next_update_slot(size_).values.begin());
   shrink(kept_[count_++].values, weight);
 }
 
 void RangedRounds::accumulate_ranges(const UpdateRanges& update, double weight) {
-  next_slot(0) = {{}, update, weight};
+  next_update_slot(0) = {{}, update, weight};
   ++count_;
 }
 

@@ -40,7 +40,7 @@ class RangedRounds : public Aggregator {
   };
   // Combines the round's updates, of which there is at least one, and writes all of `result`.
   virtual void combine_ranges(std::span<float> result) = 0;
-  KeptUpdate& next_slot(std::size_t floats);
+  KeptUpdate& next_update_slot(std::size_t floats);
 
   std::size_t size_ = 0;
   std::size_t count_ = 0;

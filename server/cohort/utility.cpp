@@ -29,7 +29,7 @@ class UtilitySampler final : public ListeningSampler {
     const auto wanted = static_cast<std::int64_t>(std::ceil(explores_ * static_cast<double>(size)));
     const std::int64_t explored = std::min(std::max(wanted, size - std::ssize(known)), std::ssize(others));
     keep_largest(others, explored, [&](ClientId) { return rng.uniform(); });
-    const Seconds usual = usual_seconds();
+    const Seconds usual = median_round_seconds();
     // Draw clients with a chance in proportion to their utility (Efraimidis, Spirakis: "Weighted random
     // sampling with a reservoir", 2006).
     keep_largest(known, size - explored, [&](ClientId client) {
@@ -41,7 +41,7 @@ class UtilitySampler final : public ListeningSampler {
 
  private:
   // Returns the median time that clients took for their last round.
-  Seconds usual_seconds() const {
+  Seconds median_round_seconds() const {
     std::vector<Seconds> seconds;
     for (const auto& [client, part] : heard()) seconds.push_back(part.seconds);
     if (seconds.empty()) return 0;

@@ -25,7 +25,7 @@ void CopyGate::track_order(const ShardOrder& order, std::uint64_t number) {
   changed_.insert(order.client);
 }
 
-std::uint64_t CopyGate::serving_of(ClientId client) const {
+std::uint64_t CopyGate::last_serve_order_of(ClientId client) const {
   const auto work = work_.find(client);
   return work == work_.end() ? 0 : work->second.serving;
 }
@@ -63,13 +63,13 @@ void CopyGate::recheck_all() {
   for (const auto& entry : held_) changed_.insert(entry.first);
 }
 
-std::optional<Message> CopyGate::next_released(ShardSet holders) {
+std::optional<Message> CopyGate::next_released_message(ShardSet holders) {
   for (; !changed_.empty(); changed_.erase(changed_.begin())) {
     const auto found = held_.find(*changed_.begin());
     if (found == held_.end()) continue;
     HeldMessages& held = found->second;
     if (!held.update) return std::move(held_.extract(found).mapped().ready);
-    const PartsStatus parts = parts_of(held.update->frame.header, holders);
+    const PartsStatus parts = status_of_parts(held.update->frame.header, holders);
     if (parts == PartsStatus::missing) continue;
     std::optional<Message> update = std::exchange(held.update, std::nullopt);
     if (!held.ready) held_.erase(found);
@@ -82,7 +82,7 @@ std::optional<Message> CopyGate::next_released(ShardSet holders) {
   return std::nullopt;
 }
 
-CopyGate::PartsStatus CopyGate::parts_of(const FrameHeader& update, ShardSet holders) const {
+CopyGate::PartsStatus CopyGate::status_of_parts(const FrameHeader& update, ShardSet holders) const {
   const auto work = work_.find(update.client);
   // The coordinator does not add an update that nobody waits for, but it ends a late client's work.
   if (work == work_.end() || work->second.round != update.round) return PartsStatus::valid;
@@ -91,7 +91,7 @@ CopyGate::PartsStatus CopyGate::parts_of(const FrameHeader& update, ShardSet hol
   for (std::size_t range = 1; range < plan_.shards(); ++range) {
     std::optional<std::uint64_t> checksum;
     for (const std::size_t shard : plan_.holders_of(range)) {
-      if ((holders & only_shard(shard)) == 0) continue;
+      if ((holders & set_of_one_shard(shard)) == 0) continue;
       const auto found = notices.find({range, shard});
       if (found == notices.end()) return PartsStatus::missing;
       const CopyNotice& notice = found->second;

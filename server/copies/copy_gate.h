@@ -20,7 +20,7 @@ class CopyGate {
   // Tracks the clients' work. Must be given every order, with its number.
   void track_order(const ShardOrder& order, std::uint64_t number);
   // Returns the number of the order that last served the client a model; 0 if its work is over.
-  std::uint64_t serving_of(ClientId client) const;
+  std::uint64_t last_serve_order_of(ClientId client) const;
 
   // Takes a message of an admitted client. Returns false if it is not held back.
   bool hold_back(const Message& message);
@@ -32,7 +32,7 @@ class CopyGate {
 
   // Returns the next message that may pass. Empties an update's content, so that the coordinator refuses it,
   // if a part is invalid or if the holders of a range have different parts.
-  std::optional<Message> next_released(ShardSet holders);
+  std::optional<Message> next_released_message(ShardSet holders);
 
  private:
   struct Work {
@@ -46,13 +46,13 @@ class CopyGate {
   };
   enum class PartsStatus : std::uint8_t { missing, invalid, valid };
 
-  PartsStatus parts_of(const FrameHeader& update, ShardSet holders) const;
+  PartsStatus status_of_parts(const FrameHeader& update, ShardSet holders) const;
   void recheck_all();
 
   CopyPlan plan_;
   std::map<ClientId, Work> work_;
   std::map<ClientId, HeldMessages> held_;
-  std::set<ClientId> changed_;  // clients with news since next_released() last checked them
+  std::set<ClientId> changed_;  // clients with news since next_released_message() last checked them
 };
 
 }  // namespace gossamer

@@ -30,7 +30,7 @@ bool is_show_order(ShardOrder::Kind kind) {
 }  // namespace
 
 HeldRange::HeldRange(const Options& options, std::size_t range, std::shared_ptr<const Parameters> initial,
-                     Answers answers)
+                     Callbacks answers)
     : options_(options),
       run_id_(options.digest()),
       range_(range),
@@ -75,17 +75,17 @@ void HeldRange::answer_show_order(const ShardOrder& order, const std::function<v
 void HeldRange::serve_model(const ShardOrder& order, bool is_repeated) {
   shard_->carry_out(order,
                     {[&](const Shard::Model& model) { encode_range(run_id_, range_, model, model_); }, {}});
-  answers_.serve(with_serving(model_, work_.at(order.client).serving), is_repeated);
+  answers_.serve(with_serve_order(model_, work_.at(order.client).serving), is_repeated);
 }
 
-void HeldRange::serve_again(ClientId client) {
+void HeldRange::resend_model(ClientId client) {
   const auto work = work_.find(client);
   if (work != work_.end() && !work->second.part)
     serve_model({ShardOrder::Kind::serve_again, client, work->second.round}, true);
 }
 
-void HeldRange::serve_all_again() {
-  for (const auto& entry : work_) serve_again(entry.first);
+void HeldRange::resend_model_to_all() {
+  for (const auto& entry : work_) resend_model(entry.first);
 }
 
 void HeldRange::add_update_part(const Frame& part) {
@@ -98,7 +98,7 @@ void HeldRange::match_part_to_work(ClientId client) {
   const auto found = waiting_.find(client);
   if (work == work_.end() || found == waiting_.end()) return;
   const std::uint64_t serving = work->second.serving;
-  if (serving_of_part(found->second.header) != serving) return;
+  if (serve_order_of_part(found->second.header) != serving) return;
   Frame part = std::move(waiting_.extract(found).mapped());
   if (work->second.part) return;
   const auto update = decode_update(part);

@@ -16,7 +16,7 @@ namespace gossamer {
 // and no clock. Functions throw RunError if shard 0 and this range do not fit together.
 class HeldRange {
  public:
-  struct Answers {
+  struct Callbacks {
     // Called with each model. Both holders compute it; only the one that serves the range sends it.
     std::function<void(const Frame& model, bool is_repeated)> serve;
     std::function<void(const CopyNotice&)> notify;
@@ -24,20 +24,21 @@ class HeldRange {
 
   // `options` must outlive this object. `initial` is this range of the first model.
   HeldRange(const Options& options, std::size_t range, std::shared_ptr<const Parameters> initial,
-            Answers answers);
+            Callbacks answers);
 
-  std::size_t number() const noexcept { return range_; }
+  std::size_t range_index() const noexcept { return range_; }
 
-  // Load a state: reset(), then optionally restore() checkpoint sections or append() a snapshot, then
-  // start().
+  // Load a state: reset(), then optionally restore() checkpoint sections or append_snapshot_piece() a
+  // snapshot, then start().
   void reset();
   void restore(ShardSection section);
-  void append(std::span<const std::byte> piece) {
+  void append_snapshot_piece(std::span<const std::byte> piece) {
     snapshot_.insert(snapshot_.end(), piece.begin(), piece.end());
   }
   void start();
 
-  // Applies an order. The functions from here on require start(), except add_update_part() and serve_again().
+  // Applies an order. The functions from here on require start(), except add_update_part() and
+  // resend_model().
   void apply_order(const ShardOrder& order, std::uint64_t number);
   void answer_show_order(const ShardOrder& order, const std::function<void(ShardSection)>& answer);
   // Serialises the range with its pending parts of updates. Has the requirements of Shard::save().
@@ -46,8 +47,8 @@ class HeldRange {
   // Takes this range's part of an update. Keeps the first part per serving, so that its notice stays true.
   void add_update_part(const Frame& part);
   // Resend the model to one client or to all, if their parts of an update are still missing.
-  void serve_again(ClientId client);
-  void serve_all_again();
+  void resend_model(ClientId client);
+  void resend_model_to_all();
 
  private:
   struct Work {
@@ -64,7 +65,7 @@ class HeldRange {
   std::uint64_t run_id_;
   std::size_t range_;
   std::shared_ptr<const Parameters> initial_;
-  Answers answers_;
+  Callbacks answers_;
   std::optional<Shard> shard_;  // set from the first reset() on
   std::map<ClientId, Work> work_;
   std::map<ClientId, Frame> waiting_;  // each client's last part that matches no work yet

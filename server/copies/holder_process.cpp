@@ -15,14 +15,14 @@ HolderProcess::HolderProcess(const Options& options, const Parameters& initial, 
       // Every connection accepts frames as long as a whole model, and at least 64 KiB.
       piece_bytes_(std::max<std::size_t>(initial.values.size() * sizeof(float), 1U << 16U)) {
   const ShardPlan ranges(*initial.layout, options.integer("server.shards"));
-  const HeldRange::Answers answers{[this](const Frame& model, bool again) { send_model(model, again); },
-                                   [this](const CopyNotice& notice) { send_notice(notice); }};
+  const HeldRange::Callbacks answers{[this](const Frame& model, bool again) { send_model(model, again); },
+                                     [this](const CopyNotice& notice) { send_notice(notice); }};
   for (const std::size_t range : plan_.ranges_of(shard))
     ranges_.emplace_back(options, range, ranges.part(initial, range), answers);
 }
 
 void HolderProcess::registered(const std::string& address) {
-  tell(encode_copies(run_id_, CopyRegistration{address, position_}));
+  tell(encode_copy_message(run_id_, CopyRegistration{address, position_}));
 }
 
 void HolderProcess::first_shard_lost(const std::string& reason) {
@@ -32,14 +32,14 @@ void HolderProcess::first_shard_lost(const std::string& reason) {
 void HolderProcess::obey(const Frame& frame) {
   const FrameType type = frame.header.type;
   if (!is_registered()) return;  // a late frame of a lost connection
-  if (type == FrameType::copies) return run_command(understood(decode_copies_as<CopyCommand>(frame)));
+  if (type == FrameType::copies) return run_command(understood(decode_copy_message_as<CopyCommand>(frame)));
   // A shard 0 without replicas may send these frames before it refuses the registration.
   if (type == FrameType::order || (type == FrameType::section && frame.header.shard == 0))
     throw ConfigError("server.replicas = 1: shard 0 has server.replicas = 0; start both with the same");
   if (type != FrameType::section && type != FrameType::state) return;
   if (!is_loading_) throw RunError("shard 0 sends a range that is here already");
   HeldRange& range = range_at(frame.header.shard);
-  if (type == FrameType::state) return range.append(frame.payload.bytes);
+  if (type == FrameType::state) return range.append_snapshot_piece(frame.payload.bytes);
   range.restore(understood(decode_section(frame)));
 }
 
@@ -67,22 +67,23 @@ void HolderProcess::run_command(const CopyCommand& command) {
   }
   if (command.kind == Kind::show) answer_show_orders(command.orders);
   if (command.kind == Kind::snapshot) send_snapshot(range_at(command.range));
-  tell(encode_copies(run_id_, CopyDone{}));
+  tell(encode_copy_message(run_id_, CopyDone{}));
 }
 
 // Takes the new holders. Resends the models of ranges that it takes over: the lost holder may not have.
 void HolderProcess::set_holders(ShardSet holders) {
   const ShardSet before = std::exchange(holders_, holders);
   for (HeldRange& range : ranges_) {
-    if (serves(range.number()) && plan_.server_of(range.number(), before) != number_) range.serve_all_again();
+    if (serves_range(range.range_index()) && plan_.serving_holder_of(range.range_index(), before) != number_)
+      range.resend_model_to_all();
   }
 }
 
 void HolderProcess::answer_show_orders(const std::vector<ShardOrder>& orders) {
   for (HeldRange& range : ranges_) {
-    if (!serves(range.number())) continue;
+    if (!serves_range(range.range_index())) continue;
     const auto answer = [&](ShardSection section) {
-      tell(for_range(encode_section(run_id_, std::move(section)), range.number()));
+      tell(tagged_with_range(encode_section(run_id_, std::move(section)), range.range_index()));
     };
     for (const ShardOrder& order : orders) range.answer_show_order(order, answer);
   }
@@ -92,7 +93,8 @@ void HolderProcess::send_snapshot(HeldRange& range) {
   const SharedBytes all = SharedBytes::of(range.snapshot());
   for (std::size_t at = 0; at < all.size(); at += piece_bytes_) {
     const SharedBytes piece{all.owner, all.bytes.subspan(at, std::min(piece_bytes_, all.size() - at))};
-    tell(for_range(make_frame({.type = FrameType::state, .run_id = run_id_}, piece), range.number()));
+    tell(tagged_with_range(make_frame({.type = FrameType::state, .run_id = run_id_}, piece),
+                           range.range_index()));
   }
 }
 
@@ -100,7 +102,7 @@ void HolderProcess::send_snapshot(HeldRange& range) {
 void HolderProcess::link(ClientId client) {
   for (HeldRange& range : ranges_) {
     connections_.ask(client, 1);
-    if (serves(range.number())) range.serve_again(client);
+    if (serves_range(range.range_index())) range.resend_model(client);
   }
 }
 
@@ -108,14 +110,14 @@ void HolderProcess::take_part(const Frame& frame) {
   HeldRange* const range = find(range_of_part(frame.header));
   if (range == nullptr)
     return connections_.drop_frame("dropped a part of a range that this shard does not hold");
-  (serves(range->number()) ? traffic_.up : traffic_.copies) += frame.wire_bytes();
+  (serves_range(range->range_index()) ? traffic_.up : traffic_.copies) += frame.wire_bytes();
   range->add_update_part(frame);
 }
 
 void HolderProcess::send_model(const Frame& model, bool is_repeated) {
   const ClientId client = model.header.client;
   if (!is_repeated) connections_.ask(client, 1);
-  if (!serves(model.header.shard)) return;
+  if (!serves_range(model.header.shard)) return;
   if (!is_repeated) traffic_.down += model.wire_bytes();
   connections_.send(client, model);
 }
@@ -124,11 +126,11 @@ void HolderProcess::send_model(const Frame& model, bool is_repeated) {
 void HolderProcess::send_notice(CopyNotice notice) {
   if (!is_registered()) return;
   notice.traffic = std::exchange(traffic_, {});
-  tell(encode_copies(run_id_, notice));
+  tell(encode_copy_message(run_id_, notice));
 }
 
 HeldRange* HolderProcess::find(std::size_t range) {
-  const auto found = std::ranges::find(ranges_, range, &HeldRange::number);
+  const auto found = std::ranges::find(ranges_, range, &HeldRange::range_index);
   return found == ranges_.end() ? nullptr : &*found;
 }
 

@@ -33,7 +33,7 @@ class HolderProcess final : public ShardRole {
   void send_snapshot(HeldRange& range);
   void send_model(const Frame& model, bool is_repeated);
   void send_notice(CopyNotice notice);
-  bool serves(std::size_t range) const { return plan_.server_of(range, holders_) == number_; }
+  bool serves_range(std::size_t range) const { return plan_.serving_holder_of(range, holders_) == number_; }
   HeldRange* find(std::size_t range);
   // Returns a range that this shard holds; throws RunError for any other.
   HeldRange& range_at(std::size_t range);

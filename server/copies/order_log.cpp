@@ -81,7 +81,7 @@ std::uint64_t OrderLog::add(const ShardOrder& order) {
 
 void OrderLog::end_event(ShardSet holders) {
   if (!is_replaying()) return write(holders);
-  if (++replayed_ == covered_) drop_recorded();
+  if (++replayed_ == covered_) drop_replayed_orders();
 }
 
 // Treats serving a difference as serving a model: a replayed roll call sends whole models in either case.
@@ -92,7 +92,7 @@ OrderLog::Key OrderLog::key_of(const ShardOrder& order) {
 
 // Drops the orders that the replay has repeated. If the run resumes with a later end, the replay has given
 // out more work, whose orders stay. With an earlier end, other ranges may be newer than range 0.
-void OrderLog::drop_recorded() {
+void OrderLog::drop_replayed_orders() {
   using Kind = ShardOrder::Kind;
   std::multiset<Key> recorded = std::exchange(recorded_, {});
   std::vector<ShardOrder> fresh;

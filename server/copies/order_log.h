@@ -51,7 +51,7 @@ class OrderLog {
   using Key = std::tuple<ShardOrder::Kind, ClientId, Round>;
 
   static Key key_of(const ShardOrder& order);
-  void drop_recorded();
+  void drop_replayed_orders();
 
   Journal* journal_ = nullptr;
   bool has_records_ = false;

@@ -63,7 +63,8 @@ bool ReplicatedShards::wait_for_shards(Journal& journal, const std::function<boo
     const std::size_t before = deferred_.size();
     listen(now + kDriverPoll);
     // Refuse a misconfigured shard here: the driver would, but only starts once that shard has joined.
-    if (deferred_.size() > before && deferred_.back() && registry_.refuses_stranger(deferred_.back().value()))
+    if (deferred_.size() > before && deferred_.back() &&
+        registry_.refuse_if_config_differs(deferred_.back().value()))
       deferred_.pop_back();
     // Nobody is admitted yet, and clients repeat their hellos.
     constexpr std::size_t kMostEarlyHellos = 4096;
@@ -85,8 +86,8 @@ bool ReplicatedShards::wait_for_shards(Journal& journal, const std::function<boo
 ShardSet ReplicatedShards::up_to_date_shards(const OrderLog::PastOrders& past) const {
   ShardSet shards = 0;
   for (const std::size_t shard : members_of(past.holders & registry_.present())) {
-    const std::uint64_t position = registry_.position_of(shard);
-    if (position != 0 && position >= past.first && position <= past.end()) shards |= only_shard(shard);
+    const std::uint64_t position = registry_.log_position_of(shard);
+    if (position != 0 && position >= past.first && position <= past.end()) shards |= set_of_one_shard(shard);
   }
   return shards;
 }
@@ -96,8 +97,9 @@ void ReplicatedShards::continue_after(const OrderLog::PastOrders& past) {
   log_.continue_after(past);
   position_ = past.end();
   for (const std::size_t shard : members_of(holders_)) {
-    const std::uint64_t position = registry_.position_of(shard);
-    send_orders_from(only_shard(shard), position, std::span(past.orders).subspan(position - past.first));
+    const std::uint64_t position = registry_.log_position_of(shard);
+    send_orders_from(set_of_one_shard(shard), position,
+                     std::span(past.orders).subspan(position - past.first));
   }
 }
 
@@ -114,8 +116,8 @@ void ReplicatedShards::begin_at_checkpoint() {
 }
 
 void ReplicatedShards::handle_lost_shard(const ShardRegistry::Lost& lost) {
-  const ShardSet rest = holders_ & ~only_shard(lost.shard);
-  awaited_ &= ~only_shard(lost.shard);
+  const ShardSet rest = holders_ & ~set_of_one_shard(lost.shard);
+  awaited_ &= ~set_of_one_shard(lost.shard);
   gate_.forget_shard(lost.shard);
   if (rest == holders_ || is_broken_) return;
   losses_[lost.shard] = lost.reason;
@@ -136,7 +138,7 @@ void ReplicatedShards::handle_lost_shard(const ShardRegistry::Lost& lost) {
 
 void ReplicatedShards::admit_newcomers() {
   for (const std::size_t shard : members_of(newcomers())) {
-    if ((newcomers() & only_shard(shard)) != 0) copy_ranges_to(shard);
+    if ((newcomers() & set_of_one_shard(shard)) != 0) copy_ranges_to(shard);
   }
 }
 
@@ -147,15 +149,17 @@ void ReplicatedShards::copy_ranges_to(std::size_t shard) {
   const auto pass_on = [&](const Frame& piece) {
     if (piece.header.type == FrameType::state && is_here()) registry_.send(shard, piece);
   };
-  send_command(only_shard(shard), {CopyCommand::Kind::reset});
+  send_command(set_of_one_shard(shard), {CopyCommand::Kind::reset});
   for (const std::size_t range : plan_.ranges_of(shard)) {
-    const std::size_t source = *plan_.server_of(range, holders_);
-    send_and_await(only_shard(source), {CopyCommand::Kind::snapshot, position_, holders_, range}, pass_on);
+    const std::size_t source = *plan_.serving_holder_of(range, holders_);
+    send_and_await(set_of_one_shard(source), {CopyCommand::Kind::snapshot, position_, holders_, range},
+                   pass_on);
   }
   if (!is_here()) return;
-  send_and_await(only_shard(shard), {CopyCommand::Kind::start, position_, holders_ | only_shard(shard)});
+  send_and_await(set_of_one_shard(shard),
+                 {CopyCommand::Kind::start, position_, holders_ | set_of_one_shard(shard)});
   if (!is_here()) return;
-  holders_ |= only_shard(shard);
+  holders_ |= set_of_one_shard(shard);
   log_.write(holders_);
   log_info(name_of_shard(shard) + " has taken up its ranges");
 }

@@ -43,7 +43,7 @@ void ReplicatedShards::tell(const std::vector<ShardOrder>& orders) {
 void ReplicatedShards::restore(std::size_t range, std::vector<ShardSection> sections) {
   sections.emplace_back();
   for (ShardSection& section : sections)
-    checkpoint_[range].push_back(for_range(encode_section(run_id_, std::move(section)), range));
+    checkpoint_[range].push_back(tagged_with_range(encode_section(run_id_, std::move(section)), range));
 }
 
 // Waits for all holders to answer, so that none is behind a checkpoint.
@@ -74,7 +74,7 @@ Result<Message> ReplicatedShards::receive(Clock::time_point deadline) {
                         (can_copy_ && newcomers() != 0);
     if (is_due && !is_broken()) {
       send_orders();
-    } else if (auto message = is_broken() ? std::nullopt : gate_.next_released(holders_)) {
+    } else if (auto message = is_broken() ? std::nullopt : gate_.next_released_message(holders_)) {
       return std::move(*message);
     } else if (!deferred_.empty()) {
       Result<Message> first = std::move(deferred_.front());
@@ -117,15 +117,15 @@ bool ReplicatedShards::listen(Clock::time_point deadline, const OnFrame& on_answ
 
 void ReplicatedShards::handle_shard_frame(std::size_t shard, const Frame& frame, const OnFrame& on_answer) {
   keeper_->count_control(frame.wire_bytes());
-  if (const auto notice = decode_copies_as<CopyNotice>(frame)) {
+  if (const auto notice = decode_copy_message_as<CopyNotice>(frame)) {
     const ShardTraffic& traffic = notice.value().traffic;
     keeper_->count_down(traffic.down);
     keeper_->count_up(traffic.up);
     keeper_->count_control(traffic.copies);
     gate_.record_notice(shard, notice.value());
-  } else if (decode_copies_as<CopyDone>(frame)) {
-    awaited_ &= ~only_shard(shard);
-  } else if (on_answer && (awaited_ & only_shard(shard)) != 0) {
+  } else if (decode_copy_message_as<CopyDone>(frame)) {
+    awaited_ &= ~set_of_one_shard(shard);
+  } else if (on_answer && (awaited_ & set_of_one_shard(shard)) != 0) {
     on_answer(frame);
   }
 }
@@ -160,9 +160,9 @@ std::uint64_t ReplicatedShards::send_orders_from(ShardSet shards, std::uint64_t 
 }
 
 void ReplicatedShards::send_command(ShardSet shards, const CopyCommand& command) {
-  const Frame frame = encode_copies(run_id_, command);
+  const Frame frame = encode_copy_message(run_id_, command);
   for (std::size_t shard = 1; shard < plan_.shards(); ++shard) {
-    if ((shards & only_shard(shard)) != 0) registry_.send(shard, frame);
+    if ((shards & set_of_one_shard(shard)) != 0) registry_.send(shard, frame);
   }
 }
 
@@ -175,7 +175,7 @@ void ReplicatedShards::send_and_await(ShardSet shards, const CopyCommand& comman
 Result<std::monostate> ReplicatedShards::send_frame(Rank to, const Frame& frame) {
   const ClientId client = frame.header.client;
   if (frame.header.type == FrameType::model)
-    return forward(to, with_serving(frame, gate_.serving_of(client)));
+    return forward(to, with_serve_order(frame, gate_.last_serve_order_of(client)));
   auto sent = forward(to, frame);
   if (frame.header.type == FrameType::welcome) {
     if (std::exchange(clients_[client], to) != to) gate_.forget_client(client);
@@ -185,7 +185,8 @@ Result<std::monostate> ReplicatedShards::send_frame(Rank to, const Frame& frame)
 }
 
 void ReplicatedShards::send_roster(ClientId client, Rank rank) {
-  static_cast<void>(forward(rank, encode_copies(run_id_, CopyRoster{registry_.addresses(holders_)}, client)));
+  static_cast<void>(
+      forward(rank, encode_copy_message(run_id_, CopyRoster{registry_.addresses(holders_)}, client)));
 }
 
 }  // namespace gossamer

@@ -69,7 +69,7 @@ Connections::News Connections::check_hello(Message message) {
   if (const auto reason = refusal_of(hello.value(), options_, layout_)) return refused(*reason);
   ClientId client = message.frame.header.client;
   if (client == kUnassignedClient && rules_.assigns_ids) {
-    client = id_for(message.from);
+    client = choose_client_id_for(message.from);
     if (client == kUnassignedClient)
       return refused("all data.clients = " + std::to_string(rules_.population) + " ids are taken");
   }
@@ -78,7 +78,7 @@ Connections::News Connections::check_hello(Message message) {
 }
 
 // Returns a free id, or the rank's own id if it repeats its hello.
-ClientId Connections::id_for(Rank rank) const {
+ClientId Connections::choose_client_id_for(Rank rank) const {
   if (const std::vector<ClientId> known = clients_of(rank); !known.empty()) return known.front();
   const ClientId first = rules_.children.first;
   for (ClientId client = first; client < first + rules_.population; ++client) {

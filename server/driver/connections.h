@@ -91,7 +91,7 @@ class Connections {
  private:
   News check_hello(Message message);
   bool is_flood(const Message& message, bool is_admitted);
-  ClientId id_for(Rank rank) const;
+  ClientId choose_client_id_for(Rank rank) const;
 
   const Options& options_;
   const ParameterLayout& layout_;

@@ -35,7 +35,7 @@ Actions JournaledRun::take_up(Journal& journal) {
 Actions JournaledRun::tell(Event event) {
   const Seconds at = now();
   if (journal_ != nullptr) {
-    renew_key(at);
+    renew_noise_key(at);
     journal_->add(event, at);
   }
   const bool is_answer = std::holds_alternative<Arrived>(event);
@@ -49,7 +49,7 @@ Actions JournaledRun::tell(Event event) {
 }
 
 // Draws a new noise key per event, so that another sum gets other noise if the journal loses its end.
-void JournaledRun::renew_key(Seconds at) {
+void JournaledRun::renew_noise_key(Seconds at) {
   if (!journal_->ledger_origin()) return;
   const Keyed keyed{make_noise_key()};
   journal_->add(keyed, at);
@@ -80,7 +80,7 @@ Actions JournaledRun::record(const Commit& commit) {
   if (keeper_->end() != nullptr) return {Finish{true, keeper_->end()}};
   const Seconds at = now();  // the next round begins after the evaluation
   if (journal_ != nullptr) {
-    renew_key(at);
+    renew_noise_key(at);
     // With shards the model has no mark: they would have to send their ranges, and a replay has none.
     const std::uint64_t mark = journal_->has_whole_updates() ? mark_of(coordinator_.model()->values) : 0;
     journal_->committed(keeper_->last(), coordinator_.roll_call(), at, mark);

@@ -58,7 +58,7 @@ class JournaledRun {
   void count_control(const Traffic& sent, const Result<Message>& received);
 
  private:
-  void renew_key(Seconds at);
+  void renew_noise_key(Seconds at);
 
   Coordinator& coordinator_;
   RunKeeper* keeper_;

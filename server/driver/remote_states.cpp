@@ -53,7 +53,7 @@ bool RemoteStates::save(Round version, const GiveUpCheck& gives_up) {
   };
   for (const Result<Message>& item : deferred_) note_departure(item);
   for (bool waits = true; waits && !awaited.empty();) {
-    auto item = receive_new(Transport::Clock::now() + kDriverPoll);
+    auto item = receive_from_transport(Transport::Clock::now() + kDriverPoll);
     waits = !gives_up || !gives_up(item);
     if (item && is_saved(item.value().frame.header)) {
       if (item.value().frame.header.round == version) excuse(item.value().from);
@@ -66,13 +66,13 @@ bool RemoteStates::save(Round version, const GiveUpCheck& gives_up) {
 }
 
 Result<Message> RemoteStates::receive(Transport::Clock::time_point deadline) {
-  if (deferred_.empty()) return receive_new(deadline);
+  if (deferred_.empty()) return receive_from_transport(deadline);
   Result<Message> first = std::move(deferred_.front());
   deferred_.pop_front();
   return first;
 }
 
-Result<Message> RemoteStates::receive_new(Transport::Clock::time_point deadline) {
+Result<Message> RemoteStates::receive_from_transport(Transport::Clock::time_point deadline) {
   return shards_ != nullptr ? shards_->receive(deadline) : transport_.receive(deadline);
 }
 

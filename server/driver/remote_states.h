@@ -44,7 +44,7 @@ class RemoteStates {
   Result<Message> receive(Transport::Clock::time_point deadline);
 
  private:
-  Result<Message> receive_new(Transport::Clock::time_point deadline);
+  Result<Message> receive_from_transport(Transport::Clock::time_point deadline);
 
   Transport& transport_;
   RemoteShards* shards_;

@@ -7,7 +7,7 @@
 namespace gossamer {
 namespace {
 
-std::string setting_of_wait(bool only_for_links) {
+std::string timeout_setting_name(bool only_for_links) {
   return only_for_links ? "server.client_timeout_s" : "cohort.wait_s";
 }
 
@@ -15,7 +15,7 @@ std::string setting_of_wait(bool only_for_links) {
 
 SiteWait::SiteWait(const Options& options, bool can_return)
     : only_for_links_(options.given("cohort.wait_s") && options.real("cohort.wait_s") == 0),
-      patience_s_(can_return ? options.real(setting_of_wait(only_for_links_)) : 0),
+      patience_s_(can_return ? options.real(timeout_setting_name(only_for_links_)) : 0),
       min_size_(options.integer("cohort.min_size")),
       wait_for_(only_for_links_ ? "lost" : options.text("cohort.wait_for")) {}
 
@@ -70,7 +70,7 @@ std::int64_t SiteWait::connected_count(const Coordinator& coordinator) const {
 std::vector<Event> SiteWait::due(Seconds now) {
   if (!is_on() || now < until_) return {};
   return release_events(
-      {}, "; not back within " + setting_of_wait(only_for_links_) + " = " + shortest(patience_s_));
+      {}, "; not back within " + timeout_setting_name(only_for_links_) + " = " + shortest(patience_s_));
 }
 
 std::string SiteWait::describe(const Children& children) const {

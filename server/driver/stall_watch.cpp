@@ -38,7 +38,7 @@ StallWatch::Findings StallWatch::look(Seconds now) {
   Findings findings;
   if (!usual_s_) return findings;
   const Seconds patience = std::max(kLeastPatience, 3 * *usual_s_);
-  for (const auto& [rank, silence] : heard_.silent_for(kQuiet, now)) {
+  for (const auto& [rank, silence] : heard_.ranks_silent_for(kQuiet, now)) {
     if (stalled_.contains(rank)) continue;
     const auto [waited, is_new] = waited_.try_emplace(rank, 0);
     // This process receives nothing while it trains or evaluates, so one long pause proves nothing.

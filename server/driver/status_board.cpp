@@ -8,7 +8,8 @@ namespace gossamer {
 namespace {
 
 // Appends a point to a curve. A long curve is thinned to evenly spaced points.
-void add_point(std::vector<std::pair<Round, double>>& points, Round round, std::optional<double> value) {
+void append_curve_point(std::vector<std::pair<Round, double>>& points, Round round,
+                        std::optional<double> value) {
   if (!value || !std::isfinite(*value)) return;
   constexpr Round kMost = 1000;
   if (std::ssize(points) == kMost) {
@@ -23,7 +24,7 @@ void add_point(std::vector<std::pair<Round, double>>& points, Round round, std::
   points.emplace_back(round, *value);
 }
 
-void mark_slow(std::map<ClientId, StatusBoard::Client>& clients) {
+void mark_slow_clients(std::map<ClientId, StatusBoard::Client>& clients) {
   std::vector<Seconds> lengths;
   for (const auto& [id, client] : clients) {
     if (client.last_work_s > 0) lengths.push_back(client.last_work_s);
@@ -113,10 +114,10 @@ void StatusBoard::recorded(const RoundMetrics& metrics) {
   status_.bytes_down += metrics.bytes_down;
   if (metrics.seconds) status_.seconds.add(*metrics.seconds);
   if (metrics.test_accuracy || metrics.test_loss) status_.measures = measures_of(metrics);
-  add_point(status_.accuracy, metrics.round, metrics.test_accuracy);
-  add_point(status_.test_loss, metrics.round, metrics.test_loss);
-  add_point(status_.train_loss, metrics.round, metrics.train_loss);
-  add_point(status_.followed, metrics.round, status_.metric.value_in(metrics));
+  append_curve_point(status_.accuracy, metrics.round, metrics.test_accuracy);
+  append_curve_point(status_.test_loss, metrics.round, metrics.test_loss);
+  append_curve_point(status_.train_loss, metrics.round, metrics.train_loss);
+  append_curve_point(status_.followed, metrics.round, status_.metric.value_in(metrics));
 }
 
 void StatusBoard::spent(double epsilon) {
@@ -127,7 +128,7 @@ void StatusBoard::spent(double epsilon) {
 StatusBoard::Status StatusBoard::status() const {
   const std::lock_guard lock(mutex_);
   Status status = status_;
-  mark_slow(status.clients);
+  mark_slow_clients(status.clients);
   if (!absence_ || !origin_) return status;
   const Seconds now = std::chrono::duration<double>(std::chrono::steady_clock::now() - *origin_).count();
   for (auto& [id, client] : status.clients) {

@@ -107,7 +107,7 @@ class UpdateStore::SlotPlace final : public PayloadPlace {
  public:
   explicit SlotPlace(std::shared_ptr<Slot> slot) : slot_(std::move(slot)) {}
   void write(std::size_t offset, std::span<const std::byte> piece) override { slot_->write(offset, piece); }
-  SharedBytes take() override { return bytes_from(std::move(slot_), false); }
+  SharedBytes take() override { return bytes_backed_by(std::move(slot_), false); }
 
  private:
   std::shared_ptr<Slot> slot_;

@@ -170,7 +170,7 @@ std::optional<Journal::Entry> read(const std::shared_ptr<const InputFile>& share
       if (!header || header.value().payload_bytes != head.payload_bytes) return std::nullopt;
       const std::uint64_t begin = offset + sizeof head + head.text_bytes;
       const SharedBytes payload =
-          bytes_from(std::make_shared<const JournaledPayload>(shared, begin, header.value()), false);
+          bytes_backed_by(std::make_shared<const JournaledPayload>(shared, begin, header.value()), false);
       const bool stays = leaves_updates && is_long_update(header.value());
       auto frame = decode_frame(header.value(), stays ? payload : in_memory(payload));
       if (!frame) return std::nullopt;
@@ -208,7 +208,7 @@ FileHead file_head(std::uint64_t run, std::int64_t shards, Round version = 0) {
 }
 
 // Returns the round of the journal's checkpoint; nothing if the file is not a journal of this run.
-std::optional<Round> checkpoint_of(const InputFile& file, const FileHead& wanted) {
+std::optional<Round> checkpoint_round_of(const InputFile& file, const FileHead& wanted) {
   FileHead head;
   if (file.size() < sizeof head) return std::nullopt;
   file.read(0, std::as_writable_bytes(std::span(&head, 1)));
@@ -225,7 +225,7 @@ std::optional<std::uint64_t> ledger_origin_of(const InputFile& file) {
 }
 
 // Creates a file that only its owner can read, since it holds the clients' updates.
-AppendFile private_file(const std::filesystem::path& path) {
+AppendFile create_owner_only_file(const std::filesystem::path& path) {
   std::error_code error;
   std::filesystem::remove(path, error);
   const Descriptor made(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
@@ -241,7 +241,7 @@ Journal::Journal(std::filesystem::path path, std::uint64_t run, Round version,
     : path_(std::move(path)), run_(run), shards_(shards), version_(version), ledger_origin_(ledger_bytes) {
   if (std::filesystem::exists(path_)) {
     earlier_file_ = std::make_shared<const InputFile>(path_);
-    const auto checkpoint = checkpoint_of(*earlier_file_, file_head(run_, shards_));
+    const auto checkpoint = checkpoint_round_of(*earlier_file_, file_head(run_, shards_));
     const auto origin = ledger_origin_of(*earlier_file_);
     // A journal of an older checkpoint is left by a process that died right after saving a new one.
     if (checkpoint && *checkpoint <= version && origin.has_value() == ledger_bytes.has_value()) {
@@ -365,7 +365,7 @@ void Journal::end() {
 // Starts a new file under a temporary name, so that a complete journal exists at every moment.
 void Journal::begin(Round version) {
   const std::filesystem::path temporary = temporary_path(path_);
-  AppendFile file = private_file(temporary);
+  AppendFile file = create_owner_only_file(temporary);
   const FileHead head = file_head(run_, shards_, version);
   file.append(raw_bytes_of(head));
   std::uint64_t end = sizeof head;

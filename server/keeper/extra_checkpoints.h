@@ -25,7 +25,7 @@ class ExtraCheckpoints {
 
   bool is_due() const { return now_ - saved_at_ >= min_interval(); }
   // Returns whether a checkpoint will be due after each round, if rounds keep their last length.
-  bool are_rounds_long() const { return round_s_ >= min_interval(); }
+  bool is_due_every_round() const { return round_s_ >= min_interval(); }
 
  private:
   static constexpr Seconds kLeastPause = 1;

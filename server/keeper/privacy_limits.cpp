@@ -24,7 +24,7 @@ double epsilon_of_repeats(const Options& options, const PrivacyPlan& plan) {
   return std::ceil(accountant->epsilon(plan.delta) * 100) / 100;
 }
 
-std::string limit_of_repeats(const Options& options, const PrivacyPlan& plan) {
+std::string describe_repeats_limit(const Options& options, const PrivacyPlan& plan) {
   std::string line = "privacy.repeats = " + options.raw("privacy.repeats") +
                      " (run.seeds): each run states its own epsilon, and the epsilons of runs on the same "
                      "data add up";
@@ -70,7 +70,7 @@ std::string explain_limit(const std::string& name, const Options& options, const
             : plan.placement == Placement::distributed ? ", and they tell who took part"
                                                        : "") +
            "; publish the model and epsilon";
-  if (name == "repeats") return limit_of_repeats(options, plan);
+  if (name == "repeats") return describe_repeats_limit(options, plan);
   if (name == "row_count")
     return "the lots follow from the number of examples, which privacy does not cover; give "
            "privacy.sampling_rate and privacy.lot_size";

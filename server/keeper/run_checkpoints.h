@@ -35,7 +35,7 @@ class RunCheckpoints {
   void write(CheckpointWriter& writer, Round version, std::uint64_t client_files);
 
  private:
-  bool is_last_complete();
+  bool is_last_checkpoint_complete();
 
   CheckpointSchedule schedule_;
   std::filesystem::path folder_;

@@ -11,7 +11,7 @@ constexpr double kSlowFactor = 1.3, kNoticedShare = 0.1;
 constexpr double kSteadyShare = 0.75;
 constexpr std::int64_t kSteadyRounds = 4;
 
-double slow_share(std::int64_t slow_rounds, std::int64_t rounds) {
+double share_of_slow_rounds(std::int64_t slow_rounds, std::int64_t rounds) {
   return static_cast<double>(slow_rounds) / static_cast<double>(std::max<std::int64_t>(rounds, 1));
 }
 
@@ -44,12 +44,12 @@ std::string steady_straggler(const std::vector<ProcessTimes>& all, double run_s)
   // Returns the work per round, or -1 unless the process is steadily slow.
   const auto slowness = [&](const ProcessTimes& one) {
     const double least =
-        std::max(kSteadyShare, 2 * slow_share(slow_rounds - one.slow_rounds, rounds - one.rounds));
+        std::max(kSteadyShare, 2 * share_of_slow_rounds(slow_rounds - one.slow_rounds, rounds - one.rounds));
     const double work = one.seconds.train_s + one.seconds.compress_s;
     // Without lockstep, a very slow process has few rounds.
     const bool is_long = one.rounds >= kSteadyRounds ||
                          (work > run_s / 2 && rounds - one.rounds >= kSteadyRounds * (std::ssize(all) - 1));
-    return is_long && slow_share(one.slow_rounds, one.rounds) >= least
+    return is_long && share_of_slow_rounds(one.slow_rounds, one.rounds) >= least
                ? work / static_cast<double>(one.rounds)
                : -1.0;
   };

@@ -73,9 +73,9 @@ void LineSearch::report_loss(const PooledLoss& there) {
     case StepSearch::Outcome::try_again:
       return propose_point();
     case StepSearch::Outcome::accepted:
-      return move_to(there);
+      return accept_trial_point(there);
     case StepSearch::Outcome::failed:
-      return keep_model();
+      return finish_round_without_step();
   }
 }
 
@@ -92,10 +92,10 @@ void LineSearch::propose_point() {
     }
     if (i == parameters_) return;
   } while (steps_->report_trial(PooledLoss::kBeyondFloats, 0) != StepSearch::Outcome::failed);
-  keep_model();
+  finish_round_without_step();
 }
 
-void LineSearch::move_to(const PooledLoss& there) {
+void LineSearch::accept_trial_point(const PooledLoss& there) {
   // Use the step as rounded to floats, since that step has changed the gradient.
   std::vector<double> step(parameters_), change(parameters_);
   for (std::size_t i = 0; i < parameters_; ++i) {
@@ -107,7 +107,7 @@ void LineSearch::move_to(const PooledLoss& there) {
 }
 
 // Keeps the model if no step is acceptable. The next round tries steepest descent, unless this one did.
-void LineSearch::keep_model() {
+void LineSearch::finish_round_without_step() {
   if (!directions_.has_pairs()) record_.end = SearchEnd::stalled;
   directions_.clear_pairs();
   point_ = model_;

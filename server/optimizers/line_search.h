@@ -81,8 +81,8 @@ class LineSearch {
   };
 
   void propose_point();
-  void move_to(const PooledLoss& there);
-  void keep_model();
+  void accept_trial_point(const PooledLoss& there);
+  void finish_round_without_step();
   void finish_round(const PooledLoss& result);
 
   SearchGoal goal_;

@@ -62,8 +62,8 @@ std::uint64_t most_bundle_bytes(std::int64_t clients, std::uint64_t most_answer_
   return static_cast<std::uint64_t>(clients) * (sizeof(BundledLength) + kMostHeaderBytes + most_answer_bytes);
 }
 
-Answers answers_of_clients(Answers answers, const Children& children, SubtreeReport& below,
-                           Actions& actions) {
+Answers unbundle_client_answers(Answers answers, const Children& children, SubtreeReport& below,
+                                Actions& actions) {
   if (!children.are_aggregators) return answers;
   Answers all;
   for (const auto& [aggregator, answer] : answers) {

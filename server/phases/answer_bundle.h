@@ -17,6 +17,7 @@ std::uint64_t most_bundle_bytes(std::int64_t clients, std::uint64_t most_answer_
 
 // Extracts the clients' own answers from those of a node's children, which may be aggregators. Adds the bytes
 // of the links below to `below`, and a Refuse per invalid bundle to `actions`.
-Answers answers_of_clients(Answers answers, const Children& children, SubtreeReport& below, Actions& actions);
+Answers unbundle_client_answers(Answers answers, const Children& children, SubtreeReport& below,
+                                Actions& actions);
 
 }  // namespace gossamer

@@ -56,14 +56,14 @@ std::optional<Event> Briefing::next() {
   return event;
 }
 
-void Briefing::put_back(std::vector<Event> events) {
+void Briefing::requeue_events(std::vector<Event> events) {
   queue_.insert(queue_.begin(), std::make_move_iterator(events.begin()),
                 std::make_move_iterator(events.end()));
 }
 
 Actions Briefing::pass(Actions actions, Seconds now) {
   if (!brief_) return actions;
-  leave_out_returning(actions);
+  drop_sends_to_rejoining(actions);
   std::set<ClientId> asked;
   for (const Action& action : actions) {
     const auto* send = std::get_if<SendModel>(&action);
@@ -87,12 +87,12 @@ Actions Briefing::pass(Actions actions, Seconds now) {
     (held_.empty() && !std::holds_alternative<SendModel>(action) ? out : held_).push_back(std::move(action));
   }
   waiting_.insert(asked.begin(), asked.end());
-  if (!asked.empty()) out.emplace_back(question({asked.begin(), asked.end()}, now));
+  if (!asked.empty()) out.emplace_back(question_with_brief({asked.begin(), asked.end()}, now));
   return out;
 }
 
 // Removes the recipients whose Joined is queued: the coordinator will send their work again when it sees it.
-void Briefing::leave_out_returning(Actions& actions) {
+void Briefing::drop_sends_to_rejoining(Actions& actions) {
   const auto returns = [&](ClientId child) {
     return states_[index_of(child)] == State::unbriefed &&
            std::ranges::any_of(queue_, [&](const Event& event) {
@@ -126,7 +126,7 @@ bool Briefing::is_acknowledgement(const Event& event) const {
          arrived->update.info.notes.get_or_default<AnswerNote>().task == brief_->task;
 }
 
-SendModel Briefing::question(std::vector<ClientId> children, Seconds now) const {
+SendModel Briefing::question_with_brief(std::vector<ClientId> children, Seconds now) const {
   SendModel send{round_, std::move(children), brief_->content, std::nullopt, now};
   send.terms.task = brief_->task;
   return send;
@@ -140,7 +140,7 @@ Actions Briefing::release_actions(Seconds now) {
     send->since += now - held_since_;
     if (send->deadline) *send->deadline += now - held_since_;
   }
-  leave_out_returning(held_);
+  drop_sends_to_rejoining(held_);
   return std::exchange(held_, {});
 }
 

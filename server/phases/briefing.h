@@ -25,7 +25,7 @@ class Briefing {
 
   // Sets the brief. If it differs from the previous one, all children must acknowledge it again.
   void set(Brief brief);
-  bool is_set() const noexcept { return brief_.has_value(); }
+  bool has_brief() const noexcept { return brief_.has_value(); }
   bool is_briefed(ClientId child) const { return states_[index_of(child)] == State::briefed; }
 
   // Queues an event as it happens. Returns the held actions if their wait is over.
@@ -33,7 +33,7 @@ class Briefing {
   // Returns the next queued event; nothing while actions are held.
   std::optional<Event> next();
   // Puts events that next() has returned back at the front of the queue.
-  void put_back(std::vector<Event> events);
+  void requeue_events(std::vector<Event> events);
   // Returns the actions, or holds them and returns the brief for the children that must acknowledge it first.
   Actions pass(Actions actions, Seconds now);
 
@@ -41,10 +41,10 @@ class Briefing {
   enum class State : std::uint8_t { away, unbriefed, briefed };
 
   std::size_t index_of(ClientId child) const noexcept { return static_cast<std::size_t>(child - first_); }
-  void leave_out_returning(Actions& actions);
+  void drop_sends_to_rejoining(Actions& actions);
   void set_state(ClientId child, State state);
   bool is_acknowledgement(const Event& event) const;
-  SendModel question(std::vector<ClientId> children, Seconds now) const;
+  SendModel question_with_brief(std::vector<ClientId> children, Seconds now) const;
   Actions release_actions(Seconds now);
 
   const ClientId first_;

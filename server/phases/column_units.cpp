@@ -52,7 +52,8 @@ NumericColumns numeric_columns(const Options& options, std::size_t features) {
   return columns;
 }
 
-std::string warning_of_units(const Answers& answers, std::size_t features, const NumericColumns& columns) {
+std::string column_units_warning(const Answers& answers, std::size_t features,
+                                 const NumericColumns& columns) {
   constexpr double kFewestValues = 20;
   constexpr std::size_t kMostNamed = 4;
   if (columns.empty()) return {};

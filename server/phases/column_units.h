@@ -17,6 +17,6 @@ using NumericColumns = std::map<std::size_t, std::string>;  // column names by f
 NumericColumns numeric_columns(const Options& options, std::size_t features);
 
 // Returns a warning about a column's units; empty if the sites' FeatureSums look alike.
-std::string warning_of_units(const Answers& answers, std::size_t features, const NumericColumns& columns);
+std::string column_units_warning(const Answers& answers, std::size_t features, const NumericColumns& columns);
 
 }  // namespace gossamer

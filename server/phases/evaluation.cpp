@@ -34,12 +34,12 @@ void make_names_unique(std::vector<SiteMeasures>& sites) {
   }
 }
 
-bool is_changed_if_known(const Options& options, const char* key) {
+bool is_known_and_changed(const Options& options, const char* key) {
   return options.schema().find(key) != nullptr && options.changed(key);
 }
 
 void check_evaluated_fraction(const Options& options) {
-  if (!is_changed_if_known(options, "server.evaluate_fraction")) return;
+  if (!is_known_and_changed(options, "server.evaluate_fraction")) return;
   const std::string setting = "server.evaluate_fraction = " + options.raw("server.evaluate_fraction") + ": ";
   if (!evaluates_at_clients(options))
     throw ConfigError(setting + "only used with server.evaluate = clients, but server.evaluate = " +
@@ -54,7 +54,7 @@ void check_evaluated_fraction(const Options& options) {
 }
 
 void check_initial_evaluation(const Options& options) {
-  if (!is_changed_if_known(options, "run.eval_initial")) return;
+  if (!is_known_and_changed(options, "run.eval_initial")) return;
   const auto require = [&](bool holds, const std::string& key, const std::string& value) {
     if (holds) return;
     throw ConfigError("run.eval_initial = true: with " + key + " = " + options.raw(key) +
@@ -110,7 +110,7 @@ class EvaluationPhase final : public RoundPhase {
     metrics.site_test_named.clear();
     return Verdict::next;
   }
-  Verdict miss_sum(bool, RoundView& view) override {
+  Verdict handle_failed_sum(bool, RoundView& view) override {
     view.metrics.absent_clients = clients_;
     return Verdict::next;
   }
@@ -159,7 +159,7 @@ class EvaluationPhase final : public RoundPhase {
 
 std::int64_t evaluating_clients(const Options& options) {
   const std::int64_t all = options.integer("data.clients");
-  if (!is_changed_if_known(options, "server.evaluate_fraction")) return all;
+  if (!is_known_and_changed(options, "server.evaluate_fraction")) return all;
   return std::max<std::int64_t>(
       1, std::llround(options.real("server.evaluate_fraction") * static_cast<double>(all)));
 }

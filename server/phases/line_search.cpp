@@ -95,7 +95,7 @@ class LineSearchPhase final : public RoundPhase {
     if (is_finite) there.add(sum.pooled, 1);
     return judge_trial(std::move(there), is_finite, view);
   }
-  Verdict miss_sum(bool, RoundView& view) override { return interrupt(view); }
+  Verdict handle_failed_sum(bool, RoundView& view) override { return interrupt(view); }
 
   std::optional<std::string> ends_run() const override {
     if (search_.end() == SearchEnd::none) return std::nullopt;

@@ -23,7 +23,7 @@ PhaseRunner::PhaseRunner(RoundPhases phases, const Members& members)
 
 Actions PhaseRunner::pass(Actions actions, Seconds now) {
   for (const auto& phase : phases_) {
-    if (briefing_.is_set()) break;
+    if (briefing_.has_brief()) break;
     if (auto brief = phase->brief()) briefing_.set(std::move(*brief));
   }
   return briefing_.pass(std::move(actions), now);
@@ -45,7 +45,7 @@ std::optional<Actions> PhaseRunner::intercept(const Event& event, Seconds now) {
     held_.push_back(event);
     return Actions{};
   }
-  if (std::holds_alternative<Committed>(event)) briefing_.put_back(take_held_events());
+  if (std::holds_alternative<Committed>(event)) briefing_.requeue_events(take_held_events());
   return std::nullopt;
 }
 
@@ -88,7 +88,7 @@ std::optional<Verdict> PhaseRunner::advance(const Members& members, Seconds now,
     ++current_;
     polls_ = 0;
   }
-  if (moment_ == Moment::prepare && !view_->cohort.empty()) briefing_.put_back(take_held_events());
+  if (moment_ == Moment::prepare && !view_->cohort.empty()) briefing_.requeue_events(take_held_events());
   return Verdict::next;
 }
 
@@ -116,7 +116,7 @@ Verdict PhaseRunner::close_poll(const Children& children, Actions& actions) {
   ++polls_;
   append(actions, std::move(outcome.actions));
   SubtreeReport below;
-  const Answers answers = answers_of_clients(std::move(outcome.answers), children, below, actions);
+  const Answers answers = unbundle_client_answers(std::move(outcome.answers), children, below, actions);
   view_->metrics.bytes_up += static_cast<std::uint64_t>(below.bytes_up);
   view_->metrics.bytes_down += static_cast<std::uint64_t>(below.bytes_down);
   const Verdict verdict = phases_[current_]->close(answers, *view_);

@@ -36,7 +36,7 @@ Actions QuestionRelay::advance(const Members& children, SubtreeReport& below, Se
   Actions actions;
   Report report = acknowledge(order_->round, order_->terms);
   report.update.content =
-      bundle_answers(answers_of_clients(poll_.close().answers, children.children(), below, actions));
+      bundle_answers(unbundle_client_answers(poll_.close().answers, children.children(), below, actions));
   report.update.info.notes.set(std::exchange(below, {}));
   actions.emplace_back(std::move(report));
   order_.reset();

@@ -96,10 +96,10 @@ class RoundPhase {
   // Judges a poll's answers. They are untrusted, and may be invalid or missing altogether.
   virtual Verdict close(const Answers& answers, RoundView& view) = 0;
 
-  // Replace close() with secure aggregation: close_sum() takes the sum; miss_sum() is called if it is given
-  // up, with the reason in the round's note. `is_spent`: clients will refuse the same question.
+  // Replace close() with secure aggregation: close_sum() takes the sum; handle_failed_sum() is called if it
+  // is given up, with the reason in the round's note. `is_spent`: clients will refuse the same question.
   virtual Verdict close_sum(const AnswerSum& /*sum*/, RoundView& /*view*/) { return Verdict::next; }
-  virtual Verdict miss_sum(bool /*is_spent*/, RoundView& /*view*/) { return Verdict::next; }
+  virtual Verdict handle_failed_sum(bool /*is_spent*/, RoundView& /*view*/) { return Verdict::next; }
 
   // Returns whether the phase's polls take up most of a round, so that the next cohort must first learn which
   // clients have joined or left during them.

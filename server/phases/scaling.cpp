@@ -29,14 +29,14 @@ class ScalingPhase final : public RoundPhase {
       view.note = kNoFeatureSums;
       return Verdict::fail;
     }
-    announce_scale(view, warning_of_units(answers, features_, columns_));
+    announce_scale(view, column_units_warning(answers, features_, columns_));
     return Verdict::next;
   }
   Verdict close_sum(const AnswerSum& sum, RoundView& view) override {
     return close({{sum.clients.front(), sum.pooled}}, view);
   }
   // No round can begin without a scale.
-  Verdict miss_sum(bool is_spent, RoundView& view) override {
+  Verdict handle_failed_sum(bool is_spent, RoundView& view) override {
     constexpr int kMostTries = 3;
     if (!is_spent && ++misses_ < kMostTries) return Verdict::again;
     view.add_note(is_spent ? "clients send these sums once, so data.standardize = shared needs a new run"

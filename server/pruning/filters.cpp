@@ -49,9 +49,9 @@ std::vector<FilterGroup> filter_groups(const Options& options, const ParameterLa
   return groups;
 }
 
-class FilterChoice final : public MaskChoice {
+class FilterSelector final : public MaskSelector {
  public:
-  FilterChoice(const Options& options, const ParameterLayout& layout)
+  FilterSelector(const Options& options, const ParameterLayout& layout)
       : groups_(filter_groups(options, layout)) {
     if (groups_.empty())
       throw ConfigError(
@@ -59,7 +59,7 @@ class FilterChoice final : public MaskChoice {
           "before model.personal; use pruning.method = magnitude");
   }
 
-  void cut(std::span<const float> values, double sparsity, Mask::Flags& flags) const override {
+  void prune_to_sparsity(std::span<const float> values, double sparsity, Mask::Flags& flags) const override {
     for (const FilterGroup& group : groups_) {
       const std::size_t filters = group.filters(), width = group.weight.size / filters;
       std::vector<float> scores(filters);
@@ -98,8 +98,8 @@ class FilterChoice final : public MaskChoice {
 
 }  // namespace
 
-std::unique_ptr<MaskChoice> make_filter_choice(const Options& options, const ParameterLayout& layout) {
-  return std::make_unique<FilterChoice>(options, layout);
+std::unique_ptr<MaskSelector> make_filter_selector(const Options& options, const ParameterLayout& layout) {
+  return std::make_unique<FilterSelector>(options, layout);
 }
 
 }  // namespace gossamer

@@ -11,13 +11,13 @@
 namespace gossamer {
 namespace {
 
-class MagnitudeChoice final : public MaskChoice {
+class MagnitudeSelector final : public MaskSelector {
  public:
-  MagnitudeChoice(const Options& options, const ParameterLayout& layout)
+  MagnitudeSelector(const Options& options, const ParameterLayout& layout)
       : weights_(prunable_weights(options, layout)),
         by_layer_(options.text("pruning.magnitude.scope") == "layer") {}
 
-  void cut(std::span<const float> values, double sparsity, Mask::Flags& flags) const override {
+  void prune_to_sparsity(std::span<const float> values, double sparsity, Mask::Flags& flags) const override {
     if (!by_layer_) return prune_jointly(weights_, values, sparsity, flags);
     for (const TensorSpec& weight : weights_) prune_jointly({&weight, 1}, values, sparsity, flags);
   }
@@ -50,8 +50,8 @@ class MagnitudeChoice final : public MaskChoice {
 
 }  // namespace
 
-std::unique_ptr<MaskChoice> make_magnitude_choice(const Options& options, const ParameterLayout& layout) {
-  return std::make_unique<MagnitudeChoice>(options, layout);
+std::unique_ptr<MaskSelector> make_magnitude_selector(const Options& options, const ParameterLayout& layout) {
+  return std::make_unique<MagnitudeSelector>(options, layout);
 }
 
 }  // namespace gossamer

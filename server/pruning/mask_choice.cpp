@@ -9,9 +9,9 @@
 
 namespace gossamer {
 
-std::unique_ptr<MaskChoice> make_mask_choice(const Options& options, const ParameterLayout& layout) {
-  return pruning_plan(options).method == PruningMethod::filters ? make_filter_choice(options, layout)
-                                                                : make_magnitude_choice(options, layout);
+std::unique_ptr<MaskSelector> make_mask_choice(const Options& options, const ParameterLayout& layout) {
+  return pruning_plan(options).method == PruningMethod::filters ? make_filter_selector(options, layout)
+                                                                : make_magnitude_selector(options, layout);
 }
 
 void keep_highest(std::span<const float> scores, std::size_t kept, std::span<std::uint8_t> flags) {

@@ -19,7 +19,7 @@ constexpr const char* kMaskSection = "mask";
 constexpr const char* kToldSection = "mask receivers";
 
 // Prunes an algorithm's per-parameter companions, such as a control variate, like the parameters.
-void mirror_in_companions(const std::string& algorithm, const ParameterLayout& layout, Mask::Flags& flags) {
+void mask_companion_tensors(const std::string& algorithm, const ParameterLayout& layout, Mask::Flags& flags) {
   for (const TensorSpec& tensor : layout.tensors()) {
     if (tensor.role == TensorRole::companion && tensor.name.starts_with(algorithm) &&
         tensor.size == layout.parameter_count())
@@ -105,8 +105,8 @@ class Pruner final : public RoundTerms {
     const Parameters& model = *server_.model();
     const auto& before = server_.packing();
     Mask::Flags flags = before ? before->mask()->flags() : Mask::Flags(model.values.size(), 1);
-    choice_->cut(model.values, sparsity, flags);
-    mirror_in_companions(options_.text("algorithm.name"), *model.layout, flags);
+    choice_->prune_to_sparsity(model.values, sparsity, flags);
+    mask_companion_tensors(options_.text("algorithm.name"), *model.layout, flags);
     Mask mask(std::move(flags));
     if (mask.kept() < (before ? before->mask()->kept() : model.values.size())) install_mask(std::move(mask));
   }
@@ -121,7 +121,7 @@ class Pruner final : public RoundTerms {
   const Options options_;
   const PruningPlan plan_;
   Server& server_;
-  const std::unique_ptr<MaskChoice> choice_;
+  const std::unique_ptr<MaskSelector> choice_;
   std::set<ClientId> holders_;
   // The clients that had the mask in a closed round. Unlike holders_ this set survives a restart, so that the
   // run's bytes_down does not depend on restarts.

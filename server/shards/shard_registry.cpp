@@ -51,7 +51,7 @@ ShardRegistry::News ShardRegistry::take(const Result<Message>& received) {
   if (type == FrameType::leave) return vacate(*shard, decode_text(frame).value_or("no reason given"));
   if (type == FrameType::address)
     return handle_registration(*shard, {decode_text(frame).value_or("")}, false);
-  if (const auto registration = decode_copies_as<CopyRegistration>(frame))
+  if (const auto registration = decode_copy_message_as<CopyRegistration>(frame))
     return handle_registration(*shard, registration.value(), true);
   return ShardFrame{*shard, frame};
 }
@@ -61,7 +61,7 @@ std::optional<std::string> ShardRegistry::reason_to_refuse(const Frame& hello) c
   return content ? refusal_of(content.value(), options_, layout_) : content.fault().reason;
 }
 
-bool ShardRegistry::refuses_stranger(const Message& message) {
+bool ShardRegistry::refuse_if_config_differs(const Message& message) {
   if (message.frame.header.type != FrameType::hello) return false;
   const auto reason = reason_to_refuse(message.frame);
   if (reason)
@@ -111,7 +111,7 @@ ShardRegistry::News ShardRegistry::handle_registration(std::size_t shard,
 void ShardRegistry::meet(std::size_t shard, const std::string& address, std::uint64_t position) {
   entries_[shard].address = address;
   entries_[shard].position = position;
-  present_ |= only_shard(shard);
+  present_ |= set_of_one_shard(shard);
   log_info("shard " + std::to_string(shard) + " has joined");
 }
 
@@ -123,7 +123,7 @@ void ShardRegistry::refuse(const std::string& whom, Rank rank, const std::string
 ShardRegistry::Lost ShardRegistry::vacate(std::size_t shard, std::string reason) {
   entries_[shard].holder.rank = -1;
   is_closed_ = !has_copies_;
-  present_ &= ~only_shard(shard);
+  present_ &= ~set_of_one_shard(shard);
   return {shard, std::move(reason)};
 }
 
@@ -142,7 +142,7 @@ std::optional<std::size_t> ShardRegistry::shard_at(Rank rank) const {
 std::vector<std::string> ShardRegistry::addresses(ShardSet shards) const {
   std::vector<std::string> all(entries_.size());
   for (std::size_t shard = 1; shard < all.size(); ++shard) {
-    if ((shards & only_shard(shard)) != 0) all[shard] = entries_[shard].address;
+    if ((shards & set_of_one_shard(shard)) != 0) all[shard] = entries_[shard].address;
   }
   return all;
 }

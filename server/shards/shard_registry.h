@@ -44,7 +44,7 @@ class ShardRegistry {
   News take(const Result<Message>& received);
   // Refuses a hello with another configuration, and returns whether it did. Meant for messages classified as
   // Other: shard ids start at data.clients, so a shard with another value is not recognised.
-  bool refuses_stranger(const Message& message);
+  bool refuse_if_config_differs(const Message& message);
   void meet(std::size_t shard, const std::string& address, std::uint64_t position = 0);
   Lost vacate(std::size_t shard, std::string reason);
   // Sends a frame to a shard. A failure ends the connection, and take() reports the loss.
@@ -62,7 +62,7 @@ class ShardRegistry {
   // Returns the last address of each of `shards`, indexed by shard; the others are empty.
   std::vector<std::string> addresses(ShardSet shards = ~ShardSet{0}) const;
   // Returns the position in the order log that the shard gave in its CopyRegistration.
-  std::uint64_t position_of(std::size_t shard) const { return entries_[shard].position; }
+  std::uint64_t log_position_of(std::size_t shard) const { return entries_[shard].position; }
 
  private:
   struct Entry {

@@ -27,7 +27,7 @@ std::optional<std::vector<Event>> ShardRelay::take(const Result<Message>& receiv
   if (std::holds_alternative<ShardRegistry::NotFromShard>(news)) return std::nullopt;
   if (const auto* const heard = std::get_if<ShardRegistry::ShardFrame>(&news))
     return handle_shard_frame(heard->shard, heard->frame);
-  if (std::holds_alternative<ShardRegistry::Joined>(news) && shards_->are_complete()) introduce_shards();
+  if (std::holds_alternative<ShardRegistry::Joined>(news) && shards_->are_complete()) send_shard_addresses();
   return std::vector<Event>();
 }
 
@@ -36,7 +36,7 @@ std::vector<Event> ShardRelay::handle_shard_frame(std::size_t shard, const Frame
   const FrameType type = frame.header.type;
   const ClientId client = frame.header.client;
   if (client >= run_.coordinator().population()) return {};
-  if (type == FrameType::linked && gate_.link(client, shard)) return begin(client);
+  if (type == FrameType::linked && gate_.link(client, shard)) return join_client(client);
   if (type == FrameType::lost && gate_.unlink(client, shard))
     return {Left{client, "shard " + std::to_string(shard) + " has lost it"}};
   if (type == FrameType::part) return handle_notice(shard, frame);
@@ -58,9 +58,9 @@ std::vector<Event> ShardRelay::handle_notice(std::size_t shard, const Frame& fra
 std::vector<Event> ShardRelay::link(ClientId client) {
   // With replicas the transport hides the shards, but their clients do not ask for the first model either.
   if (shards_ == nullptr)
-    return options_.integer("server.shards") > 1 ? begin(client) : std::vector<Event>{Joined{client}};
+    return options_.integer("server.shards") > 1 ? join_client(client) : std::vector<Event>{Joined{client}};
   if (shards_->are_complete()) send_roster(client);
-  return gate_.link(client, 0) ? begin(client) : std::vector<Event>();
+  return gate_.link(client, 0) ? join_client(client) : std::vector<Event>();
 }
 
 void ShardRelay::unlink(ClientId client) {
@@ -86,7 +86,7 @@ void ShardRelay::forward_parts(const Parcel& update) {
 }
 
 // Joins a client that is connected to all shards. It may have lost its earlier work.
-std::vector<Event> ShardRelay::begin(ClientId client) {
+std::vector<Event> ShardRelay::join_client(ClientId client) {
   gate_.forget(client);
   early_.erase(client);
   if (pulls_on_request(options_)) return {Joined{client}, Ready{client}};
@@ -107,7 +107,7 @@ void ShardRelay::send_roster(ClientId client) {
 }
 
 // Sends clients the shards' addresses once all shards have joined, and registers local clients with them.
-void ShardRelay::introduce_shards() {
+void ShardRelay::send_shard_addresses() {
   for (const ClientId client : connections_.clients()) send_roster(client);
   const std::int64_t count = options_.integer("server.shards");
   const Hello hello{agreed_digest(options_), run_.coordinator().layout().fingerprint(), 0, kProtocolVersion,

@@ -38,10 +38,10 @@ class ShardRelay {
  private:
   std::vector<Event> handle_shard_frame(std::size_t shard, const Frame& frame);
   std::vector<Event> handle_notice(std::size_t shard, const Frame& frame);
-  std::vector<Event> begin(ClientId client);
+  std::vector<Event> join_client(ClientId client);
   std::vector<Event> arrival_events(std::optional<CompressedUpdate> whole);
   void send_roster(ClientId client);
-  void introduce_shards();
+  void send_shard_addresses();
 
   const Options& options_;
   Transport& transport_;

@@ -37,15 +37,15 @@ class PlainSum final : public RoundSum {
     if (guard_ && guard_->compares()) {
       // An unreadable update is refused later, in its turn.
       held.norm = view_->server.norm_of(held.update).value_or(0);
-      guard_->note(held.norm, steps_of(held.update.info));
+      guard_->note(held.norm, local_steps_of(held.update.info));
     }
     // With backup workers nobody knows yet who will be among the first.
-    while (!has_backups_ && is_first_held_due()) add_first_held();
+    while (!has_backups_ && can_add_next_held_update()) add_next_held_update();
     return true;
   }
 
   void close() override {
-    while (!held_.empty()) add_first_held();
+    while (!held_.empty()) add_next_held_update();
   }
 
  private:
@@ -54,13 +54,13 @@ class PlainSum final : public RoundSum {
     double norm = 0;  // computed only if the guard compares norms
   };
 
-  bool is_first_held_due() {
+  bool can_add_next_held_update() {
     if (held_.empty() || held_.begin()->first != view_->cohort[next_in_cohort_]) return false;
     // Whether the update is an outlier may be known only once all have arrived.
     return !guard_ || guard_->is_safe(held_.begin()->second.norm);
   }
 
-  void add_first_held() {
+  void add_next_held_update() {
     const HeldUpdate held = std::move(held_.extract(held_.begin()).mapped());
     ++next_in_cohort_;
     if (const auto reason = add_to_server(held)) {
@@ -74,14 +74,14 @@ class PlainSum final : public RoundSum {
   std::optional<std::string> add_to_server(const HeldUpdate& held) {
     if (auto reason = listener_->objection_to(held.update)) return reason;
     if (guard_ && guard_->is_outlier(held.norm) &&
-        guard_->is_outlier(held.norm / guard_->allowance(steps_of(held.update.info))))
+        guard_->is_outlier(held.norm / guard_->allowance(local_steps_of(held.update.info))))
       return "its norm is " + shortest(held.norm) + ", the median of its round " +
              shortest(guard_->median()) + " (server.outlier_factor)";
     if (const auto received = view_->server.receive(held.update); !received) return received.fault().reason;
     return std::nullopt;
   }
 
-  double steps_of(const UpdateInfo& info) const {
+  double local_steps_of(const UpdateInfo& info) const {
     if (has_equal_steps_) return 1;
     return std::ceil(static_cast<double>(info.samples) / static_cast<double>(examples_per_step_));
   }

@@ -23,7 +23,7 @@ namespace {
 // Older checkpoints have "sum bounds" instead, one for all parameters. Their next sum measures anew.
 constexpr const char* kBoundsSection = "tensor bounds";
 
-std::string note_of_miss(const MeanUpdate::Miss& miss, std::uint32_t bits) {
+std::string describe_tensor_error(const MeanUpdate::WorstTensorError& miss, std::uint32_t bits) {
   if (miss.is_left_out)
     return "the secure mean of " + miss.tensor +
            " is 100% off: its updates are beyond the range of this sum, so it stays as it is in this round";
@@ -101,7 +101,7 @@ Poll SecureSums::next_poll(Moment moment, RoundView& view) {
   if (moment == Moment::unmask && exchange_->stage() == SumExchange::Stage::vectors)
     exchange_->close_vectors(static_cast<std::size_t>(fewest_));
   if (!exchange_ || exchange_->stage() == SumExchange::Stage::given_up) return empty_poll();
-  return exchange_->has_poll() ? series_.stamp_poll(exchange_->next_poll()) : Poll{};
+  return exchange_->has_poll() ? series_.with_number_and_deadline(exchange_->next_poll()) : Poll{};
 }
 
 Verdict SecureSums::close_poll(const Answers& answers, RoundView& view) {
@@ -111,7 +111,8 @@ Verdict SecureSums::close_poll(const Answers& answers, RoundView& view) {
   if (exchange_->stage() < SumExchange::Stage::done) return Verdict::again;
   if (exchange_->stage() == SumExchange::Stage::done)
     return gradient_ > 0 ? read_gradient(view) : read_mean(view);
-  if (view.round != 1 || !exchange_->is_repeated()) return give_up_updates(view, exchange_->failure());
+  if (view.round != 1 || !exchange_->was_refused_as_repeat())
+    return give_up_updates(view, exchange_->failure());
   view.note =
       "this run has been started before, and nobody unmasks a round twice; continue it with run.resume, or "
       "repeat it with another run.seed or with empty state folders (client.state_dir, second server)";
@@ -139,14 +140,14 @@ void SecureSums::begin_sum(RoundView& view) {
 
 Result<secure_sum::Context> SecureSums::context_for(std::vector<ClientId> cohort, Round round) {
   if (gradient_ > 0)
-    return series_.next_terms(std::move(cohort), SummedAnswers(WorkTerms::kTrial, gradient_).shape());
+    return series_.next_sum_terms(std::move(cohort), SummedAnswers(WorkTerms::kTrial, gradient_).shape());
   const secure_sum::Settings& settings = series_.settings();
   const auto size = static_cast<std::uint32_t>(cohort.size());
   sum_ = {round, size, settings.colluding_of(size), settings.lost_of(size), bounds_};
   sum_.lost = encoding_->tolerated_losses(sum_);
   secure_sum::Shape shape = encoding_->shape(bounds_);
   shape.totals += static_cast<std::uint32_t>(notes_.size(with_names_));
-  auto terms = series_.next_terms(std::move(cohort), shape, sum_.lost);
+  auto terms = series_.next_sum_terms(std::move(cohort), shape, sum_.lost);
   if (!terms) return terms;
   sum_.colluding = terms.value().terms().colluding;
   sum_.lost = terms.value().terms().lost;
@@ -166,8 +167,8 @@ ModelStream::Broadcast SecureSums::requests(const WorkTerms& terms, std::set<Cli
     return series_.digest_of(terms, broadcast.whole, encoding);
   };
   const auto packed = server.packed(server.model());
-  const SharedBytes invitation = exchange_->expect(
-      has_noise_ ? encode(packed) : series_.digests().add_fresh(packed, series_.salt(), encode));
+  const SharedBytes invitation = exchange_->expect_masked_vectors(
+      has_noise_ ? encode(packed) : series_.digests().add_unused_digest(packed, series_.salt(), encode));
   const auto wrap = [&](Compressed& model) {
     model.payload = SumRequest{model.payload, invitation, bounds_}.encode();
   };
@@ -191,7 +192,8 @@ Verdict SecureSums::read_mean(RoundView& view) {
   auto decoded = encoding_->decode(sum.values, totals.first(own), survivors, sum_, key_);
   if (!decoded) return give_up_updates(view, decoded.fault().reason);
   MeanUpdate& mean = decoded.value();
-  if (mean.worst.error >= kNotedError) view.add_note(note_of_miss(mean.worst, series_.settings().bits));
+  if (mean.worst.error >= kNotedError)
+    view.add_note(describe_tensor_error(mean.worst, series_.settings().bits));
   bounds_ = std::move(mean.next);
   const SummedNotes::Sums notes = notes_.read(totals.subspan(own));
   if (notes.loses_names) view.add_note(kLostNamedMetrics);
@@ -251,7 +253,7 @@ std::uint64_t most_sum_bytes(const Options& options, const ParameterLayout& layo
         SummedAnswers(WorkTerms::kEvaluate, static_cast<std::size_t>(classes)).shape(),
         SummedAnswers(WorkTerms::kTrial, has_line_search(options) ? layout.size() : 0).shape()}) {
     const secure_sum::TwoServerLimits two = secure_sum::two_server_limits(clients, shape);
-    most = std::max({most, model_bytes + two.invitation + SumRequest::own_bytes(layout.tensors().size()),
+    most = std::max({most, model_bytes + two.invitation + SumRequest::overhead_bytes(layout.tensors().size()),
                      std::uint64_t{two.client_answer}});
     for (std::size_t index = 0; index < secure_sum::kSteps; ++index) {
       const auto step = static_cast<secure_sum::Step>(index);

@@ -48,7 +48,7 @@ class PairwiseExchange final : public SumExchange {
     }
   }
 
-  SharedBytes expect(const secure_sum::Digest& digest) override {
+  SharedBytes expect_masked_vectors(const secure_sum::Digest& digest) override {
     server_.expect_model(digest);
     return {};
   }
@@ -69,7 +69,7 @@ class PairwiseExchange final : public SumExchange {
   std::optional<Fault> add(ClientId client, secure_sum::ByteSpan answer) override {
     return server_.take(client, answer);
   }
-  void end_vectors() override { close_step(); }
+  void on_vectors_closed() override { close_step(); }
 
   void close_step() {
     if (auto fault = server_.close_step()) return give_up(std::move(fault->reason));
@@ -103,7 +103,7 @@ class TwoServerExchange final : public SumExchange {
     stage_ = Stage::done;
   }
 
-  SharedBytes expect(const secure_sum::Digest& digest) override {
+  SharedBytes expect_masked_vectors(const secure_sum::Digest& digest) override {
     return shared_message(server_.emplace(context_, digest, roster_).invitation());
   }
 
@@ -113,7 +113,7 @@ class TwoServerExchange final : public SumExchange {
   std::optional<Fault> add(ClientId client, secure_sum::ByteSpan answer) override {
     return server_->take(client, answer);
   }
-  void end_vectors() override { question_ = shared_message(server_->close().value()); }
+  void on_vectors_closed() override { question_ = shared_message(server_->close().value()); }
 
   secure_sum::Context context_;
   std::shared_ptr<const secure_sum::Roster> roster_;
@@ -157,7 +157,7 @@ void SumExchange::close_vectors(std::size_t least) {
   std::sort(clients_.begin(), clients_.end());
   if (!require_clients("mask", least)) return;
   stage_ = Stage::unmasking;
-  end_vectors();
+  on_vectors_closed();
 }
 
 void SumExchange::give_up(std::string reason) {

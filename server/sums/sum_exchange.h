@@ -19,7 +19,7 @@ class SumExchange {
  public:
   enum class Stage : std::uint8_t {
     keys,       // next_poll() and close()
-    vectors,    // expect(), add_masked_vector() for each answer, close_vectors()
+    vectors,    // expect_masked_vectors(), add_masked_vector() for each answer, close_vectors()
     unmasking,  // next_poll() and close()
     done,
     given_up,
@@ -36,7 +36,7 @@ class SumExchange {
   // Returns why the sum was given up.
   const std::string& failure() const noexcept { return failure_; }
   // Returns whether a party has refused the sum because it already answered this round or a later one.
-  bool is_repeated() const noexcept { return is_repeated_; }
+  bool was_refused_as_repeat() const noexcept { return is_repeated_; }
   // Returns the unmasked sum. Requires Stage::done.
   virtual const secure_sum::Residues& sum() const = 0;
 
@@ -45,7 +45,7 @@ class SumExchange {
   virtual void close(const Answers& answers, Actions& actions) = 0;
 
   // Prepares for masked vectors under this digest. Returns SumRequest::invitation.
-  virtual SharedBytes expect(const secure_sum::Digest& digest) = 0;
+  virtual SharedBytes expect_masked_vectors(const secure_sum::Digest& digest) = 0;
   // Adds a masked vector, or returns why it does not count.
   std::optional<std::string> add_masked_vector(const CompressedUpdate& answer);
   // Gives the sum up if it has fewer vectors than `least`, or than its terms demand.
@@ -57,7 +57,7 @@ class SumExchange {
   virtual Poll poll() const = 0;
   virtual std::optional<Fault> add(ClientId client, secure_sum::ByteSpan answer) = 0;
   // Called by close_vectors() if there are enough survivors.
-  virtual void end_vectors() = 0;
+  virtual void on_vectors_closed() = 0;
   // read_answer() is add() for an answer that may decline. Both functions return why the answer does not
   // count.
   std::optional<std::string> read_answer(const CompressedUpdate& answer);

@@ -20,8 +20,8 @@ void SumSeries::open_round(Round round) {
   digests_.open_round(round);
 }
 
-Result<secure_sum::Context> SumSeries::next_terms(std::vector<ClientId> cohort, secure_sum::Shape shape,
-                                                  std::uint32_t most_lost) const {
+Result<secure_sum::Context> SumSeries::next_sum_terms(std::vector<ClientId> cohort, secure_sum::Shape shape,
+                                                      std::uint32_t most_lost) const {
   auto context = settings_.context(run_, next_, std::move(cohort), shape);
   if (!context || context.value().terms().lost <= most_lost) return context;
   secure_sum::Terms terms = context.value().terms();
@@ -34,7 +34,7 @@ std::unique_ptr<SumExchange> SumSeries::begin_exchange(secure_sum::Context terms
   return make_sum_exchange(std::move(terms), roster_);
 }
 
-Poll SumSeries::stamp_poll(Poll poll) {
+Poll SumSeries::with_number_and_deadline(Poll poll) {
   poll.number = ++polls_;
   // The link to the second server has a time-out of its own.
   if (poll.task != WorkTerms::kUnmask) poll.patience_s = patience_s_;

@@ -26,17 +26,17 @@ class SumSeries {
   void open_round(Round round);
 
   // Returns the next sum's terms, with at most `most_lost` lost clients. Fails if the cohort is too small.
-  Result<secure_sum::Context> next_terms(std::vector<ClientId> cohort, secure_sum::Shape shape,
-                                         std::uint32_t most_lost = secure_sum::kMostClients) const;
+  Result<secure_sum::Context> next_sum_terms(std::vector<ClientId> cohort, secure_sum::Shape shape,
+                                             std::uint32_t most_lost = secure_sum::kMostClients) const;
   std::unique_ptr<SumExchange> begin_exchange(secure_sum::Context terms);
   // Gives a poll its number and its deadline.
-  Poll stamp_poll(Poll poll);
+  Poll with_number_and_deadline(Poll poll);
 
   // Sets the content of the run's Brief, which the digests of later sums cover.
   void use_scale(SharedBytes scale) noexcept { scale_ = std::move(scale); }
   secure_sum::Digest digest_of(const WorkTerms& terms, const Compressed& content,
                                secure_sum::ByteSpan encoding = {}) const;
-  // Returns the next sum's salt for UsedDigests::add_fresh().
+  // Returns the next sum's salt for UsedDigests::add_unused_digest().
   std::uint64_t salt() const noexcept { return static_cast<std::uint64_t>(next_.round + next_.number); }
 
  private:

@@ -24,10 +24,10 @@ class SummedPhase final : public RoundPhase {
   Poll ask(RoundView& view) override {
     if (!exchange_ && !begin(view)) return {};
     if (!exchange_) return empty_poll();
-    if (exchange_->has_poll()) return series_.stamp_poll(exchange_->next_poll());
+    if (exchange_->has_poll()) return series_.with_number_and_deadline(exchange_->next_poll());
     const Compressed& content = poll_.questions.front().content;
-    const SumRequest request{content.payload, exchange_->expect(digest_)};
-    return series_.stamp_poll(
+    const SumRequest request{content.payload, exchange_->expect_masked_vectors(digest_)};
+    return series_.with_number_and_deadline(
         {poll_.task, {Question{{content.elements, request.encode()}, exchange_->clients()}}});
   }
 
@@ -51,7 +51,7 @@ class SummedPhase final : public RoundPhase {
     const SummedAnswers summed(poll_.task, poll_.width);
     auto pooled = summed.decode_sum(ended->sum().totals);
     if (!pooled) return give_up(pooled.fault().reason, view);
-    if (summed.loses_names(ended->sum().totals)) view.add_note(kLostNamedMetrics);
+    if (summed.omits_named_metrics(ended->sum().totals)) view.add_note(kLostNamedMetrics);
     const Verdict verdict = phase_->close_sum({ended->clients(), std::move(pooled).value()}, view);
     forward_brief();
     return verdict;
@@ -75,7 +75,7 @@ class SummedPhase final : public RoundPhase {
     Question& question = poll_.questions.front();
     const WorkTerms terms{poll_.task};
     if (question.point) {
-      digest_ = series_.digests().add_fresh(question.point, series_.salt(), [&](const auto& point) {
+      digest_ = series_.digests().add_unused_digest(question.point, series_.salt(), [&](const auto& point) {
         question.content = view.server.encode(point);
         return series_.digest_of(terms, question.content);
       });
@@ -86,7 +86,7 @@ class SummedPhase final : public RoundPhase {
     is_spent_ = false;
     std::vector<ClientId> cohort = question.clients ? *question.clients : view.present();
     cohort_size_ = cohort.size();
-    auto context = series_.next_terms(std::move(cohort), SummedAnswers(poll_.task, poll_.width).shape());
+    auto context = series_.next_sum_terms(std::move(cohort), SummedAnswers(poll_.task, poll_.width).shape());
     if (context) {
       exchange_ = series_.begin_exchange(std::move(context).value());
     } else {
@@ -101,7 +101,7 @@ class SummedPhase final : public RoundPhase {
 
   Verdict give_up(const std::string& reason, RoundView& view) {
     record_abandoned_sum(view, subject_of_task(poll_.task), reason);
-    return phase_->miss_sum(is_spent_, view);
+    return phase_->handle_failed_sum(is_spent_, view);
   }
 
   const std::unique_ptr<RoundPhase> phase_;

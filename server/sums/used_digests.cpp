@@ -33,9 +33,9 @@ UsedDigests::Model perturbed_model(const Parameters& model, std::uint64_t number
 void UsedDigests::open_round(Round round) {
   round_ = round;
   if (uses_.size() <= 2 * kKeptDigests) return;
-  std::vector<Use> kept;
+  std::vector<DigestUse> kept;
   for (auto use = uses_.rbegin(); use != uses_.rend() && kept.size() < kKeptDigests; ++use) {
-    if (std::ranges::find(kept, use->digest, &Use::digest) == kept.end()) kept.push_back(*use);
+    if (std::ranges::find(kept, use->digest, &DigestUse::digest) == kept.end()) kept.push_back(*use);
   }
   uses_.assign(kept.rbegin(), kept.rend());
 }
@@ -43,13 +43,13 @@ void UsedDigests::open_round(Round round) {
 void UsedDigests::add(const secure_sum::Digest& digest) { uses_.push_back({round_, digest}); }
 
 bool UsedDigests::has(const secure_sum::Digest& digest) {
-  const bool found = std::ranges::find(uses_, digest, &Use::digest) != uses_.end();
+  const bool found = std::ranges::find(uses_, digest, &DigestUse::digest) != uses_.end();
   if (found) add(digest);
   return found;
 }
 
-secure_sum::Digest UsedDigests::add_fresh(const Model& model, std::uint64_t salt,
-                                          const std::function<secure_sum::Digest(const Model&)>& encode) {
+secure_sum::Digest UsedDigests::add_unused_digest(
+    const Model& model, std::uint64_t salt, const std::function<secure_sum::Digest(const Model&)>& encode) {
   constexpr std::uint64_t kMostTries = 48, kFinestTries = 16;
   const secure_sum::Digest first = encode(model);
   secure_sum::Digest digest = first;
@@ -63,13 +63,13 @@ secure_sum::Digest UsedDigests::add_fresh(const Model& model, std::uint64_t salt
 }
 
 void UsedDigests::save(CheckpointWriter& writer, Round version) const {
-  const auto count = std::ranges::count_if(uses_, [&](const Use& use) { return use.round <= version; });
+  const auto count = std::ranges::count_if(uses_, [&](const DigestUse& use) { return use.round <= version; });
   const auto bytes = std::as_bytes(std::span(uses_).first(static_cast<std::size_t>(count)));
   writer.add_text(kDigestsSection, std::string(reinterpret_cast<const char*>(bytes.data()), bytes.size()));
 }
 
 void UsedDigests::restore(const CheckpointReader& reader) {
-  const auto uses = reader.array<Use>(kDigestsSection);
+  const auto uses = reader.array<DigestUse>(kDigestsSection);
   uses_.assign(uses.begin(), uses.end());
 }
 

@@ -26,8 +26,8 @@ class UsedDigests {
 
   // Calls `encode` with the model, and then with copies in which one float differs in its last bits, until it
   // returns an unused digest. Adds that digest, and returns it. `salt` differs from sum to sum.
-  secure_sum::Digest add_fresh(const Model& model, std::uint64_t salt,
-                               const std::function<secure_sum::Digest(const Model&)>& encode);
+  secure_sum::Digest add_unused_digest(const Model& model, std::uint64_t salt,
+                                       const std::function<secure_sum::Digest(const Model&)>& encode);
 
   // Saves the digests, except those of rounds after `version`.
   void save(CheckpointWriter& writer, Round version) const;
@@ -35,13 +35,13 @@ class UsedDigests {
   void restore(const CheckpointReader& reader);
 
  private:
-  struct Use {
+  struct DigestUse {
     Round round;
     secure_sum::Digest digest;
   };
 
   Round round_ = 0;
-  std::vector<Use> uses_;  // the latest last
+  std::vector<DigestUse> uses_;  // the latest last
 };
 
 }  // namespace gossamer

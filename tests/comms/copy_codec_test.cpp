@@ -11,7 +11,7 @@ namespace {
 
 template <class Sent>
 Result<Sent> sent_as_copies(const Sent& message) {
-  return decode_copies_as<Sent>(encode_copies(1, message));
+  return decode_copy_message_as<Sent>(encode_copy_message(1, message));
 }
 
 CopyCommand command_of(std::vector<ShardOrder> orders) {
@@ -25,7 +25,7 @@ TEST(CopyCodec, KeepsEveryField) {
 
   const CopyRoster roster{{"", "ipc://a", std::string(kMaxAddressBytes, 'a')}};
   EXPECT_EQ(sent_as_copies(roster).value().addresses, roster.addresses);
-  EXPECT_EQ(encode_copies(1, roster, 5).header.client, 5);
+  EXPECT_EQ(encode_copy_message(1, roster, 5).header.client, 5);
 
   const std::vector<ShardOrder> orders(kOrdersPerFrame, {ShardOrder::Kind::add, 3, 4, 0.5});
   const CopyCommand command = sent_as_copies(command_of(orders)).value();
@@ -57,16 +57,17 @@ TEST(CopyCodec, RefusesValuesOutOfRange) {
 }
 
 TEST(CopyCodec, RefusesOtherMessagesAndCutOnes) {
-  EXPECT_FALSE(decode_copies(encode_orders(1, {})).ok());
-  const Frame frame = encode_copies(1, command_of({{}}));
-  EXPECT_FALSE(decode_copies_as<CopyDone>(frame).ok());
+  EXPECT_FALSE(decode_copy_message(encode_orders(1, {})).ok());
+  const Frame frame = encode_copy_message(1, command_of({{}}));
+  EXPECT_FALSE(decode_copy_message_as<CopyDone>(frame).ok());
   for (std::size_t size = 0; size < frame.payload.size(); ++size)
-    EXPECT_FALSE(decode_copies(make_frame(frame.header, {nullptr, frame.payload.bytes.first(size)})).ok());
+    EXPECT_FALSE(
+        decode_copy_message(make_frame(frame.header, {nullptr, frame.payload.bytes.first(size)})).ok());
 }
 
 TEST(CopyCodec, OnlySectionsAndStatesGetARange) {
   const auto passes = [](FrameType type) {
-    return check_header(for_range({{.type = type}, {}}, 2).header, 0).ok();
+    return check_header(tagged_with_range({{.type = type}, {}}, 2).header, 0).ok();
   };
   EXPECT_TRUE(passes(FrameType::section));
   EXPECT_TRUE(passes(FrameType::state));

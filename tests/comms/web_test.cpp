@@ -98,7 +98,7 @@ TEST(WebRelay, CarriesTheLastBytesOfAClosedEnd) {
   auto at_server =
       make_server_relay({"ws", "127.0.0.1", "*", "/"}, {}, ntohs(address.sin_port), std::chrono::minutes(2));
   const auto at_client = make_client_relay(parse_web_address("key", at_server->endpoint()), {});
-  ASSERT_EQ(getsockname(at_client->listener(), name, &size), 0);
+  ASSERT_EQ(getsockname(at_client->listening_descriptor(), name, &size), 0);
   ASSERT_EQ(connect(client, name, size), 0);
   const int server = accept(listener, nullptr, nullptr);
   std::string received(8, ' ');

@@ -36,7 +36,8 @@ FloatBuffer of_two_after_three(const std::map<std::string, std::string>& setting
                                std::initializer_list<float> values) {
   std::vector<FloatBuffer> states;
   for (const float value : values) std::fill_n(states.emplace_back(floats, value).begin(), kRingFloats, 7.0F);
-  return regrouped_state(ring_with_momentum(2, settings), ring_matrix(), {states.begin(), states.end()});
+  return state_for_new_peer_count(ring_with_momentum(2, settings), ring_matrix(),
+                                  {states.begin(), states.end()});
 }
 
 TEST(RegroupedPeers, TakeTheMeanOfResidualsAndMomentum) {

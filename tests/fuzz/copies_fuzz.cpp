@@ -25,8 +25,8 @@ Frame frame_of(const FrameHeader& header, Bytes payload) {
 
 void read_frames(const Options& options, Bytes bytes) {
   const Frame frame = frame_of({.type = FrameType::copies}, bytes);
-  if (const auto message = decode_copies(frame))
-    require(encode_copies(0, message.value()).header == frame.header);
+  if (const auto message = decode_copy_message(frame))
+    require(encode_copy_message(0, message.value()).header == frame.header);
 
   CopyRoutes routes(3);
   for (const std::byte byte : bytes) {
@@ -40,7 +40,7 @@ void read_frames(const Options& options, Bytes bytes) {
 
   HeldRange range(options, 1, model_of(std::vector<float>(kFloats, 1)), {});
   range.reset();
-  range.append(bytes);
+  range.append_snapshot_piece(bytes);
   try {
     range.start();
   } catch (const RunError&) {
@@ -69,12 +69,12 @@ FloatBuffer model_in(HeldRange& range) {
 // Ten bytes per step: its kind, the client, and a part's payload.
 void hold_range(const Options& options, Bytes script) {
   std::map<ClientId, bool> is_well;
-  const HeldRange::Answers answers{[](const Frame&, bool) {},
-                                   [&](const CopyNotice& notice) { is_well[notice.client] = notice.well; }};
+  const HeldRange::Callbacks answers{[](const Frame&, bool) {},
+                                     [&](const CopyNotice& notice) { is_well[notice.client] = notice.well; }};
   const auto started = [&](Bytes snapshot) {
     auto range = std::make_unique<HeldRange>(options, 1, model_of(std::vector<float>(kFloats, 1)), answers);
     range->reset();
-    range->append(snapshot);
+    range->append_snapshot_piece(snapshot);
     range->start();
     return range;
   };

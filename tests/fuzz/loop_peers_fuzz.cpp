@@ -51,7 +51,7 @@ void meet(std::span<const std::uint8_t> rest) {
                                                     {},
                                                     {},
                                                     {{{peer, b}, {item[2] / 64}}}}));
-        say(membership::encode(0, membership::Waiting{peer, item[4] > 127}));
+        say(membership::encode(0, membership::LoopBlocked{peer, item[4] > 127}));
         break;
       case 2:
         say(membership::encode(0, membership::Vote{peer, a, b, item[3] / 128U, c, terms}));

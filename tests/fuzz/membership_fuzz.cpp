@@ -53,7 +53,8 @@ Frame frame_of(std::span<const std::uint8_t> item, std::span<const std::uint8_t>
     case 1:
       return encode(0, Vote{client, number, state.step, state.hash});
     case 2:
-      return flags == 0 ? encode(0, client, Call{}) : encode(0, client, Shrunk{state, {{{client, other}}}});
+      return flags == 0 ? encode(0, client, CallForReady{})
+                        : encode(0, client, ShrunkQuorum{state, {{{client, other}}}});
     case 3:
       return encode(0, client, Membership{{number, {other, client}, {text, text}}, state, flags > 0});
     case 4:
@@ -70,7 +71,7 @@ Frame frame_of(std::span<const std::uint8_t> item, std::span<const std::uint8_t>
 
 // An item: kind, client, step, number, hash and flags, another client, length of the payload; the payload.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  Leader leader(kLeast, {0, 1}, static_cast<Majority>(size % 3));
+  Leader leader(kLeast, {0, 1}, static_cast<MajorityRule>(size % 3));
   Member member(0);
   for (std::span rest(data, size); rest.size() >= kItemBytes;) {
     const auto item = rest.first(kItemBytes);

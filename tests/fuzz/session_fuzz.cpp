@@ -114,7 +114,7 @@ class Line {
 
   void forge(std::deque<Frame>& frames, unsigned value) {
     has_forged_ = true;
-    Frame word = encode_session_word(static_cast<SessionWord>(1 + value % 5), kSession);
+    Frame word = encode_session_control(static_cast<SessionControl>(1 + value % 5), kSession);
     word.header.round = value / 5 % 7;
     word.header.sequence = value / 35;
     frames.push_front(std::move(word));
@@ -136,7 +136,7 @@ class Line {
     frames.pop_front();
     End& to = ends_.at(1 - from);
     if (!to.session.connection()) {
-      if (session_word(frame.header) != SessionWord::open) return reconnect();
+      if (session_control_of(frame.header) != SessionControl::open) return reconnect();
       to.session.attach(0);
     }
     const Result<bool> is_for_caller = to.session.handle_frame(frame);

@@ -40,7 +40,7 @@ TEST_F(Edge, TheLatestReferencesAreThoseOfTwoNeighboursWhoAreLeft) {
     const Compressed both = as_they_are(SharedFloats::of(FloatBuffer(kFloats, step)));
     EXPECT_TRUE(a_.references.exchange(other, both, both, *plain, a_.model).ok());
     FloatBuffer mean(kFloats);
-    a_.references.write_latest(mean, lost);
+    a_.references.write_mean_of_last_two(mean, lost);
     return mean.back();
   };
   EXPECT_EQ(latest_after(1, 1, {}), 2);

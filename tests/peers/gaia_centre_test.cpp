@@ -162,11 +162,11 @@ TEST_F(TwoCentres, AChangeTravelsOnceItIsSignificant) {
   // Round t sends a change above 0.25 / sqrt(t) of the value: 1/8 of 9/8 is less, 2/8 of 10/8 is more.
   FloatBuffer update(kCentreFloats, 0.0F);
   update[3] = kCentres / 8.0F;
-  EXPECT_EQ(sender.publish(update, own).payload.size(), 0U);
+  EXPECT_EQ(sender.apply_and_publish_update(update, own).payload.size(), 0U);
   EXPECT_EQ(own.values()[3], 1.125F);
   EXPECT_EQ(sender.residual()[3], 0.125F);
 
-  const Compressed second = sender.publish(update, own);
+  const Compressed second = sender.apply_and_publish_update(update, own);
   EXPECT_EQ(second.payload.size(), 8U);
   ASSERT_TRUE(receiver.apply_share({0, 1, 2, 0, second}, mirror).ok());
   EXPECT_TRUE(std::ranges::equal(mirror.values(), own.values()));

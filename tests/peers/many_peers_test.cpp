@@ -139,7 +139,7 @@ TEST(SharedFactors, AreEqualAfterALossAJoinAndARepeatedAttempt) {
     std::vector<Routes> routes;
     std::vector<CompressedMean*> means;
     for (std::size_t rank = 0; rank < peers.size(); ++rank) {
-      means.push_back(&peers[rank]->attempt(static_cast<Rank>(rank), static_cast<int>(peers.size())));
+      means.push_back(&peers[rank]->begin_attempt(static_cast<Rank>(rank), static_cast<int>(peers.size())));
       means.back()->begin(vectors[rank], 1, {round});
       routes.push_back(means.back()->routes());
     }
@@ -164,7 +164,7 @@ TEST(SharedFactors, AreEqualAfterALossAJoinAndARepeatedAttempt) {
   const FloatBuffer counted(peers[1]->residual().begin(), peers[1]->residual().end());
   attempt();
   peers.erase(peers.begin());
-  EXPECT_THAT(peers[0]->attempt(0, 2).left_out(), ::testing::ElementsAreArray(counted));
+  EXPECT_THAT(peers[0]->begin_attempt(0, 2).left_out(), ::testing::ElementsAreArray(counted));
   step();
   join();
   step();

@@ -83,7 +83,7 @@ class MeetingMembers : public ::testing::Test {
       const FrameHeader& header = message.frame.header;
       if (message.from != rank) continue;
       if (header.type == FrameType::show) asked.push_back("show " + std::to_string(header.round));
-      const auto order = membership::decode_order(message.frame).value_or(membership::Call{});
+      const auto order = membership::decode_order(message.frame).value_or(membership::CallForReady{});
       if (const auto* verdict = std::get_if<membership::Verdict>(&order))
         asked.push_back("verdict " + std::to_string(verdict->state.step));
     }

@@ -27,8 +27,8 @@ TEST(DistributedGaussian, ReferenceValuesHold) {
       {{5, 16, 0.9, 50}, 2, 1e-5, 1, 6, 0.003836018, 0.918057393, 6.760091, 4},
       {{1.5, 2, 0.75, 3}, 1, 1e-5, 1, 2.226456, 0.044909461, 3.027363681, 9.052770, 4}};
   for (const Row& row : rows) {
-    EXPECT_NEAR(rounded_norm(row.release.clip_norm, row.release.dimension), row.norm, 1e-6);
-    EXPECT_NEAR(summation_error(row.release.sigma, row.release.honest_clients), row.tau, 1e-9);
+    EXPECT_NEAR(norm_bound_after_rounding(row.release.clip_norm, row.release.dimension), row.norm, 1e-6);
+    EXPECT_NEAR(noise_summation_error(row.release.sigma, row.release.honest_clients), row.tau, 1e-9);
     EXPECT_NEAR(distributed_divergence(row.release, 2), row.divergence, 1e-9);
     const EpsilonAtOrder best = distributed_epsilon(row.release, row.rate, row.steps, row.delta);
     EXPECT_NEAR(best.epsilon, row.epsilon, 1e-6);

@@ -72,7 +72,7 @@ TEST(RandomRotation, KeepsTheNormFlattensAndIsUndoneAtAnySize) {
       RandomRotation(size, 1, 2).apply(values);
       EXPECT_NEAR(squared_length(values), 1, 1e-12);
       for (const double value : values)
-        ASSERT_LT(std::abs(value), 5 / std::sqrt(RandomRotation::window(size)));
+        ASSERT_LT(std::abs(value), 5 / std::sqrt(RandomRotation::window_size(size)));
       RandomRotation(size, 1, 2).undo(values);
       for (std::size_t i = 0; i < size; ++i) ASSERT_NEAR(values[i], input[i], 1e-14) << size;
     }
@@ -139,10 +139,10 @@ TEST(BoundedEncoding, ValuesBelowOneUnitAreKeptOnAverageAndKeysAreIndependent) {
   EXPECT_NEAR(std::inner_product(first.begin(), first.end(), second.begin(), 0.0), 400, 80);
 }
 
-TEST(VectorSurvey, FindsThePeakAndValuesThatAreNotFinite) {
-  EXPECT_EQ(survey_of(std::vector{1.0F, -3.0F, 2.0F}).peak, 3);
+TEST(VectorStatistics, FindsThePeakAndValuesThatAreNotFinite) {
+  EXPECT_EQ(statistics_of_vector(std::vector{1.0F, -3.0F, 2.0F}).peak, 3);
   for (const float value : {std::nanf(""), -std::numeric_limits<float>::infinity()})
-    EXPECT_FALSE(std::isfinite(survey_of(std::vector{3e38F, value, 1.0F}).peak));
+    EXPECT_FALSE(std::isfinite(statistics_of_vector(std::vector{3e38F, value, 1.0F}).peak));
 }
 
 TEST(Residues, RandomRoundingHasNoBias) {
@@ -205,7 +205,7 @@ TEST(NoisyEncoding, NoUpdateExceedsTheAccountedNorm) {
   ExactCoins coins(*source);
   for (const unsigned bits : {5U, 8U, 16U, 32U}) {
     const NoisyEncoding encoding({.values = 300, .bits = bits, .noise_multiplier = 0.2});
-    const double most = rounded_norm(encoding.release().clip_norm, 300);
+    const double most = norm_bound_after_rounding(encoding.release().clip_norm, 300);
     for (std::uint64_t round = 0; round < 200; ++round) {
       const auto update = peaked_update(300, round % 2 == 0 ? 2 : 1e38, round);
       const double norm =

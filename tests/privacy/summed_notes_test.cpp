@@ -25,14 +25,14 @@ TEST(SummedNames, AreAllRead) {
     const NamedMetrics metrics = numbered_names("dice_" + std::to_string(set) + "_", kMostNamedMetrics);
     const std::vector<std::uint64_t> totals = table_of(metrics);
     ASSERT_EQ(summed_named_metrics(totals), metrics);
-    ASSERT_FALSE(loses_named_metrics(totals));
+    ASSERT_FALSE(sum_omits_named_metrics(totals));
   }
 }
 
 TEST(SummedNames, ThatAreLeftOutAreNoticed) {
-  EXPECT_FALSE(loses_named_metrics(table_of({})));
-  EXPECT_TRUE(loses_named_metrics(table_of(numbered_names("m", kMostNamedMetrics + 1))));
-  EXPECT_TRUE(loses_named_metrics(table_of(numbered_names("m", 200))));
+  EXPECT_FALSE(sum_omits_named_metrics(table_of({})));
+  EXPECT_TRUE(sum_omits_named_metrics(table_of(numbered_names("m", kMostNamedMetrics + 1))));
+  EXPECT_TRUE(sum_omits_named_metrics(table_of(numbered_names("m", 200))));
 }
 
 }  // namespace

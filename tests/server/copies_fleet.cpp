@@ -56,7 +56,7 @@ std::string name_of_frame(const Frame& frame) {
       {FrameType::section, "section"}};
   static const std::vector<std::string> messages{"registration", "roster", "order", "done", "notice"};
   const FrameType type = frame.header.type;
-  if (type == FrameType::copies) return messages.at(decode_copies(frame).value().index());
+  if (type == FrameType::copies) return messages.at(decode_copy_message(frame).value().index());
   return names.contains(type) ? names.at(type) : "other";
 }
 
@@ -252,7 +252,7 @@ void Fleet::hear(Network::Wire& wire, const Network::Port& from, const Network::
   if (tamper && type == FrameType::update && to.node > 0)
     tamper(to.node, wire.listener.coming.back().value().frame);
   std::string kind = role_of(from.node) + ' ' + name_of_frame(frame) + ' ';
-  if (const auto decoded = decode_copies_as<CopyCommand>(frame)) {
+  if (const auto decoded = decode_copy_message_as<CopyCommand>(frame)) {
     const auto command = decoded.value().kind;
     if (command == CopyCommand::Kind::carry_out) holders_[static_cast<std::size_t>(to.node)].is_whole = true;
     if (command == CopyCommand::Kind::snapshot) ++snapshots;
@@ -267,7 +267,7 @@ bool Fleet::can_lose(int shard) const {
   if (shard == 0) return first_ != nullptr && first_->is_open;
   ShardSet rest = 0;
   for (std::size_t other = 1; other < holders_.size(); ++other) {
-    if (std::cmp_not_equal(other, shard) && holders_[other].is_whole) rest |= only_shard(other);
+    if (std::cmp_not_equal(other, shard) && holders_[other].is_whole) rest |= set_of_one_shard(other);
   }
   const Network::Port* const port = holders_[static_cast<std::size_t>(shard)].port;
   return port != nullptr && port->is_open && !CopyPlan(holders_.size()).lost_range(rest);

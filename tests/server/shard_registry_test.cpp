@@ -27,7 +27,7 @@ class RegisteredShards : public ::testing::TestWithParam<bool> {
     return {from, encode_hello(0, id_of_shard(options_, 1), content, 1)};
   }
   static Message registration(bool has_copies, const std::string& address = "tcp://there:1") {
-    return {kRank, has_copies ? encode_copies(0, CopyRegistration{address, 5})
+    return {kRank, has_copies ? encode_copy_message(0, CopyRegistration{address, 5})
                               : encode_text(FrameType::address, 0, 0, address)};
   }
   void SetUp() override {
@@ -45,11 +45,11 @@ TEST_P(RegisteredShards, JoinWithTheirAddress) {
   EXPECT_EQ(transport_.count(FrameType::welcome, kRank), 1);
   EXPECT_EQ(registry_->present(), 0U);
   EXPECT_TRUE(reports<ShardRegistry::Joined>(registration(GetParam())));
-  EXPECT_EQ(registry_->present(), only_shard(1));
-  EXPECT_EQ(registry_->position_of(1), GetParam() ? 5U : 0U);
+  EXPECT_EQ(registry_->present(), set_of_one_shard(1));
+  EXPECT_EQ(registry_->log_position_of(1), GetParam() ? 5U : 0U);
   EXPECT_THAT(registry_->addresses(), ::testing::ElementsAre("", "tcp://there:1", ""));
-  EXPECT_THAT(registry_->addresses(only_shard(2)), ::testing::ElementsAre("", "", ""));
-  EXPECT_TRUE(reports<ShardRegistry::ShardFrame>(Message{kRank, encode_copies(0, CopyDone{})}));
+  EXPECT_THAT(registry_->addresses(set_of_one_shard(2)), ::testing::ElementsAre("", "", ""));
+  EXPECT_TRUE(reports<ShardRegistry::ShardFrame>(Message{kRank, encode_copy_message(0, CopyDone{})}));
   EXPECT_TRUE(reports<ShardRegistry::NotFromShard>(Message{kRank + 1, registration(GetParam()).frame}));
 }
 

@@ -43,7 +43,7 @@ class LoopMeetings : public ::testing::Test {
   }
   void leave(ClientId peer) { say(peer, encode_text(FrameType::leave, 0, peer, "done")); }
   void waits(ClientId peer, bool is_blocked = true) {
-    say(peer, membership::encode(0, membership::Waiting{peer, is_blocked}));
+    say(peer, membership::encode(0, membership::LoopBlocked{peer, is_blocked}));
   }
   // The members answer a call, and their next membership gets a verdict.
   void step_with(const std::vector<ClientId>& members) {
@@ -108,7 +108,7 @@ TEST_F(LoopMeetings, FreshPeersDoNotBeginWithoutAll) {
   EXPECT_EQ(last_text(2), "a = 2 here, 1 at peer 0");
   lose(1);
   pass(59s);
-  EXPECT_EQ(orders<membership::Call>(0), 0);
+  EXPECT_EQ(orders<membership::CallForReady>(0), 0);
   pass(2s);
   EXPECT_EQ(last_text(0),
             "only 1 of data.clients = 3 peers are connected after client.server_timeout_s = 60");
@@ -119,7 +119,7 @@ TEST_F(LoopMeetings, ARestartedHostTakesTheStateOfThoseWhoHaveTrained) {
   pass(30s);
   come(2, true);
   pass(LoopMeeting::kGrace / 2);
-  EXPECT_EQ(orders<membership::Call>(0), 0);
+  EXPECT_EQ(orders<membership::CallForReady>(0), 0);
   pass(LoopMeeting::kGrace);
   ready(0, {0, 1});
   ready(2, {40, 9}, 3);
@@ -136,13 +136,13 @@ TEST_F(LoopMeetings, APeerOfAnOlderProtocolIsRefused) {
 }
 
 TEST_F(LoopMeetings, AllHearOnceThatTheLastMemberHasTheState) {
-  using membership::Copied;
+  using membership::StateCopied;
   begin();
-  for (const Copied& one : {Copied{0, 1}, Copied{1, 1}, Copied{1, 1}, Copied{2, 7}})
+  for (const StateCopied& one : {StateCopied{0, 1}, StateCopied{1, 1}, StateCopied{1, 1}, StateCopied{2, 7}})
     say(one.from, membership::encode(0, one));
-  EXPECT_EQ(orders<Copied>(0), 0);
-  for (int time = 0; time < 2; ++time) say(2, membership::encode(0, Copied{2, 1}));
-  for (const ClientId peer : {0, 1, 2}) EXPECT_EQ(orders<Copied>(peer), 1);
+  EXPECT_EQ(orders<StateCopied>(0), 0);
+  for (int time = 0; time < 2; ++time) say(2, membership::encode(0, StateCopied{2, 1}));
+  for (const ClientId peer : {0, 1, 2}) EXPECT_EQ(orders<StateCopied>(peer), 1);
 }
 
 TEST_F(LoopMeetings, APeerWithoutAModelIsSentAway) {
@@ -164,7 +164,7 @@ TEST_F(LoopMeetings, OneVeteranOutvotesTwoNewcomersAndTheSumDoesNotCount) {
   vote(2, 9, "lr = 2");
   vote(1, 0, "lr = 1");
   EXPECT_EQ(count(FrameType::finish, 0) + count(FrameType::finish, 1), 2);
-  EXPECT_TRUE(std::holds_alternative<membership::Call>(membership::decode_order(last(2)).value()));
+  EXPECT_TRUE(std::holds_alternative<membership::CallForReady>(membership::decode_order(last(2)).value()));
   EXPECT_EQ(orders<membership::Verdict>(2), 0);
 }
 
@@ -326,7 +326,8 @@ TEST_F(LoopMeetings, PeersThatCloseShrinkTheGroup) {
   begin();
   leave(0);
   leave(1);
-  EXPECT_EQ(std::get<membership::Shrunk>(membership::decode_order(last(2)).value()).quorum, Quorum{{{2}}});
+  EXPECT_EQ(std::get<membership::ShrunkQuorum>(membership::decode_order(last(2)).value()).quorum,
+            Quorum{{{2}}});
   step_with({2});
   EXPECT_EQ(orders<membership::Verdict>(2), 1);
 }

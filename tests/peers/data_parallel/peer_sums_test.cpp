@@ -50,7 +50,7 @@ class LeavingPeers : public ::testing::Test {
       return FloatBuffer{4, 2};
     };
     peers_.at(id).emplace(options, PeerSums::Layouts{}, settings,
-                          PeerSums::Caller{read_state, [] { return true; }});
+                          PeerSums::Callbacks{read_state, [] { return true; }});
   }
 
   std::deque<Options> options_;

@@ -43,7 +43,7 @@ class ServerLife final : public VersionedModel {
     }
   }
   bool can_go_on_after(Round round) const { return earlier_.can_continue_at(round, version_); }
-  void go_on_after(Round round) { version_ = earlier_.record_again(round, *this, keeper_); }
+  void go_on_after(Round round) { version_ = earlier_.record_rounds_before(round, *this, keeper_); }
   // The best round by the summary and by its file, and the number of recorded rounds.
   std::array<Round, 3> finish() {
     const RunSummary summary = keeper_.finish(*this, "signal");

@@ -59,7 +59,7 @@ TEST_F(HostedMembers, OnlyANewAttemptDismissesAPeer) {
 TEST_F(HostedMembers, ALeaveIsNoLossAndAnInvalidAnswerExpels) {
   host_.handle_frame(encode_text(FrameType::leave, 0, 0, "done"));
   host_.handle_frame(encode_signal(FrameType::ready, 0, 1));
-  EXPECT_EQ(host_.peers(), 1);
+  EXPECT_EQ(host_.peer_count(), 1);
   host_.handle_frame(make_frame({.type = FrameType::membership, .client = 1}, {}));
   EXPECT_THAT(calls_, ::testing::ElementsAre("left 0", "expel", "lost 1"));
 }

@@ -89,7 +89,7 @@ TEST(Memberships, ASumWithDifferentBitsDoesNotCount) {
   Leader leader = leader_of_three();
   const auto actions = all_vote(leader, 6);
   EXPECT_THAT(orders_in<Verdict>(actions), IsEmpty());
-  EXPECT_EQ(orders_in<Call>(actions).size(), 3U);
+  EXPECT_EQ(orders_in<CallForReady>(actions).size(), 3U);
 }
 
 TEST(Memberships, AVerdictWaitsUntilItIsAllowed) {
@@ -139,7 +139,7 @@ TEST(Memberships, ALatecomerCannotReplaceTheStateThatTheDriverHandsOut) {
 Member member_that_has_voted(ClientId id) {
   Member member(id);
   member.set_initial_state(kFirstState);
-  member.handle_order(Call{});
+  member.handle_order(CallForReady{});
   member.on_listening("here");
   member.handle_order(Membership{{1, {0, 1, 2}, {"a", "b", "c"}}, kFirstState});
   member.on_connected();
@@ -153,7 +153,7 @@ TEST(Memberships, TheStateOutlivesAVerdictThatReachedNobody) {
   for (const ClientId id : {0, 1, 2}) leader.peer_lost(id);
   Member member = member_that_has_voted(0);
   member.reconnected();
-  member.handle_order(orders_in<Call>(leader.add_peer(0)).at(0));
+  member.handle_order(orders_in<CallForReady>(leader.add_peer(0)).at(0));
   const Membership formed = orders_in<Membership>(leader.handle_answer(member.on_listening("there"))).at(0);
   EXPECT_FALSE(formed.copies);
   member.handle_order(formed);
@@ -169,9 +169,9 @@ TEST(Memberships, ANewLeaderCountsASumUnlessItCannotHaveHadAVerdict) {
     Leader::Actions actions;
     for (const ClientId id : {0, 1}) {
       Member member = member_that_has_voted(id);
-      if (was_called && id == 1) member.handle_order(Call{});
+      if (was_called && id == 1) member.handle_order(CallForReady{});
       member.reconnected();
-      member.handle_order(orders_in<Call>(leader.add_peer(id)).at(0));
+      member.handle_order(orders_in<CallForReady>(leader.add_peer(id)).at(0));
       actions = leader.handle_answer(decode_answer(encode(0, member.on_listening("there"))).value());
     }
     return orders_in<Membership>(actions).at(0).state;
@@ -197,7 +197,7 @@ TEST(Memberships, ThePeerThatAllBrokenLinksHaveInCommonIsExpelled) {
 TEST(Memberships, AMemberAppliesOnlyTheSumThatItHasVotedFor) {
   Member member(0);
   member.set_initial_state(kFirstState);
-  member.handle_order(Call{});
+  member.handle_order(CallForReady{});
   member.on_listening("here");
   member.handle_order(Membership{{4, {0}, {"here"}}, kFirstState});
   member.on_connected();
@@ -208,7 +208,7 @@ TEST(Memberships, AMemberAppliesOnlyTheSumThatItHasVotedFor) {
   member.handle_order(Verdict{4, {2, 9}});
   EXPECT_EQ(member.duty(), Member::Duty::wait);
   member.handle_order(Verdict{4, {1, 9}});
-  member.handle_order(Call{});
+  member.handle_order(CallForReady{});
   EXPECT_EQ(member.duty(), Member::Duty::apply);
   member.on_applied();
   EXPECT_EQ(member.duty(), Member::Duty::listen);
@@ -217,7 +217,7 @@ TEST(Memberships, AMemberAppliesOnlyTheSumThatItHasVotedFor) {
 TEST(Memberships, AMemberKeepsTheQuorumOfItsOwnState) {
   Member member(0);
   member.set_initial_state(kFirstState);
-  member.handle_order(Call{});
+  member.handle_order(CallForReady{});
   member.on_listening("here");
   const Quorum before{{{0, 1, 2}, {0, 1}}};
   member.handle_order(Membership{{2, {0, 1}, {"a", "b"}}, kFirstState, false, before});
@@ -227,9 +227,9 @@ TEST(Memberships, AMemberKeepsTheQuorumOfItsOwnState) {
   EXPECT_EQ(Member(member).on_listening("here").quorum, before);
   member.on_summed(5);
   member.handle_order(Verdict{2, kFirstState.next(5)});
-  member.handle_order(Shrunk{kFirstState.next(5).next(5), {{{0}}}});
+  member.handle_order(ShrunkQuorum{kFirstState.next(5).next(5), {{{0}}}});
   EXPECT_EQ(Member(member).on_listening("here").quorum, (Quorum{{{0, 1}}}));
-  member.handle_order(Shrunk{kFirstState.next(5), {{{0}}}});
+  member.handle_order(ShrunkQuorum{kFirstState.next(5), {{{0}}}});
   EXPECT_EQ(member.on_listening("here").quorum, Quorum{{{0}}});
 }
 
@@ -243,7 +243,7 @@ TEST(Memberships, AnswersArriveAsTheyWereSent) {
   EXPECT_THAT(passed(Vote{1, 2, 3, 4, 5, "a = 1"}), FieldsAre(1, 2U, 3, 4U, 5, "a = 1"));
   EXPECT_THAT(passed(Introduction{1, 4, 3, 2, true, "a = 1", true, 9}),
               FieldsAre(1, 4, 3, 2, true, "a = 1", true, 9));
-  EXPECT_THAT(passed(Waiting{1, true}), FieldsAre(1, true));
+  EXPECT_THAT(passed(LoopBlocked{1, true}), FieldsAre(1, true));
 }
 
 TEST(Memberships, TheLongestTermsFitIntoAMessage) {
@@ -266,7 +266,7 @@ TEST(Memberships, InvalidOrdersAreRefused) {
                                    Membership{{1, {3, 0}, {"a"}}, kFirstState},
                                    Membership{{1, {3, 0}, {"", "a"}}, kFirstState},
                                    Membership{{1, {0}, {"a"}}, kFirstState, false, Quorum{{{0, -1}}}},
-                                   Shrunk{kFirstState, Quorum{{{0, INT64_MAX}}}},
+                                   ShrunkQuorum{kFirstState, Quorum{{{0, INT64_MAX}}}},
                                    Verdict{1, {INT64_MAX, 0}},
                                    Verdict{UINT64_MAX, {1, 0}}};
   for (std::size_t i = 0; i < invalid.size(); ++i)

@@ -138,7 +138,7 @@ class Story {
         damages_(draw(Leader::kAttempts)),
         restarts_(draw(3)),
         cuts_(draw(3)),
-        majority_(static_cast<membership::Majority>(draw(3))),
+        majority_(static_cast<membership::MajorityRule>(draw(3))),
         options_(draw_options()),
         compresses_(options_.text("compression.up") != "none"),
         topology_(topologies().make(options_)) {
@@ -483,7 +483,7 @@ class Story {
   std::map<std::string, int>& seen_;
   const int count_, least_, immortal_;
   int damages_, restarts_, cuts_;
-  const membership::Majority majority_;
+  const membership::MajorityRule majority_;
   const Options options_;
   const bool compresses_;
   std::vector<ParameterLayout> layouts_;  // one per mean

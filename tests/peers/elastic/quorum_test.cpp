@@ -47,9 +47,9 @@ TEST(Quorums, APeerThatHasLeftIsNotMissing) {
   Quorum quorum{{{0, 1, 2}, {0, 1}}};
   quorum.remove(0);
   EXPECT_EQ(missing_of(quorum, {1}), Ids{});
-  EXPECT_FALSE(quorum.has_ended());
+  EXPECT_FALSE(quorum.has_empty_membership());
   quorum.remove(1);
-  EXPECT_TRUE(quorum.has_ended());
+  EXPECT_TRUE(quorum.has_empty_membership());
 }
 
 }  // namespace

@@ -16,7 +16,7 @@ using ::testing::ElementsAreArray;
 class RepeatableMeans : public ::testing::TestWithParam<const char*> {
  protected:
   RepeatableMeans() {
-    compress(mean_.attempt(1, 3));
+    compress(mean_.begin_attempt(1, 3));
     mean_.commit();
     counted_.assign(mean_.residual().begin(), mean_.residual().end());
   }
@@ -38,14 +38,14 @@ class RepeatableMeans : public ::testing::TestWithParam<const char*> {
 
 TEST_P(RepeatableMeans, ARepetitionBeginsWithTheResidualThatCounted) {
   ASSERT_GT(std::ranges::max(counted_), 0);
-  compress(mean_.attempt(1, 3));
+  compress(mean_.begin_attempt(1, 3));
   EXPECT_THAT(mean_.residual(), ElementsAreArray(counted_));
-  EXPECT_THAT(mean_.attempt(1, 3).left_out(), ElementsAreArray(counted_));
+  EXPECT_THAT(mean_.begin_attempt(1, 3).left_out(), ElementsAreArray(counted_));
 }
 
 TEST_P(RepeatableMeans, OnlyTheResidualOfAGatherMovesToAnotherPlace) {
   const bool gathers = GetParam() == std::string("gather");
-  const auto moved = mean_.attempt(0, 2).left_out();
+  const auto moved = mean_.begin_attempt(0, 2).left_out();
   if (gathers) {
     EXPECT_THAT(moved, ElementsAreArray(counted_));
   } else {
@@ -53,13 +53,13 @@ TEST_P(RepeatableMeans, OnlyTheResidualOfAGatherMovesToAnotherPlace) {
   }
   mean_.commit();
   EXPECT_EQ(mean_.residual().empty(), !gathers);
-  EXPECT_EQ(mean_.attempt(0, 1).routes().stages.size(), 0U);
+  EXPECT_EQ(mean_.begin_attempt(0, 1).routes().stages.size(), 0U);
 }
 
 TEST_P(RepeatableMeans, ARestoredResidualHasTheRightLengthOrNone) {
   EXPECT_FALSE(mean_.restore(FloatBuffer(3, 1.0F)).ok());
   EXPECT_TRUE(mean_.restore({}).ok());
-  EXPECT_THAT(mean_.attempt(1, 3).left_out(), Each(0));
+  EXPECT_THAT(mean_.begin_attempt(1, 3).left_out(), Each(0));
 }
 
 INSTANTIATE_TEST_SUITE_P(Forms, RepeatableMeans, ::testing::Values("gather", "reduce_scatter"));

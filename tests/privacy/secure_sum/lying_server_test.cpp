@@ -37,7 +37,7 @@ bool sum_reveals_first_client(bool by_another_model) {
     add_packed(sum, shape.bits, ByteSpan(masked).last(shape.bytes()));
     const Bytes answer = fleet.ask(client, forge(fleet, Step::unmask, {0, 1, 2})).value();
     Cursor in(behind_header(answer));
-    for (auto& points : shares) points.push_back({share_x(holder), in.get<Share>()});
+    for (auto& points : shares) points.push_back({share_x_coordinate(holder), in.get<Share>()});
   }
   for (Position owner = 0; owner < 3; ++owner) {
     Mask mask = own_mask(fleet.context(), fleet.contribution(fleet.id(owner)).model, owner,

@@ -45,11 +45,12 @@ TEST(Shamir, AThresholdOfSharesGivesTheSecretAndOneFewerDoesNot) {
     std::shuffle(holders.begin(), holders.end(), random);
     std::vector<Sharing::Point> points;
     for (const Position holder : std::span(holders).first(threshold))
-      points.push_back({share_x(holder), Sharing::evaluate(polynomial, share_x(holder))});
+      points.push_back(
+          {share_x_coordinate(holder), Sharing::evaluate(polynomial, share_x_coordinate(holder))});
     EXPECT_EQ(Sharing::combine(points), secret);
     points.pop_back();
     EXPECT_NE(Sharing::combine(points), secret);
-    EXPECT_NE(Sharing::evaluate(polynomial, share_x(0)), secret);
+    EXPECT_NE(Sharing::evaluate(polynomial, share_x_coordinate(0)), secret);
     EXPECT_NE(draw_polynomial(secret, threshold)[1], polynomial[1]);
   }
 }

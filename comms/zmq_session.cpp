@@ -69,7 +69,8 @@ bool Session::write(Wire& wire) {
 
 void Session::write_heartbeat(Wire& wire, const Frame& heartbeat) {
   if (!write(wire) || !connection_ || !may_send_) return;
-  // The last receipt may have vanished: libzmq drops a part whose flags say that it is a command.
+  // Repeat the last receipt, which can be lost without an error: if a flipped bit in its ZMTP header marks it
+  // as a protocol command, libzmq drops it.
   if (heartbeat_ack_ != received_ &&
       send_control_frame(wire, encode_session_control(SessionControl::receipt)))
     heartbeat_ack_ = received_;

@@ -104,7 +104,8 @@ class CalibrationPhase final : public RoundPhase {
     if (is_aware_) return view.round >= warmup_ && !is_calibrated();
     return view.last || (may_end_early_ && view.round % eval_every_ == 0);
   }
-  // Writes the ranges into the model. Needed after every round, since an update can change a companion.
+  // Writes the ranges into the model. Needed after every round, since an update can change them: they lie in
+  // companions, tensors that are not trained but are sent and averaged like parameters.
   void write_into_model(Server& server) const {
     if (std::ranges::equal(std::span(server.model()->values).subspan(offset_, ranges_.size()), ranges_))
       return;

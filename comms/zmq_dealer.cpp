@@ -101,7 +101,7 @@ class DealerWire final : public Wire {
         findings_.clear();
       } else {
         if (!route_has_failed() && event->kind != ZMQ_EVENT_DISCONNECTED && !connected_)
-          handshake_failed(*event);
+          handle_failed_handshake(*event);
         broken_ = true;
       }
     }
@@ -224,7 +224,7 @@ class DealerWire final : public Wire {
     return has_keys;
   }
 
-  void handshake_failed(const ZmqEvent& event) {
+  void handle_failed_handshake(const ZmqEvent& event) {
     if (event.kind == ZMQ_EVENT_HANDSHAKE_FAILED_AUTH)
       throw ConfigError("refused by the server at " + endpoint_ + ": this process's public key, " +
                         curve_pair_of(settings_.keys->secret_key).public_key +

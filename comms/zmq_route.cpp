@@ -41,7 +41,7 @@ AddressList resolve_host(std::string host, const std::string& port, int flags) {
   return {getaddrinfo(host.c_str(), port.c_str(), &hints, &first) == 0 ? first : nullptr, freeaddrinfo};
 }
 
-bool becomes_ready(const Descriptor& socket, decltype(pollfd::events) events) {
+bool wait_for_socket_events(const Descriptor& socket, decltype(pollfd::events) events) {
   constexpr int kPatienceMs = 500;
   pollfd item{socket.get(), events, 0};
   return ::poll(&item, 1, kPatienceMs) == 1;
@@ -53,16 +53,19 @@ int connect_with_timeout(const Descriptor& socket, const addrinfo& to) {
     return errno;
   int error = ETIMEDOUT;
   socklen_t length = sizeof error;
-  if (becomes_ready(socket, POLLOUT)) getsockopt(socket.get(), SOL_SOCKET, SO_ERROR, &error, &length);
+  if (wait_for_socket_events(socket, POLLOUT))
+    getsockopt(socket.get(), SOL_SOCKET, SO_ERROR, &error, &length);
   return error;
 }
 
 // Returns a server's first bytes. A ZeroMQ server speaks first; a web server only after a request.
 std::string read_first_bytes(const Descriptor& socket) {
   constexpr std::string_view kRequest = "HEAD / HTTP/1.0\r\n\r\n";
-  if (!becomes_ready(socket, POLLIN)) ::send(socket.get(), kRequest.data(), kRequest.size(), MSG_NOSIGNAL);
+  if (!wait_for_socket_events(socket, POLLIN))
+    ::send(socket.get(), kRequest.data(), kRequest.size(), MSG_NOSIGNAL);
   std::array<char, 16> bytes{};
-  const auto count = becomes_ready(socket, POLLIN) ? ::recv(socket.get(), bytes.data(), bytes.size(), 0) : 0;
+  const auto count =
+      wait_for_socket_events(socket, POLLIN) ? ::recv(socket.get(), bytes.data(), bytes.size(), 0) : 0;
   return {bytes.data(), count > 0 ? static_cast<std::size_t>(count) : 0};
 }
 

@@ -143,7 +143,7 @@ bool Session::drop_confirmed(Round received) {
 }
 
 // A flipped bit in a ZMTP length makes libzmq wait for up to 256 KiB, which heartbeats take an hour to fill.
-bool Session::is_stuck(std::uint64_t bytes_read) {
+bool Session::is_read_stuck(std::uint64_t bytes_read) {
   const std::uint64_t handshake = has_keys_ ? kCurveHandshake : kPlainHandshake;
   const bool is_beyond =
       stamp_ && bytes_read > handshake + position_ + static_cast<std::uint64_t>(stamp_->client);

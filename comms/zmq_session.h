@@ -35,7 +35,7 @@ class Session {
   // Returns whether both ends have sent `open` on the current connection.
   bool is_open() const noexcept { return is_open_; }
   // Returns how many connections were lost since anything last arrived.
-  int lost_connections() const noexcept { return breaks_; }
+  int losses_in_a_row() const noexcept { return breaks_; }
   // Returns how many messages the other end has not confirmed.
   std::size_t unconfirmed_count() const noexcept { return kept_.size(); }
 
@@ -50,10 +50,10 @@ class Session {
 
   // Takes a received frame, and returns whether it is for the caller. A fault makes the connection useless.
   Result<bool> handle_frame(const Frame& frame);
-  bool expects_message() const noexcept { return stamp_.has_value(); }
+  bool expects_stamped_message() const noexcept { return stamp_.has_value(); }
   // Returns whether libzmq waits for more bytes than the announced message has, at two calls in a row.
   // `bytes_read` counts all bytes read from the current connection.
-  bool is_stuck(std::uint64_t bytes_read);
+  bool is_read_stuck(std::uint64_t bytes_read);
 
   // Returns the bytes of the session's own frames and of repeated messages since the last call.
   std::uint64_t take_own_bytes() noexcept;

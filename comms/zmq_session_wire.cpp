@@ -100,7 +100,7 @@ class SessionWire final : public Wire {
   void report_losses(const Sink& sink) override {
     wire_->report_losses([&](Result<Message> item) { route_frame(std::move(item), sink); });
     const Clock::time_point now = Clock::now();
-    if (now >= next_check_) check_progress(now, sink);
+    if (now >= next_check_) check_for_stuck_reads(now, sink);
     for (const auto& [rank, until] : std::map(broken_)) {
       if (now >= until && !extend_wait_for_needed_peer(rank, now - until)) end_session(rank);
     }
@@ -251,7 +251,7 @@ class SessionWire final : public Wire {
     Peer& peer = peers_.at(rank);
     const Result<bool> is_for_caller = peer.session.handle_frame(message.frame);
     if (!is_for_caller) return replace_connection(rank, is_for_caller.fault().reason, sink);
-    if (message.frame.header.type == FrameType::chunk || peer.session.expects_message()) {
+    if (message.frame.header.type == FrameType::chunk || peer.session.expects_stamped_message()) {
       owed_receipts_.insert(rank);
       receipts_at_ = std::min(receipts_at_, Clock::now() + kReceiptDelay);
     } else {
@@ -291,8 +291,8 @@ class SessionWire final : public Wire {
     Peer& peer = peers_.at(rank);
     peer.session.detach();
     broken_.try_emplace(rank, Clock::now() + limits_.resume_timeout);
-    if (peer.session.lost_connections() <= kMostBreaks) return true;
-    const std::string times = " " + std::to_string(peer.session.lost_connections()) + " times in a row";
+    if (peer.session.losses_in_a_row() <= kMostBreaks) return true;
+    const std::string times = " " + std::to_string(peer.session.losses_in_a_row()) + " times in a row";
     if (!peer.damage.empty()) sink(Fault{FaultKind::malformed, peer.damage + "," + times, rank});
     peer.loss = "the connection broke" + times + (peer.damage.empty() ? "" : ": " + peer.damage);
     end_session(rank);
@@ -310,13 +310,13 @@ class SessionWire final : public Wire {
     broken_.erase(rank);
   }
 
-  void check_progress(Clock::time_point now, const Sink& sink) {
+  void check_for_stuck_reads(Clock::time_point now, const Sink& sink) {
     next_check_ = now + kStuckInterval;
     std::vector<Rank> stuck;
     for (auto& [rank, peer] : peers_) {
       const auto connection = peer.session.connection();
-      if (connection && peer.session.expects_message() &&
-          peer.session.is_stuck(wire_->bytes_read(*connection)))
+      if (connection && peer.session.expects_stamped_message() &&
+          peer.session.is_read_stuck(wire_->bytes_read(*connection)))
         stuck.push_back(rank);
     }
     for (const Rank rank : stuck) replace_connection(rank, "a message is longer than it was announced", sink);

@@ -62,14 +62,14 @@ std::string sole_name_of_cell(std::span<const std::uint64_t> cell) {
                                                                                           : std::string();
 }
 
-struct ReadNames {
+struct DecodedMetrics {
   NamedMetrics metrics;
   bool is_complete = true;
 };
 
-ReadNames read_names(std::span<const std::uint64_t> totals) {
+DecodedMetrics decode_metric_table(std::span<const std::uint64_t> totals) {
   std::vector<std::uint64_t> table(totals.begin(), totals.end());
-  ReadNames read;
+  DecodedMetrics read;
   // Each decoded name empties a cell, so honest clients' names need at most one pass per cell.
   bool has_found = true;
   for (std::size_t pass = 0; std::exchange(has_found, false) && pass < kNameRows * kNameColumns; ++pass) {
@@ -102,11 +102,11 @@ void append_named_metrics(const NamedMetrics& metrics, std::vector<std::uint64_t
 }
 
 NamedMetrics summed_named_metrics(std::span<const std::uint64_t> totals) {
-  return read_names(totals).metrics;
+  return decode_metric_table(totals).metrics;
 }
 
 bool sum_omits_named_metrics(std::span<const std::uint64_t> totals) {
-  return !read_names(totals).is_complete;
+  return !decode_metric_table(totals).is_complete;
 }
 
 SummedNotes::SummedNotes(const Options& options)
@@ -135,7 +135,7 @@ SummedNotes::Sums SummedNotes::read(std::span<const std::uint64_t> totals) const
     const auto weighted_steps = static_cast<double>(kNoteNumber.read_sum(totals));
     if (examples > 0 && weighted_steps > 0) sums.denominator = examples * (examples / weighted_steps);
   }
-  ReadNames read = read_names(totals);
+  DecodedMetrics read = decode_metric_table(totals);
   sums.named = std::move(read.metrics);
   sums.loses_names = !read.is_complete;
   return sums;

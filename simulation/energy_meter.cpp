@@ -35,7 +35,7 @@ class MeteredCoordinator final : public WrappingCoordinator {
 
 }  // namespace
 
-Seconds EnergyMeter::Span::before(Seconds end) const {
+Seconds EnergyMeter::TimeSpan::before(Seconds end) const {
   return end >= begin + seconds ? seconds : std::max(0.0, end - begin);
 }
 
@@ -53,7 +53,7 @@ void EnergyMeter::asked(Work work, ClientId client, Round round, Seconds now) {
 
 void EnergyMeter::downloads(Work work, std::size_t bytes, Seconds begin, Seconds here) {
   if (!work_.contains(work)) return;
-  Timeline& line = work_.at(work);
+  WorkTimeline& line = work_.at(work);
   const Seconds seconds = devices_.radio_seconds(bytes, line.client, line.round, false);
   line.begin = begin;
   line.download = {here - seconds, seconds};
@@ -62,7 +62,7 @@ void EnergyMeter::downloads(Work work, std::size_t bytes, Seconds begin, Seconds
 
 void EnergyMeter::trains(Work work, double samples, Seconds seconds) {
   if (!work_.contains(work)) return;
-  Timeline& line = work_.at(work);
+  WorkTimeline& line = work_.at(work);
   line.samples = samples;
   line.training.seconds = seconds;
 }
@@ -73,21 +73,21 @@ void EnergyMeter::exchanges(Work work, std::vector<RoundTrip> trips) {
 
 void EnergyMeter::uploads(Work work, std::size_t bytes, Seconds begin) {
   if (!work_.contains(work)) return;
-  Timeline& line = work_.at(work);
+  WorkTimeline& line = work_.at(work);
   line.upload = {begin, devices_.radio_seconds(bytes, line.client, line.round, true)};
 }
 
 void EnergyMeter::ended(Work work, Seconds end) {
   const auto found = work_.extract(work);
   if (!found) return;
-  const Timeline& line = found.mapped();
+  const WorkTimeline& line = found.mapped();
   const Seconds training = line.training.before(end);
   if (training > 0) {
     const double samples = line.samples * (training / line.training.seconds);
     charge(line.client, &Energy::computing_j, samples * devices_.energy(line.client).joules_per_sample());
   }
   charge_transfer(line.client, line.download, false, end);
-  const Seconds trips = charge_trips(line, end);
+  const Seconds trips = charge_round_trips(line, end);
   charge_transfer(line.client, line.upload, true, end);
   charge_waiting(line.client,
                  end - line.begin - line.download.before(end) - training - trips - line.upload.before(end));
@@ -159,7 +159,7 @@ void EnergyMeter::charge(ClientId client, double Energy::*part, double joules) {
 }
 
 // A transfer pays for its whole tail at once, less the part of the last tail that it cuts off.
-void EnergyMeter::charge_transfer(ClientId client, Span span, bool up, Seconds end) {
+void EnergyMeter::charge_transfer(ClientId client, TimeSpan span, bool up, Seconds end) {
   const Seconds seconds = span.before(end);
   if (seconds <= 0) return;
   const EnergyProfile& profile = devices_.energy(client);
@@ -171,14 +171,14 @@ void EnergyMeter::charge_transfer(ClientId client, Span span, bool up, Seconds e
              profile.tail_mw / 1000 * (profile.tail_s - cut_off));
 }
 
-Seconds EnergyMeter::charge_trips(const Timeline& line, Seconds end) {
+Seconds EnergyMeter::charge_round_trips(const WorkTimeline& line, Seconds end) {
   Seconds now = line.training.begin + line.training.seconds, busy = 0;
   for (const auto& [up, down] : line.trips) {
-    const Span question{now, devices_.radio_seconds(up, line.client, line.round, true)};
+    const TimeSpan question{now, devices_.radio_seconds(up, line.client, line.round, true)};
     now += devices_.upload_seconds(up, line.client, line.round) +
            devices_.download_seconds(down, line.client, line.round);
     const Seconds seconds = devices_.radio_seconds(down, line.client, line.round, false);
-    const Span answer{now - seconds, seconds};
+    const TimeSpan answer{now - seconds, seconds};
     charge_transfer(line.client, question, true, end);
     charge_transfer(line.client, answer, false, end);
     busy += question.before(end) + answer.before(end);

@@ -59,15 +59,15 @@ class EnergyMeter {
     Seconds radio_until = 0;  // the end of the radio's tail that is already charged
     std::int64_t retired = 0;
   };
-  struct Span {
+  struct TimeSpan {
     Seconds begin = 0, seconds = 0;
     Seconds before(Seconds end) const;
   };
-  struct Timeline {
+  struct WorkTimeline {
     ClientId client = 0;
     Round round = 0;
     Seconds begin = 0;
-    Span download, training, upload;
+    TimeSpan download, training, upload;
     double samples = 0;
     std::vector<RoundTrip> trips{};
   };
@@ -76,13 +76,13 @@ class EnergyMeter {
   Account& writable_account(ClientId client);
   bool is_empty(const Account& account) const;
   void charge(ClientId client, double Energy::*part, double joules);
-  void charge_transfer(ClientId client, Span span, bool up, Seconds end);
+  void charge_transfer(ClientId client, TimeSpan span, bool up, Seconds end);
   // Charges a work's round trips, and returns the seconds for which the radio was busy.
-  Seconds charge_trips(const Timeline& line, Seconds end);
+  Seconds charge_round_trips(const WorkTimeline& line, Seconds end);
   void charge_waiting(ClientId client, Seconds seconds);
 
   DeviceModel devices_;
-  std::map<Work, Timeline> work_;
+  std::map<Work, WorkTimeline> work_;
   std::map<ClientId, int> at_work_;      // open rounds per client; a late client may have two
   std::map<ClientId, Seconds> waiting_;  // since when each client waits for the round's end or new work
   std::map<ClientId, Account> accounts_;

@@ -40,14 +40,14 @@ std::string PeerLoop::run(PeerCoordinator& coordinator, RunKeeper& keeper,
       options_, coordinator, keeper, [this](ClientId, const Frame& frame) { handle_frame(frame); },
       [this] { return now_; });
   for (const ClientId client : all_clients(options_)) recorder_->join(client);
-  perform_all();
+  perform_queued_actions();
   for (bool stopped = false; !recorder_->end();) {
     if (!stopped && stop_requested()) {
       stopped = true;
       recorder_->stop();
     }
     lockstep_ ? advance_lockstep() : advance_async();
-    perform_all();
+    perform_queued_actions();
   }
   if (!recorder_->end()->success) throw RunError(recorder_->end()->reason);
   return recorder_->end()->reason;
@@ -63,7 +63,7 @@ void PeerLoop::queue_actions(PeerProtocol::Actions actions) {
 }
 
 // Performs the queued actions. The recorder's answer to one is queued behind the others.
-void PeerLoop::perform_all() {
+void PeerLoop::perform_queued_actions() {
   while (!actions_.empty() && !recorder_->end()) {
     PeerProtocol::Action action = std::move(actions_.front());
     actions_.pop_front();

@@ -34,7 +34,7 @@ class PeerLoop {
  private:
   void handle_frame(const Frame& frame);
   void queue_actions(PeerProtocol::Actions actions);
-  void perform_all();
+  void perform_queued_actions();
   void perform(const PeerProtocol::Train& work);
   void perform(PeerProtocol::Send& message);
   void perform(const PeerProtocol::Sum& sum) { sums_.push_back(sum); }

@@ -14,7 +14,7 @@ std::optional<std::size_t> CopyPlan::serving_holder_of(std::size_t range, ShardS
   return std::nullopt;
 }
 
-std::optional<std::size_t> CopyPlan::lost_range(ShardSet holders) const noexcept {
+std::optional<std::size_t> CopyPlan::first_range_without_holder(ShardSet holders) const noexcept {
   for (std::size_t range = 1; range < shards_; ++range) {
     if (!serving_holder_of(range, holders)) return range;
   }

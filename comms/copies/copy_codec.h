@@ -42,7 +42,7 @@ class CopyPlan {
   // Returns the holder that sends the range to clients; nothing if neither is among `holders`.
   std::optional<std::size_t> serving_holder_of(std::size_t range, ShardSet holders) const noexcept;
   // Returns the first range that none of `holders` holds, if any.
-  std::optional<std::size_t> lost_range(ShardSet holders) const noexcept;
+  std::optional<std::size_t> first_range_without_holder(ShardSet holders) const noexcept;
 
  private:
   std::size_t shards_;

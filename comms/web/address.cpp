@@ -22,7 +22,8 @@ std::string ip_bytes(const std::string& host) {
 }
 
 // Parses `rest`, the part of an address after "SCHEME://".
-std::optional<WebAddress> read_address(std::string scheme, std::string_view rest, const char* default_port) {
+std::optional<WebAddress> parse_after_scheme(std::string scheme, std::string_view rest,
+                                             const char* default_port) {
   const std::size_t slash = std::min(rest.find('/'), rest.size());
   const auto parts = split_host_and_port(in_lower_case(rest.substr(0, slash)), default_port);
   if (!parts) return std::nullopt;
@@ -107,7 +108,8 @@ WebAddress parse_web_address(const std::string& key, const std::string& text) {
   const std::string scheme = text.substr(0, end), rest = end == text.npos ? "" : text.substr(end + 3);
   if (rest.find('@') != std::string::npos)
     throw ConfigError(key + ": an address takes no user or password; those of a proxy go into HTTPS_PROXY");
-  if (auto address = read_address(scheme, rest, scheme == "wss" ? "443" : "80")) return *std::move(address);
+  if (auto address = parse_after_scheme(scheme, rest, scheme == "wss" ? "443" : "80"))
+    return *std::move(address);
   throw ConfigError(key + " = " + text + ": expected an address like wss://study.example.org/gossamer");
 }
 
@@ -121,7 +123,7 @@ std::optional<Proxy> proxy_for(const WebAddress& server, std::string_view proxy,
 
   if (in_lower_case(proxy).starts_with("http://")) proxy.remove_prefix(7);
   const std::size_t at = proxy.rfind('@');
-  const auto address = read_address("http", at == proxy.npos ? proxy : proxy.substr(at + 1), "80");
+  const auto address = parse_after_scheme("http", at == proxy.npos ? proxy : proxy.substr(at + 1), "80");
   if (!address || proxy.find("://") != proxy.npos)
     throw ConfigError("HTTPS_PROXY: expected http://HOST:PORT or http://USER:PASSWORD@HOST:PORT");
   return Proxy{*address, at == proxy.npos ? "" : percent_decoded(proxy.substr(0, at))};

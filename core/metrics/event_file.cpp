@@ -96,7 +96,7 @@ void add_scalars(const std::string& tag, const nlohmann::ordered_json& value, st
 }
 
 // Returns a round's event, built from its line in metrics.jsonl so that the two cannot differ.
-std::string round_record(const RoundMetrics& metrics, double origin) {
+std::string round_event_record(const RoundMetrics& metrics, double origin) {
   std::string summary;
   add_scalars({}, nlohmann::ordered_json::parse(to_json(metrics)), summary);
   return event_record(origin + metrics.wall_s, metrics.round, proto_bytes(kEventSummary, summary));
@@ -142,12 +142,12 @@ void EventFile::open(const RunFolder& folder, bool wanted) {
   std::string records =
       event_record(origin_, 0, proto_bytes(kEventFileVersion, "brain.Event:2")) +
       event_record(origin_, 0, proto_bytes(kEventSessionLog, proto_integer(kSessionStatus, kSessionStart)));
-  for (const RoundMetrics& metrics : history) records += round_record(metrics, origin_);
+  for (const RoundMetrics& metrics : history) records += round_event_record(metrics, origin_);
   file_->append(records);
 }
 
 void EventFile::add(const RoundMetrics& metrics) {
-  if (file_) file_->append(round_record(metrics, origin_));
+  if (file_) file_->append(round_event_record(metrics, origin_));
 }
 
 }  // namespace gossamer

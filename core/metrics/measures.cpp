@@ -41,7 +41,7 @@ class MacroAverage {
   int classes_ = 0;
 };
 
-void measure_classes(const Evaluation& evaluation, Measures& measures) {
+void add_class_measures(const Evaluation& evaluation, Measures& measures) {
   std::int64_t counted = 0;
   for (const ClassCounts& counts : evaluation.classes) counted += counts.examples;
   if (counted != evaluation.count) return;
@@ -70,7 +70,7 @@ void measure_classes(const Evaluation& evaluation, Measures& measures) {
   measures.average_precision = average_precision.value();
 }
 
-void measure_numbers(const NumberSums& sums, Measures& measures) {
+void add_regression_measures(const NumberSums& sums, Measures& measures) {
   if (sums.squares > 0) measures.r2 = 1 - sums.squared_errors / sums.squares;
   measures.rmse = std::sqrt(sums.squared_errors / sums.count);
   measures.mae = sums.absolute_errors / sums.count;
@@ -84,12 +84,12 @@ Measures measures_of(const Evaluation& evaluation) {
   if (evaluation.count == 0) return measures;
   if (evaluation.has_loss) measures.loss = evaluation.loss();
   if (evaluation.numbers.count == static_cast<double>(evaluation.count)) {
-    measure_numbers(evaluation.numbers, measures);
+    add_regression_measures(evaluation.numbers, measures);
   } else if (evaluation.has_accuracy) {
     measures.accuracy = evaluation.accuracy();
     if (evaluation.ranked == evaluation.count)
       measures.top5_accuracy = static_cast<double>(evaluation.in_top) / static_cast<double>(evaluation.count);
-    measure_classes(with_class_scores(evaluation), measures);
+    add_class_measures(with_class_scores(evaluation), measures);
   }
   return measures;
 }

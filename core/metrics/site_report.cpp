@@ -24,7 +24,7 @@ void put_leb128(ByteBuffer& bytes, std::uint64_t value) {
   bytes.push_back(static_cast<std::byte>(value));
 }
 
-void put_raw(ByteBuffer& bytes, std::span<const std::byte> more) {
+void put_raw_bytes(ByteBuffer& bytes, std::span<const std::byte> more) {
   for (const std::byte byte : more) bytes.push_back(byte);
 }
 
@@ -128,7 +128,7 @@ ByteBuffer SiteReport::encode() const {
   ByteBuffer bytes;
   const std::string_view cut = std::string_view(name).substr(0, kMostNameBytes);
   put_leb128(bytes, cut.size());
-  put_raw(bytes, std::as_bytes(std::span(cut.data(), cut.size())));
+  put_raw_bytes(bytes, std::as_bytes(std::span(cut.data(), cut.size())));
   const Evaluation scored = with_class_scores(evaluation);
   const ReportKind kind = report_kind(scored);
   const bool is_ranked = evaluation.ranked > 0 && evaluation.ranked == evaluation.count;
@@ -140,7 +140,7 @@ ByteBuffer SiteReport::encode() const {
   if (kind == ReportKind::numbers) {
     const NumberSums& sums = evaluation.numbers;
     const std::array values{sums.mean, sums.squares, sums.squared_errors, sums.absolute_errors};
-    put_raw(bytes, std::as_bytes(std::span(values)));
+    put_raw_bytes(bytes, std::as_bytes(std::span(values)));
     return bytes;
   }
   put_leb128(bytes, evaluation.classes.size());

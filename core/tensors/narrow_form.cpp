@@ -13,7 +13,7 @@
 namespace gossamer {
 namespace {
 
-bool is_at_most_one(const Options& options, const char* key) {
+bool is_setting_at_most_one(const Options& options, const char* key) {
   return options.schema().find(key) == nullptr || options.integer(key) <= 1;
 }
 
@@ -40,7 +40,7 @@ bool has_narrow_models(const Options& options, std::span<const TensorSpec> tenso
     return tensor.size > 0 && narrow_type(tensor) != TensorType::f32;
   };
   return std::ranges::any_of(tensors, has_16_bits) && std::ranges::all_of(tensors, &TensorSpec::travels) &&
-         has_parameter_server(options) && is_at_most_one(options, "pipeline.stages") &&
+         has_parameter_server(options) && is_setting_at_most_one(options, "pipeline.stages") &&
          setting_text_or(options, "compression.down", "none") == "none" && !has_secure_aggregation(options) &&
          setting_text_or(options, "pruning.method", "none") == "none" && !strategy_has(options, "extra");
 }
@@ -48,7 +48,7 @@ bool has_narrow_models(const Options& options, std::span<const TensorSpec> tenso
 bool has_narrow_updates(const Options& options, std::span<const TensorSpec> tensors) {
   return has_narrow_models(options, tensors) && !has_update_compressor(options) && !is_private_run(options) &&
          (options.schema().find("sync.mode") == nullptr || in_lockstep(options)) &&
-         is_at_most_one(options, "server.shards") &&
+         is_setting_at_most_one(options, "server.shards") &&
          setting_text_or(options, "attack.name", "none") == "none";
 }
 

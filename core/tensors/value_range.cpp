@@ -7,7 +7,7 @@ namespace gossamer {
 namespace {
 
 // Keeps a scale away from 0, since an inference runtime multiplies scales and divides by the product.
-float usable_scale(float scale) noexcept { return scale > 0 ? std::max(scale, 1e-12F) : 1; }
+float scale_away_from_zero(float scale) noexcept { return scale > 0 ? std::max(scale, 1e-12F) : 1; }
 
 }  // namespace
 
@@ -24,11 +24,13 @@ int Grid::quantize(float value) const noexcept {
 }
 
 Grid grid_of(const ValueRange& range) noexcept {
-  const float scale = usable_scale((range.high - range.low) / Grid::kLastLevel);
+  const float scale = scale_away_from_zero((range.high - range.low) / Grid::kLastLevel);
   return {scale, Grid{scale, 0}.quantize(-range.low)};
 }
 
-float weight_scale(float largest_magnitude) noexcept { return usable_scale(largest_magnitude / kMostWeight); }
+float weight_scale(float largest_magnitude) noexcept {
+  return scale_away_from_zero(largest_magnitude / kMostWeight);
+}
 
 TensorSpec range_tensor(const std::string& value) {
   return {std::string(kRangePrefix) + value, {2}, 0, 2, TensorRole::companion};

@@ -54,7 +54,7 @@ std::string from_utf16(std::string_view bytes, bool big_endian) {
 }
 
 // Converts carriage returns to newlines if the text has no newline.
-std::string_view with_newlines(std::string_view text, std::string& converted) {
+std::string_view with_cr_as_newline(std::string_view text, std::string& converted) {
   if (text.find('\n') != std::string_view::npos || text.find('\r') == std::string_view::npos) return text;
   std::string lines(text);
   std::ranges::replace(lines, '\r', '\n');
@@ -174,12 +174,12 @@ std::string_view without_inner_boms(std::string_view text, std::string& converte
   return converted;
 }
 
-std::string_view decoded_view(std::string_view bytes, std::string& converted) {
+std::string_view decoded_by_bom(std::string_view bytes, std::string& converted) {
   constexpr std::string_view kMark = "\xEF\xBB\xBF", kLittle = "\xFF\xFE", kBig = "\xFE\xFF";
-  if (bytes.starts_with(kMark)) return with_newlines(bytes.substr(kMark.size()), converted);
-  if (!bytes.starts_with(kLittle) && !bytes.starts_with(kBig)) return with_newlines(bytes, converted);
+  if (bytes.starts_with(kMark)) return with_cr_as_newline(bytes.substr(kMark.size()), converted);
+  if (!bytes.starts_with(kLittle) && !bytes.starts_with(kBig)) return with_cr_as_newline(bytes, converted);
   converted = from_utf16(bytes.substr(2), bytes.starts_with(kBig));
-  return with_newlines(converted, converted);
+  return with_cr_as_newline(converted, converted);
 }
 
 }  // namespace
@@ -209,12 +209,12 @@ bool is_utf8(std::string_view text) noexcept {
 
 std::string decoded_text(std::string_view bytes) {
   std::string converted;
-  return std::string(without_inner_boms(decoded_view(bytes, converted), converted));
+  return std::string(without_inner_boms(decoded_by_bom(bytes, converted), converted));
 }
 
 std::string_view plain_view(std::string_view bytes, std::string& converted) {
   const std::string_view text =
-      with_composed_accents(without_inner_boms(decoded_view(bytes, converted), converted), converted);
+      with_composed_accents(without_inner_boms(decoded_by_bom(bytes, converted), converted), converted);
   return without_full_width_letters(with_plain_blanks(text, converted), converted);
 }
 

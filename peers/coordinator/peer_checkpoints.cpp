@@ -15,7 +15,7 @@
 namespace gossamer {
 namespace {
 
-std::string state_name(ClientId client) { return "peer " + std::to_string(client); }
+std::string state_section_name(ClientId client) { return "peer " + std::to_string(client); }
 
 std::size_t count_peers_with_saved_state(const Options& options) {
   const std::int64_t peers = options.integer("data.clients");
@@ -106,7 +106,7 @@ std::optional<double> PeerCheckpoints::derive_model_from_states() {
 void PeerCheckpoints::save(CheckpointWriter& writer) const {
   writer.add_floats("model", model_->values);
   if (share_model_ && !has_own_state_) return;
-  for (const auto& [client, values] : states_) writer.add_floats(state_name(client), *values);
+  for (const auto& [client, values] : states_) writer.add_floats(state_section_name(client), *values);
 }
 
 void PeerCheckpoints::restore(const CheckpointReader& reader, const Options& options, Round version) {
@@ -127,18 +127,19 @@ void PeerCheckpoints::restore(const CheckpointReader& reader, const Options& opt
   // The digest has let another number of peers pass only for an all-reduce, whose checkpoint has all states.
   std::size_t stored = 0;
   while (share_model_ && membership::min_peers(options) == 0 &&
-         reader.has(state_name(static_cast<ClientId>(stored))))
+         reader.has(state_section_name(static_cast<ClientId>(stored))))
     ++stored;
   if (stored > 0 && stored != savers_) {
     std::vector<std::span<const float>> earlier(stored);
-    for (std::size_t i = 0; i < stored; ++i) earlier[i] = reader.floats(state_name(static_cast<ClientId>(i)));
+    for (std::size_t i = 0; i < stored; ++i)
+      earlier[i] = reader.floats(state_section_name(static_cast<ClientId>(i)));
     const auto common =
         std::make_shared<FloatBuffer>(state_for_new_peer_count(options, *model_->layout, earlier));
     for (ClientId client = 0; std::cmp_less(client, savers_); ++client) states_[client] = common;
   }
   for (ClientId client = 0; client < options.integer("data.clients"); ++client) {
-    if (!states_.contains(client) && reader.has(state_name(client)))
-      states_[client] = std::make_shared<FloatBuffer>(floats(state_name(client)));
+    if (!states_.contains(client) && reader.has(state_section_name(client)))
+      states_[client] = std::make_shared<FloatBuffer>(floats(state_section_name(client)));
   }
   has_all_states_ = states_.size() == savers_;
 }

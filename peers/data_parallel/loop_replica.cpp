@@ -25,7 +25,7 @@ struct PackedSizes {
 };
 
 // Returns the all-reduce's layout. For gradients it ends with a never-compressed flag per parameter tensor.
-ParameterLayout layout_of_sums(std::vector<TensorSpec> specs, bool is_local) {
+ParameterLayout all_reduce_layout(std::vector<TensorSpec> specs, bool is_local) {
   const std::int64_t parameters = std::ranges::count(specs, TensorRole::parameter, &TensorSpec::role);
   if (!is_local)
     specs.push_back(
@@ -54,7 +54,7 @@ LoopReplica::LoopReplica(const Options& options, bool is_local, const Model& mod
     : is_local_(is_local),
       is_plain_(!has_update_compressor(options) && !keeps_state(options)),
       declared_(model.data.size()),
-      layout_(layout_of_sums(model.tensors, is_local_)),
+      layout_(all_reduce_layout(model.tensors, is_local_)),
       first_anchored_(is_local_ ? 0 : layout_.parameter_count()),
       anchor_(layout_.size() - first_anchored_, 0.0F),
       input_(layout_.size() + (is_plain_ ? 1 : 0)),

@@ -111,7 +111,7 @@ void PeerSums::set_loop_blocked(bool waits) noexcept {
   waits_since_ = waits ? std::min(waits_since_.load(), Clock::now()) : Clock::time_point::max();
 }
 
-void PeerSums::report_waiting() {
+void PeerSums::report_loop_blocked() {
   const bool waits = waits_since_.load() < Clock::now() - 1s;  // so a fast step costs no frame
   if (std::exchange(is_known_to_wait_, waits) != waits) send_answer(membership::LoopBlocked{self_, waits});
 }
@@ -125,7 +125,7 @@ void PeerSums::leave(const std::string& reason) {
 }
 
 void PeerSums::handle_arrived_frames(Clock::time_point deadline) {
-  handshake_.is_welcome(self_) ? report_waiting() : send_hellos();
+  handshake_.is_welcome(self_) ? report_loop_blocked() : send_hellos();
   for (;; deadline = Clock::now()) {
     const Result<Message> received = transport_->receive(deadline);
     const Handshake::News news = handshake_.hear(received, Clock::now());
@@ -146,12 +146,12 @@ void PeerSums::handle_arrived_frames(Clock::time_point deadline) {
 
 void PeerSums::send_hellos() {
   if (host_ && host_->has_failed()) host_.reset();
-  if (!host_ && settings_.may_host && Clock::now() >= next_try_) try_to_host();
+  if (!host_ && settings_.may_host && Clock::now() >= next_try_) try_to_host_meeting();
   for (const auto& due : handshake_.due(Clock::now()))
     static_cast<void>(transport_->send(0, due.frame(hello_)));
 }
 
-void PeerSums::try_to_host() {
+void PeerSums::try_to_host_meeting() {
   next_try_ = Clock::now() + kRetryInterval;
   try {
     host_.emplace(settings_.meeting);

@@ -63,9 +63,9 @@ class PeerSums {
   void handle_arrived_frames(Clock::time_point deadline);
   membership::StateId initial_state_id(Round step) const noexcept;
   std::vector<RepeatableMean*> make_means(const Layouts& layouts);
-  void report_waiting();
+  void report_loop_blocked();
   void send_hellos();
-  void try_to_host();
+  void try_to_host_meeting();
   void handle_frame(const Frame& frame);
   void send_answer(membership::Answer answer);
 

@@ -73,14 +73,14 @@ Round EarlierRounds::record_rounds_before(Round round, const VersionedModel& che
 void EarlierRounds::discard() {
   rounds_.clear();
   best_ = {};
-  write_best(0, {});
+  write_best_model(0, {});
   remove_if_exists(metrics_file_);
 }
 
 void EarlierRounds::save_if_best(const RunKeeper& keeper, const VersionedModel& subject) {
   // If the best round is an earlier process's, its model is already in the file or the checkpoint.
   if (keeper.best_round() > best_round_ && keeper.best_round() == subject.version())
-    write_best(subject.version(), subject.model()->values);
+    write_best_model(subject.version(), subject.model()->values);
 }
 
 void EarlierRounds::remove_files() const {
@@ -88,7 +88,7 @@ void EarlierRounds::remove_files() const {
   remove_if_exists(metrics_file_);
 }
 
-void EarlierRounds::write_best(Round round, std::span<const float> model) {
+void EarlierRounds::write_best_model(Round round, std::span<const float> model) {
   CheckpointWriter writer;
   writer.add_pod("round", round);
   writer.add_floats("model", model);

@@ -30,7 +30,7 @@ class EarlierRounds {
   void remove_files() const;
 
  private:
-  void write_best(Round round, std::span<const float> model);
+  void write_best_model(Round round, std::span<const float> model);
 
   std::filesystem::path metrics_file_, best_file_;
   std::vector<RoundMetrics> rounds_;

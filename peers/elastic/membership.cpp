@@ -17,17 +17,17 @@ bool are_valid_counters(std::uint64_t number, Round step) {
   return number < kLargestCount && static_cast<std::uint64_t>(step) < kLargestCount;
 }
 
-bool is_id(ClientId id) { return id >= 0 && id <= std::numeric_limits<Rank>::max(); }
+bool is_valid_peer_id(ClientId id) { return id >= 0 && id <= std::numeric_limits<Rank>::max(); }
 
-bool are_ids(const Quorum& quorum) {
+bool has_valid_peer_ids(const Quorum& quorum) {
   return std::ranges::all_of(quorum.memberships,
-                             [](const auto& ids) { return std::ranges::all_of(ids, is_id); });
+                             [](const auto& ids) { return std::ranges::all_of(ids, is_valid_peer_id); });
 }
 
 // `peer` is the sender or the receiver.
 bool is_valid(const Ready& ready, ClientId /*peer*/) {
   return is_address(ready.address) && are_valid_counters(ready.number, ready.state ? ready.state->step : 0) &&
-         is_id(ready.suspect.value_or(0)) && are_ids(ready.quorum) &&
+         is_valid_peer_id(ready.suspect.value_or(0)) && has_valid_peer_ids(ready.quorum) &&
          (!ready.in_doubt || (ready.state && ready.in_doubt->step == ready.state->step + 1));
 }
 
@@ -49,15 +49,16 @@ bool is_valid(const Membership& formed, ClientId peer) {
   const LinkGroup& group = formed.group;
   const std::set<ClientId> ids(group.members.begin(), group.members.end());
   return group.number > 0 && are_valid_counters(group.number, formed.state.step) && ids.contains(peer) &&
-         ids.size() == group.members.size() && std::ranges::all_of(ids, is_id) && are_ids(formed.quorum) &&
-         group.addresses.size() == ids.size() && std::ranges::all_of(group.addresses, is_address);
+         ids.size() == group.members.size() && std::ranges::all_of(ids, is_valid_peer_id) &&
+         has_valid_peer_ids(formed.quorum) && group.addresses.size() == ids.size() &&
+         std::ranges::all_of(group.addresses, is_address);
 }
 
 bool is_valid(const Verdict& verdict, ClientId /*peer*/) {
   return are_valid_counters(verdict.number, verdict.state.step);
 }
 
-bool is_valid(const ShrunkQuorum& shrunk, ClientId /*peer*/) { return are_ids(shrunk.quorum); }
+bool is_valid(const ShrunkQuorum& shrunk, ClientId /*peer*/) { return has_valid_peer_ids(shrunk.quorum); }
 
 bool is_valid(const Warning& /*warning*/, ClientId /*peer*/) { return true; }
 

@@ -29,8 +29,8 @@ bool can_recompress(const Compressor& compressor) {
   return compressor.state_floats() == 0 || compressor.traits().telescopes || compressor.traits().fades;
 }
 
-std::vector<ParameterLayout> chunks_of(const Options& options, const ParameterLayout& layout,
-                                       const Topology& topology, int world_size, MeanForm form) {
+std::vector<ParameterLayout> chunk_layouts(const Options& options, const ParameterLayout& layout,
+                                           const Topology& topology, int world_size, MeanForm form) {
   if (form == MeanForm::stripes) return cut_into_stripes(options, layout, world_size);
   const bool scatter = form == MeanForm::reduce_scatter;
   const ShardPlan plan(layout, scatter ? routes_of_compressed_mean(topology, 0, world_size, form).chunks : 1);
@@ -50,7 +50,7 @@ bool can_recompress_chunks(const Options& options, const ParameterLayout& layout
 CompressedMeanCost payload_mean_cost(const Options& options, const ParameterLayout& layout,
                                      const Topology& topology, int world_size, MeanForm form) {
   CompressedMeanCost cost{form, 0, true};
-  for (const ParameterLayout& chunk : chunks_of(options, layout, topology, world_size, form)) {
+  for (const ParameterLayout& chunk : chunk_layouts(options, layout, topology, world_size, form)) {
     const auto payload = up_compressors().make(options, chunk)->payload_bytes();
     cost.known = cost.known && payload;
     cost.bytes += kMessagePrefixBytes + kWeightBytes + payload.value_or(chunk.size() * sizeof(float));
@@ -68,7 +68,7 @@ PayloadMean::PayloadMean(const Options& options, const ParameterLayout& layout, 
       migration_(std::make_shared<StateMigration>()),
       messages_(static_cast<std::size_t>(world_size)) {
   std::size_t begin = 0, state_floats = 0;
-  for (const ParameterLayout& chunk : chunks_of(options, layout, topology, world_size, form)) {
+  for (const ParameterLayout& chunk : chunk_layouts(options, layout, topology, world_size, form)) {
     chunks_.push_back({up_compressors().make(options, chunk), begin, chunk.size(), state_floats, 0});
     migration_->add(options, chunk, *chunks_.back().compressor);
     begin += chunk.size();

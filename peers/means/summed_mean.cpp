@@ -54,7 +54,7 @@ void multiply_by(std::span<float> values, float factor) {
 }
 
 // Returns a lossless compressor with the momentum correction of compression.up; null if there is none.
-std::unique_ptr<Compressor> make_momentum_only(Options options, const ParameterLayout& layout) {
+std::unique_ptr<Compressor> make_momentum_compressor(Options options, const ParameterLayout& layout) {
   options.set("compression.min_size", std::to_string(kMostModelValues + 1));
   auto compressor = up_compressors().make(options, layout);
   return compressor->state_floats() > 0 ? std::move(compressor) : nullptr;
@@ -67,7 +67,7 @@ class SummedMean final : public CompressedMean {
         routes_(std::move(routes)),
         first_stages_(routes_.stages.size() / (form == MeanForm::plain ? 1 : 2)),
         seed_(static_cast<std::uint64_t>(options.integer("run.seed"))),
-        momentum_(make_momentum_only(options, layout)),
+        momentum_(make_momentum_compressor(options, layout)),
         sums_{FloatBuffer(plan_.floats[0]), FloatBuffer(plan_.floats[1])} {
     std::size_t kept = momentum_ ? momentum_->state_floats() : 0;
     for (const SumPlan::Tensor& tensor : plan_.tensors) {

@@ -192,7 +192,7 @@ Number bisect_to_target(Number good, Number bad, const Keeps& keeps) {
   }
 }
 
-DistributedGaussian distributed_release(const AccountSettings& settings) {
+DistributedGaussian read_distributed_release(const AccountSettings& settings) {
   if (settings.has("noise_multiplier"))
     settings.refuse("noise_multiplier",
                     "not used with discrete_gaussian; expected " + settings.name("sigma"));
@@ -213,7 +213,7 @@ DistributedGaussian distributed_release(const AccountSettings& settings) {
 }
 
 AccountAnswer account_distributed(const AccountSettings& settings) {
-  DistributedGaussian release = distributed_release(settings);
+  DistributedGaussian release = read_distributed_release(settings);
   const AccountQuestion question = read_account_question(settings, "sigma");
   if (question.accountant != "rdp") settings.refuse("accountant", "expected rdp with discrete_gaussian");
   const Conversion conversion = question.conversion == "classic" ? Conversion::classic : Conversion::improved;

@@ -84,7 +84,7 @@ void pack_values(Bytes& out, std::span<const std::uint32_t> values, std::uint32_
   if (filled > 0) std::memcpy(next, &pending, (filled + 7) / 8);
 }
 
-void add_values(std::span<std::uint32_t> sum, std::uint32_t bits, ByteSpan packed) noexcept {
+void add_packed_values(std::span<std::uint32_t> sum, std::uint32_t bits, ByteSpan packed) noexcept {
   if (bits == 16) return add_words<std::uint16_t>(sum.data(), packed.data(), sum.size());
   if (bits == 32) return add_words<std::uint32_t>(sum.data(), packed.data(), sum.size());
   for (std::size_t i = 0, bit = 0; i < sum.size(); ++i, bit += bits) {
@@ -133,7 +133,7 @@ void put_masked(Bytes& out, std::span<const std::uint32_t> values, std::span<con
 
 void add_packed(Residues& sum, std::uint32_t bits, ByteSpan packed) noexcept {
   Cursor in(packed);
-  add_values(sum.values, bits, in.take(packed_bytes(sum.values.size(), bits)));
+  add_packed_values(sum.values, bits, in.take(packed_bytes(sum.values.size(), bits)));
   for (std::uint64_t& total : sum.totals) total += in.get<std::uint64_t>();
 }
 

@@ -15,7 +15,7 @@ Fault fault_about_client(const char* what, const Context& context, Position posi
 }
 
 // Sender and receiver are part of the key, so a box opens for no other pair, direction or sum.
-Key box_key(const Context& context, Position sender, Position receiver, const Key& shared) {
+Key share_encryption_key(const Context& context, Position sender, Position receiver, const Key& shared) {
   return Key{hash("share box", context.digest(), sender, receiver, shared.value)};
 }
 
@@ -148,8 +148,8 @@ Result<Bytes> SumClient::share_secrets(const Members& advertised, Cursor in) {
     }
     const std::optional<Key> shared = agree_on_key(Key{secrets.cipher_key}, advert.cipher_key);
     if (!shared) return fault_about_client("an invalid key", context, peer.position);
-    peer.inbound_key = box_key(context, peer.position, self, *shared).value;
-    encrypt(reply, box_key(context, self, peer.position, *shared), bytes_of(shares.value));
+    peer.inbound_key = share_encryption_key(context, peer.position, self, *shared).value;
+    encrypt(reply, share_encryption_key(context, self, peer.position, *shared), bytes_of(shares.value));
   }
   std::sort(keys.begin(), keys.end());
   if (std::adjacent_find(keys.begin(), keys.end()) != keys.end())

@@ -35,7 +35,7 @@ class CopyGate {
   std::optional<Message> next_released_message(ShardSet holders);
 
  private:
-  struct Work {
+  struct PendingWork {
     Round round = 0;
     std::uint64_t serving = 0;
     std::map<std::pair<std::size_t, std::size_t>, CopyNotice> notices{};  // by range and shard
@@ -50,7 +50,7 @@ class CopyGate {
   void recheck_all();
 
   CopyPlan plan_;
-  std::map<ClientId, Work> work_;
+  std::map<ClientId, PendingWork> work_;
   std::map<ClientId, HeldMessages> held_;
   std::set<ClientId> changed_;  // clients with news since next_released_message() last checked them
 };

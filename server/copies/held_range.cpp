@@ -13,7 +13,7 @@ namespace gossamer {
 namespace {
 
 // A client's pending work in a snapshot. The payload of its part, if any, is a separate section.
-struct SavedServing {
+struct SavedPendingWork {
   ClientId client;
   Round round;
   std::uint64_t serving;
@@ -21,7 +21,7 @@ struct SavedServing {
   std::uint64_t elements;
 };
 
-std::string section_of_part(ClientId client) { return "part " + std::to_string(client); }
+std::string part_section_name(ClientId client) { return "part " + std::to_string(client); }
 
 bool is_show_order(ShardOrder::Kind kind) {
   return kind >= ShardOrder::Kind::show_model && kind <= ShardOrder::Kind::show_end;
@@ -111,17 +111,17 @@ void HeldRange::match_part_to_work(ClientId client) {
 ByteBuffer HeldRange::snapshot() {
   CheckpointWriter writer;
   shard_->save(writer);
-  std::vector<SavedServing> servings;
+  std::vector<SavedPendingWork> servings;
   servings.reserve(work_.size());
   for (const auto& [client, work] : work_) {
     const FrameHeader part = work.part ? work.part->header : FrameHeader{};
     servings.push_back({client, work.round, work.serving, part.round, part.elements});
     if (!work.part) continue;
     const SharedBytes& payload = work.part->payload;
-    writer.add_stream(section_of_part(client), payload.size(),
+    writer.add_stream(part_section_name(client), payload.size(),
                       [payload](const auto& sink) { for_each_piece(payload, sink); });
   }
-  writer.add_array<SavedServing>("servings", servings);
+  writer.add_array<SavedPendingWork>("servings", servings);
   return writer.encode();
 }
 
@@ -130,10 +130,10 @@ void HeldRange::load() {
     const CheckpointReader reader(std::exchange(snapshot_, {}),
                                   "the copy of range " + std::to_string(range_));
     shard_->load(reader);
-    for (const SavedServing& saved : reader.array<SavedServing>("servings")) {
+    for (const SavedPendingWork& saved : reader.array<SavedPendingWork>("servings")) {
       work_[saved.client] = {saved.round, saved.serving};
-      if (!reader.has(section_of_part(saved.client))) continue;
-      const auto bytes = reader.section(section_of_part(saved.client));
+      if (!reader.has(part_section_name(saved.client))) continue;
+      const auto bytes = reader.section(part_section_name(saved.client));
       const FrameHeader header{.type = FrameType::update,
                                .round = saved.round_of_part,
                                .client = saved.client,

@@ -50,10 +50,10 @@ bool ReplicatedShards::wait_for_shards(Journal& journal, const std::function<boo
   const auto usable = [&] { return past ? up_to_date_shards(*past) : registry_.present(); };
   const auto latecomers = std::chrono::ceil<Clock::duration>(waits_.latecomers);
   auto remind_at = Clock::now() + latecomers, go_on_at = Clock::time_point::max();
-  while ((wanted & ~registry_.present()) != 0 || plan_.lost_range(registry_.present())) {
+  while ((wanted & ~registry_.present()) != 0 || plan_.first_range_without_holder(registry_.present())) {
     if (stop_requested()) return false;
     const auto now = Clock::now();
-    const bool suffices = resumes_ && !plan_.lost_range(usable());
+    const bool suffices = resumes_ && !plan_.first_range_without_holder(usable());
     go_on_at = suffices ? std::min(go_on_at, now + latecomers) : Clock::time_point::max();
     if (now >= go_on_at) break;
     if (now >= remind_at) {
@@ -70,7 +70,7 @@ bool ReplicatedShards::wait_for_shards(Journal& journal, const std::function<boo
     constexpr std::size_t kMostEarlyHellos = 4096;
     if (deferred_.size() > kMostEarlyHellos) deferred_.clear();
   }
-  if (past && !plan_.lost_range(usable())) {
+  if (past && !plan_.first_range_without_holder(usable())) {
     continue_after(*past);
   } else {
     if (past) log_info("the shards have not kept their ranges; going back to the last checkpoint");
@@ -121,7 +121,7 @@ void ReplicatedShards::handle_lost_shard(const ShardRegistry::Lost& lost) {
   gate_.forget_shard(lost.shard);
   if (rest == holders_ || is_broken_) return;
   losses_[lost.shard] = lost.reason;
-  if (const auto range = plan_.lost_range(rest)) {
+  if (const auto range = plan_.first_range_without_holder(rest)) {
     is_broken_ = true;
     std::vector<std::string> names;
     for (const std::size_t shard : plan_.holders_of(*range))
@@ -137,8 +137,8 @@ void ReplicatedShards::handle_lost_shard(const ShardRegistry::Lost& lost) {
 }
 
 void ReplicatedShards::admit_newcomers() {
-  for (const std::size_t shard : members_of(newcomers())) {
-    if ((newcomers() & set_of_one_shard(shard)) != 0) copy_ranges_to(shard);
+  for (const std::size_t shard : members_of(shards_not_yet_holding())) {
+    if ((shards_not_yet_holding() & set_of_one_shard(shard)) != 0) copy_ranges_to(shard);
   }
 }
 

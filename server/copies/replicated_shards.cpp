@@ -71,7 +71,7 @@ std::vector<std::vector<ShardSection>> ReplicatedShards::show(std::vector<ShardO
 Result<Message> ReplicatedShards::receive(Clock::time_point deadline) {
   for (;;) {
     const bool is_due = is_urgent_ || log_.unsent().size() >= kOrdersPerSync || announced_ != holders_ ||
-                        (can_copy_ && newcomers() != 0);
+                        (can_copy_ && shards_not_yet_holding() != 0);
     if (is_due && !is_broken()) {
       send_orders();
     } else if (auto message = is_broken() ? std::nullopt : gate_.next_released_message(holders_)) {
@@ -136,7 +136,7 @@ void ReplicatedShards::send_orders() {
   is_urgent_ = false;
   std::span<const ShardOrder> rest = orders;
   const auto begin = std::ranges::find(rest, ShardOrder::Kind::begin, &ShardOrder::kind);
-  if (begin != rest.end() && newcomers() != 0) {
+  if (begin != rest.end() && shards_not_yet_holding() != 0) {
     position_ = send_orders_from(holders_, position_, {rest.begin(), begin + 1});
     rest = {begin + 1, rest.end()};
     admit_newcomers();

@@ -73,7 +73,9 @@ class ReplicatedShards final : public ShardPort, public ForwardingTransport {
   void handle_lost_shard(const ShardRegistry::Lost& lost);
   void admit_newcomers();
   void copy_ranges_to(std::size_t shard);
-  ShardSet newcomers() const noexcept { return is_broken() ? 0 : registry_.present() & ~holders_; }
+  ShardSet shards_not_yet_holding() const noexcept {
+    return is_broken() ? 0 : registry_.present() & ~holders_;
+  }
 
   const std::uint64_t run_id_;
   const bool is_lockstep_, resumes_, ends_at_signal_;

@@ -48,7 +48,7 @@ std::vector<ChangedKey> keys_changed_since(const Options& options, const std::fi
   return changed;
 }
 
-std::string value_in_brief(const std::string& value) {
+std::string shortened_value(const std::string& value) {
   constexpr std::size_t kMostBytes = 60;
   if (value.empty()) return "\"\"";
   return value.size() <= kMostBytes ? value : value.substr(0, value.find_last_of(", ", kMostBytes)) + "...";
@@ -66,8 +66,8 @@ std::string refusal_to_resume(const Options& options, const RunFolder& folder) {
            ", which its config.ini does not have any more; resume it with the settings that it began with";
   std::vector<std::string> named;
   for (std::size_t i = 0; i < std::min(changed.size(), kMostKeys); ++i) {
-    named.push_back(changed[i].key + " = " + value_in_brief(changed[i].before) + ", not " +
-                    value_in_brief(changed[i].now));
+    named.push_back(changed[i].key + " = " + shortened_value(changed[i].before) + ", not " +
+                    shortened_value(changed[i].now));
   }
   if (changed.size() > kMostKeys) named.push_back(std::to_string(changed.size() - kMostKeys) + " more");
   const bool has_module =

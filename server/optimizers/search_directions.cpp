@@ -17,7 +17,7 @@ void add_multiple(std::span<double> sum, double factor, std::span<const double> 
   for (std::size_t i = 0; i < sum.size(); ++i) sum[i] += factor * term[i];
 }
 
-std::string pair_section(const char* part, std::size_t index) {
+std::string pair_section_name(const char* part, std::size_t index) {
   return std::string("line search ") + part + ' ' + std::to_string(index);
 }
 
@@ -79,16 +79,16 @@ void SearchDirections::add_pair(std::vector<double> step, std::vector<double> ch
 
 void SearchDirections::save(CheckpointWriter& writer) const {
   for (std::size_t i = 0; i < pairs_.size(); ++i) {
-    writer.add_array<double>(pair_section("step", i), pairs_[i].step);
-    writer.add_array<double>(pair_section("change", i), pairs_[i].change);
+    writer.add_array<double>(pair_section_name("step", i), pairs_[i].step);
+    writer.add_array<double>(pair_section_name("change", i), pairs_[i].change);
   }
 }
 
 void SearchDirections::restore(const CheckpointReader& reader, std::size_t size) {
   clear_pairs();
-  for (std::size_t i = 0; reader.has(pair_section("step", i)); ++i) {
-    const auto step = reader.array<double>(pair_section("step", i));
-    const auto change = reader.array<double>(pair_section("change", i));
+  for (std::size_t i = 0; reader.has(pair_section_name("step", i)); ++i) {
+    const auto step = reader.array<double>(pair_section_name("step", i));
+    const auto change = reader.array<double>(pair_section_name("change", i));
     if (step.size() != size || change.size() != size)
       throw FileError("checkpoint: the memory of the line search does not fit the model");
     add_pair({step.begin(), step.end()}, {change.begin(), change.end()});

@@ -23,7 +23,7 @@ struct FilterGroup {
   bool travels() const { return reader.travels() && std::ranges::all_of(vectors, &TensorSpec::travels); }
 };
 
-std::string module_of(const TensorSpec& tensor) { return tensor.name.substr(0, tensor.name.rfind('.')); }
+std::string module_name_of(const TensorSpec& tensor) { return tensor.name.substr(0, tensor.name.rfind('.')); }
 
 // Returns each layer's group. Built-in models list each weight before its bias and norm, and these before the
 // next layer. In a residual net only the first convolution of a block has a single reader.
@@ -41,7 +41,7 @@ std::vector<FilterGroup> filter_groups(const Options& options, const ParameterLa
     FilterGroup group{weight, {}, *reader};
     std::ranges::copy_if(all, std::back_inserter(group.vectors), [&](const TensorSpec& tensor) {
       return tensor.shape.size() == 1 && std::any_of(behind, reader, [&](const TensorSpec& own) {
-               return module_of(own) == module_of(tensor);
+               return module_name_of(own) == module_name_of(tensor);
              });
     });
     if (group.travels()) groups.push_back(std::move(group));

@@ -14,7 +14,7 @@ namespace {
 
 using secure_sum::Step;
 
-SharedBytes shared_message(secure_sum::Bytes message) {
+SharedBytes to_shared_bytes(secure_sum::Bytes message) {
   const auto held = std::make_shared<const secure_sum::Bytes>(std::move(message));
   return {held, *held};
 }
@@ -39,7 +39,7 @@ class PairwiseExchange final : public SumExchange {
     }
     if (stage_ == Stage::keys) {
       clients_ = std::move(answered);
-      if (!require_clients(name_of(step))) return;
+      if (!require_enough_clients(name_of(step))) return;
     }
     if (step == Step::mask) {
       stage_ = Stage::vectors;
@@ -58,11 +58,11 @@ class PairwiseExchange final : public SumExchange {
     Poll poll{WorkTerms::kSum};
     const std::vector<ClientId> asked = server_.asked();
     if (server_.step() == Step::advertise || server_.step() == Step::consistency) {
-      poll.questions.push_back({{0, shared_message(server_.question(asked.front()))}, asked});
+      poll.questions.push_back({{0, to_shared_bytes(server_.question(asked.front()))}, asked});
       return poll;
     }
     for (const ClientId client : asked)
-      poll.questions.push_back({{0, shared_message(server_.question(client))}, std::vector{client}});
+      poll.questions.push_back({{0, to_shared_bytes(server_.question(client))}, std::vector{client}});
     return poll;
   }
 
@@ -104,7 +104,7 @@ class TwoServerExchange final : public SumExchange {
   }
 
   SharedBytes expect_masked_vectors(const secure_sum::Digest& digest) override {
-    return shared_message(server_.emplace(context_, digest, roster_).invitation());
+    return to_shared_bytes(server_.emplace(context_, digest, roster_).invitation());
   }
 
  private:
@@ -113,7 +113,7 @@ class TwoServerExchange final : public SumExchange {
   std::optional<Fault> add(ClientId client, secure_sum::ByteSpan answer) override {
     return server_->take(client, answer);
   }
-  void on_vectors_closed() override { question_ = shared_message(server_->close().value()); }
+  void on_vectors_closed() override { question_ = to_shared_bytes(server_->close().value()); }
 
   secure_sum::Context context_;
   std::shared_ptr<const secure_sum::Roster> roster_;
@@ -155,7 +155,7 @@ std::optional<std::string> SumExchange::add_masked_vector(const CompressedUpdate
 void SumExchange::close_vectors(std::size_t least) {
   clients_ = std::move(survivors_);
   std::sort(clients_.begin(), clients_.end());
-  if (!require_clients("mask", least)) return;
+  if (!require_enough_clients("mask", least)) return;
   stage_ = Stage::unmasking;
   on_vectors_closed();
 }
@@ -165,7 +165,7 @@ void SumExchange::give_up(std::string reason) {
   failure_ = std::move(reason);
 }
 
-bool SumExchange::require_clients(const char* step, std::size_t least) {
+bool SumExchange::require_enough_clients(const char* step, std::size_t least) {
   least = std::max(least, least_survivors_);
   if (clients_.size() >= least) return true;
   give_up(std::string("step ") + step + ": " + std::to_string(clients_.size()) + " of " +

@@ -65,7 +65,7 @@ class SumExchange {
   void note_refusal(FailureCode code) noexcept { is_repeated_ |= code == FailureCode::answered_before; }
   void give_up(std::string reason);
   // Returns whether there are enough clients(), and gives the sum up if not.
-  bool require_clients(const char* step, std::size_t least = 0);
+  bool require_enough_clients(const char* step, std::size_t least = 0);
 
   Stage stage_;
   std::vector<ClientId> clients_;

@@ -9,7 +9,7 @@
 namespace gossamer {
 namespace {
 
-std::string subject_of_task(std::int64_t task) {
+std::string task_in_words(std::int64_t task) {
   if (task == WorkTerms::kMeasure) return "the features";
   return task == WorkTerms::kEvaluate ? "the evaluation" : "a trial point";
 }
@@ -100,7 +100,7 @@ class SummedPhase final : public RoundPhase {
   }
 
   Verdict give_up(const std::string& reason, RoundView& view) {
-    record_abandoned_sum(view, subject_of_task(poll_.task), reason);
+    record_abandoned_sum(view, task_in_words(poll_.task), reason);
     return phase_->handle_failed_sum(is_spent_, view);
   }
 

@@ -270,7 +270,7 @@ bool Fleet::can_lose(int shard) const {
     if (std::cmp_not_equal(other, shard) && holders_[other].is_whole) rest |= set_of_one_shard(other);
   }
   const Network::Port* const port = holders_[static_cast<std::size_t>(shard)].port;
-  return port != nullptr && port->is_open && !CopyPlan(holders_.size()).lost_range(rest);
+  return port != nullptr && port->is_open && !CopyPlan(holders_.size()).first_range_without_holder(rest);
 }
 
 void Fleet::kill(int shard) {

@@ -4,7 +4,7 @@ import ctypes
 import sys
 
 from . import errors
-from .library import decoded, encoded, library, texts
+from .library import decoded, encoded, library, c_string_array
 
 _USAGE = """usage: python -m gossamer COMMAND
 
@@ -17,7 +17,7 @@ _USAGE = """usage: python -m gossamer COMMAND
   audit FILE...         sums up sites' records, and checks them against a run's folder or a model"""
 
 
-def _words_and_settings(command: str, arguments: list[str]) -> tuple[list[str], list[str]]:
+def _split_arguments(command: str, arguments: list[str]) -> tuple[list[str], list[str]]:
     words: list[str] = []
     settings: list[str] = []
     while arguments:
@@ -43,7 +43,7 @@ def main() -> None:
         return print(_USAGE)
     output = ctypes.c_char_p()
     try:
-        words, settings = map(texts, _words_and_settings(command, arguments))
+        words, settings = map(c_string_array, _split_arguments(command, arguments))
         try:
             library().gossamer_command(encoded(command), words, len(words), settings, len(settings),
                                        ctypes.byref(output))

@@ -14,11 +14,11 @@ from .handle import Handle
 from .layout import Array, Layout
 from .log import logger
 from .requests import DECLARE, EVALUATE, FINISHED, TRAIN, Request, Result, checked_count
-from .staying import Stay
+from .staying import SiteRunRepeater
 from .work import Work
 
 
-def _place_of_loop() -> str:
+def _loop_exit_location() -> str:
     """Returns the line at which the caller of the calling generator has left its loop."""
     frame = sys._getframe(1).f_back
     return f" at {os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}" if frame else ""
@@ -43,7 +43,7 @@ class Client:
         """After the loop, the final model; `None` if the server was interrupted, or `model.send` is `none`."""
         self.stopped_by = ""
         """After the loop, the server's reason for the end of the run."""
-        self._open_handle, self._stay, self._finished = open_handle, Stay(), finished
+        self._open_handle, self._stay, self._finished = open_handle, SiteRunRepeater(), finished
         self._handle, self._own, self._examples, self._evaluate = open_handle(), model, examples, evaluate
         self._layout = None if model is None else adapters.describe(model, roles, has_clients=True)
         self._personal: Mapping[str, Array] = {}  # the personal tensors as last submitted
@@ -53,7 +53,7 @@ class Client:
         if self._has_begun:
             raise UsageError("this client has left its run; call gossamer.join() again")
         self._has_begun = True
-        return self._all_works()
+        return self._works_of_all_runs()
 
     def close(self) -> None:
         """Leaves the run. A loop that ends does this by itself."""
@@ -66,14 +66,14 @@ class Client:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _all_works(self) -> Generator[Work, None, None]:
+    def _works_of_all_runs(self) -> Generator[Work, None, None]:
         while True:
             with self._stay.run(), contextlib.closing(self._works_of_run()) as works:
                 for work in works:
                     try:
                         yield work
                     except GeneratorExit:  # Python does not show an iterator the exception of its loop
-                        self._fail_work(work, f"the loop was left{_place_of_loop()} before work.submit()")
+                        self._fail_work(work, f"the loop was left{_loop_exit_location()} before work.submit()")
                         raise
             if not self._stay.goes_on:
                 return
@@ -84,7 +84,7 @@ class Client:
         with self._handle as handle:
             while (request := handle.next()).task != FINISHED:
                 if request.task == DECLARE:
-                    self._stay.follow(handle)
+                    self._stay.read_stay_setting(handle)
                     self._declare_model(request)
                 elif request.task == EVALUATE and self._evaluate is not None:
                     with Work(request, handle) as work:

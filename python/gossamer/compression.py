@@ -10,7 +10,7 @@ from . import adapters, log
 from .config import Config, settings_of
 from .errors import UsageError
 from .layout import Array
-from .library import TensorTable, copied, library, texts
+from .library import TensorTable, copied, library, c_string_array
 from .requests import checked_count
 from .resources import Resource
 
@@ -42,7 +42,7 @@ class Compressor:
         self._layout = adapters.describe(model, roles)
         self._table = TensorTable(self._layout.sent)
         self._round = 0
-        settings, pointer = texts(settings_of([config, {"compression.up": method}])), ctypes.c_void_p()
+        settings, pointer = c_string_array(settings_of([config, {"compression.up": method}])), ctypes.c_void_p()
         self._c.gossamer_compressor_open(settings, len(settings), self._table.at(None), len(self._layout.sent),
                                          ctypes.byref(pointer))
         self._resource = Resource(self, pointer, self._c.gossamer_compressor_close)

@@ -25,7 +25,7 @@ def of_torch() -> dict[str, Any]:
     return {kind: module for kind, module in modules.items() if module and _is_available(module)}
 
 
-def has_started(module: Any) -> bool:
+def is_device_initialized(module: Any) -> bool:
     return not hasattr(module, "is_initialized") or module.is_initialized()
 
 
@@ -53,7 +53,7 @@ def device_fault() -> str:
     """Returns why a device in use cannot compute, or "". After a device-side assert it never will in this process."""
     try:
         for kind, module in of_torch().items():
-            for index in range(module.device_count() if has_started(module) else 0):
+            for index in range(module.device_count() if is_device_initialized(module) else 0):
                 if not hasattr(module, "memory_reserved") or module.memory_reserved(index):
                     sys.modules["torch"].ones(1, device=f"{kind}:{index}").item()
         if _jax_has_accelerator():
@@ -103,10 +103,10 @@ def _jax_array(rebuild: Any, arguments: tuple[Any, ...], sharding: bytes) -> Any
 
 class _ShardingPickler(pickle.Pickler):
     def reducer_override(self, value: Any) -> Any:
-        return reduced_for_jax(value)
+        return reduce_jax_array(value)
 
 
-def reduced_for_jax(value: Any) -> Any:
+def reduce_jax_array(value: Any) -> Any:
     """A pickler's reducer_override that keeps shardings. JAX's own pickle puts each array on the default device."""
     if not (jax := sys.modules.get("jax")):
         return NotImplemented

@@ -21,7 +21,7 @@ def model_evaluator(evaluate: Evaluate, model: Any) -> EvaluateClient:
     return lambda work: evaluate(work.arrays() if model is None else work.load(model))
 
 
-def answer_server(request: Request, handle: Handle, evaluate: EvaluateClient, interruption: Interruption) -> None:
+def evaluate_at_server(request: Request, handle: Handle, evaluate: EvaluateClient, interruption: Interruption) -> None:
     """Answers the server's own EVALUATE. An exception ends the run, and is raised."""
     if handle.called_off(request.id):
         return

@@ -13,7 +13,7 @@ from .config import Config, Value, catalogue, parse_app_value, parse_value, sett
 from .errors import NumberError, TensorError, UsageError
 from .layout import ROLES, TYPES, Array, Layout, Spec
 from .library import (CDecision, CLots, CMetric, COrder, CRequest, CResult, FixedArrays, TensorTable, copied, decoded,
-                      encoded, library, texts)
+                      encoded, library, c_string_array)
 from .masks import Masks
 from .requests import AGGREGATE, DECLARE, TRAIN, Request, Result
 from .resources import Resource
@@ -64,7 +64,7 @@ class Handle:
         """`role` is "join", "serve", or "simulate" with each client's `examples`."""
         self._c = library()
         log.start_buffering()
-        settings, pointer = texts(settings_of(config)), ctypes.c_void_p()
+        settings, pointer = c_string_array(settings_of(config)), ctypes.c_void_p()
         sizes = () if examples is None else ((ctypes.c_int64 * len(examples))(*examples), len(examples))
         getattr(self._c, f"gossamer_{role}")(settings, len(settings), evaluates, *sizes, ctypes.byref(pointer))
         self._resource = Resource(self, pointer, self._c.gossamer_close)
@@ -79,9 +79,9 @@ class Handle:
 
     def next(self, timeout_ms: int = WAIT_MS) -> Request:
         """Returns the next request, which is IDLE after the timeout, and forwards the library's log."""
-        return self.next_while(lambda: False, timeout_ms)[0]
+        return self.next_requests_while(lambda: False, timeout_ms)[0]
 
-    def next_while(self, has_more: Callable[[], object], timeout_ms: int = 0) -> list[Request]:
+    def next_requests_while(self, has_more: Callable[[], object], timeout_ms: int = 0) -> list[Request]:
         """Returns the next request, and further ones as long as the last is TRAIN and `has_more()` is true."""
         requests: list[Request] = []
 
@@ -205,7 +205,7 @@ class Handle:
     def fail(self, request: int, reason: str) -> None:
         self._resource.call(self._c.gossamer_fail, request, _encode_reason(reason))
 
-    def miss(self, request: int, error: str) -> None:
+    def report_missed_request(self, request: int, error: str) -> None:
         """Reports an error that costs the client this request only, unless it has too many in a row."""
         self._resource.call(self._c.gossamer_skip, request, _encode_reason(error), None, 0)
 

@@ -47,18 +47,18 @@ class Layout:
 
     def named(self, arrays: Iterable[Array]) -> dict[str, Array]:
         """Returns host arrays by name, as users see them: bfloat16 becomes float32."""
-        return {spec.name: widened(array) if spec.type == "bfloat16" else array
+        return {spec.name: bfloat16_to_float32(array) if spec.type == "bfloat16" else array
                 for spec, array in zip(self.sent, arrays)}
 
 
-def widened(bits: Array) -> Array:
+def bfloat16_to_float32(bits: Array) -> Array:
     """Converts the bits of bfloat16 to float32, exactly."""
     wide = bits.astype(np.uint32)
     wide <<= np.uint32(16)
     return wide.view(np.float32)
 
 
-def narrowed(values: Array) -> Array:
+def float32_to_bfloat16(values: Array) -> Array:
     """Rounds float32 to the bits of the nearest bfloat16, ties to even."""
     flat = values.reshape(-1)
     bits = flat.view(np.uint32)

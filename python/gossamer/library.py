@@ -179,7 +179,7 @@ def decoded(text: bytes) -> str:
     return text.decode(errors="replace")
 
 
-def texts(items: Sequence[str]) -> Any:
+def c_string_array(items: Sequence[str]) -> Any:
     return (c_char_p * len(items))(*map(encoded, items))
 
 

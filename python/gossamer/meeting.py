@@ -8,14 +8,14 @@ from collections.abc import Sequence
 
 from . import log
 from .errors import ConfigError, Error
-from .library import library, texts
+from .library import library, c_string_array
 from .resources import Resource
 
 
 def _serve(address: str, keys: Sequence[str]) -> None:
     c = library()
     log.start_buffering()
-    settings, pointer = texts([*keys, f"server.listen={address}"]), ctypes.c_void_p()
+    settings, pointer = c_string_array([*keys, f"server.listen={address}"]), ctypes.c_void_p()
     c.gossamer_meeting_open(settings, len(settings), ctypes.byref(pointer))
     resource = Resource(settings, pointer, c.gossamer_meeting_close)
     log.logger.info("the rendezvous listens at %s", address)

@@ -39,7 +39,7 @@ def read(model: object, layout: Layout, mask: Any) -> tuple[list[Array], dict[st
     try:
         arrays = adapters.read(model, layout)
     except TensorError:
-        if (smaller := adapters.smaller_layout(model, layout)) is None:
+        if (smaller := adapters.layout_of_smaller_model(model, layout)) is None:
             raise
         arrays = adapters.read(model, smaller)
     else:

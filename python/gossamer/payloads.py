@@ -18,7 +18,7 @@ _LENGTH_BYTES = 4
 _TYPES = {name: dtype for name, dtype in STORAGE.items() if name != "bfloat16"}
 
 
-def _is_key(key: object) -> bool:
+def _is_allowed_dict_key(key: object) -> bool:
     """Returns whether a value may be a dict key. Larger integers could be chosen so that their hashes collide."""
     return isinstance(key, str) or (isinstance(key, (int, np.integer)) and abs(int(key)) < 2 ** 64)
 
@@ -34,7 +34,7 @@ def _encode_value(value: Any, place: str, parts: list[Array]) -> Any:
     if isinstance(value, Mapping) and all(isinstance(key, str) for key in value):
         return {"dict": {key: _encode_value(item, f"{place}[{key!r}]", parts) for key, item in value.items()}}
     if isinstance(value, Mapping):
-        for key in itertools.filterfalse(_is_key, value):
+        for key in itertools.filterfalse(_is_allowed_dict_key, value):
             raise UsageError(f"{place} has the key {key!r:.80}; expected strings or integers as keys")
         return {"pairs": [[_encode_value(key, place, parts), _encode_value(item, f"{place}[{key!r}]", parts)]
                           for key, item in value.items()]}
@@ -83,7 +83,7 @@ class _Reader:
         (kind, content), = header.items()
         if kind == "dict":
             return {key: self.decode_value(item) for key, item in content.items()}
-        if kind == "pairs" and all(_is_key(key) for key, _ in content):
+        if kind == "pairs" and all(_is_allowed_dict_key(key) for key, _ in content):
             return {key: self.decode_value(item) for key, item in content}
         if kind == "bytes":
             return bytes(self.consume(content))

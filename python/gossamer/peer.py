@@ -17,7 +17,7 @@ from .config import Config, settings_of
 from .errors import ConfigError, RunError, UsageError
 from .handle import WAIT_MS
 from .layout import Array, Layout
-from .library import CBucket, CNews, CStep, TensorTable, copied, encoded, library, texts
+from .library import CBucket, CNews, CStep, TensorTable, copied, encoded, library, c_string_array
 from .resources import Resource
 
 WAITS, JOINED, ASKED, ADOPTED, SUMMED, LEFT = range(6)
@@ -46,7 +46,7 @@ class Bucketing(NamedTuple):
     all_reduces: int
 
 
-def launcher_keys() -> dict[str, str]:
+def launcher_settings() -> dict[str, str]:
     """Returns client.id and data.clients as torchrun, mpirun or srun has set them."""
     for rank, size in _LAUNCHERS:
         if rank in os.environ and size in os.environ:
@@ -54,9 +54,9 @@ def launcher_keys() -> dict[str, str]:
     return {}
 
 
-def keys_of_peer(address: str, config: Config, rank: int | None, world_size: int | None) -> Config:
+def peer_settings(address: str, config: Config, rank: int | None, world_size: int | None) -> Config:
     given = {"server.connect": address, "client.id": rank, "data.clients": world_size}
-    return [launcher_keys(), config, {key: value for key, value in given.items() if value is not None}]
+    return [launcher_settings(), config, {key: value for key, value in given.items() if value is not None}]
 
 
 @contextlib.contextmanager
@@ -84,7 +84,7 @@ class Peer:
         self._sent, self._declared = len(layout.sent), len(layout.specs)
         # Frozen tensors come last, so that their pointers are the null ones at the end of _pointers().
         specs, hosts = zip(*sorted(zip(layout.specs, arrays), key=lambda pair: pair[0].role == "frozen"))
-        settings, pointer = texts(settings_of(config)), ctypes.c_void_p()
+        settings, pointer = c_string_array(settings_of(config)), ctypes.c_void_p()
         open_peer = self._c.gossamer_peer_open_buckets if bucketing else self._c.gossamer_peer_open
         open_peer(settings, len(settings), TensorTable(specs).at(hosts), len(specs), encoded(terms), *bucketing or (),
                   ctypes.byref(pointer))
@@ -103,7 +103,7 @@ class Peer:
         """Returns the number of groups that this process is in."""
         return sum(peer.is_usable for peer in cls._open)
 
-    def has_twin(self) -> bool:
+    def has_twin_of_same_rank(self) -> bool:
         """Returns whether this process has another peer of the same rank at the same rendezvous."""
         places = [(peer.setting("server.connect"), peer.setting("client.id")) for peer in list(self._open)
                   if peer.is_usable]
@@ -158,7 +158,7 @@ class Peer:
     def refresh(self) -> None:
         self._resource.call(self._c.gossamer_peer_refresh)
 
-    def give(self, model: Addresses, state: bytes) -> None:
+    def give_state(self, model: Addresses, state: bytes) -> None:
         self._resource.call(self._c.gossamer_peer_give, self._pointers(model), state, len(state))
 
     def load(self, model: Addresses, gradients: Addresses) -> None:

@@ -6,7 +6,7 @@ import math
 from typing import NamedTuple
 
 from .config import settings_of
-from .library import library, texts
+from .library import library, c_string_array
 
 
 class Account(NamedTuple):
@@ -53,7 +53,7 @@ def account(*, sampling_rate: float, delta: float, noise_multiplier: float | Non
     flags = {"sampling_rate": sampling_rate, "delta": delta, "noise_multiplier": noise_multiplier, "steps": steps,
              "target_epsilon": target_epsilon, "mechanism": mechanism, "accountant": accountant,
              "conversion": conversion}
-    settings = texts(settings_of({name: value for name, value in flags.items() if value is not None}))
+    settings = c_string_array(settings_of({name: value for name, value in flags.items() if value is not None}))
     text = ctypes.c_char_p()
     library().gossamer_account(settings, len(settings), ctypes.byref(text))
     found = json.loads(text.value or b"")

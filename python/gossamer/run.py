@@ -96,7 +96,7 @@ class Run(Generic[Model]):
         self._best_version = _file_version(self.folder / _BEST_MODEL)
         self._personal: tuple[tuple[Spec, Array], ...] = ()  # personal tensors, which the model files lack
 
-    def _with_personal(self, layout: Layout, states: FinalStates | None = None) -> Self:
+    def _with_personal_states(self, layout: Layout, states: FinalStates | None = None) -> Self:
         self._personal, self._states = layout.personal, states
         return self
 

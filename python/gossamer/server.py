@@ -69,13 +69,13 @@ def serve(model: Model, listen: str | None = None, *, config: Config = None, rol
                 if request.task == LISTENING and listening is not None:
                     listening(request.text)
                 elif request.task == EVALUATE and test is not None:
-                    evaluation.answer_server(request, handle, test, interruption)
+                    evaluation.evaluate_at_server(request, handle, test, interruption)
                 elif request.task == RECORDED:
                     shown.show(json.loads(request.text))
                 else:
                     runner.answer(request)
-        runner.raise_postponed()
+        runner.raise_postponed_error()
         if request.has_model:
             model = adapters.write(model, layout, lambda arrays: handle.load(request.id, arrays))
     interruption.raise_if_requested(request.folder)
-    return Run(request.folder, model)._with_personal(layout) if request.folder else NoRun()
+    return Run(request.folder, model)._with_personal_states(layout) if request.folder else NoRun()

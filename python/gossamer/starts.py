@@ -8,7 +8,7 @@ import numpy as np
 
 from . import adapters
 from .errors import TensorError, UsageError
-from .layout import Array, Layout, narrowed
+from .layout import Array, Layout, float32_to_bfloat16
 
 _FEWEST_VALUES = 16  # a smaller array may be near the trained one by chance
 
@@ -17,7 +17,7 @@ def rebase_update(layout: Layout, trained: Sequence[Array], loaded: Sequence[Arr
     """Returns the host arrays of loaded + (trained - start), whose update is the change since `start`."""
     if isinstance(start, Mapping):  # a scalar, such as batch norm's counter, comes as a plain number in settings
         start = {name: np.asarray(value) if isinstance(value, (int, float)) else value for name, value in start.items()}
-    given, ends, bases = adapters.by_run_names(start, layout), layout.named(trained), layout.named(loaded)
+    given, ends, bases = adapters.tensors_by_run_name(start, layout), layout.named(trained), layout.named(loaded)
     for name in given.keys() - layout.names:
         raise TensorError(f"start: the run has no tensor {name}")
     results = list(trained)
@@ -31,7 +31,7 @@ def rebase_update(layout: Layout, trained: Sequence[Array], loaded: Sequence[Arr
         if "int" in kind:
             values = np.rint(values).clip(np.iinfo(kind).min, np.iinfo(kind).max)
         values = np.asarray(values, bases[name].dtype, order="C")
-        results[index] = narrowed(values) if kind == "bfloat16" else values
+        results[index] = float32_to_bfloat16(values) if kind == "bfloat16" else values
     shared = [np.may_share_memory(adapters.host_array(given[spec.name]), array)
               for spec, array in zip(layout.sent, trained) if spec.name in given and spec.role == "parameter"]
     if shared and all(shared):
@@ -49,7 +49,7 @@ def _arrays_with_shape(value: Any, shape: tuple[int, ...], depth: int = 4) -> It
             yield from adapters.numpy_of(value).astype(np.float32, copy=False).reshape(-1, *shape)
 
 
-def has_nearer_start(layout: Layout, trained: Sequence[Array], loaded: Sequence[Array], known: object) -> bool:
+def seems_to_start_elsewhere(layout: Layout, trained: Sequence[Array], loaded: Sequence[Array], known: object) -> bool:
     """Returns whether `known` has a parameter that is much nearer to the trained one than the global one is."""
     ends, bases = layout.named(trained), layout.named(loaded)
     weights = [spec for spec in layout.sent if spec.role == "parameter" and ends[spec.name].size >= _FEWEST_VALUES]

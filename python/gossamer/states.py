@@ -33,10 +33,10 @@ class Pickler(pickle.Pickler):
                 own = value.detach().clone().requires_grad_(value.requires_grad)
                 vars(own).update(vars(value))
                 return own.__reduce_ex__(5)
-        return devices.reduced_for_jax(value)
+        return devices.reduce_jax_array(value)
 
 
-class _TensorsOutsideOptimizers(pickle.Pickler):
+class _NonOptimizerTensorFinder(pickle.Pickler):
     def __init__(self, state: dict[str, Any]) -> None:
         super().__init__(io.BytesIO(), protocol=5)
         self.ids: set[int] = set()
@@ -47,7 +47,7 @@ class _TensorsOutsideOptimizers(pickle.Pickler):
         if is_local_function(value):
             return tuple, ()
         if not isinstance(value, (torch.Tensor, torch.optim.Optimizer)):
-            return devices.reduced_for_jax(value)
+            return devices.reduce_jax_array(value)
         self.ids.add(id(value))
         return tuple, ()
 
@@ -70,7 +70,7 @@ def dumps(state: dict[str, Any], name: str = "work.state", kind: type[Pickler] =
         pickler.dump(state)
     except (pickle.PicklingError, TypeError, AttributeError) as error:
         raise UsageError(f"{name} cannot be pickled: {error}") from None
-    if pickler.optimized and not pickler.optimized <= _TensorsOutsideOptimizers(state).ids:
+    if pickler.optimized and not pickler.optimized <= _NonOptimizerTensorFinder(state).ids:
         raise UsageError(f"{name} holds an optimizer, which would come back with copies of the parameters and train "
                          "nothing; keep optimizer.state_dict() there, and load it into a new optimizer")
     return stream.getvalue()

@@ -11,14 +11,14 @@ from .log import logger
 _FIRST_PAUSE_S, _LONGEST_PAUSE_S = 0.2, 30
 
 
-class Stay:
+class SiteRunRepeater:
     """Repeats a persistent site's runs, each with a new handle. The library waits for one that the policy allows."""
 
     def __init__(self) -> None:
         self.goes_on = False
         self._pause_s, self._failure = _FIRST_PAUSE_S, ""
 
-    def follow(self, handle: Handle) -> None:
+    def read_stay_setting(self, handle: Handle) -> None:
         """Reads site.stay at DECLARE. Errors before that are the site's own, and end it."""
         self.goes_on = bool(handle.config.get("site.stay"))
 

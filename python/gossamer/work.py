@@ -16,7 +16,7 @@ from . import adapters, frozen, parts, payloads, starts, states
 from .adapters import Model
 from .config import Value
 from .errors import Error, ForkError, NumberError, RunError, UsageError
-from .layout import Array, Layout, widened
+from .layout import Array, Layout, bfloat16_to_float32
 from .log import logger
 from .lots import Lots
 from .requests import EVALUATE, Request, Result, checked_count, metrics_as_floats
@@ -191,8 +191,8 @@ class Work:
         self._require_open("load()")
         try:
             layout = self._source.layout.whole
-            smaller = adapters.smaller_layout(model, layout) if sliced else None
-            loaded = adapters.write(model, smaller or layout, self._fill_slices if smaller else self._fill)
+            smaller = adapters.layout_of_smaller_model(model, layout) if sliced else None
+            loaded = adapters.write(model, smaller or layout, self._load_slices_into if smaller else self._load_into)
             if loaded is not model and _is_result_dropped("load"):
                 self._is_loaded = False
                 raise UsageError("a JAX tree or a list is not changed in place; write params = work.load(params)")
@@ -209,7 +209,7 @@ class Work:
         """
         self._require_open("arrays()")
         layout = self._source.layout.whole
-        self._fill(arrays := layout.empty())
+        self._load_into(arrays := layout.empty())
         return layout.named(arrays)
 
     def lots(self, examples: int) -> Iterator[Array]:
@@ -286,8 +286,8 @@ class Work:
             frozen.check_unchanged(model, layout)
             sent = self._rebase_update(start, arrays[:len(layout.sent)])
             if layout.personal:
-                self._keep_personal(arrays[len(layout.sent):])
-            self._answer(self._update(sent, examples, metrics, samples, weight, extra, masks))
+                self._store_personal_tensors(arrays[len(layout.sent):])
+            self._answer(self._make_update_result(sent, examples, metrics, samples, weight, extra, masks))
         except Error as error:
             raise self._error_with_context(error) from None
 
@@ -345,8 +345,9 @@ class Work:
         except Error as error:
             raise self._error_with_context(error) from None
 
-    def _update(self, arrays: Sequence[Array], examples: int | None, metrics: Mapping[str, Any] | None,
-                samples: int | None, weight: float | None, extra: object, masks: Mapping[str, Array]) -> Result:
+    def _make_update_result(self, arrays: Sequence[Array], examples: int | None, metrics: Mapping[str, Any] | None,
+                            samples: int | None, weight: float | None, extra: object,
+                            masks: Mapping[str, Array]) -> Result:
         named = {} if metrics is None else metrics_as_floats(metrics)
         return Result(arrays, 0 if examples is None or self._lots else checked_count("examples", examples),
                       0 if samples is None or self._lots else checked_count("samples", samples),
@@ -366,14 +367,14 @@ class Work:
             return starts.rebase_update(layout, trained, loaded, start)
         # Decodes the settings again, since the loop may have trained their arrays in place.
         settings = self._request.settings and payloads.loads(self._request.settings, "the server's settings")
-        if starts.has_nearer_start(layout, trained, loaded, [settings, states.loads(state)]):
+        if starts.seems_to_start_elsewhere(layout, trained, loaded, [settings, states.loads(state)]):
             _warned_of_start.add(self._source)
             logger.warning("a client seems to train from another model than the global one, so compression distorts "
                            "the whole distance between them; name that model with work.submit(..., start=), and add "
                            "reply.update to it")
         return trained
 
-    def _fill(self, arrays: Sequence[Array]) -> None:
+    def _load_into(self, arrays: Sequence[Array]) -> None:
         layout = self._source.layout
         self._source.load(self._request.id, arrays[:len(layout.sent)])
         stored = states.loads(self._request.state).get(states.PERSONAL, {}) if layout.personal else {}
@@ -381,16 +382,17 @@ class Work:
             target[...] = stored.get(spec.name, first)
         self._is_loaded = True
 
-    def _fill_slices(self, arrays: Sequence[Array]) -> None:
-        self._fill(whole := self._source.layout.whole.empty())
+    def _load_slices_into(self, arrays: Sequence[Array]) -> None:
+        self._load_into(whole := self._source.layout.whole.empty())
         for target, full in zip(arrays, whole):
             target[...] = parts.leading_slice(full, target.shape)
 
-    def _keep_personal(self, arrays: Sequence[Array]) -> None:
+    def _store_personal_tensors(self, arrays: Sequence[Array]) -> None:
         self.state.pop(states.PERSONAL, None)  # loads the state, so that it is stored with the personal tensors
         personal = self._source.layout.personal
         for (spec, first), array in zip(personal, arrays):
-            finite = [np.isfinite(widened(one) if spec.type == "bfloat16" else one).all() for one in (first, array)]
+            finite = [np.isfinite(bfloat16_to_float32(one) if spec.type == "bfloat16" else one).all()
+                      for one in (first, array)]
             if finite == [True, False]:  # an attention mask has -inf from the start
                 line = f"tensor {spec.name}: has NaN or an infinity; expected finite numbers"
                 if not is_private_run(self.config):

@@ -11,7 +11,7 @@ import gossamer
 from federations import Federations, small_model
 from gossamer import adapters
 from gossamer.config import settings_of
-from gossamer.layout import Layout, Spec, narrowed, widened
+from gossamer.layout import Layout, Spec, float32_to_bfloat16, bfloat16_to_float32
 
 
 def count_up(hosts):
@@ -52,11 +52,12 @@ class Dicts(Federations):
 
     def test_float32_stands_for_bfloat16(self):
         bits = np.arange(2 ** 16, dtype=np.uint16)
-        is_number = ~np.isnan(widened(bits))
-        np.testing.assert_array_equal(narrowed(widened(bits))[is_number], bits[is_number])
+        is_number = ~np.isnan(bfloat16_to_float32(bits))
+        np.testing.assert_array_equal(float32_to_bfloat16(bfloat16_to_float32(bits))[is_number], bits[is_number])
         values = np.array([1 + 2 ** -8, 1 + 3 * 2 ** -8, 1 + 2 ** -8 + 2 ** -20, 0], np.float32)
         values.view(np.uint32)[3] = 0xFFFFFFFF
-        np.testing.assert_array_equal(widened(narrowed(values)), [1, 1 + 2 ** -6, 1 + 2 ** -7, np.nan])
+        np.testing.assert_array_equal(bfloat16_to_float32(float32_to_bfloat16(values)),
+                                      [1, 1 + 2 ** -6, 1 + 2 ** -7, np.nan])
         layout, model = Layout([Spec("w", "bfloat16", "parameter", ())]), {"w": np.zeros((), np.float32)}
         adapters.write(model, layout, lambda hosts: hosts[0].fill(0x4040))
         self.assertEqual((model["w"], adapters.read(model, layout)), (3, [0x4040]))

@@ -97,7 +97,7 @@ class Numbers(Groups):
         with self.wrap(net, adam(net), 0, 1) as optimizer:
             net(batch(0, 0)[0]).sum().backward()
             with (mock.patch("torch.cat", wraps=torch.cat) as read,
-                  mock.patch.object(staging.Staged, "write_back", autospec=True) as write):
+                  mock.patch.object(staging.StagedTensors, "write_back", autospec=True) as write):
                 optimizer.step()
         self.assertEqual((read.call_count, sum(any(call.args[0].addresses) for call in write.call_args_list)), (2, 1))
 

@@ -401,7 +401,7 @@ class Refusals(Groups):
 
     def test_a_state_has_data_and_no_code(self):
         state = {0: torch.tensor(1.5, dtype=torch.bfloat16), "steps": collections.Counter([3]), "rule": print}
-        found = states.fill_omitted(states.loads(states.dumps(state)), {"rule": len})
+        found = states.fill_omitted_values(states.loads(states.dumps(state)), {"rule": len})
         self.assertEqual(found, state | {"rule": len})
         code = pickle.dumps(print)
         for data, line in ((len(code).to_bytes(8, "little") + code, "names builtins.print"),
@@ -410,7 +410,7 @@ class Refusals(Groups):
 
     def test_a_state_keeps_types_strides_and_devices(self):
         def passed(state, own=None):
-            return states.fill_omitted(states.loads(states.dumps(state)), own)
+            return states.fill_omitted_values(states.loads(states.dumps(state)), own)
 
         plain = torch.arange(120.0).view(2, 3, 4, 5)
         last = plain.contiguous(memory_format=torch.channels_last)

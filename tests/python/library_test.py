@@ -11,7 +11,7 @@ import numpy as np
 
 import gossamer
 from gossamer import adapters, library
-from gossamer.peer import ADOPTED, ASKED, Peer, keys_of_peer, reword_rank_errors
+from gossamer.peer import ADOPTED, ASKED, Peer, peer_settings, reword_rank_errors
 from gossamer.torch import stage_calls
 from groups import Groups
 
@@ -53,10 +53,10 @@ class Codes(Groups):
     def joined(self, rank=0, size=1, count=0):
         model = {"w": np.zeros(3, np.float32), "n": np.array([count])}
         arrays = list(model.values())
-        peer = Peer(keys_of_peer(self.address, None, rank, size), adapters.describe(model), arrays, "")
+        peer = Peer(peer_settings(self.address, None, rank, size), adapters.describe(model), arrays, "")
         self.addCleanup(peer.close)
         while (event := peer.wait().event) == ASKED:
-            peer.give(addresses(arrays), b"")
+            peer.give_state(addresses(arrays), b"")
         if event == ADOPTED:
             peer.load(addresses(arrays), ())
         return peer, arrays

@@ -98,7 +98,8 @@ class Modules(Federations):
         seeds = []
         late = types.SimpleNamespace(is_initialized=lambda: False, manual_seed_all=seeds.append)
         torch.manual_seed(17)
-        with unittest.mock.patch.object(devices, "of_torch", return_value={"cuda": late}), isolation.keep_generators():
+        with unittest.mock.patch.object(devices, "of_torch", return_value={"cuda": late}), \
+                isolation.preserve_generators():
             torch.manual_seed(5)
         self.assertEqual((seeds, torch.initial_seed()), ([17], 17))
 

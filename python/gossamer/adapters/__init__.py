@@ -22,7 +22,7 @@ from typing import Any, TypeAlias, TypeVar
 import numpy as np
 
 from ..errors import TensorError, UsageError
-from ..layout import ROLES, TYPES, Array, Layout, Spec, narrowed, widened
+from ..layout import ROLES, TYPES, Array, Layout, Spec, float32_to_bfloat16, bfloat16_to_float32
 from ..log import logger, warn_once
 from . import arrays
 
@@ -46,22 +46,22 @@ def _import_adapter(name: str) -> Any:
     return importlib.import_module(f".{name}", __name__)
 
 
-def is_a(value: object, module: str, name: str) -> bool:
+def is_instance_of(value: object, module: str, name: str) -> bool:
     """Returns whether `value` is a `module.name`, without importing: an unimported framework has no instances."""
     return isinstance(value, getattr(sys.modules.get(module), name, ()))
 
 
 def _adapter_of(tensor: object) -> Any:
-    if is_a(tensor, "torch", "Tensor"):
+    if is_instance_of(tensor, "torch", "Tensor"):
         return _import_adapter("pytorch")
-    return _import_adapter("keras_models") if is_a(tensor, "keras", "Variable") else arrays
+    return _import_adapter("keras_models") if is_instance_of(tensor, "keras", "Variable") else arrays
 
 
 def _framework_of(model: object) -> str | None:
-    return next((adapter for module, name, adapter in _FRAMEWORKS if is_a(model, module, name)), None)
+    return next((adapter for module, name, adapter in _FRAMEWORKS if is_instance_of(model, module, name)), None)
 
 
-def _call_hook(function: str, model: object, *arguments: object) -> Any:
+def _call_adapter_hook(function: str, model: object, *arguments: object) -> Any:
     """Calls a function of the model's adapter, or returns None if it has none."""
     found = getattr(_import_adapter(kind), function, None) if (kind := _framework_of(model)) else None
     return found(model, *arguments) if found else None
@@ -76,7 +76,7 @@ def _entries_of(model: Any) -> tuple[str, Entries]:
         has_torch = False
         for name, value in model.items():
             is_numpy = isinstance(value, (np.ndarray, np.generic))
-            if not isinstance(name, str) or not (is_numpy or is_a(value, "torch", "Tensor")):
+            if not isinstance(name, str) or not (is_numpy or is_instance_of(value, "torch", "Tensor")):
                 problem = f"the model's entry {name!r} has type {type(value).__name__}"
                 break
             has_torch = has_torch or not is_numpy
@@ -99,7 +99,7 @@ def host_array(tensor: Any) -> Array:
 
 def numpy_of(values: Any, name: str = "the array") -> Array:
     """Returns a tensor of any framework, or nested lists, as a NumPy array, which may share its memory."""
-    if is_a(values, "numpy.ma", "MaskedArray"):
+    if is_instance_of(values, "numpy.ma", "MaskedArray"):
         raise TensorError(f"{name}: a masked array, which would lose its mask; use filled()")
     try:
         tensor = values if hasattr(values, "dtype") and hasattr(values, "shape") else np.asarray(values)
@@ -111,13 +111,13 @@ def numpy_of(values: Any, name: str = "the array") -> Array:
         type_name = type(values).__name__
     if type_name not in TYPES:
         raise TensorError(f"{name}: type {type_name}; expected an array of numbers")
-    return widened(host_array(tensor)) if type_name == "bfloat16" else host_array(tensor)
+    return bfloat16_to_float32(host_array(tensor)) if type_name == "bfloat16" else host_array(tensor)
 
 
-def _is_mask(tensor: Any, type_name: str) -> bool:
+def _is_attention_mask(tensor: Any, type_name: str) -> bool:
     """Returns whether a buffer has both numbers and -inf, as an attention mask has. It could not be averaged."""
     host = host_array(tensor)
-    values = widened(host) if type_name == "bfloat16" else host
+    values = bfloat16_to_float32(host) if type_name == "bfloat16" else host
     return bool(np.isneginf(values).any() and np.isfinite(values).any())
 
 
@@ -136,7 +136,7 @@ def describe(model: object, roles: Mapping[str, str] | None = None, has_clients:
     Only a model that `has_clients` can have personal tensors.
     """
     tensors, given = _entries_of(model)[1], {}
-    if warning := _call_hook("warning_of", model):
+    if warning := _call_adapter_hook("warning_of", model):
         logger.warning("%s", warning)
     known = (*ROLES, "personal") if has_clients else ROLES
     own_names = {name: name for name in tensors} | (ties := ties_of(model))
@@ -154,14 +154,14 @@ def describe(model: object, roles: Mapping[str, str] | None = None, has_clients:
             raise TensorError(f"tensor {name}: type {type_name}; expected one of {', '.join(TYPES)}")
         if own is None:
             own = "parameter" if "float" in type_name and not name.endswith(_STATISTICS) else "buffer"
-        elif own == "buffer" and "float" in type_name and _is_mask(tensor, type_name):
+        elif own == "buffer" and "float" in type_name and _is_attention_mask(tensor, type_name):
             own = "frozen"
         specs.append(Spec(name, type_name, given.get(name, own), tuple(tensor.shape)))
     return Layout((spec for spec in specs if spec.role != "personal"),
                   ((spec, host_array(tensors[spec.name][0]).copy()) for spec in specs if spec.role == "personal"), ties)
 
 
-def _run_names(tensors: Mapping[str, Any], layout: Layout) -> dict[str, str]:
+def _map_to_run_names(tensors: Mapping[str, Any], layout: Layout) -> dict[str, str]:
     """Maps each name in a state dict to the run's name for that tensor, or to itself if the run has no other."""
     if layout.names.issuperset(tensors):
         return {name: name for name in tensors}
@@ -172,10 +172,10 @@ def _run_names(tensors: Mapping[str, Any], layout: Layout) -> dict[str, str]:
     return names if len(set(names.values())) == len(names) else {name: name for name in tensors}
 
 
-def _in_run_names(model: object, layout: Layout) -> tuple[str, dict[str, Any], dict[str, str], dict[str, Any]]:
+def _index_by_run_names(model: object, layout: Layout) -> tuple[str, dict[str, Any], dict[str, str], dict[str, Any]]:
     """Returns the adapter's name and, by the run's names, the tensors, their own names, and copies of tied ones."""
     kind, entries = _entries_of(model)
-    own = {name: key for key, name in _run_names(entries, layout).items()}
+    own = {name: key for key, name in _map_to_run_names(entries, layout).items()}
     tensors = {name: entries[key][0] for name, key in own.items()}
     copies = [name for name, first in layout.ties.items() if kind == "dicts" and name in own and first in own]
     return kind, tensors, own, {name: tensors.pop(name) for name in copies}
@@ -211,9 +211,9 @@ def _match_specs(tensors: Mapping[str, Any], layout: Layout, specs: Sequence[Spe
     return matches
 
 
-def smaller_layout(model: object, layout: Layout) -> Layout | None:
+def layout_of_smaller_model(model: object, layout: Layout) -> Layout | None:
     """Returns the layout with the shapes of the model's tensors that are smaller than the run's, if it has any."""
-    tensors, specs = _in_run_names(model, layout)[1], []
+    tensors, specs = _index_by_run_names(model, layout)[1], []
     for spec in layout.specs:
         shape = tuple(getattr(tensors.get(spec.name), "shape", spec.shape))
         fits = len(shape) == len(spec.shape) and all(own <= full for own, full in zip(shape, spec.shape))
@@ -223,12 +223,12 @@ def smaller_layout(model: object, layout: Layout) -> Layout | None:
 
 def named_tensors(model: object) -> Mapping[str, Any]:
     """Returns the model's own tensors by name; for a Keras variable, the back end's tensor."""
-    return {name: tensor.value if is_a(tensor, "keras", "Variable") else tensor
+    return {name: tensor.value if is_instance_of(tensor, "keras", "Variable") else tensor
             for name, (tensor, _) in _entries_of(model)[1].items()}
 
 
-def by_run_names(model: object, layout: Layout) -> dict[str, Any]:
-    return _in_run_names(model, layout)[1]
+def tensors_by_run_name(model: object, layout: Layout) -> dict[str, Any]:
+    return _index_by_run_names(model, layout)[1]
 
 
 def match_tensors(tensors: Mapping[str, Any], layout: Layout) -> list[Any]:
@@ -242,7 +242,7 @@ def match_tensors(tensors: Mapping[str, Any], layout: Layout) -> list[Any]:
 
 def copied(model: Model, layout: Layout) -> Model:
     """Returns a deep copy of the model, frozen tensors included: they may change too, as when LoRA is merged."""
-    other: Model | None = _call_hook("copied", model)
+    other: Model | None = _call_adapter_hook("copied", model)
     return copy.deepcopy(model) if other is None else other
 
 
@@ -274,33 +274,33 @@ def rebind_functions(old: Any, copies: dict[int, Any]) -> Any:
     return copies[id(old)]
 
 
-def _is_dense(array: Array) -> bool:
+def _is_contiguous_and_aligned(array: Array) -> bool:
     return array.flags.c_contiguous and array.flags.aligned
 
 
 def read(model: object, layout: Layout, with_frozen: bool = False) -> list[Array]:
     """Returns the model's host arrays, which may share its memory; with `with_frozen`, one per layout.specs."""
-    _call_hook("before_read", model, layout)
-    _, tensors, _, copies = _in_run_names(model, layout)
+    _call_adapter_hook("before_read", model, layout)
+    _, tensors, _, copies = _index_by_run_names(model, layout)
     for name, tensor in copies.items():
         if not np.array_equal(host_array(tensor), host_array(tensors[layout.ties[name]]), equal_nan=True):
             raise TensorError(f"tensor {name}: tied to {layout.ties[name]} in the run, and different here; tie them")
     hosts = []
     for tensor, adapter, is_wide in _match_specs(tensors, layout, layout.specs if with_frozen else layout.sent):
         host = adapter.to_host(tensor)[0]
-        if not _is_dense(host):
+        if not _is_contiguous_and_aligned(host):
             host = host.copy()
         if is_wide and (host.view(np.uint32) & 0xFFFF).any():
             warn_once("float32 values are rounded to the run's bfloat16, so a client's change of under 0.2% of a value "
                       "is lost; to keep it, start the run with a float32 model")
-        hosts.append(narrowed(host) if is_wide else host)
+        hosts.append(float32_to_bfloat16(host) if is_wide else host)
     return hosts
 
 
 def write(model: Model, layout: Layout, fill: Callable[[list[Array]], object]) -> Model:
     """Lets `fill` write host arrays, and returns the model with their values: itself, or a new tree or list."""
-    _call_hook("before_write", model, layout)
-    kind, tensors, own, copies = _in_run_names(model, layout)
+    _call_adapter_hook("before_write", model, layout)
+    kind, tensors, own, copies = _index_by_run_names(model, layout)
     matches = _match_specs(tensors, layout, layout.sent)
     # Extra state is written through stored(), since get_extra_state() may return a copy.
     is_stored = [kind in _IMMUTABLE or (kind == "pytorch" and spec.name.endswith(EXTRA_STATE)) for spec in layout.sent]
@@ -312,7 +312,7 @@ def write(model: Model, layout: Layout, fill: Callable[[list[Array]], object]) -
         seen.add(id(tensor))
         host, is_shared = adapter.to_host(tensor) if is_writable else (None, False)
         views.append(host if is_shared else None)
-    hosts = [view if view is not None and not is_wide and _is_dense(view) else spec.empty()
+    hosts = [view if view is not None and not is_wide and _is_contiguous_and_aligned(view) else spec.empty()
              for spec, view, (_, _, is_wide) in zip(layout.sent, views, matches)]
     fill(hosts)
 
@@ -320,7 +320,7 @@ def write(model: Model, layout: Layout, fill: Callable[[list[Array]], object]) -
     for spec, view, host, (tensor, adapter, is_wide), stores in zip(layout.sent, views, hosts, matches, is_stored):
         if host is view:
             continue
-        values = widened(host) if is_wide else host
+        values = bfloat16_to_float32(host) if is_wide else host
         if view is not None:
             np.copyto(view, values)
         elif stores:

@@ -31,7 +31,7 @@ def _is_keras(value: object) -> bool:
     return is_own and hasattr(value, "__dict__") and not isinstance(value, (tuple, list, dict, set, enum.Enum))
 
 
-def _is_code(value: object) -> bool:
+def _is_shared_code(value: object) -> bool:
     """Returns whether a value is code that copies share. A closure over a part of the model is copied instead."""
     if isinstance(value, types.FunctionType):
         cells = [cell.cell_contents for cell in value.__closure__ or () if cell != _EMPTY]
@@ -48,7 +48,7 @@ class _Pickler(cloudpickle.CloudPickler):
         super().__init__(file)
 
     def persistent_id(self, value: Any) -> int | None:
-        if id(value) not in self._indices and (_is_code(value) or _is_keras(value)):
+        if id(value) not in self._indices and (_is_shared_code(value) or _is_keras(value)):
             self._indices[id(value)] = len(self.parts)
             self.parts.append(value)
         return self._indices.get(id(value))

@@ -43,7 +43,7 @@ def assign(tensor: Any, values: Array) -> Any:
     return tensor
 
 
-def _wrapped_name(module: Any) -> str | None:
+def _wrapped_child_name(module: Any) -> str | None:
     """Returns the name of the wrapped child if the module is a wrapper such as DDP; otherwise None."""
     opacus = sys.modules.get("opacus.grad_sample.gsm_base")
     if isinstance(module, _PARALLEL) or type(module).__module__ == "opacus.distributed":
@@ -55,7 +55,7 @@ def _wrapped_name(module: Any) -> str | None:
 
 def _walk_modules(module: Any, prefix: str = "", path: str = "") -> Iterator[tuple[Any, str, str]]:
     """Yields each module with its prefix, without and with the names of wrappers."""
-    while inner := _wrapped_name(module):
+    while inner := _wrapped_child_name(module):
         module, path = module._modules[inner], f"{path}{inner}."
     yield module, prefix, path
     for name, child in module._modules.items():
@@ -68,7 +68,7 @@ def _tie_key(tensor: Any) -> object:
     return (tensor.device, tensor.data_ptr(), tensor.shape, tensor.stride()) if has_memory else id(tensor)
 
 
-def _own_state_dict(module: Any, modules: list[tuple[Any, str, str]]) -> dict[str, Any]:
+def _customized_state_dict(module: Any, modules: list[tuple[Any, str, str]]) -> dict[str, Any]:
     """Returns state_dict() without wrappers' prefixes, or nothing if no module changes how it is made."""
     kinds = {type(one) for one, _, _ in modules if not isinstance(one, torch.jit.ScriptModule)}
     if not (any(one._state_dict_hooks for one, _, _ in modules if type(one) in kinds)
@@ -87,10 +87,10 @@ def _own_state_dict(module: Any, modules: list[tuple[Any, str, str]]) -> dict[st
     return {strip_wrappers(name): value for name, value in state.items()}
 
 
-def _split_state(module: Any) -> tuple[Entries, dict[str, Any]]:
+def _split_state_dict(module: Any) -> tuple[Entries, dict[str, Any]]:
     """Returns the parameters and persistent buffers, and the other entries of state_dict(), which may be copies."""
     modules = list(_walk_modules(module))
-    state = _own_state_dict(module, modules)
+    state = _customized_state_dict(module, modules)
     names: dict[object, list[str]] = {}
     for name, value in state.items():
         names.setdefault(_tie_key(value), []).append(name)
@@ -111,11 +111,11 @@ def _split_state(module: Any) -> tuple[Entries, dict[str, Any]]:
 
 def tensors_of(module: Any) -> dict[str, Any]:
     """Returns parameters and persistent buffers. A tied tensor has its first name only."""
-    return {name: tensor for name, (tensor, _) in _split_state(module)[0].items()}
+    return {name: tensor for name, (tensor, _) in _split_state_dict(module)[0].items()}
 
 
 def roles_of(module: Any) -> dict[str, Any]:
-    return {name: role for name, (_, role) in _split_state(module)[0].items()}
+    return {name: role for name, (_, role) in _split_state_dict(module)[0].items()}
 
 
 def _can_be_averaged(name: str, value: Any) -> bool:
@@ -124,12 +124,12 @@ def _can_be_averaged(name: str, value: Any) -> bool:
 
 
 def entries_of(module: Any) -> Entries:
-    entries, others = _split_state(module)
+    entries, others = _split_state_dict(module)
     return entries | {name: (value, "buffer") for name, value in others.items() if _can_be_averaged(name, value)}
 
 
 def warning_of(module: Any) -> str | None:
-    names = [name for name, value in _split_state(module)[1].items() if not _can_be_averaged(name, value)]
+    names = [name for name, value in _split_state_dict(module)[1].items() if not _can_be_averaged(name, value)]
     return (f"state_dict() has {', '.join(names[:3])}{', ...' * (len(names) > 3)}, which the run and its model file "
             "leave out; only parameters, buffers and extra state that is one tensor are averaged") if names else None
 

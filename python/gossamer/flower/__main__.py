@@ -17,7 +17,7 @@ from flwr.common.config import flatten_dict
 
 from .. import errors, questions
 from ..log import logger
-from ..questions.site import answer_runs
+from ..questions.site import answer_successive_runs
 from ..simulation.placement import Placement, default_workers
 from . import nodes, runs, seeding, stock
 from .apps import Project, read_toml, to_app
@@ -77,7 +77,7 @@ def _flower_config(texts: list[str]) -> dict[str, Any]:
     return values
 
 
-class _NoGrid:
+class _EngineGridStub:
     def __init__(self, clients: int) -> None:
         self.get_node_ids = lambda: list(range(clients))  # the same ids as in each Context
 
@@ -105,11 +105,11 @@ class Command(contextlib.ExitStack):
             raise errors.UsageError(f"--clients {self._clients}: expected at least 1")
 
     def run(self) -> None:
-        nodes.set_sender(nodes.SERVER_NODE)
+        nodes.set_global_sender(nodes.SERVER_NODE)
         if self._args.join and self._args.engine:
             runs.run(self._args.folder, self._args.join, config=self._settings, node_config=self._node_config)
         elif self._args.join:
-            answer_runs(self._args.join, lambda: site_functions(self._make_node()), self._settings)
+            answer_successive_runs(self._args.join, lambda: site_functions(self._make_node()), self._settings)
         elif self._args.engine:
             self._run_with_engine()
         else:
@@ -163,7 +163,7 @@ class Command(contextlib.ExitStack):
 
     def _run_with_grid(self) -> None:
         def start(original: Any, strategy: Any, *arguments: Any, **named: Any) -> Any:
-            if stock.is_supported(strategy):
+            if stock.is_supported_strategy(strategy):
                 logger.info("with --engine this %s gets Gossamer's rounds", type(strategy).__name__)
             return original(strategy, *arguments, **named)
 
@@ -194,7 +194,7 @@ class Command(contextlib.ExitStack):
         executor = self._make_executor()
         rounds = stock.EngineRounds(run, self._clients, self._project.run_config)
         with stock.intercept_start(rounds):
-            self._call_server_app(self._import_component("serverapp"), _NoGrid(self._clients))
+            self._call_server_app(self._import_component("serverapp"), _EngineGridStub(self._clients))
         if not rounds.runs:
             raise errors.UsageError(f"--engine has found no strategy to replace; it knows {stock.STOCK}")
         print(*rounds.runs, sep="\n")

@@ -24,7 +24,7 @@ class App(NamedTuple):
     run_config: dict[str, Any]
 
 
-def is_one_client(app: object) -> bool:
+def is_client_instance(app: object) -> bool:
     return isinstance(app, (Client, NumPyClient))
 
 
@@ -72,7 +72,7 @@ class Project:
 def _as_client_app(app: Any) -> Any:
     if isinstance(app, ClientApp):
         return app
-    if is_one_client(app):
+    if is_client_instance(app):
         client = app.to_client()
         return ClientApp(client_fn=lambda context: client)
     if callable(app) and not isinstance(app, type):

@@ -17,7 +17,7 @@ from ..errors import TensorError, UsageError
 from ..work import Work
 from . import replies
 from .apps import App
-from .models import index_names, ordered_names
+from .models import indices_as_names, ordered_names
 
 # A dict, or a function of the round or client that returns one.
 Values: TypeAlias = Mapping[str, Any] | Callable[[int], Mapping[str, Any]] | None
@@ -26,11 +26,11 @@ SHARED_SETTING = "app.flower"  # a setting with a ServerApp's "train", "evaluate
 _STATE = "flower"
 
 
-def _round_values(values: Values, number: int) -> dict[str, Any]:
+def _values_for_round(values: Values, number: int) -> dict[str, Any]:
     return dict((values(number) if callable(values) else values) or {})
 
 
-def _shared_values(work: Work, part: str) -> dict[str, Any]:
+def _values_from_run_config(work: Work, part: str) -> dict[str, Any]:
     return dict(json.loads(work.config.get(SHARED_SETTING, "{}")).get(part, {}))
 
 
@@ -53,7 +53,7 @@ class Bridge:
         reply = self._call_app(work, record, trains=True)
         if reply.examples == 0:
             return work.skip()
-        if self.names is None and list(reply.record) == index_names(len(types)):
+        if self.names is None and list(reply.record) == indices_as_names(len(types)):
             ordered_names(work.layout, by_position=True)
         trained = replies.trained_model(reply.record, types)
         for name in work.layout.frozen & trained.keys():
@@ -78,9 +78,9 @@ class Bridge:
         stored = work.state.get(_STATE, b"")
         node_config = {"partition-id": work.client, "num-partitions": work.config["data.clients"]}
         context = Context(run_id=0, node_id=work.client,
-                          node_config=node_config | _round_values(self.node_config, work.client),
+                          node_config=node_config | _values_for_round(self.node_config, work.client),
                           state=recorddict_from_proto(StoredRecords.FromString(stored)),
-                          run_config=self.app.run_config | _shared_values(work, "run"))
+                          run_config=self.app.run_config | _values_from_run_config(work, "run"))
         try:
             message = self.app.call(self._make_message(work, model, trains), context)
         except KeyError as error:
@@ -97,8 +97,8 @@ class Bridge:
         return reply
 
     def _make_message(self, work: Work, model: ArrayRecord, trains: bool) -> Message:
-        config = ConfigRecord(_shared_values(work, "train" if trains else "evaluate")
-                              | _round_values(self.train_config if trains else self.evaluate_config, work.round))
+        config = ConfigRecord(_values_from_run_config(work, "train" if trains else "evaluate")
+                              | _values_for_round(self.train_config if trains else self.evaluate_config, work.round))
         if self.app.is_legacy:
             name = "fitins" if trains else "evaluateins"
             content = RecordDict({f"{name}.parameters": model, f"{name}.config": config})

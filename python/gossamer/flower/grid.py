@@ -147,8 +147,8 @@ class NodesGrid(Grid):  # type: ignore[misc, unused-ignore]
             for header, encoded in zip(list(map(self._header_of, group)), self._nodes.encode(group)):
                 own = header.metadata
                 patience = min(timeout or own.ttl, own.ttl)
-                sent.append(nodes.Sent(own.dst_node_id - nodes.FIRST_NODE, encoded, patience,
-                                       is_urgent or patience < _LONG_WAIT_S, Future()))
+                sent.append(nodes.PendingMessage(own.dst_node_id - nodes.FIRST_NODE, encoded, patience,
+                                                 is_urgent or patience < _LONG_WAIT_S, Future()))
                 pushed[own.message_id] = header, sent[-1].answer
         with self._lock:
             self._pushed |= pushed

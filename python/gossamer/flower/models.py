@@ -47,7 +47,7 @@ def copy_model(model: Any) -> dict[str, Array]:
     return {name: _copy_array(name, value) for name, value in model.items()}
 
 
-def _statistics_indices(arrays: list[Array]) -> list[int]:
+def _batch_norm_statistic_indices(arrays: list[Array]) -> list[int]:
     """Returns the places of batch norms' means and variances in a list.
 
     PyTorch has a counter behind them. Keras lists scale, shift, mean and variance; the shift, which is not positive
@@ -66,9 +66,9 @@ def _statistics_indices(arrays: list[Array]) -> list[int]:
     return places
 
 
-def _warn_of_statistics(arrays: dict[str, Array], roles: Mapping[str, str], settings: Settings) -> None:
+def _warn_of_batch_norm_statistics(arrays: dict[str, Array], roles: Mapping[str, str], settings: Settings) -> None:
     """Warns of batch norm statistics. Roles fix a checkpoint's order, so a guess from values must not set them."""
-    names = [str(place) for place in _statistics_indices(list(arrays.values()))
+    names = [str(place) for place in _batch_norm_statistic_indices(list(arrays.values()))
              if not any(fnmatch.fnmatchcase(str(place), pattern) for pattern in roles)]
     config = settings() if names else _PLAIN_MEAN
     if key := next((key for key, plain in _PLAIN_MEAN.items() if config[key] != plain), None):
@@ -89,8 +89,8 @@ def roles_of(model: Any, arrays: dict[str, Array], roles: Mapping[str, str] | No
         fixed = {id(tensor) for tensor in model.parameters() if not tensor.requires_grad}
         if fixed and (settings is None or is_private_run(settings())):
             own |= {name: "frozen" for name, tensor in model.state_dict(keep_vars=True).items() if id(tensor) in fixed}
-    elif settings is not None and list(arrays) == index_names(len(arrays)):
-        _warn_of_statistics(arrays, given, settings)
+    elif settings is not None and list(arrays) == indices_as_names(len(arrays)):
+        _warn_of_batch_norm_statistics(arrays, given, settings)
     # The last match wins, so given names are removed first, or they would keep their earlier position.
     return {name: role for name, role in own.items() if name not in given} | given
 
@@ -99,14 +99,14 @@ def frozen_arrays(arrays: dict[str, Array], roles: Mapping[str, str]) -> dict[st
     return {name: arrays[name] for name in adapters.describe(arrays, roles).frozen}
 
 
-def index_names(count: int) -> list[str]:
+def indices_as_names(count: int) -> list[str]:
     return [str(index) for index in range(count)]
 
 
 def ordered_names(layout: Layout, by_position: bool) -> list[str]:
     """Returns the names in the model's order, for a site that was given no model. A run lists its buffers last."""
     names = [spec.name for spec in layout.sent]
-    if set(names) == set(numbers := index_names(len(names))):
+    if set(names) == set(numbers := indices_as_names(len(names))):
         return numbers
     if by_position and any(spec.role == "buffer" for spec in layout.sent):
         raise UsageError("the client takes its arrays by position, and the run does not tell where its buffers belong; "

@@ -21,7 +21,7 @@ class Answer(NamedTuple):
     metadata: Mapping[str, Any] = {}
 
 
-class Sent(NamedTuple):
+class PendingMessage(NamedTuple):
     client: int
     encoded: Any
     timeout_s: float
@@ -40,7 +40,7 @@ class Nodes(Protocol):
     def encode(self, messages: Sequence[Message]) -> list[Any]:
         """Returns a snapshot of each message, since the app may change the messages afterwards."""
 
-    def send(self, messages: Sequence[Sent]) -> None: ...
+    def send(self, messages: Sequence[PendingMessage]) -> None: ...
 
     def close(self) -> None: ...
 
@@ -54,7 +54,7 @@ def error_answer(reason: str, code: int = ErrorCode.CLIENT_APP_RAISED_EXCEPTION)
     return Answer(Error(code, reason))
 
 
-def set_sender(node: int) -> None:
+def set_global_sender(node: int) -> None:
     """Sets the globals from which a new Message takes its sender in newer versions of Flower."""
     try:
         identity = importlib.import_module("flwr.supercore.task_identity").TaskIdentity
@@ -65,7 +65,7 @@ def set_sender(node: int) -> None:
 
 class Node:
     def __init__(self, project: Project, node_config: Mapping[str, Any]) -> None:
-        set_sender(SERVER_NODE)
+        set_global_sender(SERVER_NODE)
         self._project, self._node_config = project, dict(node_config)
         self._app = project.component("clientapp")
 

@@ -15,7 +15,7 @@ from google.protobuf.message import DecodeError  # type: ignore[import, unused-i
 from ..questions import Sites
 from ..questions.asking import SILENT
 from ..questions.site import Functions
-from .nodes import Answer, Node, Sent, error_answer, to_answer
+from .nodes import Answer, Node, PendingMessage, error_answer, to_answer
 
 _QUESTION = "flower.message"
 # How long to collect messages into one batch: a strategy of the older API sends each from a thread of its own.
@@ -50,7 +50,7 @@ class RealNodes:
         self.count = len(sites)
         self._sites, self._common = sites, {"run_config": run_config, "nodes": self.count}
         self._changed = threading.Condition()  # guards the next two attributes
-        self._waiting: dict[int, collections.deque[Sent]] = {}
+        self._waiting: dict[int, collections.deque[PendingMessage]] = {}
         self._is_closed = False
         self._thread = threading.Thread(target=self._deliver_batches, daemon=True)
         self._thread.start()
@@ -68,13 +68,13 @@ class RealNodes:
     def encode(self, messages: Sequence[Message]) -> list[Any]:
         return [self._common | {"message": _encode_message(message)} for message in messages]
 
-    def send(self, messages: Sequence[Sent]) -> None:
+    def send(self, messages: Sequence[PendingMessage]) -> None:
         with self._changed:
             for sent in messages:
                 self._waiting.setdefault(sent.client, collections.deque()).append(sent)
             self._changed.notify()
 
-    def _next_batch(self) -> list[Sent]:
+    def _next_batch(self) -> list[PendingMessage]:
         """Waits for messages, and returns the next one of each site; an empty list after close()."""
         with self._changed:
             self._changed.wait_for(lambda: self._waiting or self._is_closed)
@@ -101,7 +101,7 @@ class RealNodes:
         is_late = client in self.connected()
         return error_answer(reason, ErrorCode.REPLY_MESSAGE_UNAVAILABLE if is_late else ErrorCode.NODE_UNAVAILABLE)
 
-    def _exchange(self, taken: list[Sent]) -> dict[int, Answer]:
+    def _exchange(self, taken: list[PendingMessage]) -> dict[int, Answer]:
         received = self._sites.ask_each(_QUESTION, {sent.client: sent.encoded for sent in taken},
                                         timeout=max(sent.timeout_s for sent in taken), partial=True)
         answers = {client: self._failure_answer(client, reason) for client, reason in received.missing.items()}

@@ -12,7 +12,7 @@ from ..errors import Error, TensorError
 from ..layout import Array
 from ..log import logger
 from ..requests import checked_count
-from .models import index_names
+from .models import indices_as_names
 
 _MOST_METRICS = 32  # the limit of one gossamer_result
 _PREFIXES = {True: ("", "train_", "train-"), False: ("", "eval_", "eval-", "test_", "test-", "val_", "val-")}
@@ -124,7 +124,7 @@ def _cast_array(name: str, values: Array, wanted: np.dtype[Any]) -> Array:
 def trained_model(record: Any, types: Mapping[str, np.dtype[Any]]) -> dict[str, Array]:
     """Returns an ArrayRecord's arrays with the run's names and types."""
     names = list(record)
-    if names == index_names(len(names)) and set(names) != types.keys():
+    if names == indices_as_names(len(names)) and set(names) != types.keys():
         if len(names) != len(types):
             raise TensorError(f"the app has returned {len(names)} arrays; the run's model has {len(types)}")
         names = list(types)

@@ -16,13 +16,13 @@ from ..requests import DECLARE, checked_count
 from ..run import Run
 from ..strategy import Strategy
 from . import seeding
-from .apps import is_one_client, to_app
+from .apps import is_client_instance, to_app
 from .attempts import Attempts
 from .bridge import Bridge, Values
 from .models import copy_model, frozen_arrays, roles_of
 
 
-def _with_all_clients(config: Config) -> list[Any]:
+def _with_cohort_default(config: Config) -> list[Any]:
     """Adds Flower's default of all clients per round, unless the config has a file or sets cohort.size.
 
     A file must mean the same as outside Flower, and a size excludes a fraction."""
@@ -113,7 +113,7 @@ def serve(model: object, listen: str | None = None, *, config: Config = None, ro
     """
     arrays = copy_model(model)
     roles = roles_of(model, arrays, roles, lambda: read_settings(config))
-    return server.serve(arrays, listen, config=_with_all_clients(config), roles=roles,
+    return server.serve(arrays, listen, config=_with_cohort_default(config), roles=roles,
                         evaluate=evaluate, listening=listening, progress=progress, strategy=strategy)
 
 
@@ -160,7 +160,7 @@ def simulate(app: Any, model: object, *, clients: int | None = None, examples: S
         UsageError: The app is a single client object or is not supported, or not exactly one of `clients` and
             `examples` is given.
     """
-    if is_one_client(app):
+    if is_client_instance(app):
         raise UsageError(f"the app is one {type(app).__name__}, which all clients would share; expected a client_fn")
     if (clients is None) == (examples is None):
         raise UsageError("expected either clients, a number, or examples, a list with a number per client")
@@ -175,7 +175,7 @@ def simulate(app: Any, model: object, *, clients: int | None = None, examples: S
                               evaluate=evaluate, evaluate_client=bridge.evaluate if bridge.app.evaluates else None,
                               workers=workers, threads=threads, progress=progress, devices=devices, executor=executor,
                               strategy=strategy)
-    return with_evaluation_if_possible(lambda evaluation: start(config=[evaluation, *_with_all_clients(config)]))
+    return with_evaluation_if_possible(lambda evaluation: start(config=[evaluation, *_with_cohort_default(config)]))
 
 
 def with_evaluation_if_possible(start: Callable[[Config], Run]) -> Run:

@@ -24,8 +24,8 @@ from ..simulation import isolation, shipment
 from ..simulation.caller import Functions, Outcome, Terms
 from ..simulation.failures import WorkerError
 from ..simulation.placement import Placement
-from ..simulation.pool import Done, InProcess, Pool
-from .nodes import Answer, Node, Sent, error_answer, to_answer
+from ..simulation.pool import Done, InProcessPool, Pool
+from .nodes import Answer, Node, PendingMessage, error_answer, to_answer
 
 
 def _answer(node: Node, run_config: Mapping[str, Any], nodes: int, request: Request) -> Result:
@@ -36,8 +36,8 @@ def _answer(node: Node, run_config: Mapping[str, Any], nodes: int, request: Requ
     return Result(reply=pickle.dumps(to_answer(reply)), state=pickle.dumps(state) if state else b"")
 
 
-class _NoModels:
-    """A pool's Origin without models: the messages carry all arrays, and none is ever cancelled."""
+class _ModelFreeSource:
+    """A RequestSource without models: the messages carry all arrays, and none is ever cancelled."""
 
     layout = Layout(())
 
@@ -65,17 +65,18 @@ class SimulatedNodes(contextlib.ExitStack):
         self._states, self._calls = dict[int, bytes](), collections.Counter[int]()
         self._seed = random.Random(repr(isolation.generator_states())).getrandbits(31)  # follows the app's seeds
         self._logged: set[str] = set()
-        self._open: dict[int, collections.deque[Sent]] = {}  # per client; the first is ready or running
+        self._open: dict[int, collections.deque[PendingMessage]] = {}  # per client; the first is ready or running
         self._ready: collections.deque[int] = collections.deque()
         self._lock = threading.RLock()  # guards the next two attributes
-        self._new: list[Sent] = []
+        self._new: list[PendingMessage] = []
         self._end: BaseException | None = None
         self._news, self._announcer = (self.enter_context(end) for end in socket.socketpair())
-        origin, functions = _NoModels(self._news), Functions(functools.partial(_answer, node, run_config, count), None)
+        origin = _ModelFreeSource(self._news)
+        functions = Functions(functools.partial(_answer, node, run_config, count), None)
         terms = Terms(origin.layout, {}, {})
         self._has_workers = bool(placement.workers)
         if not self._has_workers:
-            self._pool: Pool = InProcess(origin, terms, functions, None, 1)
+            self._pool: Pool = InProcessPool(origin, terms, functions, None, 1)
             return
         self.callback(os.close, packed := shipment.pack(functions))
         self._pool = placement.pool(origin, terms, packed)
@@ -99,7 +100,7 @@ class SimulatedNodes(contextlib.ExitStack):
         pickled = {key: pickle.dumps(content) for key, content in contents.items()}
         return [(json.dumps(vars(message.metadata)), pickled[id(message.content)]) for message in messages]
 
-    def send(self, messages: Sequence[Sent]) -> None:
+    def send(self, messages: Sequence[PendingMessage]) -> None:
         with self._lock:
             if self._end:
                 for sent in messages:
@@ -109,14 +110,14 @@ class SimulatedNodes(contextlib.ExitStack):
                 self._announcer.send(b".")
             self._new += messages
             if not self._has_workers:
-                with isolation.keep_generators():
+                with isolation.preserve_generators():
                     self._serve()
 
     def _serve(self) -> None:
         done: list[Done] = []
         try:
             while self._has_workers or self._new or self._open:
-                self._queue_new()
+                self._queue_new_messages()
                 while self._ready and (room := min(self._pool.room(len(self._ready)), len(self._ready))):
                     room = 1 if self._open[self._ready[0]][0].is_urgent else room  # a list waits for its last answer
                     self._pool.start([self._make_request(self._ready.popleft()) for _ in range(room)])
@@ -129,7 +130,7 @@ class SimulatedNodes(contextlib.ExitStack):
                 for sent in itertools.chain(self._new, *self._open.values()):
                     sent.answer.set_exception(error)
 
-    def _queue_new(self) -> None:
+    def _queue_new_messages(self) -> None:
         with self._lock:
             with contextlib.suppress(BlockingIOError):
                 if not self._news.recv(1, socket.MSG_DONTWAIT):

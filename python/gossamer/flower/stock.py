@@ -22,7 +22,7 @@ _KEYS = {"weighted_by_key": "num-examples", "arrayrecord_key": "arrays", "config
 STOCK = f"{', '.join(_AGGREGATORS)} of flwr.serverapp.strategy, with unchanged methods and keys of records"
 
 
-def is_supported(strategy: Any) -> bool:
+def is_supported_strategy(strategy: Any) -> bool:
     kind = type(strategy)
     return (kind.__name__ in _AGGREGATORS and kind.__module__.startswith("flwr.serverapp.")
             and not any(name.startswith(("configure_", "aggregate_")) for name in vars(strategy))
@@ -71,7 +71,7 @@ def next_run_settings(earlier: list[Run[Any]], config: Mapping[str, Any]) -> dic
     return {"run.seed": config["run.seed"] + len(earlier)}
 
 
-def _warn_of_arguments(strategy: Any, clients: int, timeout: float | None) -> None:
+def _warn_of_ignored_arguments(strategy: Any, clients: int, timeout: float | None) -> None:
     ignored = {"timeout": "set cohort.deadline_s"} if timeout not in (None, 3600) else {}
     for name in "train_metrics_aggr_fn", "evaluate_metrics_aggr_fn":
         if not getattr(getattr(strategy, name), "__module__", "").startswith("flwr."):
@@ -86,7 +86,7 @@ def _warn_of_arguments(strategy: Any, clients: int, timeout: float | None) -> No
         warn_once(f"--engine ignores {name}: {remark}")
 
 
-def _refuse_bytes(_: object) -> None:
+def _refuse_bytes_in_config(_: object) -> None:
     raise UsageError("--engine cannot send bytes in train_config or evaluate_config; use a text, or leave out --engine")
 
 
@@ -114,16 +114,16 @@ class EngineRounds:
     def __call__(self, original: object, strategy: Any, grid: object, initial_arrays: Any, num_rounds: int = 3,
                  timeout: float | None = None, train_config: Any = None, evaluate_config: Any = None,
                  evaluate_fn: Any = None) -> Any:
-        if not is_supported(strategy):
+        if not is_supported_strategy(strategy):
             raise UsageError(f"--engine cannot replace this {type(strategy).__name__}; it knows {STOCK}")
-        _warn_of_arguments(strategy, self._clients, timeout)
+        _warn_of_ignored_arguments(strategy, self._clients, timeout)
         configs = repr((train_config, evaluate_config))
         train = dict(train_config or {}) | ({"proximal-mu": strategy.proximal_mu} if hasattr(strategy, "proximal_mu")
                                             else {})
         shared = {"train": train, "evaluate": dict(evaluate_config or {}), "run": self._run_config}
         cohort = min(max(int(self._clients * strategy.fraction_train), strategy.min_train_nodes), self._clients)
         settings = {"run.rounds": num_rounds, "cohort.size": cohort,
-                    SHARED_SETTING: json.dumps(shared, default=_refuse_bytes),
+                    SHARED_SETTING: json.dumps(shared, default=_refuse_bytes_in_config),
                     "server.aggregator": _AGGREGATORS[type(strategy).__name__]}
         if strategy.fraction_evaluate < 1:
             settings |= ({"server.evaluate_fraction": strategy.fraction_evaluate} if strategy.fraction_evaluate

@@ -9,7 +9,7 @@ from .. import payloads
 from ..config import Config
 from ..errors import RunError, UsageError
 from ..requests import checked_count
-from .links import Connected, Link
+from .links import NetworkLink, Link
 from .site import Functions
 
 SILENT = "it is not connected, or has not answered in time"
@@ -131,8 +131,8 @@ def sites(listen: str | None = None, config: Config = None, *, simulated: Sequen
         ConfigError: A setting is refused.
     """
     if simulated is None:
-        return Sites(Connected([config, None if listen is None else {"server.listen": listen}], listening))
+        return Sites(NetworkLink([config, None if listen is None else {"server.listen": listen}], listening))
     if not isinstance(simulated, Sequence) or not simulated:
         raise UsageError("simulated: expected a list with a dict of functions per site")
-    from .simulated import Simulated  # importing it at the top would slow down `import gossamer`
-    return Sites(Simulated(simulated))
+    from .simulated import SimulatedLink  # importing it at the top would slow down `import gossamer`
+    return Sites(SimulatedLink(simulated))

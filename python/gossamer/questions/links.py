@@ -24,7 +24,7 @@ class Link(Protocol):
     def close(self, failure: str | None) -> None: ...
 
 
-class Connected:
+class NetworkLink:
     def __init__(self, config: Config, listening: Callable[[str], object] | None) -> None:
         """Starts the server, and waits until the sites have connected."""
         self.present: list[int] = []

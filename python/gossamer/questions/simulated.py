@@ -9,7 +9,7 @@ from ..simulation import isolation
 from .site import Functions, checked_functions, reply_to
 
 
-class Simulated:
+class SimulatedLink:
     """A Link to sites in this process. Their global random generators are separate from the script's."""
 
     def __init__(self, sites: Sequence[Functions]) -> None:
@@ -19,7 +19,7 @@ class Simulated:
 
     def exchange(self, questions: Mapping[int, bytes], timeout_s: float) -> dict[int, bytes]:
         answers = {}
-        with isolation.keep_generators():
+        with isolation.preserve_generators():
             for client, question in questions.items():
                 isolation.seed_generators(self._seeds.getrandbits(31), ())
                 began = time.monotonic()

@@ -10,7 +10,7 @@ from ..handle import Handle
 from ..layout import Layout
 from ..log import logger
 from ..requests import DECLARE, FINISHED, QUESTION
-from ..staying import Stay
+from ..staying import SiteRunRepeater
 from ..work import format_exception
 
 Functions: TypeAlias = Mapping[str, Callable[[Any], Any]]
@@ -60,11 +60,11 @@ def answer(address: str | None, functions: Functions, *, config: Config = None) 
         ConfigError: A setting is refused, or the server trains a model.
         RunError: The server has failed or is gone.
     """
-    answer_runs(address, lambda: functions, config)
+    answer_successive_runs(address, lambda: functions, config)
 
 
-def answer_runs(address: str | None, functions_of_run: Callable[[], Functions], config: Config) -> None:
-    stay = Stay()
+def answer_successive_runs(address: str | None, functions_of_run: Callable[[], Functions], config: Config) -> None:
+    stay = SiteRunRepeater()
     settings: Config = [config, None if address is None else {"server.connect": address}]
     while True:
         functions = checked_functions(functions_of_run())
@@ -72,7 +72,7 @@ def answer_runs(address: str | None, functions_of_run: Callable[[], Functions], 
             handle.use_questions()
             while (request := handle.next()).task != FINISHED:
                 if request.task == DECLARE:
-                    stay.follow(handle)
+                    stay.read_stay_setting(handle)
                     permitted = handle.permitted_questions()
                     handle.declare(request.id, {}, Layout(()))
                 elif request.task == QUESTION:

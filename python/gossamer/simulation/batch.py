@@ -95,9 +95,10 @@ class Batch:
         def result(row: int, work: Work) -> Result:
             if (examples[row] == 0 and not work._lots) or weights[row] == 0:
                 return Result(state=work._pickled_state(), is_skip=True)
-            return work._update([stack[row] for stack in stacks], examples[row],
-                                {name: column[row] for name, column in columns.items()} or None, samples[row],
-                                weights[row], {name: stack[row] for name, stack in extras.items()} or None, {})
+            return work._make_update_result(
+                [stack[row] for stack in stacks], examples[row],
+                {name: column[row] for name, column in columns.items()} or None, samples[row],
+                weights[row], {name: stack[row] for name, stack in extras.items()} or None, {})
 
         for work, answer in [(work, result(row, work)) for row, work in enumerate(self) if not work.is_answered]:
             work._answer(answer)
@@ -134,7 +135,7 @@ class Batch:
         return stacks
 
 
-def advice_on_batches(error: BaseException, has_batch: bool) -> str:
+def batch_mix_up_hint(error: BaseException, has_batch: bool) -> str:
     """Returns advice to append to an error, if the function has taken a `Work` for a `Batch`, or the reverse."""
     if not isinstance(error, (AttributeError, TypeError)):
         return ""

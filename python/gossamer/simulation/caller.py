@@ -21,7 +21,7 @@ from ..run import Failure
 from ..run_kind import is_private_run
 from ..work import Work
 from . import isolation
-from .batch import Batch, advice_on_batches
+from .batch import Batch, batch_mix_up_hint
 from .shipment import ALIGNMENT
 
 Outcome = Result | Failure  # a result's arrays stay in the slot
@@ -90,10 +90,10 @@ def frozen_checksums(model: object, layout: Layout) -> dict[str, int]:
 
 
 class SimulatedWork(Work):
-    _source: "Caller"
+    _source: "UserFunctionCaller"
 
     def __exit__(self, *_: object) -> None:
-        """Leaves an exception to the Caller, which keeps its traceback."""
+        """Leaves an exception to the UserFunctionCaller, which keeps its traceback."""
 
     def load(self, model: Model, *, sliced: bool = False) -> Model:
         self._source.snapshot.add(model)
@@ -102,15 +102,15 @@ class SimulatedWork(Work):
         return loaded
 
 
-class Caller:
+class UserFunctionCaller:
     """Calls the user's functions for requests, and is the Source of each Work that they get."""
 
     def __init__(self, functions: Functions, terms: Terms, model: object = None) -> None:
-        """`model` is the model given to simulate(), if this Caller runs in the script's process."""
+        """`model` is the model given to simulate(), if this UserFunctionCaller runs in the script's process."""
         self.layout, self.config, self._unchecked = terms
         self._functions, self._model = functions, model
         self._results: dict[int, Result] = {}
-        self._check = functools.partial(isolation.warn_of_leaks, [])
+        self._check = functools.partial(isolation.warn_of_leaked_attributes, [])
 
     def call(self, requests: list[Request], slots: list[Slot]) -> list[Outcome]:
         """Runs the first request, or all of them if they are a batch, and returns the outcomes."""
@@ -126,7 +126,7 @@ class Caller:
             if request.task == QUESTION:
                 isolation.seed_generators(request.seed, models)
                 return [self._functions.train(request)]
-            self.snapshot = isolation.Snapshot(models, lambda one: self._check(request.client, one))
+            self.snapshot = isolation.ModelStateSnapshot(models, lambda one: self._check(request.client, one))
             with self.snapshot:
                 isolation.seed_generators(request.seed, models)
                 if request.batch:
@@ -143,7 +143,7 @@ class Caller:
             if "SequentialDataset" in reason:  # scikit-learn does not name the cause
                 reason += "; fit the initial estimator on made-up rows of the data's type, float32 or float64"
             if request.task == TRAIN:
-                reason += advice_on_batches(error, bool(request.batch))
+                reason += batch_mix_up_hint(error, bool(request.batch))
             trace = "".join(summary.format()).rstrip()
             return [Failure(one.client, one.round, reason, trace) for one in requests]
         reason = (f"train_client has returned without {'batch' if request.batch else 'work'}.submit(); a returned "

@@ -46,7 +46,7 @@ class Dispatcher:
             self._complete_all(completed)
             if finished := self._take_requests():
                 return finished
-            self._start_waiting()
+            self._start_waiting_requests()
 
     def _take_requests(self) -> Request | None:
         of_server = None
@@ -69,8 +69,8 @@ class Dispatcher:
             else:
                 self._runner.answer(request)
         if of_server:
-            self._start_waiting()  # only now are all batches complete
-            evaluation.answer_server(of_server, self._handle, self._evaluate, self._interruption)
+            self._start_waiting_requests()  # only now are all batches complete
+            evaluation.evaluate_at_server(of_server, self._handle, self._evaluate, self._interruption)
         log.forward_lines()
         return None
 
@@ -79,21 +79,21 @@ class Dispatcher:
         has_news = functools.partial(self._news.poll, 0)
         while has_news():
             try:
-                requests = self._handle.next_while(has_news)
+                requests = self._handle.next_requests_while(has_news)
             except RunError as error:
-                self._failures.explain(error)
+                self._failures.raise_with_client_cause(error)
                 raise
             yield from requests
 
-    def _start_waiting(self) -> None:
+    def _start_waiting_requests(self) -> None:
         while self._waiting and (room := self._pool.room(len(self._waiting))):
-            if needed := [request for request in self._pop_waiting(room)
+            if needed := [request for request in self._pop_waiting_requests(room)
                           if request.id >= self._fresh_from or not self._release_if_called_off(request)]:
                 if needed[0].batch and len(needed) > 1:
                     self._in_batches.update(request.id for request in needed)
                 self._pool.start(needed)
 
-    def _pop_waiting(self, room: int) -> list[Request]:
+    def _pop_waiting_requests(self, room: int) -> list[Request]:
         """Returns the first waiting batch, or else up to `room` requests outside batches."""
         taken = [self._waiting.popleft()]
         if batch := taken[0].batch:
@@ -134,7 +134,7 @@ class Dispatcher:
             self._waiting.appendleft(request)
         elif isinstance(outcome, Failure) and request.id in self._in_batches:
             # Retries the client alone: its data must not cost the others their updates, least of all in a private run.
-            self._failures.log_batch(outcome)
+            self._failures.log_batch_failure(outcome)
             self._waiting.appendleft(request._replace(batch=-request.id))
         elif isinstance(outcome, Failure):
             self._fail(request, outcome)
@@ -153,7 +153,7 @@ class Dispatcher:
             return
         is_private = is_private_run(self._handle.config)
         self._failures.add(request.task, failure, is_private)
-        report = self._handle.fail if gives_up else self._handle.miss
+        report = self._handle.fail if gives_up else self._handle.report_missed_request
         report(request.id, "its function has failed" if is_private else failure.reason)
 
     def _add_resume_hint(self, death: WorkerError) -> WorkerError:

@@ -26,7 +26,7 @@ from ..log import logger
 from ..requests import Request
 from . import remote
 from .failures import WorkerError
-from .pool import Done, Origin
+from .pool import Done, RequestSource
 from .process import EXIT_S, Launch
 
 _TASK_S = 0.5  # target length of a task; short calls share one, since a task costs some milliseconds
@@ -40,7 +40,7 @@ def _user_folders(path: list[str]) -> list[str]:
             if not folder.startswith(sysconfig.get_path("stdlib")) and not folder.endswith("-packages")]
 
 
-class _Sender:
+class _TaskSender:
     """Runs one task at a time, and remembers the functions and models that its last task's process holds."""
 
     def __init__(self) -> None:
@@ -53,12 +53,12 @@ class _Sender:
 
 
 class ExecutorPool:
-    def __init__(self, handle: Origin, launch: Launch, shipment: int, size: int, executor: Executor) -> None:
+    def __init__(self, handle: RequestSource, launch: Launch, shipment: int, size: int, executor: Executor) -> None:
         self._handle, self._shipment, self._size, self._executor = handle, shipment, size, executor
         self._launch = launch._replace(path=_user_folders(launch.path), folder=os.getcwd())
         self._name, self._numbers = uuid.uuid4().hex, itertools.count()
-        self._idle = [_Sender() for _ in range(size)]
-        self._tasks: dict[Future[bytes], _Sender] = {}
+        self._idle = [_TaskSender() for _ in range(size)]
+        self._tasks: dict[Future[bytes], _TaskSender] = {}
         self._hosts: set[str] = set()
         self._functions = b""
         self._models: tuple[set[int], bytes] = set(), b""
@@ -82,7 +82,7 @@ class ExecutorPool:
         sender.requests, sender.failures = requests, 0
         self._send(sender)
 
-    def _send(self, sender: _Sender) -> None:
+    def _send(self, sender: _TaskSender) -> None:
         setup, functions, models = None, b"", b""
         if sender.sends_functions:
             sender.sends_functions -= 1
@@ -143,7 +143,7 @@ class ExecutorPool:
                            "it has workers", self._patience_s)
         return done
 
-    def _task_answers(self, task: Future[bytes], sender: _Sender) -> remote.Answers:
+    def _task_answers(self, task: Future[bytes], sender: _TaskSender) -> remote.Answers:
         """Returns a finished task's answers; empty if the task must be sent again."""
         if error := concurrent.futures.CancelledError() if task.cancelled() else task.exception():
             sender.failures += 1

@@ -33,7 +33,7 @@ class WorkerError(RunError):
     """A worker process could not start or has died, for instance because memory ran out."""
 
 
-class _Streak:
+class _FailureStreak:
     """The clients that have failed at one task since the last round in which one has succeeded."""
 
     def __init__(self) -> None:
@@ -46,12 +46,12 @@ class Failures:
     def __init__(self, clients: int) -> None:
         self.kept: list[Failure] = []
         self._limit = min(clients, _CLIENTS_IN_A_ROW)
-        self._streaks: dict[int, _Streak] = {}
+        self._streaks: dict[int, _FailureStreak] = {}
         self._logged: set[str] = set()
         self._logged_batches: set[str] = set()
 
-    def _streak(self, task: int) -> _Streak:
-        return self._streaks.get(task) or self._streaks.setdefault(task, _Streak())
+    def _streak(self, task: int) -> _FailureStreak:
+        return self._streaks.get(task) or self._streaks.setdefault(task, _FailureStreak())
 
     def add_success(self, task: int) -> None:
         streak = self._streak(task)
@@ -70,7 +70,7 @@ class Failures:
         if details or is_private:  # otherwise the library's log line says it all
             logger.warning("client %d, round %d: %s%s", failure.client, failure.round, failure.reason, details)
 
-    def log_batch(self, failure: Failure) -> None:
+    def log_batch_failure(self, failure: Failure) -> None:
         if failure.reason not in self._logged_batches and len(self._logged_batches) < _MOST_TRACEBACKS:
             self._logged_batches.add(failure.reason)
             logger.warning("round %d: a batch has failed, and its clients train one by one: %s", failure.round,
@@ -84,7 +84,7 @@ class Failures:
             elif streak.first and (len(streak.clients) >= self._limit or (is_last and not streak.has_success)):
                 raise ClientError(f"all clients that were asked have failed ({len(streak.clients)})", streak.first)
 
-    def explain(self, error: RunError) -> None:
+    def raise_with_client_cause(self, error: RunError) -> None:
         """Raises ClientError with a client's failure as the cause of `error`, if no round has succeeded since."""
         for streak in self._streaks.values():
             if streak.first:

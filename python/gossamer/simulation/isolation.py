@@ -12,7 +12,7 @@ from typing import Any
 import numpy as np
 
 from .. import devices, frozen, log
-from ..adapters import is_a
+from ..adapters import is_instance_of
 from .variables import reachable_values
 
 _MODES = ("training", "deterministic", "use_running_average")  # what train() and eval() set in PyTorch and NNX
@@ -44,14 +44,14 @@ def generator_states() -> list[object]:
     if torch := sys.modules.get("torch"):
         states.append(torch.get_rng_state().numpy().tobytes())
     for module in devices.of_torch().values():
-        if devices.has_started(module) and hasattr(module, "get_rng_state"):
+        if devices.is_device_initialized(module) and hasattr(module, "get_rng_state"):
             states += [module.get_rng_state(index).numpy().tobytes() for index in range(module.device_count())]
     return states
 
 
 def _seed_layers(model: Any, seed: int) -> None:
     """Seeds the layers of a Keras or NNX model, in which each layer such as dropout has its own generator."""
-    if is_a(model, "keras", "Layer"):
+    if is_instance_of(model, "keras", "Layer"):
         seeds = np.random.default_rng(seed)
         for variable in model.variables:
             if variable.name == "seed_generator_state":
@@ -65,33 +65,33 @@ def _seed_layers(model: Any, seed: int) -> None:
                 node.count[...] = node.count[...] * 0
 
 
-def _restore_device(module: Any, state: Any, index: int) -> None:
+def _restore_device_generator(module: Any, state: Any, index: int) -> None:
     with contextlib.suppress(RuntimeError):  # the device may be broken, which is reported elsewhere
         module.set_rng_state(state, index)
 
 
 @contextlib.contextmanager
-def keep_generators() -> Iterator[None]:
-    """Restores the global generators of Python, NumPy and PyTorch, which a Caller in the user's own process seeds."""
+def preserve_generators() -> Iterator[None]:
+    """Restores the global generators of Python, NumPy and PyTorch, which calls in the user's own process seed."""
     with contextlib.ExitStack() as restore:
         restore.callback(random.setstate, random.getstate())
         restore.callback(np.random.set_state, np.random.get_state())
         if torch := sys.modules.get("torch"):
             restore.callback(torch.set_rng_state, torch.get_rng_state())
         for module in devices.of_torch().values():
-            if not devices.has_started(module):  # a device that starts later would get the user's last seed
+            if not devices.is_device_initialized(module):  # a device that starts later would get the user's last seed
                 restore.callback(module.manual_seed_all, sys.modules["torch"].initial_seed())
             elif hasattr(module, "get_rng_state"):
                 for index in range(module.device_count()):
-                    restore.callback(_restore_device, module, module.get_rng_state(index), index)
+                    restore.callback(_restore_device_generator, module, module.get_rng_state(index), index)
         yield
 
 
 def _modules_of(model: Any) -> list[Any]:
     if (nnx := sys.modules.get("flax.nnx")) and isinstance(model, nnx.Module):
         return [node for _, node in nnx.iter_graph(model) if isinstance(node, nnx.Module)]
-    layers = model._flatten_layers() if is_a(model, "keras", "Layer") else []
-    return [*layers, *model.modules()] if is_a(model, "torch.nn", "Module") else layers
+    layers = model._flatten_layers() if is_instance_of(model, "keras", "Layer") else []
+    return [*layers, *model.modules()] if is_instance_of(model, "torch.nn", "Module") else layers
 
 
 def _checksums(value: Any, depth: int = 3) -> list[object]:
@@ -99,15 +99,17 @@ def _checksums(value: Any, depth: int = 3) -> list[object]:
     if isinstance(value, (list, tuple, dict)) and depth:
         parts = list(value.values() if isinstance(value, dict) else value)[:8]  # samples a longer container
         return [mark for part in parts for mark in _checksums(part, depth - 1)]
-    if is_a(value, "torch.nn", "Parameter") or (is_a(value, "keras", "Variable") and value.name != "rnn_state"):
+    if is_instance_of(value, "torch.nn", "Parameter") or (
+            is_instance_of(value, "keras", "Variable") and value.name != "rnn_state"):
         return []
     try:
-        return [frozen.checksum_of(value)] if hasattr(type(value), "dtype") or is_a(value, "flax.nnx", "Cache") else []
+        return ([frozen.checksum_of(value)]
+                if hasattr(type(value), "dtype") or is_instance_of(value, "flax.nnx", "Cache") else [])
     except Exception:  # such as a sparse tensor
         return [type(value)]
 
 
-def warn_of_leaks(seen: list[tuple[weakref.ref[Any], int, Any]], client: int, model: Any) -> None:
+def warn_of_leaked_attributes(seen: list[tuple[weakref.ref[Any], int, Any]], client: int, model: Any) -> None:
     """Warns of model attributes that another client has changed. Restoring them could undo a one-time setup."""
     if len(seen) >= _MOST_CHECKS or not (modules := _modules_of(model)):
         return
@@ -125,10 +127,10 @@ def warn_of_leaks(seen: list[tuple[weakref.ref[Any], int, Any]], client: int, mo
 
 
 def _optimizers_of(model: Any) -> Iterator[Any]:
-    for layer in model._flatten_layers() if is_a(model, "keras", "Layer") else ():
+    for layer in model._flatten_layers() if is_instance_of(model, "keras", "Layer") else ():
         for value in vars(layer).values():
             held = value.values() if isinstance(value, dict) else value if isinstance(value, (list, tuple)) else [value]
-            yield from (one for one in held if is_a(one, "keras", "Optimizer"))
+            yield from (one for one in held if is_instance_of(one, "keras", "Optimizer"))
 
 
 def _reset_if_built(optimizer: Any) -> None:
@@ -141,7 +143,7 @@ def _reset_if_built(optimizer: Any) -> None:
         optimizer.set_weights([variable.numpy() for variable in fresh.variables])
 
 
-class Snapshot(contextlib.ExitStack):
+class ModelStateSnapshot(contextlib.ExitStack):
     """Restores the modes of modules, unset gradients, estimators, and the optimizers of Keras models."""
 
     def __init__(self, values: Iterable[object], check: Callable[[object], object] = id) -> None:
@@ -158,11 +160,11 @@ class Snapshot(contextlib.ExitStack):
         for own in (module.__dict__ for module in _modules_of(model)):
             self.callback(own.update, {name: own[name] for name in _MODES if name in own})
             for parameter in own.get("_parameters", {}).values():
-                if is_a(parameter, "torch.nn", "Parameter") and parameter.grad is None:
+                if is_instance_of(parameter, "torch.nn", "Parameter") and parameter.grad is None:
                     self.callback(setattr, parameter, "grad", None)
-        if is_a(model, "sklearn.base", "BaseEstimator") and vars(model).keys() & {"coef_", "coefs_"}:
+        if is_instance_of(model, "sklearn.base", "BaseEstimator") and vars(model).keys() & {"coef_", "coefs_"}:
             self.callback(setattr, model, "__dict__", copy.deepcopy(vars(model)))
-        if is_a(model, "keras", "Model") and model.built and getattr(model, "optimizer", None):
+        if is_instance_of(model, "keras", "Model") and model.built and getattr(model, "optimizer", None):
             if not model.optimizer.built:
                 model.optimizer.build(model.trainable_variables)
         for optimizer in _optimizers_of(model):

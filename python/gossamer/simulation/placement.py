@@ -15,7 +15,7 @@ from ..layout import Layout
 from ..requests import checked_count
 from .caller import Terms, slot_size
 from .executor import ExecutorPool
-from .pool import Origin, Pool, Processes, slot_count
+from .pool import RequestSource, Pool, ProcessPool, slot_count
 from .process import Launch
 
 _MOST_DEFAULT_WORKERS = 8  # each has its own copy of the framework
@@ -88,10 +88,10 @@ class Placement:
             # A client without examples counts as open, and joins no batch.
             handle.batch(self.batch, batches * slots + examples.count(0))
 
-    def pool(self, handle: Origin, terms: Terms, shipment: int) -> Pool:
+    def pool(self, handle: RequestSource, terms: Terms, shipment: int) -> Pool:
         assert self.workers
         launch = Launch(terms, slot_count(terms.layout, self.batch), self._threads, sys.argv,
                         [os.fspath(folder) for folder in sys.path])
         if self._executor:
             return ExecutorPool(handle, launch, shipment, self.workers, self._executor)
-        return Processes(handle, launch, shipment, self.workers, self._gpus)
+        return ProcessPool(handle, launch, shipment, self.workers, self._gpus)

@@ -12,7 +12,7 @@ from .. import devices
 from ..handle import WAIT_MS
 from ..layout import Array, Layout
 from ..requests import Request
-from .caller import CALLED_OFF, Caller, Functions, Outcome, Terms, fill_slots, slot_size, split_into_slots
+from .caller import CALLED_OFF, UserFunctionCaller, Functions, Outcome, Terms, fill_slots, slot_size, split_into_slots
 from .failures import WorkerError
 from .process import EXIT_S, Launch, Worker
 
@@ -27,7 +27,7 @@ def slot_count(layout: Layout, batch: int) -> int:
     return max(1, batch, min(_LONGEST_LIST, _LIST_BYTES // slot_size(layout)))
 
 
-class Origin(Protocol):
+class RequestSource(Protocol):
     """The source of a pool's requests and their models, such as a Handle."""
 
     @property
@@ -51,8 +51,8 @@ class Pool(Protocol):
     def close(self) -> None: ...
 
 
-class Processes:
-    def __init__(self, handle: Origin, launch: Launch, shipment: int, size: int, gpus: list[str]) -> None:
+class ProcessPool:
+    def __init__(self, handle: RequestSource, launch: Launch, shipment: int, size: int, gpus: list[str]) -> None:
         self._handle, self._launch, self._shipment, self._size = handle, launch, shipment, size
         self._variables = [{"CUDA_VISIBLE_DEVICES": gpu} for gpu in gpus] or [{}]
         self._workers: dict[int, Worker] = {}  # keyed by their connection's descriptor
@@ -130,13 +130,13 @@ class Processes:
                 worker.send([])
 
 
-class InProcess:
+class InProcessPool:
     """The Pool for workers=0, which calls the user's functions in this process."""
 
-    def __init__(self, handle: Origin, terms: Terms, functions: Functions, model: object, slots: int) -> None:
+    def __init__(self, handle: RequestSource, terms: Terms, functions: Functions, model: object, slots: int) -> None:
         self._handle = handle
         self._slots = split_into_slots(mmap.mmap(-1, slots * slot_size(terms.layout)), terms.layout)
-        self._caller = Caller(functions, terms, model)
+        self._caller = UserFunctionCaller(functions, terms, model)
         self._requests: list[Request] = []
         self._poll = select.poll()
         self._poll.register(handle.fileno(), select.POLLIN)

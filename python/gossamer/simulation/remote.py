@@ -34,7 +34,7 @@ class Reply(NamedTuple):
     answers: Answers  # empty if the functions or a model are missing
 
 
-class _Run:
+class _SimulationWorkers:
     """The workers, functions and models that this process keeps for one simulation."""
 
     def __init__(self, launch: Launch, functions: bytes) -> None:
@@ -105,7 +105,7 @@ class _Run:
 
 
 # The open runs by name. They are global, since an executor gives its tasks no other place for state.
-_runs: dict[str, _Run] = {}
+_runs: dict[str, _SimulationWorkers] = {}
 _lock = threading.Lock()
 
 
@@ -113,20 +113,20 @@ def _process_name() -> str:
     return f"process {os.getpid()} on {socket.gethostname()}"
 
 
-def _release_when_unused(name: str, run: _Run) -> None:
+def _release_when_unused(name: str, run: _SimulationWorkers) -> None:
     while not run.closed.wait(_IDLE_S / 10):
         if run.is_unused():
             release(name)
 
 
-def _run_of(name: str, setup: tuple[str, Any] | None, functions: bytes) -> _Run | None:
+def _workers_of_simulation(name: str, setup: tuple[str, Any] | None, functions: bytes) -> _SimulationWorkers | None:
     with _lock:
         if setup and name not in _runs:
             python, launch = setup
             if python != sys.implementation.cache_tag:  # functions travel as bytecode
                 raise WorkerError(f"{_process_name()} runs {sys.implementation.cache_tag}, and the script {python}; "
                                   "use one version of Python")
-            _runs[name] = _Run(launch, functions)
+            _runs[name] = _SimulationWorkers(launch, functions)
             threading.Thread(target=_release_when_unused, args=(name, _runs[name]), daemon=True).start()
         return _runs.get(name)
 
@@ -138,7 +138,7 @@ def work(name: str, task: int, pickled: bytes, functions: bytes, new_models: byt
     """
     requests, setup = pickle.loads(pickled)
     answers: Answers = []
-    if run := _run_of(name, setup, functions):
+    if run := _workers_of_simulation(name, setup, functions):
         models = run.models
         if new_models:
             models = run.models = pickle.loads(new_models)

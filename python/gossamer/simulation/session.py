@@ -26,7 +26,7 @@ from .caller import Functions, Terms, copy_arrays, frozen_checksums
 from .dispatcher import Dispatcher
 from .failures import Failures
 from .placement import Placement
-from .pool import InProcess
+from .pool import InProcessPool
 from .worker import IMPORTING
 
 
@@ -52,9 +52,9 @@ def _restore_model(model: Any, original: Any, layout: Layout) -> None:
         adapters.write(model, layout, fill)
 
 
-def _with_snapshot(evaluate: Evaluate) -> Evaluate:
+def _preserving_models(evaluate: Evaluate) -> Evaluate:
     def evaluated(model: Any) -> Any:
-        with isolation.Snapshot(isolation.candidate_models(evaluate, model)):
+        with isolation.ModelStateSnapshot(isolation.candidate_models(evaluate, model)):
             return evaluate(model)
     return evaluated
 
@@ -99,20 +99,20 @@ def run_simulation(train_client: Callable[[Any], object], model: Any, examples: 
                 packed = shipment.pack(functions)
                 parts.callback(os.close, packed)
             else:
-                parts.enter_context(isolation.keep_generators())
+                parts.enter_context(isolation.preserve_generators())
             handle.declare(request.id, model, layout)
             terms = Terms(layout, handle.config, frozen_checksums(model, layout))
             if workers:
                 pool = placement.pool(handle, terms, packed)
             else:
-                pool = InProcess(handle, terms, functions, model, placement.batch or 1)
+                pool = InProcessPool(handle, terms, functions, model, placement.batch or 1)
             parts.callback(pool.close)
             progress = parts.enter_context(Progress(int(handle.config["run.rounds"]), shows_progress))
-            of_model = evaluation.model_evaluator(_with_snapshot(evaluate or dict), model)  # `dict` is a placeholder
+            of_model = evaluation.model_evaluator(_preserving_models(evaluate or dict), model)  # `dict` is a dummy
             finished = Dispatcher(handle, pool, of_model, runner, failures, interruption, progress).run()
-        runner.raise_postponed()
+        runner.raise_postponed_error()
         interruption.raise_if_requested(finished.folder)
         result = adapters.write(result, layout, lambda arrays: handle.load(finished.id, arrays))
         states = FinalStates(len(sizes), handle.states(), finished.folder)
     failed = sorted(failures.kept, key=lambda failure: (failure.round, failure.client))
-    return Run(finished.folder, result, failed)._with_personal(layout, states)
+    return Run(finished.folder, result, failed)._with_personal_states(layout, states)

@@ -87,7 +87,7 @@ class _Pickler(cloudpickle.CloudPickler):
         if saving := sys.modules.get("keras.src.saving.keras_saveable"):
             if isinstance(value, (saving.KerasSaveable, sys.modules["keras"].Variable)):
                 return self._reduce_keras(sys.modules["keras"], value)
-        if (reduced := devices.reduced_for_jax(value)) is not NotImplemented:
+        if (reduced := devices.reduce_jax_array(value)) is not NotImplemented:
             return reduced
         if isinstance(value, (type, types.FunctionType, _CACHED_FUNCTION)):
             if vars(sys.modules["__main__"]).get(name := getattr(value, "__name__", "")) is value:
@@ -135,7 +135,7 @@ class _Pickler(cloudpickle.CloudPickler):
                          tensor.requires_grad, vars(tensor))
 
 
-def _name_unpicklable(functions: list[Any]) -> str:
+def _unpicklable_variable(functions: list[Any]) -> str:
     """Names the variable that cannot be pickled. The pickler has failed in one of the last of these functions."""
     for function in reversed(functions):
         for name, value in variables.function_variables(function).items():
@@ -171,13 +171,13 @@ def pack(value: object) -> int:
     try:
         pickler.dump(value)
     except (pickle.PicklingError, TypeError, AttributeError, RuntimeError, ValueError) as error:
-        raise UsageError(f"{_name_unpicklable(pickler.copied_functions)} cannot go to a worker: {error}; create it "
+        raise UsageError(f"{_unpicklable_variable(pickler.copied_functions)} cannot go to a worker: {error}; create it "
                          "inside the function, or use workers=0") from error
     pickler.dump(dict(pickler.of_script))
     with open(memory_file("gossamer-functions"), "wb") as file:
         places = _write_buffers(file, pickler.buffers)
         start = file.tell()
-        pickle.dump((places, variables.of_own_modules()), file)
+        pickle.dump((places, variables.settings_of_user_modules()), file)
         file.write(stream.getbuffer())
         file.write(start.to_bytes(8, "little"))
         return os.dup(file.fileno())

@@ -59,7 +59,7 @@ def reachable_values(function: Any) -> list[Any]:
     return list(found.values())
 
 
-def _is_setting(value: object) -> bool:
+def _is_simple_value(value: object) -> bool:
     """Returns whether the value is a scalar, or a small collection of them."""
     parts: list[Any] = [value]
     for part in parts:
@@ -72,7 +72,7 @@ def _is_setting(value: object) -> bool:
     return True
 
 
-def of_own_modules() -> Settings:
+def settings_of_user_modules() -> Settings:
     """Returns the public settings of the modules that are not installed packages, which the script may have changed."""
     settings: Settings = {}
     foreign = (sysconfig.get_path("stdlib") + "/", f"{pathlib.Path(__file__).parent.parent}/")
@@ -84,14 +84,14 @@ def of_own_modules() -> Settings:
             _, values = settings[name] = file, {}
             for variable, value in list(own.items()):
                 with contextlib.suppress(pickle.PicklingError, TypeError):
-                    if not variable.startswith("_") and _is_setting(value):
+                    if not variable.startswith("_") and _is_simple_value(value):
                         values[variable] = cloudpickle.dumps(value)
     return settings
 
 
 def _setting_repr(module: types.ModuleType, name: str) -> str:
     value = vars(module).get(name, object)
-    return repr(value) if _is_setting(value) else "not set"
+    return repr(value) if _is_simple_value(value) else "not set"
 
 
 class Importer:

@@ -10,7 +10,7 @@ import traceback
 from multiprocessing.connection import Connection
 
 from .. import devices
-from .caller import Caller, Outcome, split_into_slots
+from .caller import UserFunctionCaller, Outcome, split_into_slots
 from .shipment import unpack
 
 IMPORTING = "GOSSAMER_WORKER_IMPORTS"  # an environment variable, set while a worker imports the user's modules
@@ -28,7 +28,7 @@ def main(channel: int, shipment: int, memory: int, lifeline: int) -> None:
         os.set_inheritable(descriptor, False)
     connection = Connection(channel)
 
-    def leave_to_the_worker() -> None:
+    def detach_forked_child() -> None:
         connection.close()  # the parent detects the worker's death by this connection's end
         for number in _SIGNALS:
             signal.signal(number, signal.SIG_DFL)
@@ -36,14 +36,14 @@ def main(channel: int, shipment: int, memory: int, lifeline: int) -> None:
     # A batch system signals every process of a job, and the parent needs its workers until the checkpoint.
     for number in _SIGNALS:
         signal.signal(number, lambda *_: None)
-    os.register_at_fork(after_in_child=leave_to_the_worker)
+    os.register_at_fork(after_in_child=detach_forked_child)
 
     sys.argv, terms = connection.recv()
     os.environ[SHIPMENT] = f"/proc/{os.getpid()}/fd/{shipment}"
     sys.modules["__main__"].__spec__ = importlib.util.find_spec(".spawned", __package__)
     os.environ[IMPORTING] = "1"
     try:
-        caller = Caller(unpack(shipment), terms)
+        caller = UserFunctionCaller(unpack(shipment), terms)
     except (Exception, SystemExit):
         connection.recv_bytes()  # the parent may be in the middle of a long request
         connection.send(traceback.format_exc().rstrip())

@@ -12,7 +12,7 @@ from typing import Any
 import numpy as np
 
 from .. import states
-from ..adapters import host_array, is_a
+from ..adapters import host_array, is_instance_of
 from ..errors import UsageError
 from ..layout import Array
 from ..log import logger
@@ -34,7 +34,7 @@ class _Pickler(states.Pickler):
         self._storages: dict[object, object] = {}
 
     def reducer_override(self, value: Any) -> Any:
-        if is_a(value, "torch", "TypedStorage"):
+        if is_instance_of(value, "torch", "TypedStorage"):
             memory = getattr(value, "_untyped_storage", value)
             first = self._storages.setdefault((memory.data_ptr(), memory.nbytes(), value.dtype), value)
             return NotImplemented if first is value else (operator.getitem, ([first], 0))
@@ -55,9 +55,9 @@ def _function_names(strategy: Strategy) -> dict[str, str]:
 
 
 def _find_arrays(value: Any, depth: int = 3) -> list[Array]:
-    if is_a(value, "torch.nn", "Module"):
+    if is_instance_of(value, "torch.nn", "Module"):
         value = value.state_dict()
-    if is_a(value, "torch", "Tensor") and value.is_cpu and str(value.layout) == "torch.strided":
+    if is_instance_of(value, "torch", "Tensor") and value.is_cpu and str(value.layout) == "torch.strided":
         return [host_array(value)] if value.is_floating_point() else []
     if isinstance(value, (list, tuple, dict)) and depth:
         parts = itertools.islice(value.values() if isinstance(value, dict) else value, 8)  # samples the first 8

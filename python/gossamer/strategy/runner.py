@@ -18,7 +18,7 @@ from ..requests import AFTER_ROUND, AGGREGATE, PLAN, PLAN_EVALUATION, RESTORED, 
 from ..work import format_exception
 from . import Arrays, Mean, Reply, Strategy
 from .attributes import Attributes
-from .vectors import Vectors
+from .vectors import FlatVectorLayout
 
 _METHODS = {PLAN: "plan", AGGREGATE: "aggregate", UPDATE: "update", PLAN_EVALUATION: "plan_evaluation",
             AFTER_ROUND: "after_round"}
@@ -27,7 +27,7 @@ _MODEL = -1
 _used: weakref.WeakValueDictionary[int, Strategy] = weakref.WeakValueDictionary()
 
 
-def _overrides(strategy: Strategy, name: str) -> bool:
+def _overrides_method(strategy: Strategy, name: str) -> bool:
     method = getattr(strategy, name)
     return method is not None and getattr(method, "__func__", None) is not getattr(Strategy, name)
 
@@ -98,7 +98,7 @@ class Runner:
             found = f"is the class {strategy.__name__}" if isinstance(strategy, type) else (
                 f"has type {type(strategy).__module__}.{type(strategy).__name__}")
             raise UsageError(f"strategy {found}; expected an instance of a class derived from gossamer.Strategy")
-        self._defined = {name for name in _METHODS.values() if _overrides(strategy, name)}
+        self._defined = {name for name in _METHODS.values() if _overrides_method(strategy, name)}
         if not self._defined:
             raise UsageError(f"{type(strategy).__name__} has none of the methods {', '.join(_METHODS.values())}")
         self._strategy = strategy
@@ -109,8 +109,8 @@ class Runner:
         handle.use_strategy(self._defined, _extra_specs(strategy))
 
     @functools.cached_property
-    def _vectors(self) -> Vectors:
-        return Vectors(self._handle.with_extras)
+    def _vectors(self) -> FlatVectorLayout:
+        return FlatVectorLayout(self._handle.with_extras)
 
     def answer(self, request: Request) -> None:
         """Ignores the requests that are not a strategy's. A failure ends the run, and is raised."""
@@ -129,12 +129,12 @@ class Runner:
         except Exception as error:
             located = self._error_with_context(error, request)
             self._handle.fail(request.id, str(located) if isinstance(located, Error) else format_exception(located))
-            self.raise_postponed()
+            self.raise_postponed_error()
             if located is error:
                 raise
             raise located from None
 
-    def raise_postponed(self) -> None:
+    def raise_postponed_error(self) -> None:
         """Raises the exception of after_round(), which was postponed for the checkpoint. Call it after the run."""
         if self._postponed is not None:
             raise self._postponed

@@ -12,7 +12,7 @@ from ..layout import Array, Layout
 EXTRA_PREFIX = "gossamer.extra/"
 
 
-class Vectors:
+class FlatVectorLayout:
     def __init__(self, layout: Layout) -> None:
         """Computes each tensor's place in the flat vector. `layout` includes the extras."""
         self.size = 0

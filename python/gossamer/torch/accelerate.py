@@ -13,7 +13,7 @@ from ..config import Config
 from ..errors import RunError, UsageError
 from ..log import logger
 from ..private_names import require
-from .accelerate_parts import ShardedBatches, WholeLoader, as_one_process
+from .accelerate_parts import ShardedBatches, UnshardedLoader, as_one_process
 from .trainer_peer import TrainerPeer
 
 __all__ = ["Accelerator"]
@@ -64,7 +64,7 @@ class _Loader(ShardedBatches):
         whole.begin()
         self.is_training, self.has_trained, taken, is_over = True, False, self.taken, False
         try:
-            for batch in self.of_epoch(self.epoch, self.taken):
+            for batch in self.batches_of_epoch(self.epoch, self.taken):
                 self.taken = self._divided.position
                 whole.end_of_dataloader = self.taken == len(self)
                 yield batch if whole.device is None else send_to_device(batch, whole.device, accelerator.non_blocking)
@@ -135,7 +135,7 @@ class Accelerator(accelerate.Accelerator):
             data_loader, self.device, 1, 0, dispatch_batches=False, use_seedable_sampler=self.use_seedable_sampler,
             put_on_device=self.device_placement if device_placement is None else device_placement,
             data_seed=self.dataloader_config.data_seed, non_blocking=self.non_blocking)
-        loader = WholeLoader(loader, self._peer, self._is_training)
+        loader = UnshardedLoader(loader, self._peer, self._is_training)
         if self._loader is None:
             loader = self._loader = _Loader(loader, self)
             self.register_for_checkpointing(loader)

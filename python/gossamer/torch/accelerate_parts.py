@@ -37,7 +37,7 @@ def as_one_process(rank: int) -> Iterator[None]:
         os.environ.update(hidden)
 
 
-class WholeLoader(DataLoaderShard):
+class UnshardedLoader(DataLoaderShard):
     """A prepared loader with all data at each rank. It refuses to feed the training."""
 
     def __init__(self, loader: Any, peer: TrainerPeer, trains: Callable[[], bool]) -> None:

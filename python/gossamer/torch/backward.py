@@ -11,7 +11,7 @@ import torch
 from torch.utils._pytree import tree_flatten
 
 
-class Listener(Protocol):
+class BackwardListener(Protocol):
     def send(self, bucket: int) -> None: ...
 
     def end_backward(self, is_void: bool) -> None:
@@ -22,7 +22,7 @@ class BackwardHooks:
     """Sends each bucket as soon as its gradients have been accumulated as often as in any pass before."""
 
     def __init__(self, parameters: Sequence[Any], buckets: Sequence[Sequence[int]], begin: Callable[[], bool],
-                 listener: Listener, overlaps: bool) -> None:
+                 listener: BackwardListener, overlaps: bool) -> None:
         """Installs the hooks. `begin` is called once per pass, and returns whether to notify the listener."""
         self._begin, self._listener, self._buckets = begin, listener, buckets
         self._overlaps = overlaps
@@ -37,13 +37,13 @@ class BackwardHooks:
         self._handles = [self._register_hook(tensor, functools.partial(self._on_accumulated, index))
                          for index, tensor in enumerate(parameters)]
 
-    def watch(self, outputs: Any) -> None:
+    def hook_outputs(self, outputs: Any) -> None:
         """Hooks the outputs to find the outermost backward pass, since reentrant checkpoints nest passes in it."""
         for tensor in tree_flatten(outputs)[0]:
             if isinstance(tensor, torch.Tensor) and tensor.grad_fn is not None:
-                tensor.register_hook(lambda _: self._queue_end())
+                tensor.register_hook(lambda _: self._queue_end_of_pass())
             elif dataclasses.is_dataclass(tensor):
-                self.watch([getattr(tensor, field.name, None) for field in dataclasses.fields(tensor)])
+                self.hook_outputs([getattr(tensor, field.name, None) for field in dataclasses.fields(tensor)])
 
     def remove(self) -> None:
         while self._handles:
@@ -55,7 +55,7 @@ class BackwardHooks:
         self._accumulators.append(tensor.expand_as(tensor).grad_fn.next_functions[0][0])  # PyTorch before 2.1
         return self._accumulators[-1].register_hook(hook)
 
-    def _queue_end(self) -> None:
+    def _queue_end_of_pass(self) -> None:
         if self._queued() is not None:
             return
         engine: Any = torch.autograd.Variable._execution_engine
@@ -68,7 +68,7 @@ class BackwardHooks:
 
     def _on_accumulated(self, index: int, *_: object) -> None:
         with self._lock:
-            self._queue_end()
+            self._queue_end_of_pass()
             if not self._has_begun:
                 self._counts = [0] * len(self._counts)
                 self._is_void = self._sent > 0  # an exception has ended the last pass
@@ -79,9 +79,9 @@ class BackwardHooks:
             self._is_void |= self._bucket_of[index] < self._sent
             while self._sent < len(self._buckets) and all(self._counts[one] >= self._expected[one]
                                                           for one in reversed(self._buckets[self._sent])):
-                self._send_next()
+                self._send_next_bucket()
 
-    def _send_next(self) -> None:
+    def _send_next_bucket(self) -> None:
         self._listener.send(self._sent)
         self._sent += 1
 
@@ -92,6 +92,6 @@ class BackwardHooks:
         if self._overlaps:
             self._expected = [max(pair) for pair in zip(self._counts, self._expected or self._counts)]
         while self._sent < len(self._buckets):
-            self._send_next()
+            self._send_next_bucket()
         self._sent = 0
         self._listener.end_backward(self._is_void)

@@ -44,7 +44,7 @@ def copy_rows(batch: Batch, rows: Any = ...) -> Batch:
     return {name: part[rows].detach().requires_grad_(part.requires_grad).clone() for name, part in batch.items()}
 
 
-def _size_of_example(batch: Batch) -> int:
+def _elements_per_example(batch: Batch) -> int:
     return max(1, sum(math.prod(part.shape[1:]) for part in batch.values()))
 
 
@@ -52,7 +52,7 @@ def _row_norms(rows: Tensor) -> Tensor:
     return rows.reshape(len(rows), -1).square().sum(1).sqrt()  # PyTorch 1's norm() is 1% off for 10^7 values
 
 
-def _has_own_weights(layer: nn.Module, trained: set[Tensor]) -> bool:
+def _trains_own_weights(layer: nn.Module, trained: set[Tensor]) -> bool:
     """Returns whether a layer itself has trained parameters. Opacus's recurrent layers also list their children's."""
     below = {parameter for child in layer.children() for parameter in child.parameters()}
     return any(parameter in trained and parameter not in below for parameter in layer.parameters(False))
@@ -83,7 +83,7 @@ def drop_gradients(tensors: Iterable[Tensor]) -> None:
         tensor.grad = None
 
 
-class _Gradients:
+class _PerExampleGradients:
     """The per-example gradients of a batch. A linear layer's weight gradient stays an outer product if possible."""
 
     def __init__(self, losses: Tensor) -> None:
@@ -115,21 +115,22 @@ class Clipping:
         self.parameters = list(trained)
         self._trained = set(self.parameters)
         self.device = self.parameters[0].device
-        self._layers = {layer: name for name, layer in model.named_modules() if _has_own_weights(layer, self._trained)}
+        self._layers = {layer: name for name, layer in model.named_modules()
+                        if _trains_own_weights(layer, self._trained)}
         self._time_first = _time_first_layers(model)
         self._model, self._forward, self._clip_norm = model, losses_of, clip_norm
         self._autocast = autocast_type(self.device)
         self._probed_floats = self._probed_size = 0
 
-    def most_examples(self, like: Batch) -> int:
+    def max_batch_size(self, like: Batch) -> int:
         """Returns how many examples of these shapes batch_sums() should get."""
         if not self._probed_size:
             return _PROBE_EXAMPLES
-        floats = self._probed_floats * max(1, _size_of_example(like) / self._probed_size)
+        floats = self._probed_floats * max(1, _elements_per_example(like) / self._probed_size)
         return max(1, min(_MOST_EXAMPLES, int(_MOST_FLOATS / floats)))
 
     def example_sums(self, example: Batch) -> Sums:
-        gradients = _Gradients(self._example_losses(copy_rows(example)))
+        gradients = _PerExampleGradients(self._example_losses(copy_rows(example)))
         for parameter, gradient in self._autograd_gradients(gradients.losses.mean()).items():
             gradients.add(parameter, gradient[None])
         return self._clipped_sums(gradients) if gradients.rows else {}
@@ -140,18 +141,18 @@ class Clipping:
                 raise NoBatchesError(_ROUNDING_REASON)
             # Probes twice, since one odd example, or an axis as long as the batch, could hide a fault.
             self._probed_floats = max(self._probe_batch(copy_rows(batch, slice(1, None))), self._probe_batch(batch))
-            self._probed_size = _size_of_example(batch)
+            self._probed_size = _elements_per_example(batch)
         gradients = self._one_pass_gradients(batch, torch.sum)
         sums = self._clipped_sums(gradients)
         with torch.no_grad():
-            self._check_alone(batch, gradients.losses)
+            self._check_losses_independent(batch, gradients.losses)
         return sums
 
     def _example_losses(self, batch: Batch) -> Tensor:
         with autocast(self.device, self._autocast):
             return self._forward(batch)
 
-    def _clipped_sums(self, gradients: _Gradients) -> Sums:
+    def _clipped_sums(self, gradients: _PerExampleGradients) -> Sums:
         norms = gradients.norms()
         if not math.isfinite(norms.sum()):
             raise FloatingPointError("the gradient is not finite")
@@ -174,7 +175,7 @@ class Clipping:
         return {parameter: gradient.to_dense().float() for parameter, gradient in zip(self.parameters, gradients)
                 if gradient is not None}
 
-    def _one_pass_gradients(self, batch: Batch, reduce: Callable[[Tensor], Tensor]) -> _Gradients:
+    def _one_pass_gradients(self, batch: Batch, reduce: Callable[[Tensor], Tensor]) -> _PerExampleGradients:
         rules, examples = _opacus_rules(), len(next(iter(batch.values())))
         calls: list[tuple[Any, Tensor, Tensor]] = []
 
@@ -207,7 +208,7 @@ class Clipping:
         loss = reduce(losses.reshape(examples, -1).mean(1))
         outputs = [output for _, _, output in calls]
         uses = collections.Counter(parameter for layer, _, _ in calls for parameter in layer.parameters(False))
-        gradients = _Gradients(losses)
+        gradients = _PerExampleGradients(losses)
         for (layer, given, _), back in zip(calls, torch.autograd.grad(loss, outputs, allow_unused=True)):
             if back is None:
                 continue
@@ -249,7 +250,7 @@ class Clipping:
                                  "not fit")
         return (gradients.floats + sum(rows.numel() for rows in gradients.rows.values())) // len(norms)
 
-    def _check_alone(self, batch: Batch, losses: Tensor) -> None:
+    def _check_losses_independent(self, batch: Batch, losses: Tensor) -> None:
         """Checks that two examples have the same loss alone as in the batch. Only a rare example may show mixing."""
         def losses_agree(together: Tensor) -> bool:
             return all(loss.numel() == together[row].numel()

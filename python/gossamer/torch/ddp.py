@@ -14,14 +14,14 @@ from torch.utils._pytree import tree_map
 from ..config import Config, settings_of
 from ..errors import UsageError
 from ..log import logger, warn_once
-from ..peer import Bucketing, keys_of_peer, reword_rank_errors
+from ..peer import Bucketing, peer_settings, reword_rank_errors
 from ..run_kind import is_compressor
 from . import shards
 from .backward import BackwardHooks
 from .exchange import Exchange
 from .gradient_exchange import GradientExchange
 from .local_steps import LocalSteps
-from .machine import Machine
+from .machine import MachineMember
 from .member import Member
 from .progress import Progress
 from .restart_checks import RestartChecks
@@ -89,7 +89,7 @@ class DistributedDataParallel(torch.nn.Module):
                              "and the address of the rendezvous")
         if any(isinstance(part, DistributedDataParallel) for part in module.modules()):
             raise UsageError("the module is wrapped already; pass it without DistributedDataParallel")
-        if (inner := shards.inner_group(module)) and (rank is None or world_size is None):
+        if (inner := shards.inner_process_group(module)) and (rank is None or world_size is None):
             raise UsageError("the module has PyTorch's DDP or FSDP2, so a peer is a machine, which RANK does not name; "
                              "pass the machine's number as rank and the number of machines as world_size")
         if not inner and any(isinstance(part, torch.nn.SyncBatchNorm) for part in module.modules()):
@@ -108,10 +108,10 @@ class DistributedDataParallel(torch.nn.Module):
         gradient_bytes = sum(4 * tensor.numel() for tensor in module.parameters() if tensor.requires_grad)
         size = int((bucket_cap_mb or 0) * 2 ** 20) or max(_LEAST_BUCKET_BYTES, gradient_bytes // _MOST_BUCKETS)
         with reword_rank_errors():
-            keys = keys_of_peer(address, [_momentum_defaults(progress.optimizers, config), config], rank, world_size)
+            keys = peer_settings(address, [_momentum_defaults(progress.optimizers, config), config], rank, world_size)
             bucketing = Bucketing(size, progress.all_reduces or progress.steps)
-            self._member = member = (Machine(module, inner, keys, bucketing, init_sync, broadcast_buffers) if inner
-                                     else Member(module, keys, bucketing, init_sync, broadcast_buffers))
+            self._member = member = (MachineMember(module, inner, keys, bucketing, init_sync, broadcast_buffers)
+                                     if inner else Member(module, keys, bucketing, init_sync, broadcast_buffers))
         self.rank, self.world_size = member.rank, member.world_size
         try:
             self._exchange: Exchange = (LocalSteps(member, progress, module) if member.is_local
@@ -128,15 +128,15 @@ class DistributedDataParallel(torch.nn.Module):
         self._norms = [one for one in module.modules() if getattr(one, "track_running_stats", False)]
         self._statistics = [tensor.clone() for one in self._norms for tensor in one.buffers(recurse=False)]
         self._hooks = BackwardHooks(member.parameters, member.buckets, self._begin_backward, self._exchange,
-                                    overlaps=bool(bucket_cap_mb) or not _shares_busy_cores(member))
-        _hint_at_16_bits(member, config)
-        atexit.register(self._warn_of_local_model)
+                                    overlaps=bool(bucket_cap_mb) or not _overlap_competes_for_cores(member))
+        _suggest_16_bit_compression(member, config)
+        atexit.register(self._warn_if_unsynchronized)
 
     @property
     def steps(self) -> int:
         """The number of steps that the group has made, or its scaler has skipped. A newcomer's loop begins here."""
         self._progress.ask("steps")
-        return self._progress.steps + self._progress.was_skipped()
+        return self._progress.steps + self._progress.scaler_skipped_step()
 
     @property
     def members(self) -> list[int]:
@@ -160,8 +160,8 @@ class DistributedDataParallel(torch.nn.Module):
         outputs = self.module(*inputs, **named)
         if torch.is_grad_enabled() and not self._is_closed:
             self._syncs_forward = self.require_backward_grad_sync
-            self._progress.loaders.check_thread()
-            self._hooks.watch(outputs)
+            self._progress.loaders.check_loop_thread()
+            self._hooks.hook_outputs(outputs)
         return outputs
 
     @contextlib.contextmanager
@@ -190,13 +190,13 @@ class DistributedDataParallel(torch.nn.Module):
 
     def synchronize(self) -> None:
         """With local steps, averages the models now, for an evaluation or a checkpoint. Call it at all peers."""
-        self._progress.notice_skip()
+        self._progress.end_step_if_skipped()
         self._exchange.synchronize()
 
     def checkpoint(self) -> dict[str, Any]:
         """Returns the module's state and all that a newcomer gets, for `torch.save()`. Call it between two steps."""
-        self._progress.notice_skip()
-        self._warn_of_local_model()
+        self._progress.end_step_if_skipped()
+        self._warn_if_unsynchronized()
         if (state := self._progress.checkpoint())["phase"]:
             self._progress.warn(_WITHIN_STEP)
         return shards.pack_dtensors(state | {
@@ -211,7 +211,7 @@ class DistributedDataParallel(torch.nn.Module):
         finally:
             self._is_closed = True
             self._hooks.remove()
-            atexit.unregister(self._warn_of_local_model)
+            atexit.unregister(self._warn_if_unsynchronized)
             self._member.leave()
 
     def __enter__(self) -> "DistributedDataParallel":
@@ -234,7 +234,7 @@ class DistributedDataParallel(torch.nn.Module):
         self._progress.load(checkpoint)
         self._progress.load_objects(checkpoint)
 
-    def _warn_of_local_model(self) -> None:
+    def _warn_if_unsynchronized(self) -> None:
         if not self._exchange.is_synchronized():
             logger.warning("peer %d holds a model of its own; call synchronize() at all peers before you save",
                            self.rank)
@@ -280,7 +280,7 @@ def _momentum_defaults(optimizers: Iterable[Any], config: Config) -> dict[str, s
     return {"compression.momentum_correction": "off"} if has_momentum else {}
 
 
-def _hint_at_16_bits(member: Member, config: Config) -> None:
+def _suggest_16_bit_compression(member: Member, config: Config) -> None:
     is_given = any(setting.startswith("compression.up=") for setting in settings_of(config))
     if member.is_local or is_given or is_compressor(member.setting("compression.up")):
         return
@@ -290,7 +290,7 @@ def _hint_at_16_bits(member: Member, config: Config) -> None:
                       "halves their bytes, and 'none' ends this warning")
 
 
-def _shares_busy_cores(member: Any) -> bool:
+def _overlap_competes_for_cores(member: Any) -> bool:
     """Returns whether all-reduces over loopback would compete with training for the CPU; overlap then only hurts."""
     return (_is_on_loopback(member) and all(tensor.is_cpu for tensor in member.parameters)
             and member.world_size * torch.get_num_threads() >= (os.cpu_count() or 1))

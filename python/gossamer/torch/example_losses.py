@@ -16,7 +16,7 @@ TARGET = "labels"
 _IGNORED = -100
 
 
-def _loss_of_classes(outputs: Tensor, targets: Tensor) -> Tensor:
+def _default_class_loss(outputs: Tensor, targets: Tensor) -> Tensor:
     if targets.is_floating_point() or outputs.dim() != 2 or outputs.shape[1] < 2:
         raise UsageError("the default loss needs an output per class, and one class number per example; give loss=, "
                          "such as nn.BCEWithLogitsLoss() or nn.MSELoss(), or loss='model' for the model's own")
@@ -38,11 +38,11 @@ def _takes_labels(model: nn.Module) -> bool:
         for one in inspect.signature(model.forward).parameters.values())
 
 
-def _field(outputs: Any, name: str) -> Any:
+def _output_field(outputs: Any, name: str) -> Any:
     return outputs.get(name) if isinstance(outputs, Mapping) else getattr(outputs, name, None)
 
 
-def _example_means(losses: Tensor, counted: Tensor) -> Tensor:
+def _mean_loss_per_example(losses: Tensor, counted: Tensor) -> Tensor:
     return losses.reshape(len(counted), -1).sum(1) / counted.flatten(1).sum(1).clamp(min=1)
 
 
@@ -54,7 +54,7 @@ def _losses_from_mean(mean: Tensor, logits: Tensor | None, targets: Tensor | Non
         for tokens in (same, nn.functional.pad(same[:, 1:], (0, 1), value=_IGNORED)):  # the same token, or the next
             losses, counted = nn.functional.nll_loss(logs, tokens.flatten(), reduction="none"), tokens != _IGNORED
             if torch.allclose(losses.sum() / counted.sum(), mean.to(losses.dtype), 1e-5, 0):
-                found.append(_example_means(losses, counted))
+                found.append(_mean_loss_per_example(losses, counted))
     if len(found) > 1 or not mean.isfinite():
         raise FloatingPointError("this batch shows nothing")
     if not found:
@@ -84,10 +84,10 @@ class ExampleLosses:
         if (type(self._loss) is nn.CrossEntropyLoss and has_tokens and logits.shape[:-1] == targets.shape
                 and logits.shape[2:] != targets.shape[1:]):
             raise UsageError("nn.CrossEntropyLoss() needs the classes on axis 1; a language model needs loss='model'")
-        losses: Tensor = (self._loss or _loss_of_classes)(logits, targets)
+        losses: Tensor = (self._loss or _default_class_loss)(logits, targets)
         for tokens in (targets, targets[:, 1:]) if has_tokens else ():
             if losses.shape in (tokens.shape, (tokens.numel(),)):
-                return _example_means(losses, tokens != getattr(self._loss, "ignore_index", _IGNORED))
+                return _mean_loss_per_example(losses, tokens != getattr(self._loss, "ignore_index", _IGNORED))
         return losses
 
     def _forward(self, inputs: Batch) -> Any:
@@ -95,9 +95,10 @@ class ExampleLosses:
 
     def _model_loss(self, batch: Batch) -> Tensor:
         outputs = self._forward(batch)
-        loss = outputs if isinstance(outputs, Tensor) and self._loss and outputs.dim() < 2 else _field(outputs, "loss")
+        loss = (outputs if isinstance(outputs, Tensor) and self._loss and outputs.dim() < 2
+                else _output_field(outputs, "loss"))
         if not isinstance(loss, Tensor):
             raise UsageError("the model has returned no loss; give its items labels, or give loss= a function")
         if loss.dim() > 0 or len(next(iter(batch.values()))) == 1:
             return loss
-        return _losses_from_mean(loss, _field(outputs, "logits"), batch.get(TARGET))
+        return _losses_from_mean(loss, _output_field(outputs, "logits"), batch.get(TARGET))

@@ -9,7 +9,7 @@ from .member import LEFT_OUT, Member, Outcome
 from .progress import Progress
 
 
-def _count_objects(state: Mapping[str, Any]) -> int:
+def _count_shared_objects(state: Mapping[str, Any]) -> int:
     return len(state["optimizers"]) + len(state["objects"])
 
 
@@ -29,7 +29,7 @@ class Exchange:
         def summary() -> object:
             return self.progress.terms(), [len(one.state) for one in self.progress.optimizers]
         for position in self.progress.loaders.positions.values():
-            position.regroup(self.member.world_size)
+            position.reset_members(self.member.world_size)
         own = summary()
         self.join()
         self._has_lacked_checkpoint = summary() != own
@@ -47,11 +47,11 @@ class Exchange:
                                      for kind, count in before.items()):
             progress.load_objects(state)
         if self._has_lacked_checkpoint if self.member.is_local else waits:
-            self.fetch_objects()
+            self.fetch_shared_objects()
 
-    def fetch_objects(self) -> None:
+    def fetch_shared_objects(self) -> None:
         """Requests the group's state again if it was given before the other peers had called share()."""
-        while self._is_early and self.first_state is not None and not self.progress.has_all(self.first_state):
+        while self._is_early and self.first_state is not None and not self.progress.has_all_objects(self.first_state):
             self._is_early = False
             self.member.refresh()
             self.join()
@@ -63,7 +63,7 @@ class Exchange:
             raise RunError(f"peer {self.member.rank} has taken the group's step {progress.steps}, and its loop has not "
                            "asked for it; write `while ddp.steps < N`, or use DistributedLoader")
         self.has_trained, self.first_state = True, None
-        progress.notice_skip()
+        progress.end_step_if_skipped()
         return not self.weight
 
     def send(self, bucket: int) -> None:
@@ -114,7 +114,7 @@ class Exchange:
                 progress.load_objects(state)
                 # A checkpoint of this step may have objects that the others have not shared yet.
                 own = self.first_state if is_own_step else None
-                self.first_state = None if self.has_trained else max(state, own or state, key=_count_objects)
+                self.first_state = None if self.has_trained else max(state, own or state, key=_count_shared_objects)
             self._is_early = state["is_early"]
         elif outcome.ranks and not outcome.is_void:
             before = progress.position.members

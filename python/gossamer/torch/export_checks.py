@@ -16,7 +16,7 @@ from torch.utils._pytree import tree_flatten, tree_map
 
 from ..errors import UsageError
 from ..log import logger
-from ..simulation.isolation import keep_generators
+from ..simulation.isolation import preserve_generators
 
 Tensors = dict[str, torch.Tensor]
 
@@ -63,7 +63,7 @@ def _reset_tensor(tensor: torch.Tensor, memory: torch.Tensor, values: torch.Tens
 @contextlib.contextmanager
 def preserve_module(net: torch.nn.Module) -> Iterator[None]:
     """Restores the module's attributes and tensors, and the generators. Not every module can be copied."""
-    with keep_generators(), contextlib.ExitStack() as restore:
+    with preserve_generators(), contextlib.ExitStack() as restore:
         for own in map(vars, net.modules()):
             for value in [own, *own.values(), *own["_parameters"].values(), *own["_buffers"].values()]:
                 if isinstance(value, (dict, list, set)) and type(value).__module__ in ("builtins", "collections"):
@@ -137,7 +137,7 @@ def refuse_hooks(net: torch.nn.Module) -> None:
                              "train the module in a Python loop")
 
 
-def _python_numbers(net: torch.nn.Module) -> dict[str, float]:
+def _numeric_attributes(net: torch.nn.Module) -> dict[str, float]:
     return {f"{type(part).__name__}.{name}": value for part in net.modules() for name, value in vars(part).items()
             if type(value) in (int, float) and math.isfinite(value)}
 
@@ -160,7 +160,7 @@ def compare_with_graph(net: torch.nn.Module, program: Any, example: Example, tra
     for size in sizes:
         batch = example.rows(size, lambda rows: _perturbed(rows) if (rows == rows[0]).all() and size > 1 else rows)
         live, draws = batch.rows(size), pickle.dumps((random.getstate(), np.random.get_state()))
-        numbers = _python_numbers(net)
+        numbers = _numeric_attributes(net)
         try:
             right = _pass_results(lambda: net(*live.positional, **live.named), lambda: _named_tensors(net), training)
         except Exception:
@@ -179,7 +179,7 @@ def compare_with_graph(net: torch.nn.Module, program: Any, example: Example, tra
             if difference := _first_difference(found[kind], right[kind], kind is _Kind.GRADIENT):
                 refuse(f"{kind.value} {difference} ({_CAUSES[kind]})")
     # Finds Python numbers that forward() changes, except those that follow the batch size, as each call sets them.
-    counters = [name for name, value in _python_numbers(net).items()
+    counters = [name for name, value in _numeric_attributes(net).items()
                 if numbers.get(name, value) not in (value, value * sizes[0] / sizes[1])]
     if training and counters:
         logger.warning("forward() changes %s, but the file keeps the present value; if it matters, make it a float "

@@ -21,7 +21,7 @@ class GradientExchange(Exchange):
 
     def join(self) -> None:
         if (state := self.wait().state) is not None:
-            self._find_phase(0, False)
+            self._align_phase_with_group(0, False)
             for position in self.progress.loaders.positions.values():
                 # Gradients may accumulate across epochs, but a count of batches begins with its epoch.
                 is_counted = position is self.progress.position and "position" in state["asked"]
@@ -30,7 +30,7 @@ class GradientExchange(Exchange):
     def begin_backward(self, syncs: bool) -> bool:
         super().begin_backward(syncs)
         progress = self.progress
-        scale = progress.open_step()
+        scale = progress.record_backward_start()
         self._share = (self.checked_weight(), scale)
         if not syncs and self._is_averaged:
             self._checksum = self.member.checksum(progress.steps)
@@ -42,8 +42,8 @@ class GradientExchange(Exchange):
 
     def all_reduce(self, weight: float) -> None:
         """All-reduces gradients that are already complete, outside a backward pass."""
-        self._send_all(weight)
-        self._finish_all_reduce(weight, False)
+        self._send_all_buckets(weight)
+        self._finish_or_repeat_all_reduce(weight, False)
 
     def send(self, bucket: int) -> None:
         if self._syncs:
@@ -53,7 +53,7 @@ class GradientExchange(Exchange):
         if not self._syncs:
             return super().end_backward(is_void)
         progress = self.progress
-        self._finish_all_reduce(self._share[0], is_void)
+        self._finish_or_repeat_all_reduce(self._share[0], is_void)
         self._is_averaged, self._checksum = True, None
         progress.phase += 1
         if not progress.optimizers:
@@ -64,7 +64,7 @@ class GradientExchange(Exchange):
             raise UsageError("the optimizer has stepped with gradients that were not averaged; make the last forward "
                              "and backward pass of a step outside no_sync()")
 
-    def _finish_all_reduce(self, weight: float, is_void: bool) -> None:
+    def _finish_or_repeat_all_reduce(self, weight: float, is_void: bool) -> None:
         """Finishes the all-reduce after all buckets were sent, and repeats it if it was void or missed."""
         phase, is_in_tail = self.progress.phase, self.progress.is_in_tail
         while True:
@@ -72,13 +72,13 @@ class GradientExchange(Exchange):
             outcome = self.wait()
             if outcome.state is not None:  # this peer has missed steps, so its gradients are stale
                 self._checksum, weight = None, 0
-                self._find_phase(phase, is_in_tail)
+                self._align_phase_with_group(phase, is_in_tail)
             elif not outcome.is_void:
                 return
-            self._send_all(weight)
+            self._send_all_buckets(weight)
             is_void = False
 
-    def _send_all(self, weight: float) -> None:
+    def _send_all_buckets(self, weight: float) -> None:
         for bucket in range(len(self.member.buckets)):
             self.member.add(bucket, weight, self.progress.scale())
 
@@ -92,16 +92,16 @@ class GradientExchange(Exchange):
         elif progress.passes < _PASSES_TO_WATCH and checksum != self.member.checksum(progress.steps):
             progress.warn_of_restart("newcomers would get perturbed parameters; make a step's first backward pass "
                                      "outside no_sync()")
-        self.member.end("\n".join(progress.terms() + self.member.terms_of(checksum)), is_void)
+        self.member.end("\n".join(progress.terms() + self.member.comparison_terms(checksum)), is_void)
 
-    def _find_phase(self, phase: int, is_in_tail: bool) -> None:
+    def _align_phase_with_group(self, phase: int, is_in_tail: bool) -> None:
         """Joins all-reduces with weight 0 until the group is at the same point of a step as this peer's loop."""
         progress, turns = self.progress, 0
         while progress.phase != phase or (progress.is_in_tail and not is_in_tail):
             turns += not (progress.phase or progress.is_in_tail)
             if turns > _MOST_TURNS_TO_FIND:
                 raise RunError("the group's steps have fewer backward passes than this peer's")
-            self._send_all(0)
+            self._send_all_buckets(0)
             self._end_all_reduce(False)
             if self.wait().state is None:
                 self.member.refresh()

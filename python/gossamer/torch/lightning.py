@@ -25,7 +25,7 @@ _REFUSED = ("Timer", "LearningRateFinder", "BatchSizeFinder", "StochasticWeightA
             "BackboneFinetuning")
 
 
-def _set_count(tracker: Any, count: int) -> None:
+def _set_all_counters(tracker: Any, count: int) -> None:
     vars(tracker).update(dict.fromkeys(vars(tracker), count))
 
 
@@ -49,7 +49,8 @@ class _Loader(Batches):
     def __iter__(self) -> Iterator[Any]:
         self._plain.worker_init_fn = self.worker_init_fn  # seed_everything(workers=True) sets it on this object
         is_hook = self._strategy._trainer.lightning_module._current_fx_name not in (None, "training_step")
-        yield from self._plain if is_hook or self._peer.ddp is None else self.of_epoch(*self._strategy._begin_epoch())
+        yield from (self._plain if is_hook or self._peer.ddp is None
+                    else self.batches_of_epoch(*self._strategy._begin_epoch()))
 
 
 class GossamerStrategy(pytorch.strategies.ParallelStrategy):
@@ -186,13 +187,13 @@ class GossamerStrategy(pytorch.strategies.ParallelStrategy):
         epoch, self._skipped = self._peer.position()
         for one in fit, loop, loop.val_loop:
             one.on_iteration_done()
-        _set_count(fit.epoch_progress.current, theirs["loaded_in"])
+        _set_all_counters(fit.epoch_progress.current, theirs["loaded_in"])
         fit.setup_data()  # with reload_dataloaders_every_n_epochs, the loader may depend on the epoch
-        _set_count(fit.epoch_progress.total, epoch)
-        _set_count(fit.epoch_progress.current, epoch)
-        _set_count(loop.batch_progress.total, theirs["earlier_batches"] + self._skipped)
-        _set_count(loop.automatic_optimization.optim_progress.optimizer.step.total, theirs["steps"])
-        _set_count(loop.manual_optimization.optim_step_progress.total, theirs["steps"])
+        _set_all_counters(fit.epoch_progress.total, epoch)
+        _set_all_counters(fit.epoch_progress.current, epoch)
+        _set_all_counters(loop.batch_progress.total, theirs["earlier_batches"] + self._skipped)
+        _set_all_counters(loop.automatic_optimization.optim_progress.optimizer.step.total, theirs["steps"])
+        _set_all_counters(loop.manual_optimization.optim_step_progress.total, theirs["steps"])
         loop._batches_that_stepped, self._trainer.should_stop = theirs["logged_steps"], theirs["stops"]
 
     def _begin_epoch(self) -> tuple[int, int]:
@@ -201,6 +202,6 @@ class GossamerStrategy(pytorch.strategies.ParallelStrategy):
         if not isinstance(self._trainer.train_dataloader, _Loader):
             raise UsageError("there are several training loaders; pass one, of a StackDataset or ConcatDataset")
         if self._skipped:
-            _set_count(fit.epoch_loop.batch_progress.current, self._skipped)
+            _set_all_counters(fit.epoch_loop.batch_progress.current, self._skipped)
             fit._data_fetcher.fetched, self._skipped = self._skipped, 0
         return self._trainer.current_epoch, fit.epoch_loop.batch_progress.current.ready

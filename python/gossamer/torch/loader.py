@@ -130,7 +130,7 @@ class DistributedLoader:
             position.begin(start, 0, self._ranks, len(self))
         loaders.in_epochs, loaders.awaits_epochs = self, False
         for one in loaders.live:
-            one.name, one.is_lost = loaders.name_for(one.loader), False
+            one.name, one.is_lost = loaders.position_name_for(one.loader), False
         loaders.live = [one for one in loaders.live if one.name != MAIN]
         try:
             while (epoch := self.epoch) < stop:
@@ -162,7 +162,7 @@ class DistributedLoader:
 
     def __iter__(self) -> Iterator[Any]:
         loaders = self._loaders
-        self._progress.notice_skip()
+        self._progress.end_step_if_skipped()
         for one in [one for one in loaders.live if one.loader is self and one.name != MAIN]:
             self._abort_iteration(one)
         start = self._next_position(iteration := self._begin_iteration())
@@ -186,7 +186,7 @@ class DistributedLoader:
             self._finish_iteration(iteration)
 
     def _begin_iteration(self) -> Iteration:
-        iteration = Iteration(self, self._loaders.name_for(self))
+        iteration = Iteration(self, self._loaders.position_name_for(self))
         position = self._next_position(iteration)
         iteration.rows = -min(position.ahead, max(0, position.taken))
         if iteration.name == MAIN:
@@ -215,14 +215,14 @@ class DistributedLoader:
             if iteration not in self._loaders.live:
                 self._loaders.live.append(iteration)
             yield batch
-            self._progress.notice_skip()
+            self._progress.end_step_if_skipped()
 
     def _abort_iteration(self, iteration: Iteration) -> None:
         """Ends an iteration early. The main loader resumes there; others restart, as a DataLoader does after zip()."""
         if iteration in self._loaders.live:
             self._loaders.live.remove(iteration)
             if iteration.has_trained and iteration.name == MAIN:
-                self._loaders.left_with = self._progress.scheduled()
+                self._loaders.left_with = self._progress.scheduler_epochs()
             elif iteration.has_trained:
                 position = self._loaders.position_of(iteration)
                 position.begin(position.epoch + 1, 0, self._ranks, len(self))

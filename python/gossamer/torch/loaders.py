@@ -26,7 +26,7 @@ class Iteration:
     thread: int = 0
 
 
-class Loaders:
+class LoaderPositions:
     def __init__(self, warn: Callable[[str], None]) -> None:
         self.positions = {MAIN: Position([])}
         self.live: list[Iteration] = []
@@ -40,7 +40,7 @@ class Loaders:
         self.held: list[bool] = []  # has_batch of the next steps, once a prefetcher has found the epoch's end
         self._warn = warn
 
-    def name_for(self, loader: Any) -> str:
+    def position_name_for(self, loader: Any) -> str:
         """Names a loader's position by its size, not by order of creation, which may differ by rank and epoch."""
         taken = {one.name for one in self.live if one.loader is not loader}
         if self.in_epochs is loader or (self.in_epochs is None and MAIN not in taken):
@@ -59,7 +59,7 @@ class Loaders:
         position.end = None if is_fixed else (position.epoch + 1) * len(loader) * ranks
         return position
 
-    def check_thread(self) -> None:
+    def check_loop_thread(self) -> None:
         if any(one.is_fresh and one.thread != threading.get_ident() for one in self.live):
             raise UsageError("another thread takes the batches of a DistributedLoader, so each peer is at another one; "
                              "prefetch in the loop's thread, or with num_workers")

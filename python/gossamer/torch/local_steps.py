@@ -30,7 +30,7 @@ class LocalSteps(Exchange):
     def join(self) -> None:
         state = self.wait().state
         if state is not None and state["local"]["waits_in"]:
-            self._catch_up(state)
+            self._join_pending_all_reduces(state)
             if self._waits_in == "step":
                 if self.progress.has_stepped or self.progress.is_in_tail:
                     raise RunError("the group's last local step has taken no new batch, so a loop cannot begin there; "
@@ -46,7 +46,7 @@ class LocalSteps(Exchange):
         if not self.progress.optimizers:
             raise UsageError("local steps follow the optimizer; pass it in `optimizers`, or to share()")
         super().begin_backward(syncs)
-        self.progress.open_step()
+        self.progress.record_backward_start()
         return not self.weight
 
     def after_step(self) -> None:
@@ -110,11 +110,11 @@ class LocalSteps(Exchange):
         # After an overlap the group's buffers are older than this peer's own, and are not taken.
         state = self.wait(takes_buffers=not self._overlap or call == "synchronize").state
         if state is not None:
-            self._catch_up(state)
+            self._join_pending_all_reduces(state)
         self._ends_at, self._waits_in, call = None, "", self._waits_in
         return call
 
-    def _catch_up(self, state: Any) -> None:
+    def _join_pending_all_reduces(self, state: Any) -> None:
         """Joins, with weight 0, the all-reduces for which the peer that sent `state` is waiting."""
         self._weights = [0.0] * self._fragments
         while state is not None or self._left:

@@ -22,7 +22,7 @@ from .staging import assign_bytes, bytes_of
 _TIMEOUT = datetime.timedelta(days=7)  # the first rank has a peer's timeouts, and the others wait for it
 
 
-class _Ranks:
+class _MachineRanks:
     """Collectives among the machine's ranks, separate from the inner wrapper's. It stands in for the Peer."""
 
     def __init__(self, ranks: Sequence[int]) -> None:
@@ -54,7 +54,7 @@ class _Ranks:
             reason = str(error).partition("\n")[0]
         raise RunError(f"another rank of this machine has failed or left; restart all its ranks ({reason})")
 
-    def call_at_all(self, name: str, function: Callable[[], Any]) -> list[Any]:
+    def call_at_all_ranks(self, name: str, function: Callable[[], Any]) -> list[Any]:
         """Calls `function` at every rank. Returns all results, or raises one rank's error at every rank."""
         try:
             own: Any = (name, function(), None)
@@ -69,12 +69,12 @@ class _Ranks:
                 raise UsageError("the ranks of this machine make different calls; all must run the same loop")
         return [result for _, result, _ in found]
 
-    def call_at_first(self, name: str, function: Callable[[], Any]) -> Any:
-        return self.call_at_all(name, lambda: None if self.own else function())[0]
+    def call_at_first_rank(self, name: str, function: Callable[[], Any]) -> Any:
+        return self.call_at_all_ranks(name, lambda: None if self.own else function())[0]
 
     def require_equal(self, values: dict[str, Any]) -> None:
         """Raises UsageError unless all ranks have equal `values`. Each key names its value in the message."""
-        for theirs in self.call_at_all("agree", lambda: values):
+        for theirs in self.call_at_all_ranks("agree", lambda: values):
             for message, value in values.items():
                 if theirs.get(message) != value:
                     raise UsageError(f"the ranks of this machine differ in {message}")
@@ -90,7 +90,7 @@ class _Ranks:
             elif self.member.is_local:
                 raise UsageError("with local steps a machine's first rank needs a checkpoint of a first rank")
         with self.close_on_error():
-            self.call_at_first("restore", restore)
+            self.call_at_first_rank("restore", restore)
 
     def close(self) -> None:
         if self.member is not None:
@@ -100,7 +100,7 @@ class _Ranks:
             distributed.destroy_process_group(group)
 
 
-class Machine(Member):
+class MachineMember(Member):
     """Stands in for Member at each rank. The first has the real one, over host copies of all ranks' shards."""
 
     peer: Any
@@ -114,13 +114,14 @@ class Machine(Member):
         self.parameters = [self._all[index] for index in self._trained]
         self._is_sharded = any(map(shards.is_sharded, self._all))
         self._pending: tuple[int, float, float, bool] | None = None
-        self.peer = _Ranks(ranks)
+        self.peer = _MachineRanks(ranks)
         self.local_rank, self.local_size = self.peer.own, len(ranks)
         with self.peer.close_on_error():
             settings = dict(setting.split("=", 1) for setting in settings_of(config))  # later entries win
             self.peer.require_equal({"rank, world_size or config; rank and world_size count machines": settings,
                                      "the step of their checkpoints": bucketing.all_reduces})
-            shapes = zip(*self.peer.call_at_all("shapes", lambda: [shards.local(tensor).shape for tensor in self._all]))
+            shapes = zip(*self.peer.call_at_all_ranks("shapes",
+                                                      lambda: [shards.local(tensor).shape for tensor in self._all]))
             # Host copies of each parameter's shards, at the first rank. A replicated parameter stands for all ranks.
             self._copies: list[list[Any]] = [[] if self.local_rank else [
                 torch.nn.Parameter(torch.empty(shape, dtype=tensor.dtype, device="cpu"), tensor.requires_grad)
@@ -139,20 +140,21 @@ class Machine(Member):
                                                    f"the checksum of the machine's names = {names:x}")
                 member._owners = self._owners
                 return member.rank, member.world_size, member.is_local, len(member.buckets)
-            self.rank, self.world_size, self.is_local, count = self.peer.call_at_first("open", open_member)
+            self.rank, self.world_size, self.is_local, count = self.peer.call_at_first_rank("open", open_member)
         # Gradients are complete only after the inner wrapper's last reduction, so they form one bucket here.
         self.buckets = [list(range(len(self.parameters)))] * (count if self.is_local else 1)
 
     def setting(self, key: str) -> str:
         with self.peer.close_on_error():
-            return str(self.peer.call_at_first(key, lambda: self.peer.member.setting(key)))
+            return str(self.peer.call_at_first_rank(key, lambda: self.peer.member.setting(key)))
 
     def add(self, bucket: int, weight: float, scale: float = 1, is_overlapped: bool = False) -> None:
         self._pending = (bucket, weight, scale, is_overlapped)
 
-    def terms_of(self, checksum: int) -> list[str]:
+    def comparison_terms(self, checksum: int) -> list[str]:
         with self.peer.close_on_error():
-            return super().terms_of(zlib.crc32(str(self.peer.call_at_all("checksum", lambda: checksum)).encode()))
+            return super().comparison_terms(
+                zlib.crc32(str(self.peer.call_at_all_ranks("checksum", lambda: checksum)).encode()))
 
     def end(self, terms: str = "", is_void: bool = False) -> None:
         """Gathers the tensors and starts the all-reduce. It is never void, since nothing was read earlier."""
@@ -179,7 +181,7 @@ class Machine(Member):
                 self._gather(self._trained)
             else:
                 self._gather_gradients()
-            self.peer.call_at_first("end", begin)
+            self.peer.call_at_first_rank("end", begin)
 
     def wait(self, read_state: Callable[[], Any], takes_buffers: bool = True) -> Outcome:
         ranks = self.peer
@@ -196,7 +198,7 @@ class Machine(Member):
             return list(found or ())
 
         def request_states() -> list[bytes]:
-            ranks.call_at_first("wait", lambda: None)
+            ranks.call_at_first_rank("wait", lambda: None)
             return collect_states()
 
         def wait() -> Any:
@@ -209,7 +211,7 @@ class Machine(Member):
             pending, self._pending = self._pending, None
             if pending is not None and pending[3]:  # overlapped: the result is added to the later steps
                 self._gather(self._trained)
-            while (news := ranks.call_at_first("wait", wait)) is None:
+            while (news := ranks.call_at_first_rank("wait", wait)) is None:
                 collect_states()
             outcome, buffers, has_gradient = news
             if outcome.state is not None:
@@ -217,7 +219,7 @@ class Machine(Member):
                 ranks.call(distributed.scatter_object_list, blob, blobs or blob * self.local_size, src=ranks.ranks[0])
                 self._scatter(range(len(self._all)))
                 others, state = shards.unpack_dtensors(states.loads(blob[0]), self._module)
-                self._load_others(others)
+                self._load_unsent_tensors(others)
                 outcome = Outcome(state)
             elif pending is not None and not outcome.is_void:
                 if self.is_local:
@@ -231,7 +233,7 @@ class Machine(Member):
 
     def refresh(self) -> None:
         with self.peer.close_on_error():
-            self.peer.call_at_first("refresh", lambda: self.peer.member.refresh())
+            self.peer.call_at_first_rank("refresh", lambda: self.peer.member.refresh())
 
     def leave(self) -> None:
         try:

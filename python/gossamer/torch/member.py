@@ -13,7 +13,7 @@ from ..errors import TensorError, UsageError
 from ..layout import TYPES, Layout, Spec
 from ..peer import ADOPTED, ASKED, SUMMED, Bucketing, News, Peer
 from . import shards, states
-from .staging import Staged, assign_bytes, bytes_of
+from .staging import StagedTensors, assign_bytes, bytes_of
 
 _WINDOW = 64  # values per tensor that each step's checksum covers
 _WHOLE_EVERY = 100  # steps between two comparisons of all values
@@ -67,7 +67,7 @@ class Member:
         names = zlib.crc32("\n".join(module.state_dict()).encode())
         self.peer = Peer(config, layout, arrays, f"the checksum of the names in state_dict() = {names:x}\n"
                          f"broadcast_buffers = {sends_buffers}{terms}", bucketing)
-        if self.peer.has_twin():
+        if self.peer.has_twin_of_same_rank():
             self.peer.close()
             raise UsageError("this process is that peer already; close() its group, or wrap all modules at once, as "
                              "in torch.nn.ModuleList([generator, critic])")
@@ -92,8 +92,8 @@ class Member:
         tensors = [self.parameters[index] if self.is_local else self.parameters[index].grad for index in indices]
         for index, tensor in zip(indices, tensors):
             self._check_tensor(index, tensor)
-        tensors = list(map(self._in_group_order, indices, tensors))
-        staged = Staged(tensors if self.is_local or weight > LEFT_OUT else [None] * len(tensors))
+        tensors = list(map(self._in_group_axis_order, indices, tensors))
+        staged = StagedTensors(tensors if self.is_local or weight > LEFT_OUT else [None] * len(tensors))
         self.peer.add(bucket, dict(zip(indices, staged.addresses)), staged, weight, scale, is_overlapped)
         self._added = indices if self.is_local else self._added + indices
         self._is_overlapped = is_overlapped
@@ -108,7 +108,7 @@ class Member:
     def checksum(self, step: int) -> int:
         return checksum_of([shards.local(tensor) for tensor in self.parameters], step)
 
-    def terms_of(self, checksum: int) -> list[str]:
+    def comparison_terms(self, checksum: int) -> list[str]:
         return [f"the checksum of the parameters = {checksum:x}"]
 
     def wait(self, read_state: Callable[[], Any], takes_buffers: bool = True) -> Outcome:
@@ -116,7 +116,7 @@ class Member:
         try:
             while (news := self._next_news()).event == ASKED:
                 model = self._staged_model()
-                self.peer.give(model.addresses, states.dumps((self._other_tensors(), self._axes, read_state())))
+                self.peer.give_state(model.addresses, states.dumps((self._unsent_tensors(), self._axes, read_state())))
             if news.event == ADOPTED:
                 return Outcome(self._adopt_state(news))
             if news.event == SUMMED:
@@ -137,9 +137,9 @@ class Member:
         return self.peer.wait()
 
     def _staged_model(self) -> Any:
-        return Staged([] if self.is_local else self.parameters)
+        return StagedTensors([] if self.is_local else self.parameters)
 
-    def _in_group_order(self, index: int, tensor: Any) -> Any:
+    def _in_group_axis_order(self, index: int, tensor: Any) -> Any:
         return tensor.data.permute(self._axes[index]) if tensor is not None and index in self._axes else tensor
 
     def _check_tensor(self, index: int, tensor: Any) -> None:
@@ -161,7 +161,7 @@ class Member:
         return {f".{index}.{name}": tensor for index, one in enumerate(self._owners)
                 for name, tensor in one._buffers.items() if name in one._non_persistent_buffers_set}
 
-    def _other_tensors(self) -> dict[str, Any]:
+    def _unsent_tensors(self) -> dict[str, Any]:
         """Returns the module's tensors that the library does not send."""
         known = {id(tensor) for tensor in [*self.parameters, *(() if self._sends_frozen else self._frozen.values())]}
         return {name: value for name, value in self._module.state_dict(keep_vars=True).items()
@@ -171,23 +171,23 @@ class Member:
         others, self._axes, state = states.loads(news.state)
         for index, tensor in enumerate(self.parameters):
             self._check_tensor(index, tensor)
-        model = Staged(self.parameters, reads=False)
+        model = StagedTensors(self.parameters, reads=False)
         self.peer.load(model.addresses, [])
         model.write_back()
-        self._load_others(others)
+        self._load_unsent_tensors(others)
         self._added = []
         return state
 
-    def _load_others(self, others: Mapping[str, Any]) -> None:
+    def _load_unsent_tensors(self, others: Mapping[str, Any]) -> None:
         own = self._module.state_dict()  # a state_dict carries the modules' versions
         for name in list(own):
             if name in others:
-                own[name] = states.fill_omitted(others[name], own[name])
+                own[name] = states.fill_omitted_values(others[name], own[name])
             else:
                 del own[name]
         self._module.load_state_dict(own, strict=False)
         for name, tensor in self._unsaved_buffers().items():
-            theirs = states.fill_omitted(others.get(name), tensor)
+            theirs = states.fill_omitted_values(others.get(name), tensor)
             if tensor is not None and theirs is not None and theirs.shape == tensor.shape:
                 tensor.data = theirs
 
@@ -196,8 +196,9 @@ class Member:
         for index in [] if news.is_void else self._added:
             target = self.parameters[index] if self.is_local else self._gradient_target(index, news)
             self._check_tensor(index, target)
-            targets[index] = self._in_group_order(index, target)
-        staged = [Staged([targets[index] for index in bucket], reads=self._is_overlapped) for bucket in self.buckets]
+            targets[index] = self._in_group_axis_order(index, target)
+        staged = [StagedTensors([targets[index] for index in bucket], reads=self._is_overlapped)
+                  for bucket in self.buckets]
         addresses: list[int | None] = [None] * len(targets)
         for bucket, hosts in zip(self.buckets, staged):
             for index, address in zip(bucket, hosts.addresses):

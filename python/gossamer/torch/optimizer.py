@@ -9,13 +9,13 @@ import torch
 
 from ..config import Config
 from ..errors import NumberError, UsageError
-from ..peer import keys_of_peer, reword_rank_errors
+from ..peer import peer_settings, reword_rank_errors
 from . import states
 from .averaged_gradients import AveragedGradients
 from .gradient_exchange import GradientExchange
 from .local_steps import LocalSteps
-from .progress import Progress, check_shareable, terms_of_rates
-from .whole_member import WholeMember
+from .progress import Progress, check_shareable, hyperparameter_terms
+from .whole_member import WholeModelMember
 
 _KEY = "data_parallel"  # the key of this wrapper's entry in state_dict()
 
@@ -64,7 +64,7 @@ def data_parallel(net: Any, optimizer: Any, address: str, config: Config = None,
     if isinstance(optimizer, (torch.optim.LBFGS, DataParallelOptimizer)):
         raise UsageError(f"the optimizer is {type(optimizer).__name__}; expected one with one all-reduce per step")
     with reword_rank_errors():
-        return DataParallelOptimizer(net, optimizer, keys_of_peer(address, config, rank, world_size), roles, state)
+        return DataParallelOptimizer(net, optimizer, peer_settings(address, config, rank, world_size), roles, state)
 
 
 def _checked_float(name: str, value: Any) -> float:
@@ -83,7 +83,7 @@ class _Progress(Progress):
         self.objects.append(one)
 
     def terms(self) -> list[str]:
-        return [f"optimizer.steps = {self.steps}", *terms_of_rates(self.optimizers[0])]
+        return [f"optimizer.steps = {self.steps}", *hyperparameter_terms(self.optimizers[0])]
 
     def is_resumed(self) -> bool:
         return bool(self.optimizers[0].state)
@@ -111,7 +111,7 @@ class DataParallelOptimizer(torch.optim.Optimizer):
         self._sizes = [len(group["params"]) for group in inner.param_groups]
         self._averaged = AveragedGradients()
         self._has_stepped = False
-        self._member = member = WholeMember(net, inner, config, roles)
+        self._member = member = WholeModelMember(net, inner, config, roles)
         self._peer, self.rank, self.world_size = member.peer, member.rank, member.world_size
         self._progress = progress = _Progress(lambda: None, next(net.parameters()).device)
         progress.optimizers.append(inner)
@@ -171,7 +171,7 @@ class DataParallelOptimizer(torch.optim.Optimizer):
         loss = result if loss is None else loss
         is_averaged = self._averaged.are_current()
         self._averaged.forget()
-        has_overflow = self._unscale()
+        has_overflow = self._unscale_gradients()
         if self._member.is_local:
             self._step_locally(_checked_float("weight", weight), loss, has_overflow)
         else:
@@ -281,7 +281,7 @@ class DataParallelOptimizer(torch.optim.Optimizer):
             self.steps = state[_KEY]["steps"]
             self._peer.restore(state[_KEY]["moments"].cpu().numpy())
 
-    def _unscale(self) -> bool:
+    def _unscale_gradients(self) -> bool:
         """Unscales the gradients, since each peer has its own loss scale. Returns whether there was an overflow."""
         self._member.has_scaler = "found_inf" in vars(self)
         if self._member.has_scaler and self.grad_scale is not None:
@@ -322,7 +322,7 @@ class DataParallelOptimizer(torch.optim.Optimizer):
     def _average_gradients(self, weight: float, loss: Any, has_overflow: bool = False) -> None:
         steps, is_first = self.steps, not self._exchange.has_trained
         buffers = [(tensor, tensor.clone()) for spec, tensor in self._tensors() if is_first and spec.role == "buffer"]
-        self._exchange.fetch_objects()
+        self._exchange.fetch_shared_objects()
         for tensor, own in buffers if self.steps == steps else []:  # a forward pass may have changed them
             tensor.data.copy_(own)
         self._begin_step(loss, has_overflow)

@@ -75,7 +75,7 @@ class Position:
         self.members = [rank for rank, part in enumerate(ranks) if part != ABSENT]
         self.rows = 0
 
-    def regroup(self, ranks: int) -> None:
+    def reset_members(self, ranks: int) -> None:
         """Resets the members for a new group of `ranks` peers, which may resume from a checkpoint."""
         if self.is_over:
             self.end_epoch()

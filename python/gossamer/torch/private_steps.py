@@ -64,7 +64,7 @@ def _trained_parameters(model: nn.Module, stepped: set[Tensor]) -> dict[str, Ten
     return trained
 
 
-def _warn_of_unreached(work: Work, names: list[str]) -> None:
+def _warn_of_missing_gradients(work: Work, names: list[str]) -> None:
     """Warns once of each parameter without a gradient. The names depend on the data, so they stay in this log."""
     known = _unreached.setdefault(work.layout, set())
     if names := [name for name in names if name not in known]:
@@ -101,17 +101,17 @@ class _LotSums:
     def _batches(self, lot: list[int]) -> Iterator[tuple[list[int], Batch]]:
         """Yields a lot in batches of equal shapes and types, since padding would make examples depend on others."""
         while lot and type(self._data) is TensorDataset and not self._collate_fn:
-            size = self._clipping.most_examples(dict(enumerate(self._data.tensors)))
+            size = self._clipping.max_batch_size(dict(enumerate(self._data.tensors)))
             rows, lot = lot[:size], lot[size:]
             yield rows, _to_named_batch([part.index_select(0, torch.tensor(rows, device=part.device))
                                          for part in self._data.tensors], self.device)
         groups: dict[object, dict[int, Batch]] = {}
         for row in lot:
-            if example := self._sums_or_none(row, lambda: self._load_example(row)):
+            if example := self._sums_unless_failed(row, lambda: self._load_example(row)):
                 kind = tuple((name, part.shape, part.dtype) for name, part in example.items())
                 groups.setdefault(kind, {})[row] = example
                 is_urgent = self.failures and not self.has_success  # or later failures would count as the first
-                if is_urgent or len(groups[kind]) >= self._clipping.most_examples(example):
+                if is_urgent or len(groups[kind]) >= self._clipping.max_batch_size(example):
                     yield _concatenate(groups.pop(kind))
         yield from map(_concatenate, sorted(groups.values(), key=len, reverse=True))  # a probe needs several examples
 
@@ -125,7 +125,7 @@ class _LotSums:
 
     def _add_batch(self, rows: list[int], batch: Batch, total: Sums) -> None:
         sums = (self._sums_of_batch(batch) if len(rows) > 1
-                else self._sums_or_none(rows[0], lambda: self._clipping.example_sums(batch)))
+                else self._sums_unless_failed(rows[0], lambda: self._clipping.example_sums(batch)))
         if sums is None:
             for half in (slice(len(rows) // 2), slice(len(rows) // 2, None)):
                 self._add_batch(rows[half], copy_rows(batch, half), total)
@@ -150,7 +150,7 @@ class _LotSums:
             log.warn_once(f"DP-SGD splits batches that fail with {type(error).__name__}, which is slower")
         return None
 
-    def _sums_or_none(self, row: int, compute: Callable[[], dict[Any, Tensor]]) -> dict[Any, Tensor]:
+    def _sums_unless_failed(self, row: int, compute: Callable[[], dict[Any, Tensor]]) -> dict[Any, Tensor]:
         try:
             return compute()
         except Exception as error:
@@ -213,7 +213,7 @@ def dp_sgd(work: Work, model: nn.Module, optimizer: torch.optim.Optimizer, data:
         finally:
             drop_gradients([*stepped, *model.parameters()])
     if sums.has_success and not work.called_off:
-        _warn_of_unreached(work, [name for name, parameter in trained.items() if parameter not in sums.reached])
+        _warn_of_missing_gradients(work, [name for name, parameter in trained.items() if parameter not in sums.reached])
     if sums.failures:
         log.logger.warning("%s: examples that have failed are left out (%d), such as example %d: %s", work,
                            len(sums.failures), *min(sums.failures.items()))

@@ -13,14 +13,14 @@ from ..errors import RunError, UsageError
 from ..log import logger
 from ..peer import COUNTED
 from . import states
-from .loaders import MAIN, Loaders
+from .loaders import MAIN, LoaderPositions
 from .position import Position
 
 _EXTRA_PASS = "make the same backward passes at all peers; put one that is a peer's own within no_sync()"
 _BY_POSITION = "count batches with `enumerate(loader, loader.position)`"
 
 
-def terms_of_rates(optimizer: Any, prefix: str = "") -> list[str]:
+def hyperparameter_terms(optimizer: Any, prefix: str = "") -> list[str]:
     """Returns one text line per numeric hyperparameter of the optimizer's groups, for peers to compare."""
     lines = []
     for index, group in enumerate(optimizer.param_groups):
@@ -85,7 +85,7 @@ class Progress:
         self.last_phases = 0  # the all-reduces of the previous turn
         self.is_in_tail = False  # whether the loader's epoch has ended, and the loop still has batches of it
         self.has_stepped = False  # whether a step has ended in this turn
-        self.loaders = Loaders(self.warn_of_restart)
+        self.loaders = LoaderPositions(self.warn_of_restart)
         self.asked: set[str] = set()  # what the loop has read: "steps", "epoch" or "position"
         self.order: list[Any] = []  # the optimizers in the order of their first steps at this loss scale
         self._warnings: set[str] = set()
@@ -128,14 +128,14 @@ class Progress:
     def scale(self) -> float:
         return 1.0 if self._scaler is None else float(self._scaler.get_scale())
 
-    def was_skipped(self) -> bool:
+    def scaler_skipped_step(self) -> bool:
         return self._open_scale is not None and self.scale() < self._open_scale
 
-    def notice_skip(self) -> None:
-        if self.was_skipped():
+    def end_step_if_skipped(self) -> None:
+        if self.scaler_skipped_step():
             self.end_step()
 
-    def open_step(self) -> float:
+    def record_backward_start(self) -> float:
         """Records the start of a backward pass, and returns the loss scale."""
         self.passes, scale = self.passes + 1, self.scale()
         is_new = self.loaders.take(self.has_stepped)
@@ -168,7 +168,7 @@ class Progress:
         lines = [f"steps = {self.steps}", f"the all-reduces within this step = {self.phase}",
                  f"the loader's epoch and position = {position.epoch}, {position.taken}"]
         for index, optimizer in enumerate(self.optimizers):
-            lines += terms_of_rates(optimizer, f"optimizers[{index}].")
+            lines += hyperparameter_terms(optimizer, f"optimizers[{index}].")
         return lines
 
     def save(self) -> dict[str, Any]:
@@ -180,14 +180,14 @@ class Progress:
                 "optimizers": [(type(one).__name__, one.state_dict()) for one in self.optimizers],
                 "objects": [(type(one).__name__, one.state_dict()) for one in self.objects]}
 
-    def scheduled(self) -> list[int]:
+    def scheduler_epochs(self) -> list[int]:
         return [getattr(one, "last_epoch", 0) for one in self.objects]
 
     def checkpoint(self) -> dict[str, Any]:
         """Returns the state for a loop that begins with a new turn, and with a new epoch if this one was short."""
         state, loaders = self.save(), self.loaders
         is_left = bool(loaders.left_with is not None and loaders.in_epochs and self.position.taken)
-        if is_left and self.position.taken != loaders.last_end and loaders.left_with == self.scheduled():
+        if is_left and self.position.taken != loaders.last_end and loaders.left_with == self.scheduler_epochs():
             is_left = False  # the loop may have been interrupted only for this checkpoint
             self.warn("this checkpoint goes on within the epoch that the loop has left; to go on with the next one, "
                       "save it when that begins")
@@ -206,7 +206,7 @@ class Progress:
     def is_resumed(self) -> bool:
         return self.steps > 0
 
-    def has_all(self, state: Mapping[str, Any]) -> bool:
+    def has_all_objects(self, state: Mapping[str, Any]) -> bool:
         return len(state["optimizers"]) >= len(self.optimizers) and len(state["objects"]) >= len(self.objects)
 
     def load_objects(self, state: Mapping[str, Any]) -> None:
@@ -218,7 +218,7 @@ class Progress:
             if isinstance(one, torch.optim.Optimizer) and len(one.param_groups) < len(theirs.get("param_groups", ())):
                 raise RunError(f"the group's or the checkpoint's {kind} has more param_groups than this peer's; call "
                                "add_param_group() before the loop, with lr=0 until they are to train")
-            states.load(one, states.fill_omitted(theirs, one.state_dict(), self._device))
+            states.load(one, states.fill_omitted_values(theirs, one.state_dict(), self._device))
         if self._open_scale is not None:
             self._open_scale = self.scale()
 

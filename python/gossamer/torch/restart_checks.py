@@ -23,14 +23,14 @@ class RestartChecks:
         if not progress.passes:
             if not progress.asked - {"position"}:
                 self._warn("it does not follow the group; write `while ddp.steps < N`, or `loader.epochs(N)`")
-            known = {id(tensor) for group in self._groups() for tensor in group["params"]}
+            known = {id(tensor) for group in self._parameter_groups() for tensor in group["params"]}
             self._others = [(tensor, tensor._version) for tensor in self._parameters if id(tensor) not in known]
             self._rates, self._epoch = self._current_rates(), progress.position.epoch
         if progress.phase == _MOST_ALL_REDUCES and not progress.has_stepped:
             self._warn("the last of its optimizers does not step; list one last whose step() is called")
 
     def after_step(self) -> None:
-        progress, position, groups = self._progress, self._progress.position, self._groups()
+        progress, position, groups = self._progress, self._progress.position, self._parameter_groups()
         if len(groups) > len(self._rates) > 0:
             self._warn("it has called add_param_group(); add the group before the loop, with lr=0 until it is to train")
         self._steps += 1
@@ -52,8 +52,8 @@ class RestartChecks:
         if self._is_local and progress.has_stepped and position.taken:
             self._warn("it makes several local steps per batch; take a batch for each")
 
-    def _groups(self) -> list[Any]:
+    def _parameter_groups(self) -> list[Any]:
         return [group for optimizer in self._progress.optimizers for group in optimizer.param_groups]
 
     def _current_rates(self) -> list[float]:
-        return [float(group.get("lr") or 0) for group in self._groups()]
+        return [float(group.get("lr") or 0) for group in self._parameter_groups()]

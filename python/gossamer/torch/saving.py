@@ -36,7 +36,7 @@ def _export_program(net: torch.nn.Module, example: Example, training: bool) -> A
     return program
 
 
-def _write_mode(net: torch.nn.Module, example: Example, training: bool, file: Path) -> None:
+def _export_in_mode(net: torch.nn.Module, example: Example, training: bool, file: Path) -> None:
     with preserve_module(net):
         if not training:
             net.eval()
@@ -46,7 +46,7 @@ def _write_mode(net: torch.nn.Module, example: Example, training: bool, file: Pa
         compare_with_graph(net, program, example, training)
 
 
-def _add_evaluation(file: Path, evaluation: Path) -> None:
+def _add_evaluation_graph(file: Path, evaluation: Path) -> None:
     with zipfile.ZipFile(file, "a") as both, zipfile.ZipFile(evaluation) as second:
         top = both.namelist()[0].partition("/")[0]
         for record in second.infolist():
@@ -93,9 +93,9 @@ def save(net: torch.nn.Module, /, *example: Any, path: str | os.PathLike[str], *
         with torch.inference_mode(False), torch.enable_grad(), preserve_module(net):
             if not any(part.training for part in net.modules()):
                 net.train()
-            _write_mode(net, inputs, True, folder / "module.pt2")
-            _write_mode(net, inputs, False, folder / "evaluation.pt2")
-        _add_evaluation(folder / "module.pt2", folder / "evaluation.pt2")
+            _export_in_mode(net, inputs, True, folder / "module.pt2")
+            _export_in_mode(net, inputs, False, folder / "evaluation.pt2")
+        _add_evaluation_graph(folder / "module.pt2", folder / "evaluation.pt2")
         os.replace(folder / "module.pt2", path)
     except OSError as error:
         raise FileError(f"{path}: {error.strerror}") from error

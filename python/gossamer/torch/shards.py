@@ -40,7 +40,7 @@ def ranks_of(group: Any) -> list[int]:
     return sorted(distributed.distributed_c10d._pg_group_ranks[group])
 
 
-def inner_group(module: Any) -> Any:
+def inner_process_group(module: Any) -> Any:
     """Returns the group in which DDP or FSDP2 averages all of the module's gradients; None for a plain module."""
     reshard(module)
     groups: dict[int, Any] = {}  # each parameter's group, by its id
@@ -85,7 +85,7 @@ def unpack_dtensors(state: Any, module: Any) -> Any:
                              "and loads its own".format(*fields["of"]))
         from torch.distributed.tensor import DTensor, Replicate, Shard
         place = Replicate() if fields["dim"] is None else Shard(fields["dim"])
-        return DTensor.from_local(states.fill_omitted(fields[_MARK], None), mesh, [place],
+        return DTensor.from_local(states.fill_omitted_values(fields[_MARK], None), mesh, [place],
                                   shape=torch.Size(fields["shape"]), stride=tuple(fields["stride"]))
     return _replace_all(state, lambda value: isinstance(value, dict) and _MARK in value, unpack)
 

@@ -13,7 +13,7 @@ import torch
 from .. import log
 from ..errors import Error, UsageError
 from ..interruption import Interruption
-from ..library import TensorTable, decoded, encoded, library, texts
+from ..library import TensorTable, decoded, encoded, library, c_string_array
 from ..progress import Progress
 from .library_thread import LibraryThread
 from .stage_modules import Maker, Stage, outline_stages
@@ -113,7 +113,7 @@ class StageCalls:
     def _run_library(self, settings: Sequence[str], part: int) -> None:
         folder = c_char_p()
         try:
-            library().gossamer_pipeline(texts(settings), len(settings), part, ctypes.byref(self._model),
+            library().gossamer_pipeline(c_string_array(settings), len(settings), part, ctypes.byref(self._model),
                                         ctypes.byref(folder))
             self._folder = decoded(folder.value or b"")
         finally:

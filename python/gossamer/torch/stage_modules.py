@@ -15,7 +15,7 @@ from ..layout import ROLES, Spec
 Maker = Callable[[], Any]  # makes a stage's module, or is the module itself
 
 
-class Outline(NamedTuple):
+class StageOutline(NamedTuple):
     """A stage without its weights. The shapes are those of one example."""
 
     specs: list[Spec]
@@ -56,18 +56,19 @@ def _evaluation_mode(module: Any) -> Iterator[None]:
             part.training = mode
 
 
-def _outline_stage(module: Any, index: int, example: Any) -> Outline:
+def _outline_stage(module: Any, index: int, example: Any) -> StageOutline:
     with _evaluation_mode(module):
         outputs = [module(torch.stack([example] * count)) for count in (2, 3)]
     if not all(isinstance(output, torch.Tensor) and output.dtype is torch.float32
                and output.shape == (count, *outputs[0].shape[1:]) for count, output in zip((2, 3), outputs)):
         raise UsageError(f"stage {index} has to return one float32 tensor, with the examples on its first axis")
-    return Outline([spec for spec, _ in _float_state(module, index)], tuple(example.shape), tuple(outputs[0].shape[1:]))
+    return StageOutline([spec for spec, _ in _float_state(module, index)], tuple(example.shape),
+                        tuple(outputs[0].shape[1:]))
 
 
-def outline_stages(makers: Sequence[Maker], example: Any) -> list[Outline]:
-    """Returns each stage's Outline. Builds one stage at a time, without weights if it runs on the "meta" device."""
-    outlines: list[Outline] = []
+def outline_stages(makers: Sequence[Maker], example: Any) -> list[StageOutline]:
+    """Returns each stage's outline. Builds one stage at a time, without weights if it runs on the "meta" device."""
+    outlines: list[StageOutline] = []
     seen: dict[int, tuple[Any, str]] = {}
     for index, maker in enumerate(makers):
         outline = None
@@ -89,7 +90,7 @@ def outline_stages(makers: Sequence[Maker], example: Any) -> list[Outline]:
     return outlines
 
 
-def _is_no_gradient(gradient: Any) -> bool:
+def _is_no_gradient_marker(gradient: Any) -> bool:
     return bool(gradient.view(-1)[0].signbit() and not gradient.any() and gradient.signbit().all())
 
 
@@ -103,7 +104,7 @@ class Stage:
     For the library, a gradient that is -0.0 throughout is PyTorch's None. Adding +0.0 makes it a gradient of zeros.
     """
 
-    def __init__(self, maker: Maker, index: int, outline: Outline, seed: int, copies: bool) -> None:
+    def __init__(self, maker: Maker, index: int, outline: StageOutline, seed: int, copies: bool) -> None:
         torch.default_generator.manual_seed(seed)
         self._module = _build_module(maker, index)
         if copies or self._module is maker:
@@ -132,10 +133,10 @@ class Stage:
             y = self._module(x.clone() if x.requires_grad else x)  # a leaf must not be changed in place
         self._passes[micro_batch] = x, y
         if self._has_buffers:
-            self._check_places()
+            self._check_tensors_not_replaced()
         return y.detach()
 
-    def _check_places(self) -> None:
+    def _check_tensors_not_replaced(self) -> None:
         now = tensors_of(self._module)
         for (spec, _), view in zip(self._tensors, self._views):
             if now[spec.name.partition(".")[2]].data_ptr() != view.data_ptr():
@@ -150,7 +151,7 @@ class Stage:
 
     def backward(self, micro_batch: int, of_output: Any) -> Any:
         x, y = self._passes.pop(micro_batch)
-        if y.requires_grad and (of_output is None or not _is_no_gradient(of_output)):
+        if y.requires_grad and (of_output is None or not _is_no_gradient_marker(of_output)):
             y.backward(None if of_output is None else of_output.clone())
         if self._index == 0:
             return None

@@ -9,7 +9,7 @@ import torch
 from ..library import copied
 
 
-class Staged:
+class StagedTensors:
     """Contiguous host addresses for tensors, which may be None: their own memory if possible, or else a copy."""
 
     def __init__(self, tensors: Sequence[Any], reads: bool = True) -> None:
@@ -39,13 +39,13 @@ class Staged:
 
 
 def bytes_of(tensors: Sequence[Any]) -> bytes:
-    staged = Staged(tensors)
+    staged = StagedTensors(tensors)
     return b"".join(copied(address, _byte_count(tensor)) for tensor, address in zip(tensors, staged.addresses))
 
 
 def assign_bytes(tensors: Sequence[Any], data: bytes) -> None:
     """Writes bytes from bytes_of() into the tensors. Autograd does not notice the change."""
-    staged, begin = Staged(tensors, reads=False), 0
+    staged, begin = StagedTensors(tensors, reads=False), 0
     for tensor, address in zip(tensors, staged.addresses):
         part = data[begin:begin + _byte_count(tensor)]
         if address:

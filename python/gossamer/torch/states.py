@@ -81,14 +81,14 @@ def dumps(state: object) -> bytes:
 
 
 def loads(data: bytes) -> Any:
-    """Decodes a peer's state. Pass the parts of the result through fill_omitted(), which fills its placeholders."""
+    """Decodes a peer's state. Pass its parts through fill_omitted_values(), which fills the placeholders."""
     try:
         return _Reader(data).load()
     except Exception as error:
         raise RunError(f"a member has sent an invalid state: {error}") from None
 
 
-def fill_omitted(theirs: Any, own: Any, device: Any = "cpu") -> Any:
+def fill_omitted_values(theirs: Any, own: Any, device: Any = "cpu") -> Any:
     """Returns their state, with this peer's own values in place of those that were left out.
 
     A tensor gets the device and strides of its counterpart in `own`. Without one it keeps the giver's strides, and goes
@@ -104,11 +104,11 @@ def fill_omitted(theirs: Any, own: Any, device: Any = "cpu") -> Any:
     if isinstance(theirs, dict):
         result = theirs.copy()
         for key, value in theirs.items():
-            result[key] = fill_omitted(value, own.get(key) if isinstance(own, dict) else None, device)
+            result[key] = fill_omitted_values(value, own.get(key) if isinstance(own, dict) else None, device)
         return result
     if type(theirs) in (list, tuple):
         owns = own if isinstance(own, (list, tuple)) and len(own) == len(theirs) else [None] * len(theirs)
-        return type(theirs)(fill_omitted(value, one, device) for value, one in zip(theirs, owns))
+        return type(theirs)(fill_omitted_values(value, one, device) for value, one in zip(theirs, owns))
     return own if theirs is _NOT_SENT else theirs
 
 

@@ -8,7 +8,7 @@ from torch.utils import data
 
 from ..config import Config, settings_of
 from ..errors import RunError, UsageError
-from ..peer import keys_of_peer
+from ..peer import peer_settings
 from .ddp import DistributedDataParallel
 from .loader import _LOADER_ARGS, DistributedLoader
 
@@ -24,7 +24,7 @@ class TrainerPeer:
     """A trainer's peer, which knows its rank at once, and joins the group when training begins."""
 
     def __init__(self, address: str, config: Config, rank: int | None, world_size: int | None) -> None:
-        settings = dict(one.split("=", 1) for one in settings_of(keys_of_peer(address, config, rank, world_size)))
+        settings = dict(one.split("=", 1) for one in settings_of(peer_settings(address, config, rank, world_size)))
         if "client.id" not in settings or "data.clients" not in settings:
             raise UsageError("the rank or the number of peers is not set; pass rank and world_size, or set RANK and "
                              "WORLD_SIZE")
@@ -105,7 +105,7 @@ class Batches:
     def __getattr__(self, name: str) -> Any:
         return getattr(object.__getattribute__(self, "loader"), name)
 
-    def of_epoch(self, epoch: int, taken: int) -> Iterator[Any]:
+    def batches_of_epoch(self, epoch: int, taken: int) -> Iterator[Any]:
         """Yields the rest of the trainer's epoch. A new group begins after `taken` batches, as after a checkpoint."""
         peer = self._peer
         if self._ddp is not peer.ddp:

@@ -9,9 +9,9 @@ from transformers.trainer_callback import ExportableState
 
 from ..config import Config
 from ..errors import UsageError
-from ..peer import launcher_keys
+from ..peer import launcher_settings
 from ..private_names import require
-from .accelerate_parts import ShardedBatches, WholeLoader, as_one_process
+from .accelerate_parts import ShardedBatches, UnshardedLoader, as_one_process
 from .trainer_peer import TrainerPeer
 
 __all__ = ["Trainer", "TrainingArguments"]
@@ -24,7 +24,7 @@ class TrainingArguments(transformers.TrainingArguments):
     """Replaces Hugging Face's `TrainingArguments`, which would start a process group."""
 
     def __post_init__(self) -> None:
-        with as_one_process(int(launcher_keys().get("client.id", 0))):
+        with as_one_process(int(launcher_settings().get("client.id", 0))):
             super().__post_init__()
 
 
@@ -33,7 +33,7 @@ class _Loader(ShardedBatches):
 
     def __iter__(self) -> Iterator[Any]:
         start, self.start = self.start, None
-        return iter(self.loader) if start is None else self.of_epoch(*start)
+        return iter(self.loader) if start is None else self.batches_of_epoch(*start)
 
 
 class Trainer(transformers.Trainer):
@@ -58,9 +58,9 @@ class Trainer(transformers.Trainer):
             if getattr(self.args, name):
                 raise UsageError(f"{name} is set; expected its default with Gossamer's Trainer")
         self.accelerator.dataloader_config.dispatch_batches = False
-        self._backward, self.accelerator.backward = self.accelerator.backward, self._backward_of_group
+        self._backward, self.accelerator.backward = self.accelerator.backward, self._backward_with_all_reduce
         prepare = self.accelerator.prepare_data_loader
-        self.accelerator.prepare_data_loader = lambda *given, **more: WholeLoader(
+        self.accelerator.prepare_data_loader = lambda *given, **more: UnshardedLoader(
             prepare(*given, **more), self._peer, lambda: self.model.training)
 
     def train(self, *arguments: Any, **named: Any) -> Any:
@@ -96,7 +96,7 @@ class Trainer(transformers.Trainer):
         self.state.num_input_tokens_seen += others * (self.state.num_input_tokens_seen - before)
         self.current_flos += others * self.floating_point_ops(inputs)
 
-    def _backward_of_group(self, loss: Any, **named: Any) -> None:
+    def _backward_with_all_reduce(self, loss: Any, **named: Any) -> None:
         self._peer.before_backward(loss, self.accelerator.sync_gradients)
         self._backward(loss, **named)
 

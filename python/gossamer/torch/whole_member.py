@@ -15,14 +15,14 @@ from ..layout import Layout
 from ..peer import ADOPTED, WAITS, News, Peer
 from . import states
 from .member import Member
-from .staging import Staged
+from .staging import StagedTensors
 
 
 class HostArrays:
     """Host addresses for tensors, each staged separately, so that a device needs no room for a second model."""
 
     def __init__(self, tensors: Iterable[Any], reads: bool = True) -> None:
-        self._parts = [Staged([tensor], reads) for tensor in tensors]
+        self._parts = [StagedTensors([tensor], reads) for tensor in tensors]
         self.addresses = [part.addresses[0] for part in self._parts]
 
     def write_back(self) -> None:
@@ -69,7 +69,7 @@ def _terms_of_optimizer(net: Any, optimizer: Any) -> str:
     return "\n".join(lines)
 
 
-class WholeMember(Member):
+class WholeModelMember(Member):
     def __init__(self, module: Any, optimizer: Any, config: Config, roles: Mapping[str, str] | None) -> None:
         self._module, self.layout = module, adapters.describe(module, roles)
         arrays = adapters.read(module, self.layout, with_frozen=True)
@@ -115,7 +115,7 @@ class WholeMember(Member):
     def checksum(self, step: int) -> int:
         return 0
 
-    def terms_of(self, checksum: int) -> list[str]:
+    def comparison_terms(self, checksum: int) -> list[str]:
         return []  # the library compares all parameters
 
     def _next_news(self) -> News:
@@ -131,7 +131,7 @@ class WholeMember(Member):
     def _staged_model(self) -> HostArrays:
         return HostArrays(self._tensors)
 
-    def _other_tensors(self) -> dict[str, Any]:
+    def _unsent_tensors(self) -> dict[str, Any]:
         return {}
 
     def _adopt_state(self, news: News) -> Any:

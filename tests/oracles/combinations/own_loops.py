@@ -53,7 +53,7 @@ def train_as_peer(peer, model, rank):
 
     def wait():
         while (event := peer.wait().event) == ASKED:
-            peer.give(addresses, b"")
+            peer.give_state(addresses, b"")
         if event in (ADOPTED, SUMMED):
             peer.load(addresses, [])
 

@@ -39,7 +39,7 @@ class CpuTimer {
 };
 
 // Returns the time that libsodium alone needs for the masks, in a cached buffer, and for the key agreements.
-double primitives_ms(std::size_t masks, std::size_t agreements, std::uint32_t bits) {
+double bare_crypto_ms(std::size_t masks, std::size_t agreements, std::uint32_t bits) {
   const Key key = random_key();
   const PublicKey other = public_key_of(random_key());
   std::array<unsigned char, 16384> buffer{};
@@ -72,7 +72,7 @@ class SecureSumBench {
     std::vector<std::pair<double, double>> times;
     const int repeats = survivors_ == context_.size() || context_.size() <= 100 ? kServerRepeats : 1;
     times.reserve(repeats);
-    for (int repeat = 0; repeat < repeats; ++repeat) times.emplace_back(server_ms(), server_primitives_ms());
+    for (int repeat = 0; repeat < repeats; ++repeat) times.emplace_back(server_ms(), server_bare_crypto_ms());
     std::ranges::sort(times, {}, [](const auto& pair) { return pair.first / pair.second; });
     const auto [server, server_reference] = times[times.size() / 2];
     const double client = client_ms_ / survivors_, client_reference = client_reference_ms_ / references_;
@@ -126,7 +126,7 @@ class SecureSumBench {
       for (std::size_t i = 0; i < values.size(); ++i) expected_.values[i] += values[i];
       if (id % 5 == 0) {
         const std::size_t neighbours = context_.plan().neighbours;
-        client_reference_ms_ += primitives_ms(neighbours + 1, 2 * neighbours, bits_);
+        client_reference_ms_ += bare_crypto_ms(neighbours + 1, 2 * neighbours, bits_);
         ++references_;
       }
     }
@@ -154,11 +154,11 @@ class SecureSumBench {
     return total_ms;
   }
 
-  double server_primitives_ms() const {
+  double server_bare_crypto_ms() const {
     std::size_t pairs = 0;
     for (Position lost = survivors_; lost < context_.size(); ++lost)
       for (const Position holder : context_.holders(lost)) pairs += holder < survivors_ ? 1 : 0;
-    return primitives_ms(survivors_ + pairs, pairs, bits_);
+    return bare_crypto_ms(survivors_ + pairs, pairs, bits_);
   }
 
   const Context context_;
@@ -172,7 +172,7 @@ class SecureSumBench {
 
 std::vector<std::uint32_t> cohorts_to_bench(const CommandLine& line) {
   if (!line.extra.contains("cohort")) return {100, 1000};
-  return {static_cast<std::uint32_t>(count_of_flag(line, "cohort", 10, 2000))};
+  return {static_cast<std::uint32_t>(integer_of_flag(line, "cohort", 10, 2000))};
 }
 
 }  // namespace

@@ -23,8 +23,8 @@ Number number_of_flag(const CommandLine& line, const std::string& flag, Number l
   return value;
 }
 
-inline std::int64_t count_of_flag(const CommandLine& line, const std::string& flag, std::int64_t least,
-                                  std::int64_t most) {
+inline std::int64_t integer_of_flag(const CommandLine& line, const std::string& flag, std::int64_t least,
+                                    std::int64_t most) {
   return number_of_flag(line, flag, least, most,
                         "a whole number from " + std::to_string(least) + " to " + std::to_string(most));
 }

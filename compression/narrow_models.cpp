@@ -5,9 +5,9 @@
 namespace gossamer {
 namespace {
 
-class NarrowModels final : public Compressor {
+class NarrowFloatCompressor final : public Compressor {
  public:
-  explicit NarrowModels(const ParameterLayout& layout) : form_(layout.tensors()) {}
+  explicit NarrowFloatCompressor(const ParameterLayout& layout) : form_(layout.tensors()) {}
 
   CompressorTraits traits() const noexcept override { return {}; }
   std::optional<std::size_t> payload_bytes() const override { return form_.bytes(); }
@@ -39,7 +39,7 @@ class NarrowModels final : public Compressor {
 }  // namespace
 
 std::unique_ptr<Compressor> make_narrow_models(const ParameterLayout& layout) {
-  return std::make_unique<NarrowModels>(layout);
+  return std::make_unique<NarrowFloatCompressor>(layout);
 }
 
 }  // namespace gossamer

@@ -62,8 +62,9 @@ GOSSAMER_MULTIVERSION void encode_row_signs(const float* __restrict row, std::si
   }
 }
 
-GOSSAMER_MULTIVERSION void add_row(const std::byte* __restrict bits, const std::byte* __restrict columns,
-                                   float scale, float weight, float* __restrict sum, std::size_t n) {
+GOSSAMER_MULTIVERSION void add_decoded_row(const std::byte* __restrict bits,
+                                           const std::byte* __restrict columns, float scale, float weight,
+                                           float* __restrict sum, std::size_t n) {
   for (std::size_t begin = 0; begin < n; begin += 32) {
     const auto count = static_cast<std::uint32_t>(std::min<std::size_t>(32, n - begin));
     std::uint32_t word = 0;
@@ -106,8 +107,8 @@ class OneBitMatrix final : public FusedMethod {
   void add(std::span<const std::byte> payload, float weight, std::span<float> sum) const noexcept override {
     for (std::size_t i = 0; i < rows_; ++i) {
       const std::byte* const row = payload.data() + row_offset(i);
-      add_row(row + sizeof(MatrixScale), payload.data(), scale_at(row), weight, sum.data() + i * columns_,
-              columns_);
+      add_decoded_row(row + sizeof(MatrixScale), payload.data(), scale_at(row), weight,
+                      sum.data() + i * columns_, columns_);
     }
   }
 

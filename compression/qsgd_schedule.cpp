@@ -15,7 +15,7 @@ namespace {
 constexpr const char* kQsgdSchedule = "compression.qsgd.schedule";
 
 // Returns the schedule as a map from a first round to its bit width.
-std::map<Round, int> qsgd_stages(const Options& options) {
+std::map<Round, int> qsgd_bits_by_first_round(const Options& options) {
   std::map<Round, int> stages{{1, std::stoi(options.text("compression.qsgd.bits"))}};
   if (!has_qsgd_schedule(options)) return stages;
   Round last = 0;
@@ -36,7 +36,7 @@ std::map<Round, int> qsgd_stages(const Options& options) {
 class ScheduledQsgd final : public Compressor {
  public:
   ScheduledQsgd(Options options, const MakeFixedQsgd& make) {
-    const std::map<Round, int> stages = qsgd_stages(options);
+    const std::map<Round, int> stages = qsgd_bits_by_first_round(options);
     std::map<int, std::size_t> lengths;
     for (const auto& [round, bits] : stages) lengths[bits] = 0;
     for (auto& [bits, length] : lengths) {
@@ -85,14 +85,14 @@ class ScheduledQsgd final : public Compressor {
 
 int fewest_qsgd_bits(const Options& options) {
   int fewest = 8;
-  for (const auto& [round, bits] : qsgd_stages(options)) fewest = std::min(fewest, bits);
+  for (const auto& [round, bits] : qsgd_bits_by_first_round(options)) fewest = std::min(fewest, bits);
   return fewest;
 }
 
 void stretch_qsgd_schedule(Options& options, double rounds) {
   constexpr double kNever = 1e15;
   std::vector<std::string> words;
-  for (const auto& [round, bits] : qsgd_stages(options)) {
+  for (const auto& [round, bits] : qsgd_bits_by_first_round(options)) {
     const double before = static_cast<double>(round - 1) * std::min(rounds, kNever);
     if (before < kNever)
       words.push_back(std::to_string(std::llround(before) + 1) + ':' + std::to_string(bits));

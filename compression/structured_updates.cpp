@@ -19,7 +19,7 @@ class RandomMaskCompressor final : public PackedCompressor {
         masks_(std::move(masks)) {}
 
  private:
-  std::uint64_t next_tag(Rng& rng) const override { return rng.bits64(); }
+  std::uint64_t next_mask_tag(Rng& rng) const override { return rng.bits64(); }
   std::shared_ptr<const Mask> mask_of(std::uint64_t tag) const override {
     return std::make_shared<const Mask>(masks_.draw(tag));
   }

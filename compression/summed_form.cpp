@@ -15,9 +15,9 @@ namespace {
 
 constexpr std::uint64_t kEveryClient = ~std::uint64_t{0};  // stands for the client's id in shared draws
 
-class WholeUpdates final : public SummedForm {
+class UncompressedSummedForm final : public SummedForm {
  public:
-  explicit WholeUpdates(ParameterLayout layout) : layout_(std::move(layout)) {}
+  explicit UncompressedSummedForm(ParameterLayout layout) : layout_(std::move(layout)) {}
 
   const ParameterLayout& layout() const noexcept override { return layout_; }
   std::size_t state_floats() const override { return 0; }
@@ -61,9 +61,9 @@ ParameterLayout packed_layout(const std::vector<SummedTensor>& tensors) {
   return ParameterLayout(std::move(specs));
 }
 
-class LinearPayloads final : public SummedForm {
+class CompressedSummedForm final : public SummedForm {
  public:
-  LinearPayloads(const Options& options, const ParameterLayout& layout)
+  CompressedSummedForm(const Options& options, const ParameterLayout& layout)
       : tensors_(summed_tensors(options, layout)),
         packed_(packed_layout(tensors_)),
         floats_(layout.size()),
@@ -151,8 +151,8 @@ std::optional<std::string> why_not_summable(const Options& options) {
 std::unique_ptr<SummedForm> make_summed_form(const Options& options, const ParameterLayout& layout) {
   if (const auto reason = why_not_summable(options)) throw ConfigError(*reason);
   if (!has_update_compressor(options))
-    return std::make_unique<WholeUpdates>(ParameterLayout(layout.tensors()));
-  return std::make_unique<LinearPayloads>(options, layout);
+    return std::make_unique<UncompressedSummedForm>(ParameterLayout(layout.tensors()));
+  return std::make_unique<CompressedSummedForm>(options, layout);
 }
 
 }  // namespace gossamer

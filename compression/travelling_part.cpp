@@ -9,7 +9,7 @@ namespace gossamer {
 namespace {
 
 // A range of floats that is not sent, and the values that a receiver writes there.
-struct Gap {
+struct UnsentRange {
   std::size_t begin;
   FloatBuffer values;
 };
@@ -19,8 +19,8 @@ bool is_sent(const TensorSpec& tensor, FrozenAs received) {
   return tensor.travels() && !(received == FrozenAs::values && is_extra(tensor));
 }
 
-std::vector<Gap> unsent_ranges(const ParameterLayout& layout, FrozenAs received) {
-  std::vector<Gap> gaps;
+std::vector<UnsentRange> unsent_ranges(const ParameterLayout& layout, FrozenAs received) {
+  std::vector<UnsentRange> gaps;
   for (const TensorSpec& tensor : layout.tensors()) {
     if (is_sent(tensor, received)) continue;
     if (gaps.empty() || gaps.back().begin + gaps.back().values.size() != tensor.offset)
@@ -39,7 +39,7 @@ class TravellingPart final : public Compressor {
   TravellingPart(const ParameterLayout& layout, FrozenAs received, std::unique_ptr<Compressor> rest)
       : size_(layout.size()), gaps_(unsent_ranges(layout, received)), rest_(std::move(rest)) {
     travelling_ = size_;
-    for (const Gap& gap : gaps_) travelling_ -= gap.values.size();
+    for (const UnsentRange& gap : gaps_) travelling_ -= gap.values.size();
   }
 
   CompressorTraits traits() const noexcept override { return rest_->traits(); }
@@ -77,7 +77,7 @@ class TravellingPart final : public Compressor {
       std::copy_n(moving.begin() + static_cast<std::ptrdiff_t>(part), size,
                   values.begin() + static_cast<std::ptrdiff_t>(whole));
     });
-    for (const Gap& gap : gaps_)
+    for (const UnsentRange& gap : gaps_)
       std::ranges::copy(gap.values, values.begin() + static_cast<std::ptrdiff_t>(gap.begin));
     return std::monostate{};
   }
@@ -87,7 +87,7 @@ class TravellingPart final : public Compressor {
   template <class Visit>
   void for_each_sent_range(const Visit& visit) const {
     std::size_t whole = 0, part = 0;
-    for (const Gap& gap : gaps_) {
+    for (const UnsentRange& gap : gaps_) {
       if (gap.begin > whole) visit(whole, part, gap.begin - whole);
       part += gap.begin - whole;
       whole = gap.begin + gap.values.size();
@@ -105,7 +105,7 @@ class TravellingPart final : public Compressor {
   }
 
   std::size_t size_, travelling_ = 0;
-  std::vector<Gap> gaps_;
+  std::vector<UnsentRange> gaps_;
   std::unique_ptr<Compressor> rest_;
 };
 

@@ -71,7 +71,7 @@ double client_states_mb(const Options& options, const ParameterLayout& layout) {
          static_cast<double>(options.integer("data.clients"));
 }
 
-void write_states(std::ostream& out, double states_mb, std::uint64_t budget) {
+void write_client_state_sizes(std::ostream& out, double states_mb, std::uint64_t budget) {
   if (states_mb == 0 || budget == kNoStateBudget) return;
   const double in_memory = std::min(states_mb, static_cast<double>(budget) * 1e-6);
   out << "# clients' states: up to " << std::llround(states_mb) << " MB, of which up to "
@@ -165,7 +165,7 @@ std::string plan_of_round(const Options& options, const ParameterLayout& layout,
     out << "# secure aggregation: its keys, shares and exchanges come on top of these bytes and times\n";
   if (pruning_plan(options).method != PruningMethod::none)
     out << "# pruning.method: these bytes and times are those without it\n";
-  write_states(out, states_mb, state_budget);
+  write_client_state_sizes(out, states_mb, state_budget);
   return out.str();
 }
 

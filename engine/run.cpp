@@ -30,7 +30,7 @@ RunServices with_host_callbacks(RunServices services, const RunSetup& setup, Run
     if (driver) driver(metrics);
     if (setup.recorded) setup.recorded(metrics);
   };
-  services.second_server = second_link(setup.options, setup.stop_requested);
+  services.second_server = second_server_link(setup.options, setup.stop_requested);
   // The learning rate of a user's loop is unknown unless the settings give one.
   const LearningRate rate(setup.options);
   const bool is_known =
@@ -65,7 +65,7 @@ void announce_resumption(const RunFolder& folder, Round round, bool journaled) {
 
 // Returns the initial model's hash under DP-SGD, else nothing. Each noisy step changes the model, and a
 // client that skips or fails sends zeros, so an unchanged hash shows that no client has trained.
-std::string hash_if_steps_have_noise(const RunSetup& setup) {
+std::string initial_hash_under_dp_sgd(const RunSetup& setup) {
   const PrivacyPlan plan = privacy_plan(setup.options);
   const bool applies = setup.initial && plan.placement == Placement::example && plan.noise_multiplier > 0;
   return applies ? sha256(setup.initial->values) : std::string();
@@ -86,14 +86,14 @@ FinalModel current_model(const VersionedModel& subject, RunKeeper& keeper) {
 
 RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder, Driving driving) {
   const Options& options = setup.options;
-  if (setup.initial) announce_uncompressed(options, *setup.initial->layout);
+  if (setup.initial) warn_if_nothing_is_compressed(options, *setup.initial->layout);
   if (setup.initial && options.flag("server.tensors_only"))
     record_or_check_layout(options, folder, *setup.initial->layout);
-  const std::string untrained = driving.clock == "virtual" ? "" : hash_if_steps_have_noise(setup);
+  const std::string untrained = driving.clock == "virtual" ? "" : initial_hash_under_dp_sgd(setup);
   setup.initial.reset();
   if (setup.began) setup.began();
   announce_choices(options);
-  if (driving.clock != "virtual") announce_real_devices(options);
+  if (driving.clock != "virtual") announce_ignored_device_settings(options);
   if (const std::string& out = options.text("model.out"); !out.empty())
     log_warning("model.out = " + out + ": only a client writes it; this run's model is in its folder");
   std::ostream nowhere(nullptr);
@@ -150,7 +150,7 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
       stopped_by != "signal")
     throw RunError("no client has trained in " + std::to_string(summary.rounds - resumed) +
                    " rounds, so the model is unchanged; their logs say why");
-  announce_unpruned(options, summary);
+  warn_of_unfinished_pruning(options, summary);
   announce_spent_budget(options, summary);
   return {std::move(summary), current_model(subject, keeper), keeper.folder().path()};
 }

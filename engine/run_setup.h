@@ -24,7 +24,7 @@ class Strategy;
 class Transport;
 
 // Describes the data set to the engine, which never reads it. The defaults suit a user's own loop.
-struct ExampleFacts {
+struct DatasetFacts {
   std::int64_t classes = 0;
   std::size_t scale_width = 0;       // the number of means that clients agree on; 0 without a shared scale
   std::vector<float> given_scale{};  // data.shared_scale: means, then deviations
@@ -35,7 +35,7 @@ struct ExampleFacts {
 struct RunSetup {
   Options options;                              // resolved
   std::shared_ptr<const Parameters> initial{};  // released when the run begins
-  ExampleFacts examples{};
+  DatasetFacts examples{};
   // Settings of local training that a user's loop is free to ignore. The summary lists them.
   std::vector<std::string> advisory_keys{};
 

@@ -87,12 +87,12 @@ std::unique_ptr<Transport> listen_for_children(const RunSetup& setup, std::int64
 }
 
 // Wraps the listener to serve the run's description and sites' notices. Aggregators have no `folder`.
-std::unique_ptr<Transport> open_to_sites(const RunSetup& setup, std::unique_ptr<Transport> listener,
-                                         const std::filesystem::path& folder) {
+std::unique_ptr<Transport> with_site_services(const RunSetup& setup, std::unique_ptr<Transport> listener,
+                                              const std::filesystem::path& folder) {
   RunDescription run = describe_run(setup.options, *setup.initial->layout, max_payload_bytes(setup));
   run.keys[kStartIdKey] = random_id();
   if (!folder.empty()) run.keys[kRunIdKey] = read_or_make_run_id(folder);
-  listener = with_site_notices(std::move(listener), folder, run_entry(run, kRunIdKey),
+  listener = with_site_notices(std::move(listener), folder, run_description_entry(run, kRunIdKey),
                                setup.options.integer("data.clients"));
   return describing(setup.listener ? setup.listener(std::move(listener)) : std::move(listener), run);
 }
@@ -133,11 +133,11 @@ ModelOutbox root_outbox(const RunSetup& setup, Transport& transport,
   return {transport, [layers = initial_personal_layers(setup)] { return layers; }, final_model};
 }
 
-void serve_as_aggregator(const RunSetup& setup, const TreePlan& plan, const ServerWatch& watch) {
+void serve_as_aggregator(const RunSetup& setup, const TreePlan& plan, const ServerHooks& watch) {
   const Options& options = setup.options;
   const TreeNode& node = plan.aggregator(options.integer("server.id"));
   const auto store = make_update_store(setup);
-  const auto below = open_to_sites(setup, listen_for_children(setup, node.children, store), {});
+  const auto below = with_site_services(setup, listen_for_children(setup, node.children, store), {});
   const auto above = at_a_distance(options, make_zmq_client(parent_link_settings(setup)));
   log_info("aggregator " + options.raw("server.id") + ": listening on " + below->endpoint() + " for " +
            std::to_string(node.children) + (node.over_clients ? " clients" : " aggregators"));
@@ -153,7 +153,7 @@ void serve_as_aggregator(const RunSetup& setup, const TreePlan& plan, const Serv
   driver.run(*aggregator, parent, setup.stop_requested);
 }
 
-void serve_as_shard(const RunSetup& setup, const ServerWatch& watch) {
+void serve_as_shard(const RunSetup& setup, const ServerHooks& watch) {
   const Options& options = setup.options;
   check_reachable("server.listen", options.text("server.listen"), "clients");
   raise_open_file_limit(options.integer("data.clients"));
@@ -201,7 +201,7 @@ std::shared_ptr<ReplicatedShards> replicated_shards(const RunSetup& setup, Trans
 }
 
 // Returns server.start_clients, or 0 if not set. Raises it to cohort.min_size, or the run would end at once.
-std::int64_t clients_to_start(const Options& options) {
+std::int64_t clients_needed_to_start(const Options& options) {
   const std::int64_t given = options.integer("server.start_clients");
   return given > 0 ? std::max(given, options.integer("cohort.min_size")) : 0;
 }
@@ -215,7 +215,7 @@ RunResult serve_as_root(RunSetup& setup, Transport& transport, RunFolder folder,
   ModelOutbox outbox = root_outbox(setup, copies ? *copies : transport, model);
   const auto shards = copies ? nullptr : make_remote_shards(options, setup.initial, transport, kShutdownWait);
   TransportDriver driver(options, outbox, {},
-                         {kShutdownWait, "", shards.get(), clients_to_start(options), board,
+                         {kShutdownWait, "", shards.get(), clients_needed_to_start(options), board,
                           options.flag("server.end_clients")});
   const std::unique_ptr<Coordinator> coordinator =
       copies ? std::make_unique<ShardedCoordinator>(options, setup.initial, copies)
@@ -260,7 +260,7 @@ std::string awaited_members_text(const Options& options, const TreePlan* tree) {
 
 }  // namespace
 
-std::optional<RunResult> serve(RunSetup& setup, const ServerWatch& watch) {
+std::optional<RunResult> serve(RunSetup& setup, const ServerHooks& watch) {
   const Options& options = setup.options;
   const BlockReuse reuse;
   const auto tree = topologies().make(options)->tree_plan(options.integer("data.clients"));
@@ -274,12 +274,12 @@ std::optional<RunResult> serve(RunSetup& setup, const ServerWatch& watch) {
   }
   if (evaluates_at_server(options) && !setup.evaluate)
     throw ConfigError("server.evaluate = server: this server has neither a module nor data; use never");
-  static_cast<void>(second_link(options));  // validates its keys before a folder is made
+  static_cast<void>(second_server_link(options));  // validates its keys before a folder is made
   const auto store = make_update_store(setup);
-  follow_change_of_clients(setup.options, RunsIn::zmq);
+  allow_changed_client_count(setup.options, RunsIn::zmq);
   auto listener = listen_for_children(setup, options.integer("data.clients"), store);
   RunFolder folder = RunFolder::create(options);
-  const auto transport = open_to_sites(setup, std::move(listener), folder.path());
+  const auto transport = with_site_services(setup, std::move(listener), folder.path());
   store->use_folder(folder.path());
   log_info("listening on " + transport->endpoint() + " for " + awaited_members_text(options, tree.get()));
   if (watch.listening) watch.listening(transport->endpoint(), folder.path());

@@ -9,7 +9,7 @@
 
 namespace gossamer {
 
-std::vector<std::string> cut_methods() { return {"none", "fp16", "bf16", "int8", "qsgd", "top_k"}; }
+std::vector<std::string> cut_compressor_names() { return {"none", "fp16", "bf16", "int8", "qsgd", "top_k"}; }
 
 CutCodec::CutCodec(Options options, const std::string& method, double density)
     : options_(std::move(options)) {

@@ -13,12 +13,12 @@ namespace gossamer {
 
 // Returns the compressors for activations and gradients at a cut, "none" first. They keep no residual, since
 // the next vector belongs to other examples.
-std::vector<std::string> cut_methods();
+std::vector<std::string> cut_compressor_names();
 
 // Compresses and decompresses activations or their gradients, of any length. Not thread-safe.
 class CutCodec {
  public:
-  // `method` is one of cut_methods(). `density` applies only to top_k.
+  // `method` is one of cut_compressor_names(). `density` applies only to top_k.
   CutCodec(Options options, const std::string& method, double density);
 
   // Compresses a copy of the values. Throws RunError if one of them is not finite.

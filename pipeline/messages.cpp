@@ -15,22 +15,22 @@ constexpr unsigned kSubjectBits = 8;
 constexpr std::size_t kMostControlBytes = 128 + StageReport::kMostSpans * sizeof(WorkSpan);
 static_assert(std::variant_size_v<StageControl> == static_cast<std::size_t>(Subject::report) + 1);
 
-bool is_duration(Seconds seconds) { return std::isfinite(seconds) && seconds >= 0; }
+bool is_valid_duration(Seconds seconds) { return std::isfinite(seconds) && seconds >= 0; }
 
 bool is_valid_span(const WorkSpan& span) {
   return span.kind >= 0 && span.kind <= static_cast<std::int32_t>(StageStep::Kind::update) &&
-         span.micro_batch >= 0 && is_duration(span.begin) && is_duration(span.end - span.begin);
+         span.micro_batch >= 0 && is_valid_duration(span.begin) && is_valid_duration(span.end - span.begin);
 }
 
 }  // namespace
 
 bool StageReport::is_valid() const {
-  return is_duration(totals.busy) && is_duration(totals.end) && spans.size() <= kMostSpans &&
+  return is_valid_duration(totals.busy) && is_valid_duration(totals.end) && spans.size() <= kMostSpans &&
          std::ranges::all_of(spans, is_valid_span) && std::isfinite(weight) && weight >= 0 &&
          std::isfinite(train_loss) && samples >= 0;
 }
 
-std::size_t StageMessage::counted_bytes() const {
+std::size_t StageMessage::traffic_bytes() const {
   if (const auto* const report = std::get_if<StageReport>(&control))
     return kFrameHeaderBytes + sizeof report->totals + report->spans.size() * sizeof(WorkSpan);
   return kFrameHeaderBytes + (subject == Subject::set_up ? sizeof(BlockRange) : content.payload.size());
@@ -40,7 +40,7 @@ StageMessage control_message(StageControl control, Round round) {
   return {.subject = static_cast<Subject>(control.index()), .round = round, .control = std::move(control)};
 }
 
-StageMessage section_message(ShardSection section) {
+StageMessage shard_section_message(ShardSection section) {
   return {.subject = Subject::section,
           .index = static_cast<std::int64_t>(section.number),
           .samples = static_cast<std::int64_t>(section.kind),
@@ -96,15 +96,15 @@ Result<StageMessage> decode_stage_message(Frame frame) {
                       .content = {header.elements, std::move(frame.payload)}};
 }
 
-bool is_expected(const PipelinePlan& plan, const StageMessage& message, Node to) {
+bool is_expected_by_node(const PipelinePlan& plan, const StageMessage& message, Node to) {
   const Subject subject = message.subject;
   const Node from = message.from;
-  if (plan.is_further_shard(to)) {
+  if (plan.is_non_leader_shard(to)) {
     if (from != plan.leader()) return plan.is_stage(from) && subject == Subject::update;
     return subject == Subject::set_up || subject == Subject::floats || subject == Subject::orders ||
            subject == Subject::section;
   }
-  if (plan.is_further_shard(from)) {
+  if (plan.is_non_leader_shard(from)) {
     if (to != plan.leader()) return subject == Subject::weights;
     return subject == Subject::ready || subject == Subject::section || subject == Subject::notice;
   }

@@ -18,7 +18,7 @@ namespace gossamer {
 
 // A stage's two vectors: its weights, and its state (optimizer state and residual, if kept across rounds).
 enum class StageVector : std::uint8_t { values, state };
-// The most floats of one CopyFloats.
+// The most floats of one CopyStageVector.
 inline constexpr std::size_t kChunkFloats = std::size_t{1} << 20U;
 
 struct SetUpStage {
@@ -29,7 +29,7 @@ struct SetUpStage {
   }
 };
 
-struct CopyFloats {
+struct CopyStageVector {
   bool to_stage = false;  // if true, a Subject::floats message precedes this one
   StageVector vector{};
   std::uint64_t offset = 0, size = 0;
@@ -49,7 +49,7 @@ struct TrainStage {
   }
 };
 
-// A stage's answer to SetUpStage, and to a CopyFloats with `to_stage`.
+// A stage's answer to SetUpStage, and to a CopyStageVector with `to_stage`.
 struct StageReady {
   std::uint64_t state_floats = 0;
   template <class Archive>
@@ -91,7 +91,7 @@ struct StageReport {
   }
 };
 
-using StageControl = std::variant<SetUpStage, CopyFloats, TrainStage, StageReady, StageReport>;
+using StageControl = std::variant<SetUpStage, CopyStageVector, TrainStage, StageReady, StageReport>;
 
 enum class Subject : std::uint8_t {
   // Control messages, in the order of StageControl:
@@ -105,7 +105,7 @@ enum class Subject : std::uint8_t {
   update,      // the weights' compressed change, to that server
   tokens,      // token ids to the first stage, for a prediction
   features,    // a prediction's float input, to the first stage and from stage to stage
-  floats,      // for CopyFloats in either direction, or the last stage's prediction
+  floats,      // for CopyStageVector in either direction, or the last stage's prediction
   batches,     // the sizes of the round's batches; `weight`: the pipeline's examples
   labels,      // for micro-batch `index`
   activation,  // for micro-batch `index`
@@ -133,10 +133,10 @@ struct StageMessage {
 
   bool is_control() const noexcept { return subject <= Subject::report; }
   // Returns the bytes for traffic statistics: the header plus the tensor, block range, or totals and spans.
-  std::size_t counted_bytes() const;
+  std::size_t traffic_bytes() const;
 };
 StageMessage control_message(StageControl control, Round round = 0);
-StageMessage section_message(ShardSection section);
+StageMessage shard_section_message(ShardSection section);
 // Decodes the ShardSection in a message. Throws RunError if it is invalid.
 ShardSection section_from_message(const PipelinePlan& plan, const StageMessage& message);
 
@@ -145,7 +145,7 @@ Frame encode_stage_message(std::uint64_t run_id, const StageMessage& message);
 // Decodes a frame, but leaves it to the receiver to validate the values in a control message.
 Result<StageMessage> decode_stage_message(Frame frame);
 // Returns whether node `to` accepts the message's subject from its sender.
-bool is_expected(const PipelinePlan& plan, const StageMessage& message, Node to);
+bool is_expected_by_node(const PipelinePlan& plan, const StageMessage& message, Node to);
 
 // Returns an uncompressed copy of the values' bytes.
 template <class T>
@@ -162,7 +162,7 @@ bool unpack(const Compressed& content, std::span<T> values) {
   return true;
 }
 template <class T>
-bool unpack_all(const Compressed& content, std::vector<T>& values) {
+bool unpack_resizing(const Compressed& content, std::vector<T>& values) {
   values.resize(content.payload.size() / sizeof(T));
   return unpack(content, std::span(values));
 }

@@ -10,7 +10,7 @@ namespace gossamer {
 // any other number replaces the mark, +0 included, so it also works through a ring all-reduce.
 inline constexpr float kNoGradient = -0.0F;
 
-inline bool is_no_gradient(std::span<const float> gradient) {
+inline bool is_no_gradient_marker(std::span<const float> gradient) {
   return std::ranges::all_of(gradient, [](float value) { return value == 0 && std::signbit(value); });
 }
 

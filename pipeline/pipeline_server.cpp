@@ -18,7 +18,7 @@ PipelineServer::PipelineServer(const Options& options, StageGroup& group, Coordi
              group.plan().shards == 1 ? coordinator.layout()
                                       : ShardPlan(coordinator.layout(), group.plan().shards).layout(0)) {
   for (const BlockRange stage : group.stages()) {
-    const auto pieces = pieces_by_shard(group.model(), stage, group.plan().shards);
+    const auto pieces = stage_pieces_by_shard(group.model(), stage, group.plan().shards);
     for (const ParameterLayout& piece : std::span(pieces).subspan(1))
       further_bytes_ += piece.size() > 0 ? kFrameHeaderBytes + piece.size() * sizeof(float) : 0;
   }
@@ -30,7 +30,8 @@ std::string PipelineServer::run(const std::function<bool()>& stop_requested) {
     perform(coordinator_.joined(pipeline, group_.now()));
   const auto stops = [&] { return stop_requested() && keeper_.try_to_stop(coordinator_); };
   while (!finish_) {
-    if (!group_.is_at_work()) throw std::logic_error("pipelines: nobody works, and the run has not finished");
+    if (!group_.is_any_pipeline_training())
+      throw std::logic_error("pipelines: nobody works, and the run has not finished");
     const std::optional<PipelineOutcome> outcome = group_.next_outcome(stops);
     if (!outcome || stops()) return "signal";
     keeper_.count_up(outcome->bytes_up);

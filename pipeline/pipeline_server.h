@@ -16,7 +16,8 @@ namespace gossamer {
 // Drives a coordinator whose clients are pipelines.
 class PipelineServer {
  public:
-  // The references must outlive this. `group` is set up, and `coordinator` uses with_plain_updates(options).
+  // The references must outlive this. `group` is set up, and `coordinator` uses
+  // without_update_compression(options).
   PipelineServer(const Options& options, StageGroup& group, Coordinator& coordinator, RunKeeper& keeper);
 
   // Trains to the end, and returns the reason for it. Throws RunError if the run has failed.

@@ -61,12 +61,12 @@ void add_pipeline_options(OptionSchema& schema) {
                  .newer()
                  .in(Mode::loop | Mode::pipeline));
   schema.add(text_option("pipeline.compression", "none", "compression of activations between stages")
-                 .one_of(cut_methods())
+                 .one_of(cut_compressor_names())
                  .newer()
                  .in(Mode::loop | Mode::pipeline));
   schema.add(text_option("pipeline.gradient_compression", "none",
                          "compression of the activations' gradients between stages")
-                 .one_of(cut_methods())
+                 .one_of(cut_compressor_names())
                  .newer()
                  .in(Mode::loop | Mode::pipeline));
   schema.add(real_option("pipeline.density", 0.25, "fraction of the values that top_k sends between stages")
@@ -96,7 +96,7 @@ PipelinePlan::PipelinePlan(const Options& options)
       compresses(options.text("pipeline.compression") != "none" ||
                  options.text("pipeline.gradient_compression") != "none") {}
 
-std::vector<Node> PipelinePlan::further_shards() const {
+std::vector<Node> PipelinePlan::non_leader_shards() const {
   std::vector<Node> all(static_cast<std::size_t>(shards - 1));
   std::iota(all.begin(), all.end(), leader() + 1);
   return all;
@@ -111,7 +111,7 @@ std::vector<Node> PipelinePlan::followers() const {
 
 std::vector<Node> PipelinePlan::neighbours(Node node) const {
   if (!is_stage(node)) return {};
-  std::vector<Node> others = further_shards();
+  std::vector<Node> others = non_leader_shards();
   if (!is_first(node)) others.push_back(node - 1);
   if (!is_last(node)) others.push_back(node + 1);
   if (has_ring()) others.push_back(ring_next(node));
@@ -120,7 +120,7 @@ std::vector<Node> PipelinePlan::neighbours(Node node) const {
 
 std::string PipelinePlan::name_of(Node node) const {
   if (node == leader()) return "the server";
-  if (is_further_shard(node)) return "shard " + std::to_string(shard_of(node));
+  if (is_non_leader_shard(node)) return "shard " + std::to_string(shard_of(node));
   return "stage " + std::to_string(stage_of(node)) +
          (pipelines > 1 ? " of pipeline " + std::to_string(pipeline_of(node)) : "");
 }
@@ -157,25 +157,25 @@ std::shared_ptr<const Parameters> make_parameters(const ParameterLayout& outline
       std::make_shared<const ParameterLayout>(outline.tensors(), std::move(frozen)), std::move(values)});
 }
 
-TensorMap::TensorMap(const ParameterLayout& part, const ParameterLayout& whole) {
+ModelPartMap::ModelPartMap(const ParameterLayout& part, const ParameterLayout& whole) {
   std::map<std::string_view, std::size_t> offsets;
   for (const TensorSpec& tensor : whole.tensors()) offsets.emplace(tensor.name, tensor.offset);
   for (const TensorSpec& tensor : part.tensors())
     slices_.push_back({tensor.offset, offsets.at(tensor.name), tensor.size});
 }
 
-void TensorMap::to_part(std::span<const float> whole, std::span<float> part) const {
+void ModelPartMap::copy_to_part(std::span<const float> whole, std::span<float> part) const {
   for (const Slice& slice : slices_)
     std::ranges::copy(whole.subspan(slice.in_model, slice.size), part.subspan(slice.in_stage).begin());
 }
 
-void TensorMap::to_whole(std::span<const float> part, std::span<float> whole) const {
+void ModelPartMap::copy_to_whole(std::span<const float> part, std::span<float> whole) const {
   for (const Slice& slice : slices_)
     std::ranges::copy(part.subspan(slice.in_stage, slice.size), whole.subspan(slice.in_model).begin());
 }
 
-void TensorMap::difference(std::span<const float> part, std::span<const float> base,
-                           std::span<float> update) const {
+void ModelPartMap::difference(std::span<const float> part, std::span<const float> base,
+                              std::span<float> update) const {
   for (const Slice& slice : slices_) {
     for (std::size_t i = 0; i < slice.size; ++i)
       update[slice.in_model + i] = part[slice.in_stage + i] - base[slice.in_model + i];

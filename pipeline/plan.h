@@ -42,8 +42,8 @@ struct PipelinePlan {
   Node shard_node(std::size_t shard) const noexcept { return leader() + static_cast<Node>(shard); }
   std::size_t shard_of(Node node) const noexcept { return static_cast<std::size_t>(node - leader()); }
   bool is_stage(Node node) const noexcept { return node >= 0 && node < nodes(); }
-  bool is_further_shard(Node node) const noexcept { return node > leader() && node < leader() + shards; }
-  std::vector<Node> further_shards() const;
+  bool is_non_leader_shard(Node node) const noexcept { return node > leader() && node < leader() + shards; }
+  std::vector<Node> non_leader_shards() const;
   // Returns all nodes but the leader: the stages, then the shards other than 0.
   std::vector<Node> followers() const;
   // Returns the followers to which `node` connects. Shards connect to none; they answer over these links.
@@ -71,12 +71,12 @@ std::uint64_t max_pipeline_payload(const Options& options, const ModelOutline& m
 std::shared_ptr<const Parameters> make_parameters(const ParameterLayout& outline, FloatBuffer values);
 
 // Copies tensors between a part of a model and the whole, by their names.
-class TensorMap {
+class ModelPartMap {
  public:
-  TensorMap(const ParameterLayout& part, const ParameterLayout& whole);
+  ModelPartMap(const ParameterLayout& part, const ParameterLayout& whole);
 
-  void to_part(std::span<const float> whole, std::span<float> part) const;
-  void to_whole(std::span<const float> part, std::span<float> whole) const;
+  void copy_to_part(std::span<const float> whole, std::span<float> part) const;
+  void copy_to_whole(std::span<const float> part, std::span<float> whole) const;
   // Writes part - base into `update`. `base` and `update` are vectors of the whole model.
   void difference(std::span<const float> part, std::span<const float> base, std::span<float> update) const;
 

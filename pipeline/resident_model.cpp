@@ -12,23 +12,23 @@ constexpr const char* kVersionSection = "pipeline.version";
 
 }  // namespace
 
-ResidentModel::ResidentModel(const Options& options, const ModelOutline& model, StageGroup& group)
+StageResidentModel::StageResidentModel(const Options& options, const ModelOutline& model, StageGroup& group)
     : options_(options),
       group_(group),
       outline_(std::make_shared<Parameters>(
           Parameters{std::make_shared<ParameterLayout>(model.tensors(model.whole())), {}})) {}
 
-void ResidentModel::save(CheckpointWriter& writer) {
+void StageResidentModel::save(CheckpointWriter& writer) {
   writer.add_pod(kVersionSection, version_);
   group_.save(writer);
 }
 
-void ResidentModel::restore(const CheckpointReader& reader) {
+void StageResidentModel::restore(const CheckpointReader& reader) {
   version_ = reader.pod<Round>(kVersionSection);
   if (version_ < 0 || !group_.restore(reader)) throw FileError("the checkpoint has no stages");
 }
 
-std::string ResidentModel::train(RunKeeper& keeper, const std::function<bool()>& stop_requested) {
+std::string StageResidentModel::train(RunKeeper& keeper, const std::function<bool()>& stop_requested) {
   if (keeper.end() != nullptr) return keeper.end();  // the run was resumed after its end
   const double target = options_.real("run.target_accuracy");
   while (version_ < options_.integer("run.rounds")) {
@@ -45,14 +45,14 @@ std::string ResidentModel::train(RunKeeper& keeper, const std::function<bool()>&
   return "rounds";
 }
 
-RoundMetrics ResidentModel::train_round(RunKeeper& keeper) {
+RoundMetrics StageResidentModel::train_round(RunKeeper& keeper) {
   RoundMetrics metrics;
   metrics.round = version_ + 1;
   metrics.clients = group_.plan().pipelines;
   for (ClientId pipeline = 0; pipeline < metrics.clients; ++pipeline)
     group_.train(pipeline, metrics.round, {}, group_.now());
   std::map<ClientId, UpdateInfo> infos;  // sorted, so that sums do not depend on who ends first
-  while (group_.is_at_work()) {
+  while (group_.is_any_pipeline_training()) {
     const PipelineOutcome outcome = *group_.next_outcome();
     keeper.count_up(outcome.bytes_up);
     keeper.count_down(outcome.bytes_down);

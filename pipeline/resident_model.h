@@ -11,10 +11,10 @@
 namespace gossamer {
 
 // A model without a parameter server, whose weights stay in the stages of one pipeline or a ring of them.
-class ResidentModel final : public VersionedModel {
+class StageResidentModel final : public VersionedModel {
  public:
   // `options` and `group` must outlive this object.
-  ResidentModel(const Options& options, const ModelOutline& model, StageGroup& group);
+  StageResidentModel(const Options& options, const ModelOutline& model, StageGroup& group);
 
   Round version() const noexcept override { return version_; }
   // Returns a model with a layout but no values.

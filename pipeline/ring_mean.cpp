@@ -27,7 +27,7 @@ void RingMean::send_segment(double weight) {
                        .index = hop_,
                        .weight = weight,
                        .content = pack<float>(segment_of_hop(hop_))};
-  sent_bytes_ += message.counted_bytes();
+  sent_bytes_ += message.traffic_bytes();
   inbox_.send(inbox_.plan.ring_next(inbox_.self), std::move(message));
 }
 

@@ -7,13 +7,13 @@
 
 namespace gossamer {
 
-Options with_plain_updates(Options options) {
+Options without_update_compression(Options options) {
   options.set("compression.up", "none");
   return options;
 }
 
-std::vector<ParameterLayout> pieces_by_shard(const ModelOutline& model, BlockRange stage,
-                                             std::int64_t shards) {
+std::vector<ParameterLayout> stage_pieces_by_shard(const ModelOutline& model, BlockRange stage,
+                                                   std::int64_t shards) {
   if (shards == 1) return {ParameterLayout(model.tensors(stage))};
   std::set<std::string> names;
   for (const TensorSpec& tensor : model.tensors(stage)) names.insert(tensor.name);
@@ -32,11 +32,11 @@ ServedRange::ServedRange(const Options& options, const ModelOutline& model,
     : plan_(options),
       floats_(range.size()),
       models_(down_compressors().make(options, range)),
-      updates_(up_compressors().make(with_plain_updates(options), range)) {
+      updates_(up_compressors().make(without_update_compression(options), range)) {
   for (const BlockRange stage : stages) {
-    const ParameterLayout piece = pieces_by_shard(model, stage, plan_.shards)[shard];
+    const ParameterLayout piece = stage_pieces_by_shard(model, stage, plan_.shards)[shard];
     auto up = piece.size() > 0 ? up_compressors().make(options, piece) : nullptr;
-    pieces_.push_back({piece.size(), TensorMap(piece, range), std::move(up)});
+    pieces_.push_back({piece.size(), ModelPartMap(piece, range), std::move(up)});
   }
 }
 
@@ -51,7 +51,7 @@ std::vector<Compressed> ServedRange::split(const Compressed& model) const {
   std::vector<Compressed> weights;
   for (const Piece& piece : pieces_) {
     FloatBuffer part(piece.floats);
-    piece.map.to_part(range->values, part);
+    piece.map.copy_to_part(range->values, part);
     weights.push_back(as_they_are(SharedFloats::of(std::move(part))));
   }
   return weights;
@@ -66,7 +66,7 @@ CompressedUpdate ServedRange::join(const UpdateInfo& info, std::span<const Compr
     if (auto read = piece.up->decompress(updates[stage], part); !read)
       reject_message(plan_, {.from = plan_.node(info.client, static_cast<std::int64_t>(stage))},
                      read.fault().reason);
-    piece.map.to_whole(part, range);
+    piece.map.copy_to_whole(part, range);
   }
   Rng unused(0, Purpose::compression);
   return {info, updates_->compress(SharedFloats::of(std::move(range)), {}, {}, unused)};

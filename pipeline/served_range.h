@@ -10,12 +10,12 @@
 namespace gossamer {
 
 // Returns the options for a server that gets uncompressed updates, since stages compress their own pieces.
-Options with_plain_updates(Options options);
+Options without_update_compression(Options options);
 
 // Returns the piece of this stage that each shard holds; some may be empty. A stage has its tensors in the
 // model's order, so its weights are these pieces concatenated.
-std::vector<ParameterLayout> pieces_by_shard(const ModelOutline& model, BlockRange stage,
-                                             std::int64_t shards);
+std::vector<ParameterLayout> stage_pieces_by_shard(const ModelOutline& model, BlockRange stage,
+                                                   std::int64_t shards);
 
 // Translates between a shard's range, or a single server's model, and the stages' pieces of it.
 class ServedRange {
@@ -32,7 +32,7 @@ class ServedRange {
  private:
   struct Piece {
     std::size_t floats;
-    TensorMap map;
+    ModelPartMap map;
     std::unique_ptr<Compressor> up;  // decodes the stage's update; null if the piece is empty
   };
 

@@ -15,7 +15,7 @@ ShardGroup::ShardGroup(StageGroup& group, std::span<const BlockRange> stages, co
                           &TensorSpec::name, &TensorSpec::name))
     throw std::logic_error("pipelines: the outline and the model order their tensors differently");
   const ShardPlan ranges(*initial.layout, plan_.shards);
-  for (const Node node : plan_.further_shards()) {
+  for (const Node node : plan_.non_leader_shards()) {
     for (const BlockRange blocks : stages) group_.command(node, control_message(SetUpStage{blocks}));
     const auto range = ranges.part(std::span(initial.values), plan_.shard_of(node));
     group_.command(node, {.subject = Subject::floats, .content = pack(range)});
@@ -26,7 +26,7 @@ ShardGroup::ShardGroup(StageGroup& group, std::span<const BlockRange> stages, co
 void ShardGroup::send_orders_at(const std::vector<ShardOrder>& orders, Seconds since) {
   for (const auto some : per_frame(orders)) {
     const StageMessage message{.subject = Subject::orders, .content = {0, encode_orders(0, some).payload}};
-    for (const Node node : plan_.further_shards()) group_.command(node, message, since);
+    for (const Node node : plan_.non_leader_shards()) group_.command(node, message, since);
   }
 }
 
@@ -34,7 +34,7 @@ std::vector<std::vector<ShardSection>> ShardGroup::show(std::vector<ShardOrder> 
   orders.push_back({ShardOrder::Kind::show_end});
   tell(orders);
   std::vector<std::vector<ShardSection>> shown;
-  for (const Node node : plan_.further_shards()) {
+  for (const Node node : plan_.non_leader_shards()) {
     std::vector<ShardSection>& sections = shown.emplace_back();
     while (sections.empty() || sections.back().kind != ShardSection::Kind::end)
       sections.push_back(section_from_message(plan_, group_.answer(node, Subject::section)));
@@ -46,7 +46,7 @@ std::vector<std::vector<ShardSection>> ShardGroup::show(std::vector<ShardOrder> 
 void ShardGroup::restore(std::size_t shard, std::vector<ShardSection> sections) {
   sections.emplace_back();
   for (ShardSection& section : sections)
-    group_.command(plan_.shard_node(shard), section_message(std::move(section)));
+    group_.command(plan_.shard_node(shard), shard_section_message(std::move(section)));
 }
 
 }  // namespace gossamer

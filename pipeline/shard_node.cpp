@@ -7,7 +7,7 @@ namespace gossamer {
 
 void ShardNode::deliver(const StageMessage& message) {
   const bool sets_up = message.subject == Subject::set_up || message.subject == Subject::floats;
-  if (!is_expected(plan_, message, self_) || sets_up == (shard_ != nullptr))
+  if (!is_expected_by_node(plan_, message, self_) || sets_up == (shard_ != nullptr))
     reject_message(plan_, message, "a message that " + plan_.name_of(self_) + " does not expect");
   if (sets_up) return set_up(message);
   if (message.subject == Subject::update) return receive_update(message);
@@ -16,7 +16,7 @@ void ShardNode::deliver(const StageMessage& message) {
   if (!orders) reject_message(plan_, message, orders.fault().reason);
   const Shard::Answers answers{
       [&](const Shard::Model& model) { send_model_pieces(model, message.arrives); },
-      [&](ShardSection section) { send(plan_.leader(), section_message(std::move(section))); }};
+      [&](ShardSection section) { send(plan_.leader(), shard_section_message(std::move(section))); }};
   for (const ShardOrder& order : orders.value()) {
     if (order.client >= plan_.pipelines) reject_message(plan_, message, "an order about an unknown pipeline");
     shard_->carry_out(order, answers);
@@ -40,12 +40,12 @@ void ShardNode::set_up(const StageMessage& message) {
     reject_message(plan_, message, "stages or weights of another model");
   const auto initial = make_parameters(outline, std::move(values));
   range_ = std::make_unique<ServedRange>(options_, model_, stages_, plan_.shard_of(self_), *initial->layout);
-  shard_ = std::make_unique<Shard>(with_plain_updates(options_), initial);
+  shard_ = std::make_unique<Shard>(without_update_compression(options_), initial);
   send(plan_.leader(), control_message(StageReady{}));
 }
 
 void ShardNode::send_model_pieces(const Shard::Model& model, Seconds since) {
-  Work& work =
+  PendingUpdate& work =
       at_work_[model.client] = {{.subject = Subject::notice, .round = model.round, .index = model.client}};
   work.updates.resize(stages_.size());
   Node node = plan_.node(model.client, 0);
@@ -60,11 +60,11 @@ void ShardNode::send_model_pieces(const Shard::Model& model, Seconds since) {
 
 void ShardNode::receive_update(const StageMessage& message) {
   const ClientId pipeline = plan_.pipeline_of(message.from);
-  Work& work = at_work_[pipeline];
+  PendingUpdate& work = at_work_[pipeline];
   if (work.notice.round != message.round || work.awaited.erase(message.from) == 0)
     reject_message(plan_, message, "an update out of turn");
   work.updates[static_cast<std::size_t>(plan_.stage_of(message.from))] = message.content;
-  work.notice.samples += static_cast<std::int64_t>(message.counted_bytes());
+  work.notice.samples += static_cast<std::int64_t>(message.traffic_bytes());
   work.notice.sent = std::max(work.notice.sent, message.arrives);
   if (!work.awaited.empty()) return;
   // The shard drops abandoned work, and throws if it is told to add an update that it has not kept.

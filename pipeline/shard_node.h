@@ -24,7 +24,7 @@ class ShardNode {
   void deliver(const StageMessage& message);
 
  private:
-  struct Work {
+  struct PendingUpdate {
     StageMessage notice;
     std::vector<Compressed> updates{};  // by stage
     std::set<Node> awaited{};
@@ -43,7 +43,7 @@ class ShardNode {
   std::vector<BlockRange> stages_;
   std::unique_ptr<ServedRange> range_;
   std::unique_ptr<Shard> shard_;
-  std::map<ClientId, Work> at_work_;
+  std::map<ClientId, PendingUpdate> at_work_;
 };
 
 }  // namespace gossamer

@@ -15,7 +15,7 @@ namespace {
 
 constexpr const char* kCutsSection = "pipeline.cuts";
 
-bool is_result(const StageMessage& message) {
+bool is_round_result(const StageMessage& message) {
   return message.subject == Subject::update || message.subject == Subject::report ||
          message.subject == Subject::notice;
 }
@@ -53,13 +53,13 @@ std::size_t StageGroup::most_state_floats(std::int64_t stage) const {
   std::size_t floats = client_optimizers().make(options_, 1)->moments().size() * layout_of(stage).size() + 1;
   if (!plan_.has_server) return floats;
   for (const ParameterLayout& piece :
-       pieces_by_shard(model_, stages_[static_cast<std::size_t>(stage)], plan_.shards))
+       stage_pieces_by_shard(model_, stages_[static_cast<std::size_t>(stage)], plan_.shards))
     floats += piece.size() > 0 ? up_compressors().make(options_, piece)->state_floats() : 0;
   return floats;
 }
 
 std::uint64_t StageGroup::send(Node to, StageMessage message, Seconds since) {
-  const std::uint64_t bytes = message.counted_bytes();
+  const std::uint64_t bytes = message.traffic_bytes();
   message.from = plan_.leader();
   message.sent = since;
   router_.send(to, std::move(message));
@@ -73,7 +73,7 @@ StageMessage StageGroup::answer(Node from, Subject subject) {
       if (messages[seen].from != from || messages[seen].subject != subject) continue;
       StageMessage message = std::move(messages[seen]);
       messages.erase(messages.begin() + static_cast<std::ptrdiff_t>(seen));
-      control_bytes_ += message.counted_bytes();
+      control_bytes_ += message.traffic_bytes();
       return message;
     }
     if (!router_.step_or_wait()) throw std::logic_error("pipeline: a command has no answer");
@@ -84,10 +84,10 @@ std::uint64_t StageGroup::train(ClientId pipeline, Round round, const WorkTerms&
                                 std::span<const Compressed> weights) {
   const auto [entry, is_new] = at_work_.try_emplace(pipeline);
   if (!is_new) throw std::logic_error("pipeline: new work before the end of the last");
-  Work& work = entry->second;
+  PendingOutcome& work = entry->second;
   work.outcome.info = {pipeline, round, static_cast<std::uint64_t>(round)};
   work.outcome.updates.resize(weights.size());
-  for (const Node shard : plan_.further_shards()) work.awaited.emplace(shard, Subject::notice);
+  for (const Node shard : plan_.non_leader_shards()) work.awaited.emplace(shard, Subject::notice);
   const TrainStage task{terms.steps, terms.model_round > 0 ? terms.model_round : round};
   std::uint64_t bytes = 0;
   for (std::int64_t stage = 0; stage < plan_.stages; ++stage) {
@@ -105,7 +105,7 @@ std::uint64_t StageGroup::train(ClientId pipeline, Round round, const WorkTerms&
 }
 
 // Returns the leader's next message. In virtual time all work is done first, since any may end earliest.
-std::optional<StageMessage> StageGroup::next_result(const std::function<bool()>& gives_up) {
+std::optional<StageMessage> StageGroup::next_round_result(const std::function<bool()>& gives_up) {
   std::deque<StageMessage>& messages = router_.leader_inbox();
   while (router_.is_virtual() || messages.empty()) {
     if (gives_up && gives_up()) return std::nullopt;
@@ -116,13 +116,13 @@ std::optional<StageMessage> StageGroup::next_result(const std::function<bool()>&
       messages, {}, [](const StageMessage& message) { return std::tuple(message.arrives, message.from); });
   StageMessage message = std::move(*first);
   messages.erase(first);
-  if (!is_result(message)) reject_message(plan_, message, "an answer without a question");
+  if (!is_round_result(message)) reject_message(plan_, message, "an answer without a question");
   if (router_.is_virtual()) time_ = std::max(time_, message.arrives);
   return message;
 }
 
 std::optional<PipelineOutcome> StageGroup::next_outcome(const std::function<bool()>& gives_up) {
-  while (const std::optional<StageMessage> message = next_result(gives_up)) {
+  while (const std::optional<StageMessage> message = next_round_result(gives_up)) {
     const bool is_notice = message->subject == Subject::notice;
     const auto work = at_work_.find(is_notice ? message->index : plan_.pipeline_of(message->from));
     if (work == at_work_.end() || work->second.outcome.info.round != message->round ||
@@ -132,10 +132,10 @@ std::optional<PipelineOutcome> StageGroup::next_outcome(const std::function<bool
     if (message->subject == Subject::report) {
       record_report(*message, outcome);
     } else if (is_notice) {
-      control_bytes_ += message->counted_bytes();
+      control_bytes_ += message->traffic_bytes();
       outcome.bytes_up += static_cast<std::uint64_t>(message->samples);
     } else {
-      outcome.bytes_up += message->counted_bytes();
+      outcome.bytes_up += message->traffic_bytes();
       outcome.updates[static_cast<std::size_t>(plan_.stage_of(message->from))] = message->content;
     }
     if (!work->second.awaited.empty()) continue;
@@ -148,7 +148,7 @@ std::optional<PipelineOutcome> StageGroup::next_outcome(const std::function<bool
 void StageGroup::record_report(const StageMessage& message, PipelineOutcome& outcome) {
   const auto& report = std::get<StageReport>(message.control);
   if (!report.is_valid()) reject_message(plan_, message, "a report with invalid times or counts");
-  control_bytes_ += message.counted_bytes();
+  control_bytes_ += message.traffic_bytes();
   outcome.bytes_up += report.totals.bytes_up;
   outcome.bytes_down += report.totals.bytes_down;
   timeline_.rows[static_cast<std::size_t>(message.from)].report = report;
@@ -179,7 +179,7 @@ FloatBuffer StageGroup::predict(const StageInput& input) {
 }
 
 void StageGroup::fetch_floats(Node node, StageVector vector, std::size_t offset, std::span<float> into) {
-  command(node, control_message(CopyFloats{false, vector, offset, into.size()}));
+  command(node, control_message(CopyStageVector{false, vector, offset, into.size()}));
   const StageMessage message = answer(node, Subject::floats);
   if (!unpack(message.content, into)) reject_message(plan_, message, "another number of floats");
 }
@@ -191,14 +191,14 @@ void StageGroup::send_floats(Node node, StageVector vector, std::size_t offset,
   const Node end = vector == StageVector::values ? plan_.nodes() : node + 1;
   for (; node < end; node += plan_.stages) {
     command(node, floats);
-    send(node, control_message(CopyFloats{true, vector, offset, values.size()}));
+    send(node, control_message(CopyStageVector{true, vector, offset, values.size()}));
     answer(node, Subject::ready);
   }
 }
 
 void StageGroup::gather_weights(const WeightSink& sink) {
   FloatBuffer values;
-  for (const Chunk& chunk : chunks()) {
+  for (const CheckpointChunk& chunk : checkpoint_chunks()) {
     if (chunk.vector != StageVector::values) continue;
     values.resize(chunk.size);
     fetch_floats(chunk.node, chunk.vector, chunk.offset, values);
@@ -208,7 +208,7 @@ void StageGroup::gather_weights(const WeightSink& sink) {
 
 void StageGroup::scatter_weights(StageHost& host) {
   std::unique_ptr<ModelStage> stage;
-  for (const Chunk& chunk : chunks()) {
+  for (const CheckpointChunk& chunk : checkpoint_chunks()) {
     if (chunk.vector != StageVector::values) continue;
     if (chunk.offset == 0) {
       stage.reset();
@@ -219,8 +219,8 @@ void StageGroup::scatter_weights(StageHost& host) {
 }
 
 // Lists the chunks of a checkpoint. Only the first pipeline's weights count, since a ring's are all equal.
-std::vector<StageGroup::Chunk> StageGroup::chunks() const {
-  std::vector<Chunk> all;
+std::vector<StageGroup::CheckpointChunk> StageGroup::checkpoint_chunks() const {
+  std::vector<CheckpointChunk> all;
   const auto add = [&](Node node, StageVector vector, const std::string& name, std::size_t floats) {
     for (std::size_t offset = 0; offset < floats; offset += kChunkFloats) {
       all.push_back({"pipeline." + name + '.' + std::to_string(node) + '.' + std::to_string(offset), node,
@@ -237,7 +237,7 @@ std::vector<StageGroup::Chunk> StageGroup::chunks() const {
 
 void StageGroup::save(CheckpointWriter& writer) {
   writer.add_text(kCutsSection, timeline_.cuts);
-  for (const Chunk& chunk : chunks()) {
+  for (const CheckpointChunk& chunk : checkpoint_chunks()) {
     writer.add_stream(chunk.name, chunk.size * sizeof(float),
                       [this, chunk](const CheckpointWriter::Sink& sink) {
                         FloatBuffer values(chunk.size);
@@ -253,7 +253,7 @@ bool StageGroup::restore(const CheckpointReader& reader) {
       cut_at(model_, "the checkpoint's cuts", std::string(reader.text(kCutsSection)));
   if (std::ssize(stages) != plan_.stages) throw FileError("the checkpoint has another number of stages");
   set_up(std::move(stages));
-  for (const Chunk& chunk : chunks()) {
+  for (const CheckpointChunk& chunk : checkpoint_chunks()) {
     const std::span<const float> values = reader.floats(chunk.name);
     if (values.size() != chunk.size) throw FileError("the checkpoint's " + chunk.name + " has another size");
     send_floats(chunk.node, chunk.vector, chunk.offset, values);

@@ -46,7 +46,7 @@ class StageGroup {
   // `since` is when the work began, in virtual time.
   std::uint64_t train(ClientId pipeline, Round round, const WorkTerms& terms, Seconds since,
                       std::span<const Compressed> weights = {});
-  bool is_at_work() const noexcept { return !at_work_.empty(); }
+  bool is_any_pipeline_training() const noexcept { return !at_work_.empty(); }
   // Waits for the next pipeline to finish its round. Returns nothing if `gives_up` returns true first.
   std::optional<PipelineOutcome> next_outcome(const std::function<bool()>& gives_up = {});
 
@@ -79,11 +79,11 @@ class StageGroup {
   const Timeline* timeline() const noexcept { return has_trained_ ? &timeline_ : nullptr; }
 
  private:
-  struct Work {
+  struct PendingOutcome {
     PipelineOutcome outcome;
     std::set<std::pair<Node, Subject>> awaited;
   };
-  struct Chunk {
+  struct CheckpointChunk {
     std::string name;
     Node node;
     StageVector vector;
@@ -94,10 +94,10 @@ class StageGroup {
   std::uint64_t send(Node to, StageMessage message, Seconds since = 0);
   void fetch_floats(Node node, StageVector vector, std::size_t offset, std::span<float> into);
   void send_floats(Node node, StageVector vector, std::size_t offset, std::span<const float> values);
-  std::optional<StageMessage> next_result(const std::function<bool()>& gives_up);
+  std::optional<StageMessage> next_round_result(const std::function<bool()>& gives_up);
   void record_report(const StageMessage& message, PipelineOutcome& outcome);
   void compute_idle_shares(ClientId pipeline);
-  std::vector<Chunk> chunks() const;
+  std::vector<CheckpointChunk> checkpoint_chunks() const;
   std::size_t most_state_floats(std::int64_t stage) const;
 
   const Options options_;
@@ -107,7 +107,7 @@ class StageGroup {
   std::vector<BlockRange> stages_;
   std::vector<ParameterLayout> layouts_;
   std::vector<std::size_t> state_floats_;  // by node
-  std::map<ClientId, Work> at_work_;
+  std::map<ClientId, PendingOutcome> at_work_;
   Timeline timeline_;
   bool has_trained_ = false;
   std::uint64_t control_bytes_ = 0;

@@ -10,7 +10,7 @@ StageInbox::StageInbox(const PipelinePlan& run, Node node, bool is_virtual, Send
 
 void StageInbox::deliver(StageMessage message) {
   constexpr std::size_t kMostWaiting = 1 << 16;
-  if (!is_expected(plan, message, self))
+  if (!is_expected_by_node(plan, message, self))
     reject_message(plan, message, "a message that is not for " + plan.name_of(self));
   std::deque<StageMessage>& queue = queues_[queue_index(message.subject)];
   if (queue.size() >= kMostWaiting) reject_message(plan, message, "far more messages than the schedule has");

@@ -12,7 +12,7 @@
 
 namespace gossamer {
 
-StageNode::StageNode(const Options& options, StageHost& host, Node self, const VirtualStages* virtual_time,
+StageNode::StageNode(const Options& options, StageHost& host, Node self, const StageTimeModel* virtual_time,
                      StageInbox::Send send)
     : options_(options),
       host_(host),
@@ -66,7 +66,7 @@ bool StageNode::receive_weights() {
     const StageMessage weights = inbox_.take(Subject::weights);
     if (weights.round != round_ || awaited_.erase(weights.from) == 0)
       reject_message(inbox_.plan, weights, "weights out of turn");
-    const Piece& piece = pieces_.at(weights.from);
+    const ShardPiece& piece = pieces_.at(weights.from);
     if (!unpack(weights.content, values.subspan(piece.offset, piece.size)))
       reject_message(inbox_.plan, weights, "weights of another size");
   }
@@ -98,7 +98,7 @@ void StageNode::set_up(const StageMessage& command) {
   optimizer->reset();
   if (plan.has_server) {
     std::size_t shard = 0, offset = 0;
-    for (const ParameterLayout& piece : pieces_by_shard(model, blocks, plan.shards)) {
+    for (const ParameterLayout& piece : stage_pieces_by_shard(model, blocks, plan.shards)) {
       auto up = piece.size() > 0 ? up_compressors().make(options_, piece) : nullptr;
       if (up) residual_.resize(residual_.size() + up->state_floats(), 0.0F);
       if (up || shard == 0) pieces_[plan.shard_node(shard)] = {offset, piece.size(), std::move(up)};
@@ -134,7 +134,7 @@ std::vector<std::span<float>> StageNode::spans_of_vector(StageVector vector) {
 }
 
 void StageNode::copy_floats(const StageMessage& command) {
-  const auto [puts, vector, offset, size] = std::get<CopyFloats>(command.control);
+  const auto [puts, vector, offset, size] = std::get<CopyStageVector>(command.control);
   if (vector > StageVector::state || size > kChunkFloats)
     reject_message(inbox_.plan, command, "an invalid range of floats");
   FloatBuffer chunk(size);
@@ -165,7 +165,7 @@ void StageNode::predict(const StageMessage& command) {
   std::vector<float> floats;
   std::vector<std::int64_t> tokens;
   const bool has_tokens = command.subject == Subject::tokens;
-  if (!(has_tokens ? unpack_all(command.content, tokens) : unpack_all(command.content, floats)) ||
+  if (!(has_tokens ? unpack_resizing(command.content, tokens) : unpack_resizing(command.content, floats)) ||
       floats.size() + tokens.size() != size)
     reject_message(plan, command, "examples of another size");
   const bool is_last = plan.is_last(inbox_.self);

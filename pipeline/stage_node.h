@@ -15,7 +15,7 @@ namespace gossamer {
 class StageNode {
  public:
   // `options`, `host` and `virtual_time` (null on the wall clock) must outlive this object.
-  StageNode(const Options& options, StageHost& host, Node self, const VirtualStages* virtual_time,
+  StageNode(const Options& options, StageHost& host, Node self, const StageTimeModel* virtual_time,
             StageInbox::Send send);
 
   // Queues a message. Throws RunError if this node does not expect it.
@@ -25,7 +25,7 @@ class StageNode {
 
  private:
   // The part of this stage's weights that one shard holds.
-  struct Piece {
+  struct ShardPiece {
     std::size_t offset, size;
     std::unique_ptr<Compressor> up;  // compresses the piece's update; null if it is empty
   };
@@ -44,7 +44,7 @@ class StageNode {
 
   const Options& options_;
   StageHost& host_;
-  const VirtualStages* virtual_time_;
+  const StageTimeModel* virtual_time_;
   StageInbox inbox_;
   LearningRate rates_;
   const bool keeps_optimizer_;
@@ -54,8 +54,8 @@ class StageNode {
   float optimizer_steps_ = 0;  // a float, so that it can be part of the state vector
 
   // These members are used only with a parameter server.
-  std::map<Node, Piece> pieces_;  // by shard; the leader's piece may be empty
-  std::set<Node> awaited_;        // the shards whose weights `command_` waits for
+  std::map<Node, ShardPiece> pieces_;  // by shard; the leader's piece may be empty
+  std::set<Node> awaited_;             // the shards whose weights `command_` waits for
   StageMessage command_;
   FloatBuffer residual_;  // the compressors' states, piece after piece
   FloatBuffer received_;

@@ -38,15 +38,15 @@ StageRound::StageRound(StageInbox& inbox, StageContext& context, const StageMess
 }
 
 StageRound::Progress StageRound::advance() {
-  if (!batches_ && !get_batch_sizes()) return Progress::waits;
-  if (steps_.empty() && !batches_->empty()) plan_next_flush();
+  if (!batches_ && !obtain_batch_sizes()) return Progress::waits;
+  if (steps_.empty() && !batches_->empty()) plan_steps_until_flush();
   if (!steps_.empty()) return run_step(steps_.front());
   if (!average_weights()) return Progress::waits;
   if (!all_finite(std::as_bytes(stage_.values()))) throw_diverged("a weight");
   return Progress::done;
 }
 
-bool StageRound::get_batch_sizes() {
+bool StageRound::obtain_batch_sizes() {
   std::vector<std::int64_t> sizes;
   if (context_.source) {
     sizes = context_.source->begin(round_, asked_steps_);
@@ -55,7 +55,8 @@ bool StageRound::get_batch_sizes() {
     if (!inbox_.has(Subject::batches)) return false;
     const StageMessage message = take_message(Subject::batches, 0);
     const auto is_size = [](std::int64_t size) { return size > 0 && size <= kLargestBatch; };
-    if (!unpack_all(message.content, sizes) || !std::ranges::all_of(sizes, is_size) || message.weight < 1)
+    if (!unpack_resizing(message.content, sizes) || !std::ranges::all_of(sizes, is_size) ||
+        message.weight < 1)
       reject_message(inbox_.plan, message, "invalid sizes of batches");
     examples_ = message.weight;
   }
@@ -73,7 +74,7 @@ bool StageRound::get_batch_sizes() {
   return true;
 }
 
-void StageRound::plan_next_flush() {
+void StageRound::plan_steps_until_flush() {
   const PipelinePlan& plan = inbox_.plan;
   first_ += std::ssize(pieces_);
   pieces_.clear();
@@ -97,7 +98,7 @@ void StageRound::plan_next_flush() {
 StageRound::Progress StageRound::run_step(const StageStep& step) {
   using Kind = StageStep::Kind;
   const PipelinePlan& plan = inbox_.plan;
-  const Piece& work = piece(step.micro_batch);
+  const MicroBatchInfo& work = micro_batch_info(step.micro_batch);
   // Labels need no check, since they are sent before their activation.
   if (step.kind == Kind::forward && !plan.is_first(inbox_.self) && !inbox_.has(Subject::activation))
     return Progress::waits;
@@ -130,7 +131,7 @@ StageRound::Progress StageRound::run_step(const StageStep& step) {
 }
 
 void StageRound::forward(std::int64_t number, Seconds modelled) {
-  const Piece& work = piece(number);
+  const MicroBatchInfo& work = micro_batch_info(number);
   const bool is_last = inbox_.plan.is_last(inbox_.self);
   LabelledInput batch;
   SharedFloats received;
@@ -138,7 +139,8 @@ void StageRound::forward(std::int64_t number, Seconds modelled) {
     batch = context_.source->next(work.examples);
   } else {
     const StageMessage activation = take_message(Subject::activation, number);
-    if (!inbox_.has(Subject::labels) || !unpack_all(take_message(Subject::labels, number).content, labels_))
+    if (!inbox_.has(Subject::labels) ||
+        !unpack_resizing(take_message(Subject::labels, number).content, labels_))
       reject_message(inbox_.plan, activation, "an activation without labels");
     received = decode_floats(activation, context_.activations,
                              static_cast<std::size_t>(work.examples) * floats_in_shape(stage_.shape().input));
@@ -162,7 +164,7 @@ void StageRound::backward(std::int64_t number, Seconds modelled) {
   if (!inbox_.plan.is_last(inbox_.self)) {
     grad_output = decode_floats(
         take_message(Subject::gradient, number), context_.gradients,
-        static_cast<std::size_t>(piece(number).examples) * floats_in_shape(stage_.shape().output));
+        static_cast<std::size_t>(micro_batch_info(number).examples) * floats_in_shape(stage_.shape().output));
   }
   const std::span<const float> grad_input =
       stage_.backward(static_cast<std::uint64_t>(number), grad_output.values);
@@ -182,7 +184,7 @@ void StageRound::update_weights() {
   };
   for (const TensorSpec& tensor : stage_.layout()->tensors()) {
     if (tensor.role != TensorRole::parameter) break;
-    if (!is_no_gradient(gradient.subspan(tensor.offset, tensor.size))) continue;
+    if (!is_no_gradient_marker(gradient.subspan(tensor.offset, tensor.size))) continue;
     step_until(tensor.offset);
     begin = tensor.offset + tensor.size;
   }
@@ -232,7 +234,7 @@ SharedFloats StageRound::decode_floats(const StageMessage& message, CutCodec& co
 void StageRound::send(Subject subject, std::int64_t number, Compressed content) {
   const bool goes_back = subject == Subject::gradient;
   StageMessage message{.subject = subject, .round = round_, .index = number, .content = std::move(content)};
-  (goes_back ? report_.totals.bytes_down : report_.totals.bytes_up) += message.counted_bytes();
+  (goes_back ? report_.totals.bytes_down : report_.totals.bytes_up) += message.traffic_bytes();
   inbox_.send(inbox_.self + (goes_back ? -1 : 1), std::move(message));
 }
 

@@ -23,7 +23,7 @@ struct StageContext {
   std::unique_ptr<BatchSource> source;  // null except at the first stage
   std::unique_ptr<ClientOptimizer> optimizer;
   CutCodec activations, gradients;
-  const VirtualStages* virtual_time;  // null on the wall clock
+  const StageTimeModel* virtual_time;  // null on the wall clock
 };
 
 // One round of work at one stage: it follows the schedule, one step per call.
@@ -40,13 +40,13 @@ class StageRound {
   StageReport report();
 
  private:
-  struct Piece {
+  struct MicroBatchInfo {
     std::int64_t examples, batch_examples;
     bool begins_batch;
   };
 
-  bool get_batch_sizes();
-  void plan_next_flush();
+  bool obtain_batch_sizes();
+  void plan_steps_until_flush();
   Progress run_step(const StageStep& step);
   void forward(std::int64_t number, Seconds modelled);
   void backward(std::int64_t number, Seconds modelled);
@@ -56,7 +56,9 @@ class StageRound {
   StageMessage take_message(Subject subject, std::int64_t number);
   SharedFloats decode_floats(const StageMessage& message, CutCodec& codec, std::size_t floats) const;
   void send(Subject subject, std::int64_t number, Compressed content);
-  const Piece& piece(std::int64_t number) const { return pieces_[static_cast<std::size_t>(number - first_)]; }
+  const MicroBatchInfo& micro_batch_info(std::int64_t number) const {
+    return pieces_[static_cast<std::size_t>(number - first_)];
+  }
 
   StageInbox& inbox_;
   StageContext& context_;
@@ -70,7 +72,7 @@ class StageRound {
   double examples_ = 0;                              // the pipeline's training examples
   Seconds example_seconds_ = 0;
   // The micro-batches up to the next flush. They are numbered through the round; pieces_[0] is number first_.
-  std::vector<Piece> pieces_;
+  std::vector<MicroBatchInfo> pieces_;
   std::int64_t first_ = 0;
   std::deque<StageStep> steps_;
   std::uint64_t updates_ = 0;

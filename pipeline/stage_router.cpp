@@ -11,9 +11,9 @@
 namespace gossamer {
 namespace {
 
-class RankStages final : public StageNetwork {
+class RankStageNetwork final : public StageNetwork {
  public:
-  RankStages(Transport& transport, const PipelinePlan& plan) : transport_(transport), plan_(plan) {}
+  RankStageNetwork(Transport& transport, const PipelinePlan& plan) : transport_(transport), plan_(plan) {}
 
   void send(Node to, const Frame& frame) override {
     if (const auto sent = transport_.send(rank_of_node(plan_, to), frame); !sent)
@@ -34,8 +34,8 @@ class RankStages final : public StageNetwork {
 
 }  // namespace
 
-std::unique_ptr<StageNetwork> make_rank_stages(Transport& transport, const PipelinePlan& plan) {
-  return std::make_unique<RankStages>(transport, plan);
+std::unique_ptr<StageNetwork> make_rank_stage_network(Transport& transport, const PipelinePlan& plan) {
+  return std::make_unique<RankStageNetwork>(transport, plan);
 }
 
 Rank rank_of_node(const PipelinePlan& plan, Node node) {
@@ -61,7 +61,7 @@ StageRouter::StageRouter(const Options& options, StageHost& host, const Parts& p
 }
 
 void StageRouter::send(Node to, StageMessage message) {
-  if (virtual_time_ != nullptr) message.arrives = virtual_time_->arrival(message, to);
+  if (virtual_time_ != nullptr) message.arrives = virtual_time_->message_arrival_time(message, to);
   if (to == plan_.leader() ? has_leader_ : nodes_.contains(to) || shards_.contains(to))
     return deliver(to, std::move(message));
   network_->send(to, encode_stage_message(run_id_, message));
@@ -69,7 +69,7 @@ void StageRouter::send(Node to, StageMessage message) {
 
 void StageRouter::deliver(Node to, StageMessage message) {
   if (to == plan_.leader()) return leader_inbox_.push_back(std::move(message));
-  if (plan_.is_further_shard(to)) return shards_.at(to).deliver(message);
+  if (plan_.is_non_leader_shard(to)) return shards_.at(to).deliver(message);
   nodes_.at(to)->deliver(std::move(message));
   runnable_.insert(to);
 }
@@ -111,7 +111,7 @@ void StageRouter::handle_frame(Frame frame) {
   if (!is_stage_frame(header.type)) return;
   auto message = decode_stage_message(std::move(frame));
   if (!message) reject_message(plan_, {.from = header.client}, message.fault().reason);
-  if (has_leader_ && is_expected(plan_, message.value(), plan_.leader()))
+  if (has_leader_ && is_expected_by_node(plan_, message.value(), plan_.leader()))
     return deliver(plan_.leader(), std::move(message).value());
   if (self_ == plan_.leader()) reject_message(plan_, message.value(), "a message that is not for the server");
   deliver(self_, std::move(message).value());

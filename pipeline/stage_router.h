@@ -29,7 +29,7 @@ class StageNetwork {
 
 // Returns a StageNetwork over a transport that reaches every rank and outlives it. Rank 0 has the leader, and
 // also node 0 unless the leader is a parameter server. Shard s is on rank s.
-std::unique_ptr<StageNetwork> make_rank_stages(Transport& transport, const PipelinePlan& plan);
+std::unique_ptr<StageNetwork> make_rank_stage_network(Transport& transport, const PipelinePlan& plan);
 Rank rank_of_node(const PipelinePlan& plan, Node node);
 
 // Runs the nodes of one process, and routes their messages to one another, to the leader and to the network.
@@ -38,8 +38,8 @@ class StageRouter {
   struct Parts {
     std::vector<Node> nodes{};
     bool has_leader = false;
-    StageNetwork* network = nullptr;        // null if all nodes are in this process
-    VirtualStages* virtual_time = nullptr;  // null on the wall clock
+    StageNetwork* network = nullptr;         // null if all nodes are in this process
+    StageTimeModel* virtual_time = nullptr;  // null on the wall clock
   };
   // The arguments, and the objects that `parts` points to, must outlive this object.
   StageRouter(const Options& options, StageHost& host, const Parts& parts);
@@ -60,7 +60,7 @@ class StageRouter {
   std::deque<StageMessage>& leader_inbox() noexcept { return leader_inbox_; }
   bool is_virtual() const noexcept { return virtual_time_ != nullptr; }
   bool has_failed() const noexcept { return failure_ != nullptr; }
-  bool has_nodes() const noexcept { return !nodes_.empty(); }
+  bool has_local_nodes() const noexcept { return !nodes_.empty(); }
 
  private:
   bool step();
@@ -72,7 +72,7 @@ class StageRouter {
   const Node self_;  // with a network: the only follower here, or else the leader
   const bool has_leader_;
   StageNetwork* network_;
-  VirtualStages* virtual_time_;
+  StageTimeModel* virtual_time_;
   std::map<Node, std::unique_ptr<StageNode>> nodes_;
   std::map<Node, ShardNode> shards_;
   std::set<Node> runnable_;

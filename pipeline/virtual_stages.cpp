@@ -6,7 +6,7 @@
 namespace gossamer {
 namespace {
 
-bool takes_time(const StageMessage& message) {
+bool has_transfer_time(const StageMessage& message) {
   const Subject subject = message.subject;
   return (subject > Subject::batches && subject < Subject::orders) || subject == Subject::update ||
          (subject == Subject::weights && message.content.elements > 0);
@@ -29,20 +29,20 @@ std::vector<double> forward_cost_shares(const ModelOutline& model) {
   return shares;
 }
 
-VirtualStages::VirtualStages(const Options& options, const ModelOutline& model)
+StageTimeModel::StageTimeModel(const Options& options, const ModelOutline& model)
     : plan_(options), devices_(options), shares_(forward_cost_shares(model)) {}
 
-Seconds VirtualStages::example_seconds(Node node, BlockRange blocks, Round round,
-                                       std::int64_t examples) const {
+Seconds StageTimeModel::example_seconds(Node node, BlockRange blocks, Round round,
+                                        std::int64_t examples) const {
   double share = 0;
   for (std::size_t block = blocks.first; block < blocks.end; ++block) share += shares_[block];
   return share * devices_.training_seconds(examples, node, round) /
          static_cast<double>(devices_.planned_samples(examples, node, round));
 }
 
-Seconds VirtualStages::arrival(const StageMessage& message, Node to) {
-  if (!takes_time(message)) return message.sent;
-  const std::size_t bytes = message.counted_bytes();
+Seconds StageTimeModel::message_arrival_time(const StageMessage& message, Node to) {
+  if (!has_transfer_time(message)) return message.sent;
+  const std::size_t bytes = message.traffic_bytes();
   // A stage has one link to all shards.
   Seconds& busy_until = busy_until_[{std::min(message.from, plan_.leader()), std::min(to, plan_.leader())}];
   if (!plan_.is_stage(message.from) || !plan_.is_stage(to)) {
@@ -60,7 +60,7 @@ Seconds VirtualStages::arrival(const StageMessage& message, Node to) {
   return busy_until + out.transmissions * out.latency;
 }
 
-CutCosts VirtualStages::costs(std::int64_t examples) const {
+CutCosts StageTimeModel::costs(std::int64_t examples) const {
   const auto seconds = [&](Node node) { return example_seconds(node, {0, shares_.size()}, 1, examples); };
   CutCosts costs{shares_, examples};
   for (double& block : costs.block_seconds) block *= seconds(0) * static_cast<double>(examples);

@@ -13,15 +13,15 @@ namespace gossamer {
 std::vector<double> forward_cost_shares(const ModelOutline& model);
 
 // Stages and their links in virtual time. Each node is a device of [devices] and [network].
-class VirtualStages {
+class StageTimeModel {
  public:
-  VirtualStages(const Options& options, const ModelOutline& model);
+  StageTimeModel(const Options& options, const ModelOutline& model);
 
   // Returns the time of one example's forward and backward pass through these blocks.
   Seconds example_seconds(Node node, BlockRange blocks, Round round, std::int64_t examples) const;
   // Returns when a message arrives. A link carries one message at a time in each direction. Only weights,
   // labels, activations and gradients take time.
-  Seconds arrival(const StageMessage& message, Node to);
+  Seconds message_arrival_time(const StageMessage& message, Node to);
   // Returns the modelled costs of the first pipeline, for choose_cuts().
   CutCosts costs(std::int64_t examples) const;
 

@@ -66,7 +66,7 @@ class LeaderLinks final : public StageNetwork {
   }
 
   void send(Node to, const Frame& frame) override {
-    if (const auto rank = connections_.rank_of(to); rank && plan_.is_further_shard(to)) {
+    if (const auto rank = connections_.rank_of(to); rank && plan_.is_non_leader_shard(to)) {
       connections_.ask(to, std::ssize(frame.payload.bytes));  // a safe bound on the answers to expect
       return send_between_shards(listener_, *rank, frame);
     }
@@ -168,7 +168,7 @@ class StageLinks final : public StageNetwork {
     // Repeat the hello, which a shard that was still registering has missed. All shards are ready by now.
     if (from == 0 && header.type == FrameType::pipeline && plan_.is_stage(self_) &&
         !std::exchange(is_set_up_, true)) {
-      for (const Node shard : plan_.further_shards()) send(shard, encode_hello(run_id_, self_, {}));
+      for (const Node shard : plan_.non_leader_shards()) send(shard, encode_hello(run_id_, self_, {}));
     }
     if (from == 0) return std::move(message.value().frame);
     const bool is_known = ranks_.contains(header.client) && ranks_[header.client] == from;

@@ -40,14 +40,14 @@ using AnyLoop = std::function<double(torch::nn::Module&, Work&)>;
 // Returns the value of a user's setting app.NAME, or null if it is not given.
 const std::string* find_app_setting(const Options& options, const std::string& key);
 void add_module(const std::string& name, bool has_loss, const MakeNet& make);
-void add_examples(const std::string& name, const DatasetForm& form, const MakeDataset& make);
-void add_steps(const std::string& name, const AnyLoop& loop);
+void register_dataset(const std::string& name, const DatasetForm& form, const MakeDataset& make);
+void register_loop(const std::string& name, const AnyLoop& loop);
 void add_all_reduce(const std::string& name, const Registry<Topology>::Factory& make);
-void add_policy(const std::string& name, const Registry<SyncPolicy>::Factory& make);
+void register_sync_policy(const std::string& name, const Registry<SyncPolicy>::Factory& make);
 
 // Lists a tensor, or a tuple, pair or array of them. An undefined tensor gives an empty list.
 template <class Tensors>
-std::vector<at::Tensor> listed_tensors(const Tensors& tensors) {
+std::vector<at::Tensor> as_tensor_list(const Tensors& tensors) {
   if constexpr (std::is_same_v<Tensors, at::Tensor>) {
     return std::vector(tensors.defined() ? 1 : 0, tensors);
   } else {
@@ -70,8 +70,8 @@ struct BatchForm<torch::data::Example<Inputs, Targets>> {
   static constexpr bool kIsStacked = true;
   static constexpr std::size_t kInputs = kTensorsIn<Inputs>, kTargets = kTensorsIn<Targets>;
   static ExampleBatch tensors_of(const torch::data::Example<Inputs, Targets>& example) {
-    ExampleBatch tensors{listed_tensors(example.data), {}};
-    if constexpr (kTargets > 0) tensors.targets = listed_tensors(example.target);
+    ExampleBatch tensors{as_tensor_list(example.data), {}};
+    if constexpr (kTargets > 0) tensors.targets = as_tensor_list(example.target);
     return tensors;
   }
 };

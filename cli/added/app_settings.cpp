@@ -13,28 +13,28 @@
 namespace gossamer {
 namespace {
 
-struct ReadSettings {
+struct AppSettingUsage {
   std::mutex mutex;
   std::set<std::string> asked, named;
 };
 
-ReadSettings& read_settings() {
-  static ReadSettings settings;
+AppSettingUsage& app_setting_usage() {
+  static AppSettingUsage settings;
   return settings;
 }
 
 }  // namespace
 
 const std::string* detail::find_app_setting(const Options& options, const std::string& key) {
-  const std::scoped_lock lock(read_settings().mutex);
-  read_settings().asked.insert(key);
+  const std::scoped_lock lock(app_setting_usage().mutex);
+  app_setting_usage().asked.insert(key);
   const auto given = options.app().find(key);
   return given == options.app().end() ? nullptr : &given->second;
 }
 
 void warn_of_unread_settings(const Options& options) {
   if (chosen_additions(options).empty()) return;
-  auto& [mutex, asked, named] = read_settings();
+  auto& [mutex, asked, named] = app_setting_usage();
   const std::scoped_lock lock(mutex);
   for (const auto& [key, value] : options.app()) {
     if (asked.contains(key) || !named.insert(key).second) continue;

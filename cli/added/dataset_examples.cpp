@@ -26,13 +26,13 @@
 namespace gossamer {
 namespace {
 
-struct AddedData {
+struct SharedDatasetState {
   std::mutex turns;  // serializes reads: get() is not const, and two sets may share a file
   std::map<std::string, DataSample> samples;
 };
 
-AddedData& added_data() {
-  static AddedData data;
+SharedDatasetState& shared_dataset_state() {
+  static SharedDatasetState data;
   return data;
 }
 
@@ -53,14 +53,14 @@ class DatasetExamples final : public ExampleSet {
     } else {
       std::tie(shape_, first_) = std::tie(training->shape_, training->first_);
     }
-    check_repeatable();
+    check_reads_are_repeatable();
   }
 
   std::int64_t size() const override { return static_cast<std::int64_t>(data_.size); }
   const ExampleShape& shape() const override { return shape_; }
   using ExampleSet::gather;
   void gather(std::span<const std::int64_t> indices, float* features, std::int64_t* labels) const override {
-    const std::scoped_lock turn(added_data().turns);
+    const std::scoped_lock turn(shared_dataset_state().turns);
     const ThreadGenerator as_at_the_start(std::nullopt);
     for (const std::int64_t index : indices) {
       run_users_code<FileError>(place_ + std::to_string(index), [&] {
@@ -82,7 +82,7 @@ class DatasetExamples final : public ExampleSet {
   }
 
   // Reads every example, and returns the labels; empty if each example has an array of them.
-  std::vector<std::int32_t> single_labels() const {
+  std::vector<std::int32_t> read_scalar_labels() const {
     std::vector<std::int32_t> labels(data_.size);
     for (std::int64_t index = 0; index < size(); ++index) labels[index] = read(index).second.front();
     if (shape_.has_label_array()) labels.clear();
@@ -90,7 +90,7 @@ class DatasetExamples final : public ExampleSet {
   }
 
  private:
-  using Values = std::pair<std::vector<float>, std::vector<std::int64_t>>;
+  using FeaturesAndLabels = std::pair<std::vector<float>, std::vector<std::int64_t>>;
 
   ExampleBatch get(std::int64_t index) const {
     ExampleBatch example = data_.get(index);
@@ -101,10 +101,10 @@ class DatasetExamples final : public ExampleSet {
   }
 
   void infer_shape(const Options& options) {
-    const std::scoped_lock turn(added_data().turns);
+    const std::scoped_lock turn(shared_dataset_state().turns);
     first_ = get(0);
     shape_.kind = FeatureKind::reals;
-    infer_inputs(input_names(options));
+    infer_input_arrays(input_names(options));
     shape_.classes = has_numbers(options) ? 1 : chosen_classes(options).count;
     shape_.class_names = chosen_classes(options).names;
     TORCH_CHECK(shape_.classes > 0, "was added without classes; give data.classes, or data.target = number");
@@ -123,7 +123,7 @@ class DatasetExamples final : public ExampleSet {
     set_target_extents(options, {std::max<std::int64_t>(values, 1)}, shape_);
   }
 
-  void infer_inputs(const std::vector<std::string>& names) {
+  void infer_input_arrays(const std::vector<std::string>& names) {
     using Type = InputArray::Type;
     TORCH_CHECK(names.size() == first_.inputs.size(), "an example has ", first_.inputs.size(),
                 " inputs, and data.inputs names ", names.size());
@@ -156,7 +156,7 @@ class DatasetExamples final : public ExampleSet {
     return floats;
   }
 
-  static void check_same_form(const at::Tensor& tensor, const at::Tensor& first) {
+  static void check_same_type_and_shape(const at::Tensor& tensor, const at::Tensor& first) {
     TORCH_CHECK(tensor.sizes() == first.sizes() && tensor.is_floating_point() == first.is_floating_point(),
                 "is ", tensor.scalar_type(), " ", tensor.sizes(), ", and the first ", first.sizes(),
                 "; give all one type and shape, as by padding");
@@ -164,7 +164,7 @@ class DatasetExamples final : public ExampleSet {
 
   void write_features(const std::vector<at::Tensor>& inputs, float* features) const {
     for (std::size_t i = 0; i < first_.inputs.size(); ++i) {
-      check_same_form(inputs.at(i), first_.inputs[i]);
+      check_same_type_and_shape(inputs.at(i), first_.inputs[i]);
       const bool moves_channels = inputs.size() > 1 && has_channels_last(shape_.arrays[i]);
       const at::Tensor floats =
           to_cpu_floats(moves_channels ? inputs[i].permute({2, 0, 1}) : inputs[i], true);
@@ -179,7 +179,7 @@ class DatasetExamples final : public ExampleSet {
                 " targets, unlike the first");
     *labels = 0;
     for (std::size_t i = 0; i < targets.size(); ++i) {
-      if (targets.size() > 1) check_same_form(targets[i], first_.targets[i]);
+      if (targets.size() > 1) check_same_type_and_shape(targets[i], first_.targets[i]);
       TORCH_CHECK(targets[i].numel() == first_.targets[i].numel(), "has ", targets[i].numel(),
                   " targets; expected ", first_.targets[i].numel(), ", as by padding");
       const at::Tensor floats = to_cpu_floats(targets[i], gives_targets_back_ && shape_.has_numbers());
@@ -197,18 +197,19 @@ class DatasetExamples final : public ExampleSet {
     return static_cast<std::int64_t>(value);
   }
 
-  Values read(std::int64_t index) const {
-    Values values{std::vector<float>(shape_.feature_count()), std::vector<std::int64_t>(shape_.labels)};
+  FeaturesAndLabels read(std::int64_t index) const {
+    FeaturesAndLabels values{std::vector<float>(shape_.feature_count()),
+                             std::vector<std::int64_t>(shape_.labels)};
     gather({&index, 1}, values.first.data(), values.second.data());
     return values;
   }
 
   // Checks that an example is the same each time it is read. Splits, checksums and resumption rely on that.
-  void check_repeatable() const {
+  void check_reads_are_repeatable() const {
     constexpr std::int64_t kTried = 64;
     for (std::int64_t i = 0; i < kTried; ++i) {
       const std::int64_t index = i * size() / kTried;
-      if (const Values first = read(index); first != read(index))
+      if (const FeaturesAndLabels first = read(index); first != read(index))
         throw ConfigError(place_ + std::to_string(index) +
                           " differs between two calls of get(); for augmentation use client.random_crop and "
                           "client.random_flip, or draw in forward()");
@@ -251,24 +252,24 @@ std::unique_ptr<FederatedData> partition_added_dataset(const Options& options, b
   }
   const DataSample sample = training->sample();
   {
-    const std::scoped_lock turn(added_data().turns);
-    added_data().samples[name] = sample;
+    const std::scoped_lock turn(shared_dataset_state().turns);
+    shared_dataset_state().samples[name] = sample;
   }
   LabelledExamples labelled{training, {}};
   // A private run reads all examples now, since no later failure may depend on an example.
   if (options.text("data.partition") != "iid" || is_private_run(options))
-    labelled.labels = training->single_labels();
+    labelled.labels = training->read_scalar_labels();
   return divide_labelled(options, name, std::move(labelled), test);
 }
 
 }  // namespace
 
 DataSample added_dataset_sample(const std::string& dataset) {
-  const std::scoped_lock turn(added_data().turns);
-  return dataset.empty() ? DataSample{{}, {}, {at::Tensor()}} : added_data().samples[dataset];
+  const std::scoped_lock turn(shared_dataset_state().turns);
+  return dataset.empty() ? DataSample{{}, {}, {at::Tensor()}} : shared_dataset_state().samples[dataset];
 }
 
-void detail::add_examples(const std::string& name, const DatasetForm& form, const MakeDataset& make) {
+void detail::register_dataset(const std::string& name, const DatasetForm& form, const MakeDataset& make) {
   const bool has_test = form.has_test;
   const auto factory = [=](const Options& options) {
     if (!has_test && options.changed("data.test_path"))
@@ -284,7 +285,7 @@ void detail::add_examples(const std::string& name, const DatasetForm& form, cons
   for (std::size_t i = 1; form.inputs > 1 && i <= form.inputs; ++i)
     method.implied["data.inputs"] += (i > 1 ? ",x" : "x") + std::to_string(i);
   add_method("data.dataset", std::move(method));
-  added_data().samples[name].targets.resize(form.targets);
+  shared_dataset_state().samples[name].targets.resize(form.targets);
 }
 
 }  // namespace gossamer

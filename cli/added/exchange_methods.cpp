@@ -51,7 +51,7 @@ void detail::add_all_reduce(const std::string& name, const Registry<Topology>::F
              {{name, "an all-reduce of this executable", "", {}}, Registry<Topology>::Factory(factory)});
 }
 
-void detail::add_policy(const std::string& name, const Registry<SyncPolicy>::Factory& make) {
+void detail::register_sync_policy(const std::string& name, const Registry<SyncPolicy>::Factory& make) {
   const std::string chosen = "sync.mode = " + name;
   const auto kind = [=] { return kind_of_policy(*make_added_method(chosen, make, default_settings())); };
   const auto factory = [=](const Options& options) {

@@ -68,7 +68,7 @@ class LoopTrainer final : public LocalTrainer {
     } catch (const torch::data::WorkerException& error) {
       std::rethrow_exception(error.original_exception);
     }
-    write_change(global, update.values);
+    write_model_delta(global, update.values);
     if (!is_private_run(options_))
       set_named_metrics(update.info.notes, to_named_metrics(work.metrics, update.info.weight));
     if (task.client == 0 || !find_launch()) warn_of_unread_settings(options_);
@@ -123,7 +123,7 @@ class LoopTrainer final : public LocalTrainer {
     return work;
   }
 
-  void write_change(std::span<const float> global, std::span<float> change) const {
+  void write_model_delta(std::span<const float> global, std::span<float> change) const {
     for (std::size_t i = 0; i < model_.tensors().size(); ++i) {
       const TensorSpec& spec = model_.layout()->tensors()[i];
       const at::Tensor now =
@@ -164,7 +164,7 @@ class LoopAlgorithm final : public Algorithm {
 
 }  // namespace
 
-void detail::add_steps(const std::string& name, const AnyLoop& loop) {
+void detail::register_loop(const std::string& name, const AnyLoop& loop) {
   const auto factory = [loop](const Options&) { return std::make_unique<LoopAlgorithm>(loop); };
   add_method("algorithm.name", {{name, "fedavg with a loop of this executable", "", {}},
                                 Registry<Algorithm>::Factory(factory)});

@@ -27,12 +27,12 @@ using MetricValues = std::map<std::string, double>;
 namespace gossamer::detail {
 
 template <class Result>
-using OfBatch = std::function<Result(const ExampleBatch&)>;
+using BatchFunction = std::function<Result(const ExampleBatch&)>;
 
 struct ForwardPass {
-  at::Tensor prediction{};     // undefined if the output does not begin with a tensor
-  OfBatch<at::Tensor> loss{};  // empty unless the user has given a loss
-  OfBatch<MetricValues> metrics{};
+  at::Tensor prediction{};           // undefined if the output does not begin with a tensor
+  BatchFunction<at::Tensor> loss{};  // empty unless the user has given a loss
+  BatchFunction<MetricValues> metrics{};
 };
 
 struct AnyNet {
@@ -60,13 +60,13 @@ std::shared_ptr<Net> pointer_to(const torch::nn::ModuleHolder<Net>& net) {
 }
 
 template <class Result, class Net, std::derived_from<torch::nn::Module> Base>
-OfBatch<Result> with_module(const std::shared_ptr<Net>& net,
-                            const std::function<Result(Base&, const ExampleBatch&)>& call) {
+BatchFunction<Result> bind_module(const std::shared_ptr<Net>& net,
+                                  const std::function<Result(Base&, const ExampleBatch&)>& call) {
   return [=](const ExampleBatch& batch) { return call(*net, batch); };
 }
 template <class Result, class Net, std::derived_from<torch::nn::ModuleHolder<Net>> Holder>
-OfBatch<Result> with_module(const std::shared_ptr<Net>& net,
-                            const std::function<Result(Holder&, const ExampleBatch&)>& call) {
+BatchFunction<Result> bind_module(const std::shared_ptr<Net>& net,
+                                  const std::function<Result(Holder&, const ExampleBatch&)>& call) {
   return [=](const ExampleBatch& batch) {
     Holder holder(net);
     return call(holder, batch);
@@ -76,7 +76,7 @@ OfBatch<Result> with_module(const std::shared_ptr<Net>& net,
 // True if Call takes the module. Uses its declared arguments: a trial call would compile a generic lambda.
 template <class Call, class Net>
 concept TakesModule = requires(std::shared_ptr<Net> net, Call call) {
-  with_module(net, std::function(call));
+  bind_module(net, std::function(call));
 };
 
 template <class Call, class Net, class Output, class Target>
@@ -91,18 +91,19 @@ concept FitsOutput = NeedsNoOutput<Call, Net> || TakesOutput<Call, Net, Output, 
     TakesOutput<Call, Net, Output, const ExampleBatch&>;
 
 template <class Result, class Net, class Call>
-OfBatch<Result> without_output(const std::shared_ptr<Net>& net, const Call& call) {
+BatchFunction<Result> bind_without_output(const std::shared_ptr<Net>& net, const Call& call) {
   if constexpr (TakesModule<Call, Net>) {
-    return with_module(net, std::function(call));
+    return bind_module(net, std::function(call));
   } else {
     return {};
   }
 }
 
 template <class Result, class Net, class Output, class Call>
-OfBatch<Result> with_output(const std::shared_ptr<Net>& net, const Output& output, const Call& call) {
+BatchFunction<Result> bind_with_output(const std::shared_ptr<Net>& net, const Output& output,
+                                       const Call& call) {
   if constexpr (NeedsNoOutput<Call, Net>) {
-    return without_output<Result>(net, call);
+    return bind_without_output<Result>(net, call);
   } else {
     auto call_with = [=]<class Target>(const Target& target) -> Result {
       if constexpr (std::invocable<const Call&, Net&, const Output&, const Target&>) {
@@ -145,8 +146,8 @@ ForwardPass call_forward(const std::shared_ptr<Net>& net, const Loss& loss, cons
     if constexpr (!std::is_void_v<Output> && FitsOutput<Loss, Net, Output> &&
                   FitsOutput<Metrics, Net, Output>) {
       const Output output = net->forward(taken...);
-      return {first_tensor_of(output), with_output<at::Tensor>(net, output, loss),
-              with_output<MetricValues>(net, output, metrics)};
+      return {first_tensor_of(output), bind_with_output<at::Tensor>(net, output, loss),
+              bind_with_output<MetricValues>(net, output, metrics)};
     } else {
       throw WrongSignature(
           std::string(FitsOutput<Loss, Net, Output> ? "the metrics" : "the loss") +
@@ -162,7 +163,7 @@ template <class Net, class Loss, class Metrics>
 AnyNet adapt_module(const std::shared_ptr<Net>& net, const Loss& loss, const Metrics& metrics) {
   return {net,
           [=](std::vector<at::Tensor> inputs) { return call_forward(net, loss, metrics, inputs); },
-          {{}, without_output<at::Tensor>(net, loss), without_output<MetricValues>(net, metrics)},
+          {{}, bind_without_output<at::Tensor>(net, loss), bind_without_output<MetricValues>(net, metrics)},
           !std::is_null_pointer_v<Loss>,
           !std::is_null_pointer_v<Metrics>};
 }

@@ -21,7 +21,7 @@ namespace {
 constexpr const char* kClaimed = "gossamer";  // autograd's name for the tensors of a replica
 
 // Returns the tensors that get a gradient from `output`, but belong to no replica.
-std::vector<at::Tensor> unclaimed_leaves(const at::Tensor& output) {
+std::vector<at::Tensor> leaves_of_no_replica(const at::Tensor& output) {
   std::vector<at::Tensor> leaves;
   std::set<const torch::autograd::Node*> seen{nullptr};
   for (std::vector waiting{output.grad_fn().get()}; !waiting.empty();) {
@@ -54,7 +54,7 @@ ModuleModel::ModuleModel(const Options& options, const ExampleShape& shape, deta
       sample_(added_dataset_sample(dataset_)),
       net_(std::move(net)),
       state_(*net_.module) {
-  claim_tensors();
+  claim_tensors_for_replica();
   adopt(state_.parameters, state_.buffers, state_.frozen);
   for (const auto& entry : state_.local) first_local_.push_back(entry.second.clone());
   if (net_.module->is_training()) record_training_modes(*net_.module, "", true);
@@ -69,7 +69,7 @@ ModuleModel::ModuleModel(const Options& options, const ExampleShape& shape, deta
 }
 
 // Validates and marks the tensors. Refuses shared memory, since views would not follow when adopt() moves it.
-void ModuleModel::claim_tensors() const {
+void ModuleModel::claim_tensors_for_replica() const {
   if (state_.parameters.empty()) refuse("has no parameters to train; add its layers by register_module()");
   for (const auto& [name, tensor] : state_.all) {
     if (tensor.name() == kClaimed)
@@ -161,8 +161,9 @@ void ModuleModel::check_training(const Options& options) {
   };
   const at::Tensor untrained = pass(false).detach(), first = pass(true), second = pass(true);
   // A leaf of only one pass is a temporary, such as an input by which forward() differentiates.
-  for (const at::Tensor& leaf : unclaimed_leaves(first)) {
-    if (std::ranges::any_of(unclaimed_leaves(second), [&](const auto& other) { return other.is_same(leaf); }))
+  for (const at::Tensor& leaf : leaves_of_no_replica(first)) {
+    if (std::ranges::any_of(leaves_of_no_replica(second),
+                            [&](const auto& other) { return other.is_same(leaf); }))
       refuse(
           "forward() uses weights of " + shown_extents(leaf.sizes().vec()) +
           " that would be neither trained nor saved; add them by register_module() or register_parameter()");

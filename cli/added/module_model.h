@@ -37,7 +37,7 @@ class ModuleModel final : public UsersModule {
   std::vector<std::string> changed_local() const override;
   void refuse(const std::string& reason) const override { throw ConfigError(name_ + ": " + reason); }
 
-  void claim_tensors() const;
+  void claim_tensors_for_replica() const;
   void record_training_modes(torch::nn::Module& part, const std::string& name, bool parent_trains);
   void choose_loss(const Options& options);
   void infer_input_forms(Options options);

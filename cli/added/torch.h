@@ -80,7 +80,7 @@ void add_dataset(const std::string& name, std::int64_t classes, Make make) {
   };
   using Form =
       detail::BatchForm<typename std::invoke_result_t<decltype(open), const Options&, bool>::BatchType>;
-  detail::add_examples(
+  detail::register_dataset(
       name, {classes, kHasTest, Form::kInputs, Form::kTargets},
       [=](const Options& options, bool test) { return detail::adapt_dataset(open(options, test)); });
 }
@@ -131,7 +131,7 @@ class Work : public torch::data::datasets::BatchDataset<Work, torch::data::Examp
 // with its own module. DP-SGD is refused with it.
 template <class Loop>
 void add_loop(const std::string& name, Loop loop) {
-  detail::add_steps(name, detail::adapt_loop(name, std::function(std::move(loop))));
+  detail::register_loop(name, detail::adapt_loop(name, std::function(std::move(loop))));
 }
 
 // Adds a choice of topology.name: an all-reduce. The constructor takes nothing, or const Options&.
@@ -143,7 +143,7 @@ void add_topology(const std::string& name) {
 // Adds a choice of sync.mode, constructed as in add_topology(). Private runs and secure sums refuse it.
 template <std::derived_from<SyncPolicy> Method>
 void add_sync_mode(const std::string& name) {
-  detail::add_policy(name, detail::construct<Method>);
+  detail::register_sync_policy(name, detail::construct<Method>);
 }
 
 // Copies the weights of a run's model.pt or model.safetensors, of a state_dict, or of torch::save() into the

@@ -109,7 +109,7 @@ Figure figure_of_sweep(std::string title, const std::vector<SweepSeries>& series
     std::vector<SweepPoint> points = one.points;
     std::ranges::stable_sort(points, {}, &SweepPoint::x);
     Curve curve{{}, curves.size()};
-    for (const SweepPoint& point : points) add_mean(curve, point.x, point.values);
+    for (const SweepPoint& point : points) append_mean_point(curve, point.x, point.values);
     curves.push_back(std::move(curve));
     figure.picture.legend.push_back(one.name);
     figure.sources.push_back(provenance_of(one.runs));

@@ -90,7 +90,7 @@ std::string common_stem(const std::vector<std::string>& names) {
   return stem.empty() ? first : stem;
 }
 
-std::string html_text(std::string_view text) {
+std::string html_escaped(std::string_view text) {
   std::string html;
   while (!text.empty()) {
     if (text.starts_with("\r\n")) text.remove_prefix(1);

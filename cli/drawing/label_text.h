@@ -21,6 +21,6 @@ std::string shortened_label(std::string_view text, std::size_t width);
 std::string common_stem(const std::vector<std::string>& names);
 
 // Escapes text for an HTML element's content or a quoted attribute. Line ends stay.
-std::string html_text(std::string_view text);
+std::string html_escaped(std::string_view text);
 
 }  // namespace gossamer

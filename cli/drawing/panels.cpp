@@ -86,14 +86,14 @@ Curve mean_curve(const Repeats& runs, const PlotField& x, const PlotField& y, st
   Curve curve{{}, style};
   for (const auto& [round, sample] : rounds) {
     if (sample.values.size() >= runs.size())
-      add_mean(curve, sample.x_sum / static_cast<double>(sample.values.size()), sample.values);
+      append_mean_point(curve, sample.x_sum / static_cast<double>(sample.values.size()), sample.values);
   }
   downsample(curve.points);
   downsample(curve.band);
   return curve;
 }
 
-void make_horizontal(Curve& curve, double from, double to) {
+void flatten_to_last_value(Curve& curve, double from, double to) {
   if (curve.points.empty()) return;
   const double level = curve.points.back().y;
   curve.points = {{from, level}, {to, level}};
@@ -104,7 +104,7 @@ void make_horizontal(Curve& curve, double from, double to) {
 
 // Returns a range with round ends for a percent axis. It cuts off the steep start of long curves, whose end
 // would look flat: below the worst final value there is room for four times its distance to 100%.
-std::pair<double, double> range_in_percent(const std::vector<Curve>& curves, double low, double high) {
+std::pair<double, double> percent_axis_range(const std::vector<Curve>& curves, double low, double high) {
   std::size_t points = 0;
   double worst_final = 100;
   for (const Curve& curve : curves) {
@@ -134,7 +134,7 @@ void set_y_range(Panel& panel, PlotUnit unit) {
   }
   if (low > high) return;  // no points
   if (unit == PlotUnit::percent) {
-    panel.y_range = range_in_percent(panel.curves, low, high);
+    panel.y_range = percent_axis_range(panel.curves, low, high);
   } else if (unit == PlotUnit::score) {
     // The R^2 of the first rounds may be far below zero.
     if (low < -1 && high > 0) panel.y_range = {-1, 1};
@@ -153,7 +153,7 @@ void set_y_range(Panel& panel, PlotUnit unit) {
 
 }  // namespace
 
-void add_mean(Curve& curve, double x, const std::vector<double>& values) {
+void append_mean_point(Curve& curve, double x, const std::vector<double>& values) {
   const auto count = static_cast<double>(values.size());
   double mean = 0, squares = 0;
   for (const double value : values) mean += value / count;
@@ -206,7 +206,7 @@ Panel panel_of_runs(const std::vector<Repeats>& series, const PlotField& x, cons
   for (std::size_t i = 0; i < curves.size() && largest > 0; ++i) {
     if (!curves[i].points.empty()) continue;
     curves[i] = mean_curve(series[i / ys.size()], x_field("round"), ys[i % ys.size()], i);
-    make_horizontal(curves[i], least, largest);
+    flatten_to_last_value(curves[i], least, largest);
   }
   return panel_of_curves(std::move(curves), x_label_of(x, series), x.unit, y_label, ys.front().unit);
 }

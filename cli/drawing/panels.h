@@ -12,7 +12,7 @@ namespace gossamer {
 using Repeats = std::vector<PlottedRun>;
 
 // Appends the mean of `values` at x. For two or more it also appends a band of one standard deviation.
-void add_mean(Curve& curve, double x, const std::vector<double>& values);
+void append_mean_point(Curve& curve, double x, const std::vector<double>& values);
 
 // Returns a panel with readable units and ranges, for curves that are in the units of metrics.jsonl.
 Panel panel_of_curves(std::vector<Curve> curves, const std::string& x_label, PlotUnit x_unit,

@@ -20,9 +20,9 @@ namespace {
 // The prefixes of a user's own metrics, as in metrics.jsonl.
 constexpr const char *kOwnOfTest = "test_metrics.", *kOwnOfTraining = "metrics.";
 
-using RoundValue = std::function<std::optional<double>(const RoundMetrics&)>;
+using RoundValueGetter = std::function<std::optional<double>(const RoundMetrics&)>;
 
-PlotField::Values values_per_round(const PlottedRun& run, const RoundValue& value) {
+PlotField::Values values_per_round(const PlottedRun& run, const RoundValueGetter& value) {
   PlotField::Values values;
   for (const RoundMetrics& round : run.rounds) {
     const std::optional<double> one = value(round);
@@ -32,7 +32,7 @@ PlotField::Values values_per_round(const PlottedRun& run, const RoundValue& valu
 }
 
 // Returns cumulative sums over the rounds. They are not set from the first round without a value on.
-PlotField::Values running_sums(const PlottedRun& run, const RoundValue& value) {
+PlotField::Values running_sums(const PlottedRun& run, const RoundValueGetter& value) {
   std::optional<double> sum = 0.0;
   return values_per_round(run, [&](const RoundMetrics& round) {
     const std::optional<double> one = value(round);
@@ -41,17 +41,19 @@ PlotField::Values running_sums(const PlottedRun& run, const RoundValue& value) {
   });
 }
 
-PlotField round_field(const std::string& name, std::string label, PlotUnit unit, const RoundValue& value) {
+PlotField per_round_field(const std::string& name, std::string label, PlotUnit unit,
+                          const RoundValueGetter& value) {
   return {name, name, std::move(label), unit,
           [value](const PlottedRun& run) { return values_per_round(run, value); }};
 }
 
-PlotField summed_field(const std::string& name, std::string label, PlotUnit unit, const RoundValue& value) {
+PlotField cumulative_field(const std::string& name, std::string label, PlotUnit unit,
+                           const RoundValueGetter& value) {
   return {name, name, std::move(label), unit,
           [value](const PlottedRun& run) { return running_sums(run, value); }};
 }
 
-PlotField with_column(PlotField field, std::string column, std::string needs = {}) {
+PlotField with_metrics_column(PlotField field, std::string column, std::string needs = {}) {
   field.column = std::move(column);
   field.needs = std::move(needs);
   return field;
@@ -85,17 +87,20 @@ PlotField::Values cumulative_steps(const PlottedRun& run) {
 
 std::vector<PlotField> all_x_fields() {
   using enum PlotUnit;
-  return {round_field("round", "round", none, &RoundMetrics::round),
-          {"bytes", "bytes", "traffic", bytes, cumulative_traffic},
-          with_column(summed_field("bytes_up", "sent up", bytes, &RoundMetrics::bytes_up), "sent_up"),
-          round_field("epsilon", "epsilon", none, &RoundMetrics::epsilon),
-          with_column(round_field("time", "time", seconds, &RoundMetrics::time_s), "time_s"),
-          with_column(round_field("wall", "wall-clock time", seconds, &RoundMetrics::wall_s), "wall_s"),
-          with_column(summed_field("samples", "samples", none, &RoundMetrics::samples), "samples_so_far"),
-          {"steps", "steps", "steps per client", none, cumulative_steps,
-           "client.batch_size and data.clients above 0 in its config.ini"},
-          with_column(summed_field("energy", "modelled energy", joules, round_joules), "energy_so_far_j",
-                      "energy.modelled = true")};
+  return {
+      per_round_field("round", "round", none, &RoundMetrics::round),
+      {"bytes", "bytes", "traffic", bytes, cumulative_traffic},
+      with_metrics_column(cumulative_field("bytes_up", "sent up", bytes, &RoundMetrics::bytes_up), "sent_up"),
+      per_round_field("epsilon", "epsilon", none, &RoundMetrics::epsilon),
+      with_metrics_column(per_round_field("time", "time", seconds, &RoundMetrics::time_s), "time_s"),
+      with_metrics_column(per_round_field("wall", "wall-clock time", seconds, &RoundMetrics::wall_s),
+                          "wall_s"),
+      with_metrics_column(cumulative_field("samples", "samples", none, &RoundMetrics::samples),
+                          "samples_so_far"),
+      {"steps", "steps", "steps per client", none, cumulative_steps,
+       "client.batch_size and data.clients above 0 in its config.ini"},
+      with_metrics_column(cumulative_field("energy", "modelled energy", joules, round_joules),
+                          "energy_so_far_j", "energy.modelled = true")};
 }
 
 PlotUnit unit_of_metric(const Metric& metric) {
@@ -106,37 +111,37 @@ PlotUnit unit_of_metric(const Metric& metric) {
 std::vector<PlotField> all_y_fields() {
   using enum PlotUnit;
   std::vector<PlotField> fields{
-      round_field("test_accuracy", "test accuracy", percent, &RoundMetrics::test_accuracy)};
+      per_round_field("test_accuracy", "test accuracy", percent, &RoundMetrics::test_accuracy)};
   for (const Metric& metric : all_metrics()) {
     if (metric.name == "accuracy") continue;
-    fields.push_back(round_field(
+    fields.push_back(per_round_field(
         "test_" + std::string(metric.name), "test " + std::string(metric.label), unit_of_metric(metric),
         [member = metric.value](const RoundMetrics& round) { return measures_of(round).*member; }));
   }
   fields.insert(
       fields.end(),
-      {round_field("train_loss", "training loss", none, &RoundMetrics::train_loss),
-       round_field("epsilon", "epsilon", none, &RoundMetrics::epsilon),
-       round_field("clients", "clients per round", none, &RoundMetrics::clients),
-       round_field("dropped", "clients dropped per round", none, &RoundMetrics::dropped),
-       round_field("rejected", "updates rejected per round", none, &RoundMetrics::rejected),
-       round_field("bytes_up", "sent up per round", bytes, &RoundMetrics::bytes_up),
-       round_field("bytes_down", "sent down per round", bytes, &RoundMetrics::bytes_down),
-       round_field("bytes_control", "control traffic per round", bytes, &RoundMetrics::bytes_control),
-       round_field("staleness_mean", "mean staleness (rounds)", none, &RoundMetrics::staleness_mean),
-       round_field("staleness_max", "largest staleness (rounds)", none, &RoundMetrics::staleness_max),
-       round_field("samples", "samples per round", none, &RoundMetrics::samples),
-       round_field("consensus_distance", "distance from the mean model", none,
-                   &RoundMetrics::consensus_distance),
-       round_field("rss_mb", "resident memory (MB)", none, &RoundMetrics::rss_mb),
-       round_field("energy_j", "modelled energy per round", joules, round_joules),
-       round_field("learning_rate", "learning rate", none, &RoundMetrics::learning_rate)});
+      {per_round_field("train_loss", "training loss", none, &RoundMetrics::train_loss),
+       per_round_field("epsilon", "epsilon", none, &RoundMetrics::epsilon),
+       per_round_field("clients", "clients per round", none, &RoundMetrics::clients),
+       per_round_field("dropped", "clients dropped per round", none, &RoundMetrics::dropped),
+       per_round_field("rejected", "updates rejected per round", none, &RoundMetrics::rejected),
+       per_round_field("bytes_up", "sent up per round", bytes, &RoundMetrics::bytes_up),
+       per_round_field("bytes_down", "sent down per round", bytes, &RoundMetrics::bytes_down),
+       per_round_field("bytes_control", "control traffic per round", bytes, &RoundMetrics::bytes_control),
+       per_round_field("staleness_mean", "mean staleness (rounds)", none, &RoundMetrics::staleness_mean),
+       per_round_field("staleness_max", "largest staleness (rounds)", none, &RoundMetrics::staleness_max),
+       per_round_field("samples", "samples per round", none, &RoundMetrics::samples),
+       per_round_field("consensus_distance", "distance from the mean model", none,
+                       &RoundMetrics::consensus_distance),
+       per_round_field("rss_mb", "resident memory (MB)", none, &RoundMetrics::rss_mb),
+       per_round_field("energy_j", "modelled energy per round", joules, round_joules),
+       per_round_field("learning_rate", "learning rate", none, &RoundMetrics::learning_rate)});
   for (const ActivityName& activity : kActivities) {
-    fields.push_back(round_field(activity.field, std::string(activity.label) + " per round", seconds,
-                                 [part = activity.seconds](const RoundMetrics& round) {
-                                   return round.seconds ? std::optional((*round.seconds).*part)
-                                                        : std::nullopt;
-                                 }));
+    fields.push_back(per_round_field(activity.field, std::string(activity.label) + " per round", seconds,
+                                     [part = activity.seconds](const RoundMetrics& round) {
+                                       return round.seconds ? std::optional((*round.seconds).*part)
+                                                            : std::nullopt;
+                                     }));
   }
   return fields;
 }
@@ -199,11 +204,11 @@ PlotField y_field(const std::string& name, const std::string& key) {
   static const std::vector<PlotField> fields = all_y_fields();
   if (const bool is_of_test = name.starts_with(kOwnOfTest); is_of_test || name.starts_with(kOwnOfTraining)) {
     const std::string own = name.substr(name.find('.') + 1);
-    return round_field(name, (is_of_test ? "test " : "training ") + own, PlotUnit::none,
-                       [=](const RoundMetrics& round) {
-                         const NamedMetrics& named = is_of_test ? round.test_named : round.named;
-                         return named.contains(own) ? std::optional(named.at(own).mean()) : std::nullopt;
-                       });
+    return per_round_field(name, (is_of_test ? "test " : "training ") + own, PlotUnit::none,
+                           [=](const RoundMetrics& round) {
+                             const NamedMetrics& named = is_of_test ? round.test_named : round.named;
+                             return named.contains(own) ? std::optional(named.at(own).mean()) : std::nullopt;
+                           });
   }
   return find_plot_field(fields, name, key);
 }

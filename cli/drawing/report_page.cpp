@@ -1,4 +1,4 @@
-// All text goes into the page through html_text(), as content or as an attribute. The script reads it from
+// All text goes into the page through html_escaped(), as content or as an attribute. The script reads it from
 // there, so no user's text is ever part of a script.
 #include "cli/drawing/report_page.h"
 
@@ -19,7 +19,7 @@ namespace gossamer {
 namespace {
 
 std::string html_attribute(const std::string& name, const std::string& value) {
-  return ' ' + name + "=\"" + html_text(value) + '"';
+  return ' ' + name + "=\"" + html_escaped(value) + '"';
 }
 
 // Returns an HTML element. `content` is HTML; `attributes` is empty or begins with a blank.
@@ -31,7 +31,7 @@ std::string html_element(const std::string& tag, const std::string& content,
 // Returns an HTML element with the escaped text, or an empty string if the text is empty.
 std::string text_element(const std::string& tag, const std::string& text,
                          const std::string& attributes = {}) {
-  return text.empty() ? std::string() : html_element(tag, html_text(text), attributes) + '\n';
+  return text.empty() ? std::string() : html_element(tag, html_escaped(text), attributes) + '\n';
 }
 
 std::string format_chart_number(double value, int digits) {
@@ -44,7 +44,7 @@ std::string format_chart_number(double value, int digits) {
 std::string table_html(const ReportTable& table) {
   const auto row_html = [](const std::vector<std::string>& row, const char* tag) {
     std::string cells;
-    for (const std::string& cell : row) cells += html_element(tag, html_text(cell));
+    for (const std::string& cell : row) cells += html_element(tag, html_escaped(cell));
     return html_element("tr", cells) + '\n';
   };
   std::string rows;
@@ -66,9 +66,9 @@ std::string verdicts_html(const std::vector<VerdictRow>& verdicts) {
   if (verdicts.empty()) return {};
   std::string rows;
   for (const VerdictRow& row : verdicts) {
-    rows += html_element("tr", html_element("td", html_text(row.claim) + text_element("small", row.note)) +
-                                   html_element("td", html_text(row.paper)) +
-                                   html_element("td", html_text(row.measured)) +
+    rows += html_element("tr", html_element("td", html_escaped(row.claim) + text_element("small", row.note)) +
+                                   html_element("td", html_escaped(row.paper)) +
+                                   html_element("td", html_escaped(row.measured)) +
                                    html_element("td", verdict_badge(row.tone, row.verdict)));
   }
   return R"(<table class="verdicts"><thead><tr><th>Claim</th><th>Paper</th><th>Measured</th><th>Verdict</th>)"
@@ -111,7 +111,7 @@ std::string legend_html(const std::vector<std::string>& names) {
   for (std::size_t i = 0; i < names.size(); ++i) {
     const SeriesStyle look(i);
     buttons +=
-        html_element("button", html_element("span", html_text(names[i])),
+        html_element("button", html_element("span", html_escaped(names[i])),
                      R"( type="button" aria-pressed="true")" + html_attribute("data-colour", look.colour) +
                          html_attribute("data-dash", std::to_string(look.dash)) +
                          html_attribute("data-mark", std::to_string(look.mark)));
@@ -145,7 +145,7 @@ ReportTable differing_settings_table(const Figure& figure) {
   return table;
 }
 
-std::string sources_html(const Figure& figure) {
+std::string provenance_html(const Figure& figure) {
   std::string html;
   if (const ReportTable table = differing_settings_table(figure); !table.rows.empty())
     html += text_element("p", "The runs differ in these settings:") + table_html(table);
@@ -172,7 +172,7 @@ std::string figure_html(const Figure& figure) {
              "figure",
              text_element("figcaption", figure.title) + legend_html(figure.picture.legend) +
                  html_element("div", panels, R"( class="panels")" + html_attribute("style", columns)) +
-                 sources_html(figure)) +
+                 provenance_html(figure)) +
          '\n';
 }
 
@@ -242,7 +242,7 @@ void write_page(const ReportPage& report, const std::filesystem::path& out) {
 <meta http-equiv="Content-Security-Policy"
       content="default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; img-src data:">
 <link rel="icon" href="data:,">
-)" + html_element("title", html_text(report.title)) +
+)" + html_element("title", html_escaped(report.title)) +
                             html_element("style", std::string(page_files::style())) + "\n</head>\n<body>\n" +
                             html_element("main", body) + html_element("footer", credit) +
                             html_element("script", std::string(page_files::chart_library())) +

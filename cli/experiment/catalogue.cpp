@@ -24,7 +24,7 @@ std::vector<std::filesystem::path> files_with_extension(const std::filesystem::p
 
 }  // namespace
 
-std::vector<std::filesystem::path> included_experiments() {
+std::vector<std::filesystem::path> bundled_experiment_files() {
   const std::filesystem::path folder = program_path().parent_path();
   for (const std::filesystem::path& prefix : {folder, folder.parent_path()}) {
     std::error_code missing;
@@ -41,7 +41,7 @@ std::filesystem::path find_experiment(const std::string& word) {
     return word;
   if (std::filesystem::is_regular_file(word + ".experiment", ignored)) return word + ".experiment";
   std::vector<std::string> names;
-  for (const std::filesystem::path& file : included_experiments()) {
+  for (const std::filesystem::path& file : bundled_experiment_files()) {
     if (file.stem() == word) return file;
     names.push_back(file.stem().string());
   }
@@ -51,7 +51,7 @@ std::filesystem::path find_experiment(const std::string& word) {
 }
 
 void save_invocation(const Plan& plan, const std::filesystem::path& runs) {
-  const Request& request = plan.request;
+  const PlanOverrides& request = plan.request;
   make_folder(runs);
   write_atomically(runs / (plan.experiment.name() + ".last"),
                    "file = " + ini_value(std::filesystem::absolute(plan.experiment.file).string()) +

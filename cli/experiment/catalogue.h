@@ -10,14 +10,14 @@
 namespace gossamer::experiment {
 
 // Returns the included experiments, sorted by name. They lie beside the program, installed or built.
-std::vector<std::filesystem::path> included_experiments();
+std::vector<std::filesystem::path> bundled_experiment_files();
 
 // Returns the file for a path or an included experiment's name. Throws ConfigError with the nearest name.
 std::filesystem::path find_experiment(const std::string& word);
 
 struct Invocation {
   std::filesystem::path file;
-  Request request{};
+  PlanOverrides request{};
 };
 
 // Stores the flags of an experiment's last invocation in the folder `runs`. Throws RunError.

@@ -17,7 +17,7 @@ namespace {
 // Checks configurations. Loads each data set and model only once, since that takes most of a second.
 class ConfigurationChecker {
  public:
-  explicit ConfigurationChecker(const Store& store) : store_(store) {}
+  explicit ConfigurationChecker(const RunStore& store) : store_(store) {}
 
   void check(const Keys& keys) {
     Keys inputs = keys;
@@ -32,20 +32,20 @@ class ConfigurationChecker {
     const CommandLine line{
         .command = "simulate", .options = store_.options_of(keys), .extra = {}, .positional = {}};
     const Federation federation(line);
-    Loaded& loaded = loaded_[inputs];
+    LoadedDataFacts& loaded = loaded_[inputs];
     for (const char* key : {"data.clients", "data.partition", "model.name"})
       loaded.settled[key] = federation.options.raw(key);
     loaded.examples = static_cast<double>(federation.data->examples(0));
   }
 
  private:
-  struct Loaded {
+  struct LoadedDataFacts {
     Keys settled;  // the settings that the data has determined
     double examples = 0;
   };
 
   // Returns whether the settings resolve without loading. False is not final: the data may settle others.
-  bool resolves_without_loading(const Keys& keys, const Loaded& loaded) const {
+  bool resolves_without_loading(const Keys& keys, const LoadedDataFacts& loaded) const {
     try {
       Options options = store_.options_of(keys);
       for (const auto& [key, value] : loaded.settled) options.set_default(key, value);
@@ -56,11 +56,11 @@ class ConfigurationChecker {
     }
   }
 
-  const Store& store_;
-  std::map<Keys, Loaded> loaded_;
+  const RunStore& store_;
+  std::map<Keys, LoadedDataFacts> loaded_;
 };
 
-std::string download_name(const Cell& cell, const Options& options) {
+std::string dataset_to_download(const Cell& cell, const Options& options) {
   return cell.download.empty() ? options.text("data.dataset") : cell.download;
 }
 
@@ -68,7 +68,7 @@ std::string download_name(const Cell& cell, const Options& options) {
 std::string with_download_command(const std::string& error, const Cell& cell, const Options& options) {
   const std::size_t folder = error.find(" DIR downloads it");
   if (folder == std::string::npos) return error;
-  return error.substr(0, error.rfind(' ', folder - 1) + 1) + download_name(cell, options) + ' ' +
+  return error.substr(0, error.rfind(' ', folder - 1) + 1) + dataset_to_download(cell, options) + ' ' +
          data_path(options, options.text("data.dataset")).string() + " downloads it";
 }
 
@@ -88,7 +88,7 @@ void check_plan(const Plan& plan) {
   for (const Section& picture : plan.experiment.pictures) check_picture(plan, picture);
 }
 
-void with_cell_in_errors(const Plan& plan, const Sweep& sweep, const Cell& cell, const Store& store,
+void with_cell_in_errors(const Plan& plan, const Sweep& sweep, const Cell& cell, const RunStore& store,
                          const std::function<void()>& work) {
   const std::string place = plan.experiment.file.string() + ": " + cell_name(sweep, cell) + ": ";
   try {
@@ -100,7 +100,7 @@ void with_cell_in_errors(const Plan& plan, const Sweep& sweep, const Cell& cell,
   }
 }
 
-void check_configurations(const Plan& plan, Store& store, const std::function<bool()>& stop_requested) {
+void check_configurations(const Plan& plan, RunStore& store, const std::function<bool()>& stop_requested) {
   ConfigurationChecker checker(store);
   for (const Sweep& sweep : plan.sweeps) {
     for (const Cell& cell : sweep.cells) {
@@ -115,7 +115,7 @@ void check_configurations(const Plan& plan, Store& store, const std::function<bo
   }
 }
 
-void warn_of_other_data(const Plan& plan, const Store& store) {
+void warn_of_unexpected_test_size(const Plan& plan, const RunStore& store) {
   std::set<std::string> seen;
   for (const Sweep& sweep : plan.sweeps) {
     for (const Cell& cell : sweep.cells) {
@@ -129,7 +129,7 @@ void warn_of_other_data(const Plan& plan, const Store& store) {
         if (std::to_string(found) == cell.test_examples) return;
         log_warning(folder + " has " + std::to_string(found) + " test examples, but " +
                     plan.experiment.name() + " was written for the " + cell.test_examples +
-                    " of get_data.sh " + download_name(cell, options) + "; its results will differ");
+                    " of get_data.sh " + dataset_to_download(cell, options) + "; its results will differ");
       });
     }
   }

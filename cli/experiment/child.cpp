@@ -22,7 +22,8 @@ std::filesystem::path program_path() {
   return path;
 }
 
-Child::Child(std::vector<std::string> arguments, std::filesystem::path log) : log_(std::move(log)) {
+ChildProcess::ChildProcess(std::vector<std::string> arguments, std::filesystem::path log)
+    : log_(std::move(log)) {
   arguments.insert(arguments.begin(), program_path().string());
   std::vector<char*> words;
   words.reserve(arguments.size() + 1);
@@ -46,13 +47,13 @@ Child::Child(std::vector<std::string> arguments, std::filesystem::path log) : lo
   ::_exit(127);
 }
 
-Child::~Child() {
+ChildProcess::~ChildProcess() {
   stop();
   while (!exit_code_ && ::waitpid(process_, nullptr, 0) < 0 && errno == EINTR) {
   }
 }
 
-std::optional<int> Child::exit_code() {
+std::optional<int> ChildProcess::exit_code() {
   if (exit_code_) return exit_code_;
   int status = 0;
   const pid_t ended = ::waitpid(process_, &status, WNOHANG);
@@ -62,11 +63,11 @@ std::optional<int> Child::exit_code() {
   return exit_code_;
 }
 
-void Child::stop() {
+void ChildProcess::stop() {
   if (!exit_code() && !std::exchange(is_stopping_, true)) ::kill(process_, SIGTERM);
 }
 
-std::string Child::last_output_line() const {
+std::string ChildProcess::last_output_line() const {
   constexpr std::string_view kName = "gossamer: ";
   const std::vector<std::string> lines = split_and_trim(read_text(log_), "\n");
   if (lines.empty()) return {};

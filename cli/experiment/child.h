@@ -10,14 +10,14 @@
 namespace gossamer::experiment {
 
 // A child process that runs this program, and does not outlive its parent.
-class Child {
+class ChildProcess {
  public:
   // Starts the child, whose output goes into `log`. Throws RunError.
-  Child(std::vector<std::string> arguments, std::filesystem::path log);
+  ChildProcess(std::vector<std::string> arguments, std::filesystem::path log);
   // Stops the child and waits for it.
-  ~Child();
-  Child(const Child&) = delete;
-  Child& operator=(const Child&) = delete;
+  ~ChildProcess();
+  ChildProcess(const ChildProcess&) = delete;
+  ChildProcess& operator=(const ChildProcess&) = delete;
 
   // Returns the exit code without waiting; nothing while the child runs, and 128 + N after signal N.
   std::optional<int> exit_code();

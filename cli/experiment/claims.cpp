@@ -42,7 +42,7 @@ std::pair<std::string_view, std::string_view> read_relation(const Setting& expec
 }
 
 // Moves a factor such as "25 *" and an offset such as "+ 10%" into the claim, and returns the rest.
-std::string_view read_terms(const Setting& expect, std::string_view text, Claim& claim) {
+std::string_view read_factor_and_offset(const Setting& expect, std::string_view text, Claim& claim) {
   if (const std::size_t star = text.find('*'); star < text.find('(')) {
     const auto factor = parse_number_or_percent(text.substr(0, star));
     if (!factor || *factor <= 0) expect.refuse("expected a number above 0 before *");
@@ -59,7 +59,7 @@ std::string_view read_terms(const Setting& expect, std::string_view text, Claim&
   return text.substr(0, close + 1);
 }
 
-void check_possible(const Setting& expect, const Claim& claim, bool has_number) {
+void check_accuracy_bounds(const Setting& expect, const Claim& claim, bool has_number) {
   if (!claim.measure.is_percent()) return;
   if (std::abs(claim.offset) > 1 || claim.tolerance >= 1)
     expect.refuse("accuracies and their tolerances are at most 1, or 100%; write 0.97 or 97%");
@@ -68,7 +68,7 @@ void check_possible(const Setting& expect, const Claim& claim, bool has_number) 
 }
 
 // Returns the union of both groups' open coordinates, or nothing if they differ on an axis.
-std::optional<std::vector<Coordinate>> merge_coordinates(const Group& left, const Group& right) {
+std::optional<std::vector<Coordinate>> merge_coordinates(const CellGroup& left, const CellGroup& right) {
   std::vector<Coordinate> both = left.open;
   for (const Coordinate& coordinate : right.open) {
     const auto same = std::ranges::find(left.open, coordinate.axis, &Coordinate::axis);
@@ -97,11 +97,12 @@ void add_claims(const Plan& plan, const Section& section, std::vector<Claim>& cl
   const Setting& expect = *section.find("expect");
   Claim claim = read_common_claim_fields(plan, section);
   const auto [left_text, right_text] = read_relation(expect, claim);
-  const Selection left = select_cells(plan, expect, left_text);
+  const CellSelection left = select_cells(plan, expect, left_text);
   const auto number = parse_number_or_percent(right_text);
   if (number) claim.offset = *number;
-  const Selection right = number ? Selection{nullptr, Selection::Pick::each, {Group{}}}
-                                 : select_cells(plan, expect, read_terms(expect, right_text, claim));
+  const CellSelection right =
+      number ? CellSelection{nullptr, CellSelection::Pick::each, {CellGroup{}}}
+             : select_cells(plan, expect, read_factor_and_offset(expect, right_text, claim));
   if (const Setting* measure = section.find("measure")) {
     claim.measure = parse_measure_setting(*measure, measure->value);
   } else if (left.sweep != nullptr) {
@@ -109,13 +110,13 @@ void add_claims(const Plan& plan, const Section& section, std::vector<Claim>& cl
     if (right.sweep != nullptr && right.sweep->measures.front().text != claim.measure.text)
       expect.refuse("the two sweeps have different measures; expected a line measure = ...");
   }
-  if (left.sweep != nullptr) check_possible(expect, claim, number.has_value());
+  if (left.sweep != nullptr) check_accuracy_bounds(expect, claim, number.has_value());
   const std::size_t before = claims.size();
-  for (const Group& one : left.groups) {
-    for (const Group& other : right.groups) {
+  for (const CellGroup& one : left.groups) {
+    for (const CellGroup& other : right.groups) {
       const auto open = merge_coordinates(one, other);
       if (!open) continue;
-      if (plan.request.is_plain() && one.cells == other.cells && left.pick == right.pick)
+      if (plan.request.changes_nothing() && one.cells == other.cells && left.pick == right.pick)
         expect.refuse(cell_name(*left.sweep, *one.cells.front()) + " is compared with itself");
       if (claims.size() == kMostComparisons)
         expect.refuse("too many comparisons; name the values of more axes");
@@ -126,15 +127,17 @@ void add_claims(const Plan& plan, const Section& section, std::vector<Claim>& cl
     }
   }
   if (claims.size() > before) return;
-  if (plan.request.is_plain()) expect.refuse("the two sides have no value of their open axes in common");
+  if (plan.request.changes_nothing())
+    expect.refuse("the two sides have no value of their open axes in common");
   claims.push_back(claim);
 }
 
-std::optional<Sample> pick_sample(const Claim::Side& side, const Measure& measure, Store& store) {
-  const bool wants_low = (side.pick == Selection::Pick::best) == measure.lower_is_better();
-  std::optional<Sample> found;
+std::optional<SeedValues> best_or_worst_sample(const Claim::Side& side, const Measure& measure,
+                                               RunStore& store) {
+  const bool wants_low = (side.pick == CellSelection::Pick::best) == measure.lower_is_better();
+  std::optional<SeedValues> found;
   for (const Cell* cell : side.cells) {
-    std::optional<Sample> sample = sample_over_seeds(*cell, measure, store);
+    std::optional<SeedValues> sample = values_over_seeds(*cell, measure, store);
     if (!sample || std::isnan(sample->mean())) return sample;
     if (!found || (wants_low ? sample->mean() < found->mean() : sample->mean() > found->mean()))
       found = std::move(sample);
@@ -143,7 +146,7 @@ std::optional<Sample> pick_sample(const Claim::Side& side, const Measure& measur
 }
 
 // Judges a claim. `lead` is left minus right, NaN if both diverged; `bands` sums both standard deviations.
-Verdict::Kind judge_lead(const Claim& claim, double lead, double bands) {
+Verdict::Kind verdict_for_difference(const Claim& claim, double lead, double bands) {
   const double slack = claim.tolerance + kRounding;
   bool holds = false;
   switch (claim.relation) {
@@ -166,19 +169,20 @@ Verdict::Kind judge_lead(const Claim& claim, double lead, double bands) {
 }
 
 // Returns a text such as "59.20 ± 0.41% against 2 × 25.10 ± 0.30% + 1.00%".
-std::string comparison_text(const Claim& claim, const Sample& left, const std::optional<Sample>& right) {
+std::string comparison_text(const Claim& claim, const SeedValues& left,
+                            const std::optional<SeedValues>& right) {
   std::string text = to_text(left, claim.measure) + " against ";
-  if (!right) return text + to_text(Sample{{claim.offset}}, claim.measure);
+  if (!right) return text + to_text(SeedValues{{claim.offset}}, claim.measure);
   if (claim.factor != 1) text += shortest(claim.factor) + " × ";
   text += to_text(*right, claim.measure);
   if (claim.offset != 0)
-    text += (claim.offset < 0 ? " - " : " + ") + to_text(Sample{{std::abs(claim.offset)}}, claim.measure);
+    text += (claim.offset < 0 ? " - " : " + ") + to_text(SeedValues{{std::abs(claim.offset)}}, claim.measure);
   return text;
 }
 
 // Returns "final test accuracy: 99.00%; required: at least 97.53%". The bound includes tolerance and bands.
-std::string requirement_text(const Claim& claim, const Sample& left, const std::optional<Sample>& right,
-                             double bands) {
+std::string requirement_text(const Claim& claim, const SeedValues& left,
+                             const std::optional<SeedValues>& right, double bands) {
   constexpr int kMostMoreDigits = 3;
   constexpr std::array kWords{"above ", "below ", "at least ", "at most ", "from "};
   const Measure& measure = claim.measure;
@@ -192,7 +196,7 @@ std::string requirement_text(const Claim& claim, const Sample& left, const std::
   const double bound = adds ? target + margin : target - margin;
   // Rounding must not hide on which side of the bound the value lies.
   int more = 0;
-  const auto text_of = [&](double value) { return rounded_text(Sample{{value}}, measure, more); };
+  const auto text_of = [&](double value) { return rounded_text(SeedValues{{value}}, measure, more); };
   const auto looks_equal = [&](double value) {
     return std::abs(value - left.mean()) > kRounding && text_of(value) == text_of(left.mean());
   };
@@ -215,16 +219,16 @@ std::vector<Claim> claims_of(const Plan& plan) {
   return claims;
 }
 
-Verdict judge(const Claim& claim, Store& store) {
+Verdict judge(const Claim& claim, RunStore& store) {
   Verdict verdict{Verdict::Kind::not_run, claim.text, claim.section->text("paper")};
-  const std::optional<Sample> left = pick_sample(claim.left, claim.measure, store);
-  const std::optional<Sample> right = pick_sample(claim.right, claim.measure, store);
+  const std::optional<SeedValues> left = best_or_worst_sample(claim.left, claim.measure, store);
+  const std::optional<SeedValues> right = best_or_worst_sample(claim.right, claim.measure, store);
   if (!left || (!right && !claim.right.cells.empty())) return verdict;
   verdict.measured = comparison_text(claim, *left, right);
   const double lead = left->mean() - (right ? claim.factor * right->mean() : 0) - claim.offset;
   const double bands = left->deviation() + (right ? claim.factor * right->deviation() : 0);
   verdict.statement = requirement_text(claim, *left, right, bands);
-  verdict.kind = claim.is_judged ? judge_lead(claim, lead, bands) : Verdict::Kind::not_judged;
+  verdict.kind = claim.is_judged ? verdict_for_difference(claim, lead, bands) : Verdict::Kind::not_judged;
   if (const std::string cause = claim.section->text("known_to_fail");
       !cause.empty() && verdict.kind == Verdict::Kind::fails) {
     verdict.kind = Verdict::Kind::fails_as_known;

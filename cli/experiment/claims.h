@@ -14,7 +14,7 @@ enum class Relation { above, below, at_least, at_most, equal };
 // leaves axes unspecified gives one Claim per value of them.
 struct Claim {
   struct Side {
-    Selection::Pick pick = Selection::Pick::each;
+    CellSelection::Pick pick = CellSelection::Pick::each;
     std::vector<const Cell*> cells{};
   };
 
@@ -44,7 +44,7 @@ struct Verdict {
   std::string note{};
 };
 
-Verdict judge(const Claim& claim, Store& store);
+Verdict judge(const Claim& claim, RunStore& store);
 
 // Returns a verdict in words, such as "holds" or "fails (known)".
 std::string to_text(Verdict::Kind kind);

@@ -46,29 +46,29 @@ void refuse_flags(const CommandLine& line, std::initializer_list<const char*> fl
   }
 }
 
-Request request_from_flags(const CommandLine& line) {
+PlanOverrides request_from_flags(const CommandLine& line) {
   return {line.extra.contains("quick"), flag_value(line, "seeds"), flag_value(line, "only"),
           flag_value(line, "set")};
 }
 
-Store store_from_flags(const CommandLine& line) {
+RunStore store_from_flags(const CommandLine& line) {
   const std::string runs = flag_value(line, "runs");
   return {runs.empty() ? "runs/experiments" : runs, Options(full_schema())};
 }
 
 // Returns the invocation's plan. Checks the whole file, also the parts that the flags leave out.
-Plan checked_plan(const Invocation& invocation, Store& store) {
+Plan checked_plan(const Invocation& invocation, RunStore& store) {
   const Options defaults = store.options_of({});
   const Experiment experiment = read_experiment(invocation.file, defaults.schema());
   check_plan(make_plan(experiment, {}, defaults));
   Plan plan = make_plan(experiment, invocation.request, defaults);
   check_plan(plan);
-  project_data(plan, store);
+  project_data_by_pca(plan, store);
   return plan;
 }
 
 // Checks the configurations without warnings, which each run's own log will have.
-void check_quietly(const CommandLine& line, const Plan& plan, Store& store, StopSignal& stop) {
+void check_without_warnings(const CommandLine& line, const Plan& plan, RunStore& store, StopSignal& stop) {
   set_up_logging(-2);
   check_configurations(plan, store, [&] { return stop.requested(); });
   set_up_logging(line.verbosity);
@@ -83,8 +83,8 @@ int mpi_env_number(const char* open_mpi, const char* mpich, int otherwise) {
   return otherwise;
 }
 
-Workers workers_from_flags(const CommandLine& line, bool reports) {
-  Workers workers;
+WorkerSettings workers_from_flags(const CommandLine& line, bool reports) {
+  WorkerSettings workers;
   const int ranks = mpi_env_number("OMPI_COMM_WORLD_SIZE", "PMI_SIZE", 1);
   workers.ranks = std::max(1, ranks);
   workers.jobs = workers.cores = ranks > 1 ? 1 : usable_threads();
@@ -103,7 +103,7 @@ int list_experiments(const CommandLine& line) {
   if (line.positional.size() > 1)
     throw ConfigError("gossamer experiment list: unexpected word " + line.positional[1]);
   const Options defaults(full_schema());
-  const auto files = included_experiments();
+  const auto files = bundled_experiment_files();
   if (files.empty()) throw FileError("share/gossamer/experiments is missing beside the executable");
   ReportTable table{"", {"name", "data", "claims", "subject"}, {}};
   for (const std::filesystem::path& file : files) {
@@ -135,7 +135,7 @@ void write_report(const CommandLine& line, const ReportPage& report, const std::
             << (has_page ? "\n" : " (no index.html: this program was built without Chart.js)\n");
 }
 
-int report_verdicts(const CommandLine& line, const Plan& plan, Store& store) {
+int report_verdicts(const CommandLine& line, const Plan& plan, RunStore& store) {
   const std::vector<Verdict> verdicts = judge_claims(plan, store);
   std::cout << terminal_text(plan, verdicts, store) << std::flush;
   if (const std::string out = flag_value(line, "out"); !out.empty())
@@ -147,12 +147,12 @@ int run_experiment(const CommandLine& line, bool reports) {
   if (line.positional.size() != 2)
     throw ConfigError(
         "gossamer experiment run: expected one NAME or FILE; gossamer experiment list has the names");
-  const Workers workers = workers_from_flags(line, reports);
-  Store store = store_from_flags(line);
+  const WorkerSettings workers = workers_from_flags(line, reports);
+  RunStore store = store_from_flags(line);
   StopSignal stop;  // must be made before libtorch starts threads
   const Plan plan = checked_plan({find_experiment(line.positional[1]), request_from_flags(line)}, store);
-  check_quietly(line, plan, store, stop);
-  if (reports) warn_of_other_data(plan, store);
+  check_without_warnings(line, plan, store, stop);
+  if (reports) warn_of_unexpected_test_size(plan, store);
   if (line.extra.contains("plan") && !stop.requested()) {
     if (reports) print_backlog(backlog_of(plan, store));
     return 0;
@@ -161,7 +161,7 @@ int run_experiment(const CommandLine& line, bool reports) {
     if (const std::string out = flag_value(line, "out"); !out.empty()) make_folder(out);
     save_invocation(plan, store.root());
   }
-  if (run_missing(plan, store, workers, [&] { return stop.requested(); }))
+  if (execute_missing_runs(plan, store, workers, [&] { return stop.requested(); }))
     return reports ? report_verdicts(line, plan, store) : 0;
   if (reports) log_warning("interrupted; the same command resumes");
   return kInterrupted;
@@ -178,7 +178,7 @@ int run_on_any_rank(const CommandLine& line) {
   }
 }
 
-std::vector<Invocation> invocations_to_report(const CommandLine& line, const Store& store) {
+std::vector<Invocation> invocations_to_report(const CommandLine& line, const RunStore& store) {
   std::vector<Invocation> all;
   for (std::size_t i = 1; i < line.positional.size(); ++i)
     all.push_back({find_experiment(line.positional[i]), request_from_flags(line)});
@@ -202,7 +202,7 @@ int report_experiments(const CommandLine& line) {
   refuse_flags(line, {"jobs", "plan"}, "report");
   const std::filesystem::path out = flag_value(line, "out");
   if (out.empty()) throw ConfigError("gossamer experiment report: --out DIR is missing");
-  Store store = store_from_flags(line);
+  RunStore store = store_from_flags(line);
   ReportPage report{"Experiments", {}};
   for (const Invocation& invocation : invocations_to_report(line, store)) {
     const Plan plan = checked_plan(invocation, store);

@@ -13,7 +13,7 @@ namespace {
 constexpr std::chrono::hours kOtherRankProjects{1};
 
 // Projects the data unless that is done, and returns the file with the settings that read the result.
-std::filesystem::path ensure_projection(Keys source, const Directions& directions, Store& store) {
+std::filesystem::path ensure_pca_projection(Keys source, const PcaFlags& directions, RunStore& store) {
   std::erase_if(source, [](const auto& entry) {
     return !entry.first.starts_with("data.") && entry.first != "run.seed" &&
            entry.first != "privacy.insecure_seed";
@@ -34,8 +34,8 @@ std::filesystem::path ensure_projection(Keys source, const Directions& direction
   return file;
 }
 
-void project_cell(Cell& cell, const Directions& directions, Store& store) {
-  const std::filesystem::path file = ensure_projection(cell.keys, directions, store);
+void use_projected_data(Cell& cell, const PcaFlags& directions, RunStore& store) {
+  const std::filesystem::path file = ensure_pca_projection(cell.keys, directions, store);
   const auto change = [&](Keys& keys) {
     std::erase_if(keys, [](const auto& entry) {
       return entry.first.starts_with("data.") && entry.first != "data.validation_fraction";
@@ -50,11 +50,12 @@ void project_cell(Cell& cell, const Directions& directions, Store& store) {
 
 }  // namespace
 
-void project_data(Plan& plan, Store& store) {
+void project_data_by_pca(Plan& plan, RunStore& store) {
   for (Sweep& sweep : plan.sweeps) {
     for (Cell& cell : sweep.cells) {
       if (!cell.directions) continue;
-      with_cell_in_errors(plan, sweep, cell, store, [&] { project_cell(cell, *cell.directions, store); });
+      with_cell_in_errors(plan, sweep, cell, store,
+                          [&] { use_projected_data(cell, *cell.directions, store); });
     }
   }
 }

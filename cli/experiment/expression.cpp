@@ -27,7 +27,8 @@ std::size_t identifier_length(std::string_view text) {
 
 class Calculator {
  public:
-  Calculator(std::string_view text, const Lookup& lookup) : whole_(text), rest_(text), lookup_(lookup) {}
+  Calculator(std::string_view text, const VariableLookup& lookup)
+      : whole_(text), rest_(text), lookup_(lookup) {}
 
   double value() {
     if (whole_.size() > kLongestExpression) refuse("the expression is too long");
@@ -114,10 +115,10 @@ class Calculator {
 
   std::string_view whole_;
   std::string_view rest_;
-  const Lookup& lookup_;
+  const VariableLookup& lookup_;
 };
 
-std::string evaluate_braces(std::string_view inside, const Lookup& lookup) {
+std::string evaluate_braces(std::string_view inside, const VariableLookup& lookup) {
   if (!inside.empty() && identifier_length(inside) == inside.size()) return lookup(std::string(inside));
   const double value = Calculator(inside, lookup).value();
   // Write whole numbers in full, since integer settings refuse 1e+05.
@@ -128,7 +129,7 @@ std::string evaluate_braces(std::string_view inside, const Lookup& lookup) {
 
 }  // namespace
 
-std::string expand_braces(std::string_view text, const Lookup& lookup) {
+std::string expand_braces(std::string_view text, const VariableLookup& lookup) {
   std::string result;
   for (std::size_t open = text.find('{'); open != std::string_view::npos; open = text.find('{')) {
     const std::size_t close = text.find('}', open);

@@ -8,11 +8,11 @@
 namespace gossamer::experiment {
 
 // Returns the text of a variable, or throws ConfigError.
-using Lookup = std::function<std::string(const std::string& name)>;
+using VariableLookup = std::function<std::string(const std::string& name)>;
 
 // Replaces each {name} by that variable's text, and each {expression} by its value. An expression has
 // numbers, variables, + - * /, // (rounded down), parentheses, min(a, b) and max(a, b). Throws ConfigError.
-std::string expand_braces(std::string_view text, const Lookup& lookup);
+std::string expand_braces(std::string_view text, const VariableLookup& lookup);
 
 // Returns the words between a text's braces that could be variables.
 std::vector<std::string> names_in_braces(std::string_view text);

@@ -81,8 +81,8 @@ void add_entry(Experiment& experiment, const IniEntry& entry, const OptionSchema
 }
 
 // Checks that a section of a picture or claim has only `known` lines, and all `required` ones.
-void check_lines(const Section& section, const std::vector<std::string>& known,
-                 std::initializer_list<const char*> required) {
+void check_section_entries(const Section& section, const std::vector<std::string>& known,
+                           std::initializer_list<const char*> required) {
   for (const Setting& setting : section.settings) {
     if (setting.kind != Setting::Kind::plain || !is_among(known, setting.name))
       setting.refuse("unknown in a " + section.kind + "; " + expected_one_of(setting.name, known));
@@ -94,8 +94,8 @@ void check_lines(const Section& section, const std::vector<std::string>& known,
   }
 }
 
-void check_name(const Setting& setting, const Experiment& experiment, const OptionSchema& schema) {
-  if (!setting.is_key()) {
+void check_setting_name(const Setting& setting, const Experiment& experiment, const OptionSchema& schema) {
+  if (!setting.is_run_setting()) {
     if (setting.kind == Setting::Kind::search)
       setting.refuse("expected a setting to search, such as search.client.lr");
     if (!is_among(experiment.variables, setting.name))
@@ -110,14 +110,14 @@ void check_name(const Setting& setting, const Experiment& experiment, const Opti
     setting.refuse("the experiment decides this; --runs names the folder, and seeds = N the number of seeds");
 }
 
-void check_names(Experiment& experiment, const OptionSchema& schema) {
+void check_all_setting_names(Experiment& experiment, const OptionSchema& schema) {
   std::vector<const Section*> layers{&experiment.base, &experiment.quick};
   for (const Section& section : experiment.choices) layers.push_back(&section);
   for (const Section& section : experiment.sweeps) layers.push_back(&section);
   std::vector<std::string> defined;
   for (const Section* layer : layers) {
     for (const Setting& setting : layer->settings) {
-      if (!setting.is_key()) defined.push_back(setting.name);
+      if (!setting.is_run_setting()) defined.push_back(setting.name);
       for (std::string& name : names_in_braces(setting.value))
         experiment.in_braces.push_back(std::move(name));
     }
@@ -141,7 +141,7 @@ void check_names(Experiment& experiment, const OptionSchema& schema) {
     const bool is_quick = layer == &experiment.quick;
     for (const Setting& setting : layer->settings) {
       if (is_quick && (setting.name == "only" || setting.name == "claims")) continue;
-      check_name(setting, experiment, schema);
+      check_setting_name(setting, experiment, schema);
       if (setting.kind == Setting::Kind::each && !is_quick && layer->kind != "sweep")
         setting.refuse("expected under [sweep.NAME]");
     }
@@ -173,11 +173,12 @@ Experiment parse_experiment(std::string_view text, const std::filesystem::path& 
                             const OptionSchema& schema) {
   Experiment experiment{file};
   for (const IniEntry& entry : parse_ini(text, file.string())) add_entry(experiment, entry, schema);
-  check_names(experiment, schema);
+  check_all_setting_names(experiment, schema);
   for (const Section& picture : experiment.pictures)
-    check_lines(picture, {"title", "of", "x", "y", "log", "panels"}, {"of"});
+    check_section_entries(picture, {"title", "of", "x", "y", "log", "panels"}, {"of"});
   for (const Section& claim : experiment.claims)
-    check_lines(claim, {"text", "paper", "measure", "expect", "tolerance", "known_to_fail"}, {"expect"});
+    check_section_entries(claim, {"text", "paper", "measure", "expect", "tolerance", "known_to_fail"},
+                          {"expect"});
   if (experiment.sweeps.empty())
     throw ConfigError(file.string() +
                       ": no sweep; expected a section [sweep.NAME] with a line such as "
@@ -211,7 +212,7 @@ std::vector<Setting> parse_settings(std::string_view text, const Experiment& exp
   for (const std::string& pair : pairs) {
     const std::size_t equals = pair.find('=');
     settings.push_back(make_setting(pair.substr(0, equals), pair.substr(equals + 1), "--set "));
-    check_name(settings.back(), experiment, schema);
+    check_setting_name(settings.back(), experiment, schema);
   }
   return settings;
 }

@@ -15,11 +15,11 @@ namespace {
 
 constexpr double kNotMeasured = std::numeric_limits<double>::quiet_NaN();
 
-bool is_score(const std::string& field) {
+bool is_test_score(const std::string& field) {
   return field.starts_with("test_") && field != "test_loss" && field != "test_rmse" && field != "test_mae";
 }
 
-void read_bound(Measure& measure, const std::string& clock, const std::string& bound) {
+void parse_clock_bound(Measure& measure, const std::string& clock, const std::string& bound) {
   const std::vector<std::string> clocks{"round", "time", "bytes", "bytes_up", "samples"};
   if (std::ranges::find(clocks, clock) == clocks.end())
     throw ConfigError(clock + ": " + expected_one_of(clock, clocks));
@@ -35,7 +35,7 @@ std::vector<double> history_column(const History& history, const std::string& fi
 }
 
 // Returns the value of `clock` (rounds, time, bytes or samples so far) at the end of each round.
-std::vector<double> clock_per_round(const History& history, const std::string& clock) {
+std::vector<double> cumulative_cost_by_round(const History& history, const std::string& clock) {
   if (clock == "round" || clock == "time") return history_column(history, clock == "time" ? "time_s" : clock);
   std::vector<double> counts = history_column(history, clock == "bytes" ? "bytes_up" : clock);
   if (clock == "bytes" && !history.between_peers) {
@@ -47,8 +47,8 @@ std::vector<double> clock_per_round(const History& history, const std::string& c
 }
 
 // Returns when the best accuracy so far reaches the bound, interpolated linearly as by McMahan et al.
-double clock_at_target(const Measure& measure, const std::vector<double>& accuracy,
-                       const std::vector<double>& clock) {
+double cost_to_reach_accuracy(const Measure& measure, const std::vector<double>& accuracy,
+                              const std::vector<double>& clock) {
   double best = kNotMeasured;
   double since = 0;
   for (std::size_t i = 0; i < accuracy.size() && i < clock.size(); ++i) {
@@ -64,7 +64,7 @@ double clock_at_target(const Measure& measure, const std::vector<double>& accura
 
 }  // namespace
 
-bool Measure::lower_is_better() const { return kind == Kind::needed || !is_score(field); }
+bool Measure::lower_is_better() const { return kind == Kind::needed || !is_test_score(field); }
 
 bool Measure::is_percent() const {
   return kind != Kind::needed && kind != Kind::total && field.ends_with("accuracy");
@@ -79,7 +79,7 @@ Measure parse_measure(const std::string& text) {
   Measure measure{text};
   if (words.size() == 3 && words[1] == "to") {
     measure.kind = Measure::Kind::needed;
-    read_bound(measure, words[0], words[2]);
+    parse_clock_bound(measure, words[0], words[2]);
     if (measure.bound > 1) throw ConfigError(words[2] + ": expected an accuracy, such as 0.97 or 97%");
     return measure;
   }
@@ -93,7 +93,7 @@ Measure parse_measure(const std::string& text) {
         "expected final, best, mean or total and a field of metrics.jsonl, or such as time to 97%");
   measure.kind = kinds.at(words[0]);
   measure.field = words[1];
-  if (is_bounded) read_bound(measure, words[3], words[4]);
+  if (is_bounded) parse_clock_bound(measure, words[3], words[4]);
   return measure;
 }
 
@@ -119,8 +119,8 @@ History read_history(const std::filesystem::path& metrics_file) {
 double measure_value(const Measure& measure, const History& history) {
   const std::vector<double> column = history_column(history, measure.field);
   if (column.empty()) return history.diverged ? measure.worst() : kNotMeasured;
-  const std::vector<double> clock = clock_per_round(history, measure.clock);
-  if (measure.kind == Measure::Kind::needed) return clock_at_target(measure, column, clock);
+  const std::vector<double> clock = cumulative_cost_by_round(history, measure.clock);
+  if (measure.kind == Measure::Kind::needed) return cost_to_reach_accuracy(measure, column, clock);
   if (history.diverged && measure.kind != Measure::Kind::best) return measure.worst();
   std::vector<double> values;
   for (std::size_t i = 0; i < column.size(); ++i) {

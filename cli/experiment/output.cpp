@@ -14,7 +14,7 @@
 namespace gossamer::experiment {
 namespace {
 
-std::vector<ReportTable> result_tables(const Plan& plan, Store& store) {
+std::vector<ReportTable> result_tables(const Plan& plan, RunStore& store) {
   std::vector<ReportTable> tables;
   for (const Sweep& sweep : plan.sweeps) {
     tables.push_back(sweep_table(sweep, store));
@@ -42,7 +42,7 @@ ReportTable points_table(const Picture& picture) {
   return table;
 }
 
-void add_pictures(const Plan& plan, Store& store, const std::filesystem::path& folder,
+void add_pictures(const Plan& plan, RunStore& store, const std::filesystem::path& folder,
                   ReportSection& section) {
   for (const Section& picture : plan.experiment.pictures) {
     const std::string stem = (folder / picture.name).string();
@@ -70,16 +70,16 @@ VerdictRow verdict_row(const Verdict& verdict) {
 
 }  // namespace
 
-std::vector<Verdict> judge_claims(const Plan& plan, Store& store) {
+std::vector<Verdict> judge_claims(const Plan& plan, RunStore& store) {
   std::vector<Verdict> verdicts;
   for (const Claim& claim : claims_of(plan)) verdicts.push_back(judge(claim, store));
   return verdicts;
 }
 
 std::string command_for_plan(const Plan& plan) {
-  const Request& request = plan.request;
+  const PlanOverrides& request = plan.request;
   const bool is_included =
-      std::ranges::any_of(included_experiments(), [&](const std::filesystem::path& file) {
+      std::ranges::any_of(bundled_experiment_files(), [&](const std::filesystem::path& file) {
         std::error_code ignored;
         return std::filesystem::equivalent(file, plan.experiment.file, ignored);
       });
@@ -90,7 +90,7 @@ std::string command_for_plan(const Plan& plan) {
          (request.set.empty() ? "" : " --set \"" + request.set + "\"");
 }
 
-std::string terminal_text(const Plan& plan, const std::vector<Verdict>& verdicts, Store& store) {
+std::string terminal_text(const Plan& plan, const std::vector<Verdict>& verdicts, RunStore& store) {
   std::vector<std::string> blocks;
   for (const ReportTable& table : result_tables(plan, store))
     blocks.push_back(printable(table.title) + '\n' + as_terminal_text(table));
@@ -104,7 +104,7 @@ std::string terminal_text(const Plan& plan, const std::vector<Verdict>& verdicts
   return joined(blocks, "\n");
 }
 
-ReportSection write_results(const Plan& plan, Store& store, const std::filesystem::path& folder) {
+ReportSection write_results(const Plan& plan, RunStore& store, const std::filesystem::path& folder) {
   make_folder(folder);
   const Section& base = plan.experiment.base;
   ReportSection section{base.find("title") != nullptr ? base.text("title") : plan.experiment.name(),

@@ -13,7 +13,7 @@ namespace {
 
 // A parsed [picture]: curves over the course of runs, or one measure against an axis of their sweep.
 struct PictureSpec {
-  Selection selection;
+  CellSelection selection;
   Axes axes{};
   std::optional<Measure> measure{};
   std::string panels{};  // the axis with a panel per value, or empty
@@ -29,7 +29,7 @@ std::string setting_location(const Section& picture, const std::string& name) {
 PictureSpec picture_spec_of(const Plan& plan, const Section& picture) {
   const Setting& of = *picture.find("of");
   PictureSpec drawing{select_cells(plan, of, of.value)};
-  if (drawing.selection.pick != Selection::Pick::each) of.refuse("best and worst are for claims");
+  if (drawing.selection.pick != CellSelection::Pick::each) of.refuse("best and worst are for claims");
   if (const Setting* log = picture.find("log")) {
     if (log->value != "true" && log->value != "false") log->refuse("expected true or false");
     drawing.axes.log_x = log->value == "true";
@@ -38,10 +38,10 @@ PictureSpec picture_spec_of(const Plan& plan, const Section& picture) {
   if (sweep == nullptr) return drawing;
   if (const auto x = split_and_trim(picture.text("x")); !x.empty()) drawing.axes.x = x;
   const Setting* panels = picture.find("panels");
-  if (panels != nullptr && sweep->cells.front().on(panels->value) == nullptr)
+  if (panels != nullptr && sweep->cells.front().coordinate_on(panels->value) == nullptr)
     panels->refuse("expected an axis of the sweep " + sweep->name);
   drawing.panels = picture.text("panels");
-  if (drawing.axes.x.size() > 1 || sweep->cells.front().on(drawing.axes.x.front()) == nullptr) {
+  if (drawing.axes.x.size() > 1 || sweep->cells.front().coordinate_on(drawing.axes.x.front()) == nullptr) {
     drawing.axes.y = split_and_trim(picture.text("y"));
     check_axes(drawing.axes, setting_location(picture, "x"), setting_location(picture, "y"));
     return drawing;
@@ -51,7 +51,7 @@ PictureSpec picture_spec_of(const Plan& plan, const Section& picture) {
   drawing.measure = y == nullptr ? sweep->measures.front() : parse_measure_setting(*y, y->value);
   if (y != nullptr) check_field(*drawing.measure, setting_location(picture, "y"));
   for (const Cell& cell : sweep->cells) {
-    const std::string& value = cell.on(drawing.axes.x.front())->value;
+    const std::string& value = cell.coordinate_on(drawing.axes.x.front())->value;
     const auto number = parse_number_or_percent(value);
     if (!number || (drawing.axes.log_x && *number <= 0))
       of.refuse(value + " cannot be drawn on the x axis; expected numbers, above 0 with log = true");
@@ -59,33 +59,34 @@ PictureSpec picture_spec_of(const Plan& plan, const Section& picture) {
   return drawing;
 }
 
-std::vector<std::filesystem::path> finished_run_folders(const Cell& cell, Store& store) {
+std::vector<std::filesystem::path> finished_run_folders(const Cell& cell, RunStore& store) {
   std::vector<std::filesystem::path> folders;
   for (const Keys& run : finished_runs(cell, store)) folders.push_back(store.folder_of(run));
   return folders;
 }
 
 // Returns a series' name for the legend, without axes on which all drawn cells agree, as after --quick.
-std::string series_name(const Plan& plan, const Selection& selection, std::vector<Coordinate> open,
+std::string series_name(const Plan& plan, const CellSelection& selection, std::vector<Coordinate> open,
                         const std::string& drawn_axis) {
   std::erase_if(open, [&](const Coordinate& coordinate) {
-    return coordinate.axis == drawn_axis || std::ranges::all_of(selection.groups, [&](const Group& group) {
-             return group.cells.front()->on(coordinate.axis)->value == coordinate.value;
+    return coordinate.axis == drawn_axis ||
+           std::ranges::all_of(selection.groups, [&](const CellGroup& group) {
+             return group.cells.front()->coordinate_on(coordinate.axis)->value == coordinate.value;
            });
   });
   return open.empty() ? selection.sweep->title : coordinates_label(open, plan.experiment);
 }
 
 std::optional<Figure> curves_figure(const Plan& plan, const PictureSpec& drawing, const std::string& title,
-                                    Store& store) {
+                                    RunStore& store) {
   std::vector<RunSeries> series;
-  for (const Group& group : drawing.selection.groups) {
+  for (const CellGroup& group : drawing.selection.groups) {
     auto folders = finished_run_folders(*group.cells.front(), store);
     // A run can diverge before its first round is over.
     std::erase_if(folders,
                   [](const auto& folder) { return read_metrics(RunFolder(folder).metrics()).empty(); });
     if (folders.empty()) continue;
-    const Coordinate* panel = group.cells.front()->on(drawing.panels);
+    const Coordinate* panel = group.cells.front()->coordinate_on(drawing.panels);
     series.push_back({series_name(plan, drawing.selection, group.open, drawing.panels), std::move(folders),
                       panel == nullptr ? "" : coordinates_label({*panel}, plan.experiment)});
   }
@@ -94,17 +95,18 @@ std::optional<Figure> curves_figure(const Plan& plan, const PictureSpec& drawing
 }
 
 std::optional<Figure> sweep_axis_figure(const Plan& plan, const PictureSpec& drawing, const Measure& measure,
-                                        const std::string& title, Store& store) {
+                                        const std::string& title, RunStore& store) {
   const std::string& axis = drawing.axes.x.front();
   std::vector<SweepSeries> series;
-  for (const Group& group : drawing.selection.groups) {
+  for (const CellGroup& group : drawing.selection.groups) {
     const Cell& cell = *group.cells.front();
-    const auto sample = sample_over_seeds(cell, measure, store);
+    const auto sample = values_over_seeds(cell, measure, store);
     if (!sample) continue;
     const std::string name = series_name(plan, drawing.selection, group.open, axis);
     const auto known = std::ranges::find(series, name, &SweepSeries::name);
     SweepSeries& one = known != series.end() ? *known : series.emplace_back(SweepSeries{name, {}});
-    one.points.push_back({parse_number_or_percent(cell.on(axis)->value).value_or(0), sample->values});
+    one.points.push_back(
+        {parse_number_or_percent(cell.coordinate_on(axis)->value).value_or(0), sample->values});
     for (auto& folder : finished_run_folders(cell, store)) one.runs.push_back(std::move(folder));
   }
   if (series.empty()) return std::nullopt;
@@ -118,7 +120,7 @@ std::optional<Figure> sweep_axis_figure(const Plan& plan, const PictureSpec& dra
 
 void check_picture(const Plan& plan, const Section& picture) { picture_spec_of(plan, picture); }
 
-std::optional<Figure> figure_of(const Plan& plan, const Section& picture, Store& store) {
+std::optional<Figure> figure_of(const Plan& plan, const Section& picture, RunStore& store) {
   const PictureSpec drawing = picture_spec_of(plan, picture);
   const std::string title = picture.find("title") != nullptr ? picture.text("title") : picture.name;
   return drawing.measure ? sweep_axis_figure(plan, drawing, *drawing.measure, title, store)

@@ -11,7 +11,7 @@ namespace gossamer::experiment {
 void check_picture(const Plan& plan, const Section& picture);
 
 // Returns the picture's figure of the finished cells, or nothing if there are none.
-std::optional<Figure> figure_of(const Plan& plan, const Section& picture, Store& store);
+std::optional<Figure> figure_of(const Plan& plan, const Section& picture, RunStore& store);
 
 // Throws ConfigError, beginning with `place`, if no run records the measure's field.
 void check_field(const Measure& measure, const std::string& place);

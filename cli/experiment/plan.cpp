@@ -21,16 +21,16 @@ constexpr const char* kHeldOutKey = "data.validation_fraction";
 constexpr const char* kHeldOutShare = "0.1";
 
 // An error whose message already names file and line.
-class PlacedError : public ConfigError {
+class ErrorWithLocation : public ConfigError {
  public:
   using ConfigError::ConfigError;
 };
 
 // The settings in force for one cell.
-class Scope {
+class CellScope {
  public:
   // Later entries of `fixed` override earlier ones, and all of them override choices and the base.
-  Scope(const Experiment& experiment, const std::vector<Setting>& fixed) {
+  CellScope(const Experiment& experiment, const std::vector<Setting>& fixed) {
     // Repeat until nothing changes, since a choice may set the variable of another choice.
     std::vector<const Section*> applied;
     for (std::size_t pass = 0;; ++pass) {
@@ -66,10 +66,10 @@ class Scope {
           expand_braces(setting.value, [this](const std::string& other) { return variable(other); });
       open_.erase(name);
       return values_[name] = std::move(value);
-    } catch (const PlacedError&) {
+    } catch (const ErrorWithLocation&) {
       throw;
     } catch (const ConfigError& error) {
-      throw PlacedError(setting.place + ": " + error.what());
+      throw ErrorWithLocation(setting.place + ": " + error.what());
     }
   }
 
@@ -98,7 +98,7 @@ class Scope {
     if (values_.contains(name) || settings_.contains(name)) return text(name);
     std::vector<std::string> known;
     for (const auto& [other, setting] : settings_) {
-      if (!setting.is_key()) known.push_back(other);
+      if (!setting.is_run_setting()) known.push_back(other);
     }
     throw ConfigError("the variable " + name + " is not set; " + expected_one_of(name, known));
   }
@@ -115,12 +115,12 @@ std::int64_t seed_count(const Setting& setting, const std::string& text) {
   return static_cast<std::int64_t>(*count);
 }
 
-std::optional<Directions> read_pca_directions(Scope& scope) {
+std::optional<PcaFlags> read_pca_directions(CellScope& scope) {
   const Setting* count = scope.find("directions");
   const Setting* noise = scope.find("directions_noise");
   if (count == nullptr && noise != nullptr) noise->refuse("the variable directions is not set");
   if (count == nullptr) return std::nullopt;
-  Directions directions{scope.text("directions"), noise == nullptr ? "0" : scope.text("directions_noise")};
+  PcaFlags directions{scope.text("directions"), noise == nullptr ? "0" : scope.text("directions_noise")};
   const double number = parse_number_or_percent(directions.count).value_or(0);
   if (number < 1 || directions.count.find_first_not_of("0123456789") != std::string::npos)
     count->refuse("expected an integer above 0");
@@ -143,7 +143,7 @@ class SweepPlanner {
   }
 
   Sweep plan() {
-    Scope scope(experiment_, settings_without_axes());
+    CellScope scope(experiment_, settings_without_axes());
     Sweep sweep{section_.name, section_.text("title")};
     if (sweep.title.empty()) sweep.title = sweep.name;
     if (const Setting* measures = scope.find("measures")) {
@@ -194,7 +194,7 @@ class SweepPlanner {
   std::vector<Cell> expand_cells_by_axis(const std::vector<Cell>& cells, const Setting& axis) const {
     std::vector<Setting> settings = settings_without_axes();
     settings.push_back(axis);
-    const std::vector<std::string> values = Scope(experiment_, settings).list(axis.name);
+    const std::vector<std::string> values = CellScope(experiment_, settings).list(axis.name);
     if (cells.size() * values.size() > kMostCells)
       axis.refuse("a sweep may have " + std::to_string(kMostCells) + " configurations");
     std::vector<Cell> result;
@@ -214,7 +214,7 @@ class SweepPlanner {
   std::vector<Setting> cell_settings(const Cell& cell) const {
     std::vector<Setting> settings = fixed_;
     for (Setting& setting : settings) {
-      if (setting.kind == Setting::Kind::each) setting.value = cell.on(setting.name)->value;
+      if (setting.kind == Setting::Kind::each) setting.value = cell.coordinate_on(setting.name)->value;
     }
     return settings;
   }
@@ -231,7 +231,7 @@ class SweepPlanner {
   }
 
   // Refuses a variable's value that has no section, which would silently train the base configuration.
-  void check_choice(Scope& scope, const Setting& setting) const {
+  void check_choice_has_section(CellScope& scope, const Setting& setting) const {
     if (std::ranges::count(experiment_.in_braces, setting.name) > 0) return;
     std::vector<std::string> known;
     for (const Section& choice : experiment_.choices) {
@@ -245,13 +245,13 @@ class SweepPlanner {
   }
 
   // Returns a cell's settings. `searched` gets the line of the setting that is searched, if there is one.
-  Keys run_settings_in_scope(Scope& scope, const Setting*& searched) {
+  Keys run_settings_in_scope(CellScope& scope, const Setting*& searched) {
     Keys keys{{"run.seed", "1"}};
     for (const auto& [name, setting] : scope.settings()) {
-      if (!setting.is_key()) check_choice(scope, setting);
+      if (!setting.is_run_setting()) check_choice_has_section(scope, setting);
     }
     for (const auto& [name, setting] : scope.settings()) {
-      if (!setting.is_key()) continue;
+      if (!setting.is_run_setting()) continue;
       const std::vector<std::string> values = setting.kind == Setting::Kind::search
                                                   ? scope.list(name)
                                                   : std::vector<std::string>{scope.text(name)};
@@ -266,7 +266,7 @@ class SweepPlanner {
 
   void complete_cell(Cell& cell, const Measure& first_measure) {
     std::vector<Setting> settings = cell_settings(cell);
-    Scope scope(experiment_, settings);
+    CellScope scope(experiment_, settings);
     const Setting* searched = nullptr;
     cell.keys = run_settings_in_scope(scope, searched);
     if (const Setting* seeds = scope.find("seeds")) cell.seeds = seed_count(*seeds, scope.text("seeds"));
@@ -279,8 +279,8 @@ class SweepPlanner {
     if (searched == nullptr) return;
 
     const Setting* by = scope.find("search_by");
-    Search search{searched->name,
-                  by == nullptr ? first_measure : parse_measure_setting(*by, scope.text("search_by"))};
+    SettingSearch search{searched->name,
+                         by == nullptr ? first_measure : parse_measure_setting(*by, scope.text("search_by"))};
     if (const Setting* at = scope.find("search_at")) {
       for (const std::string& pair : split_and_trim(scope.text("search_at"), ",")) {
         const std::vector<std::string> sides = split_and_trim(pair, "=");
@@ -289,7 +289,7 @@ class SweepPlanner {
         settings.push_back({sides[0], sides[1], Setting::Kind::plain, at->place});
       }
     }
-    Scope trial_scope(experiment_, settings);
+    CellScope trial_scope(experiment_, settings);
     const Setting* ignored = nullptr;
     Keys trial = run_settings_in_scope(trial_scope, ignored);
     Setting share{kHeldOutKey, kHeldOutShare, Setting::Kind::plain, searched->place};
@@ -325,7 +325,7 @@ std::vector<std::string> read_section_names(const Setting& list, const std::vect
 
 }  // namespace
 
-const Coordinate* Cell::on(const std::string& axis) const {
+const Coordinate* Cell::coordinate_on(const std::string& axis) const {
   const auto found = std::ranges::find(coordinates, axis, &Coordinate::axis);
   return found == coordinates.end() ? nullptr : &*found;
 }
@@ -338,7 +338,7 @@ Measure parse_measure_setting(const Setting& setting, const std::string& text) {
   }
 }
 
-Plan make_plan(const Experiment& experiment, const Request& request, const Options& defaults) {
+Plan make_plan(const Experiment& experiment, const PlanOverrides& request, const Options& defaults) {
   std::vector<Setting> changes;
   std::vector<std::string> only;
   for (const Setting& setting : experiment.quick.settings) {

@@ -16,13 +16,13 @@ namespace gossamer::experiment {
 using Keys = std::map<std::string, std::string>;
 
 // The flags that change an experiment.
-struct Request {
+struct PlanOverrides {
   bool quick = false;
   std::string seeds{};
   std::string only{};
   std::string set{};
 
-  bool is_plain() const { return !quick && seeds.empty() && only.empty() && set.empty(); }
+  bool changes_nothing() const { return !quick && seeds.empty() && only.empty() && set.empty(); }
 };
 
 // A cell's place on one axis of its sweep.
@@ -33,14 +33,14 @@ struct Coordinate {
 };
 
 // A search for the best value of one setting: a trial run per value, on held-out training examples.
-struct Search {
+struct SettingSearch {
   std::string key;
   Measure by;
   std::vector<Keys> trials{};
 };
 
 // The flags of `gossamer pca`.
-struct Directions {
+struct PcaFlags {
   std::string count;
   std::string noise;
 };
@@ -49,14 +49,14 @@ struct Directions {
 struct Cell {
   std::vector<Coordinate> coordinates{};
   Keys keys{};  // the settings, with the first seed and a search's first value
-  std::optional<Search> search{};
+  std::optional<SettingSearch> search{};
   std::int64_t seeds = 1;
-  std::optional<Directions> directions{};
+  std::optional<PcaFlags> directions{};
   std::string download{};       // the data's name in get_data.sh, if it is not data.dataset
   std::string test_examples{};  // the test set's size in the data that was intended; empty for any
 
   // Returns the cell's coordinate on an axis, or null if the sweep has no such axis.
-  const Coordinate* on(const std::string& axis) const;
+  const Coordinate* coordinate_on(const std::string& axis) const;
 };
 
 struct Sweep {
@@ -69,12 +69,12 @@ struct Sweep {
 
 struct Plan {
   Experiment experiment;
-  Request request;
+  PlanOverrides request;
   std::vector<Sweep> sweeps{};
 };
 
 // Expands all sweeps. `defaults` is a configuration with nothing set. Throws ConfigError with file and line.
-Plan make_plan(const Experiment& experiment, const Request& request, const Options& defaults);
+Plan make_plan(const Experiment& experiment, const PlanOverrides& request, const Options& defaults);
 
 // Returns a name such as "undivided(method=easgd, tau=4)".
 std::string cell_name(const Sweep& sweep, const Cell& cell);

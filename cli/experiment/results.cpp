@@ -13,7 +13,7 @@
 namespace gossamer::experiment {
 namespace {
 
-struct Notation {
+struct NumberFormat {
   double scale = 1;
   int decimals = 0;
   std::string unit{};
@@ -30,16 +30,16 @@ int decimals_for_digits(int digits, double value) {
   return std::clamp(digits - 1 - static_cast<int>(std::floor(std::log10(std::abs(value)))), 0, 12);
 }
 
-Notation plain_notation(double value, const Measure& measure) {
-  return measure.is_percent() ? Notation{100, 2, "%"} : Notation{1, decimals_for_digits(4, value)};
+NumberFormat plain_number_format(double value, const Measure& measure) {
+  return measure.is_percent() ? NumberFormat{100, 2, "%"} : NumberFormat{1, decimals_for_digits(4, value)};
 }
 
-Notation rounded_notation(double value, const Measure& measure, int more_digits) {
+NumberFormat rounded_number_format(double value, const Measure& measure, int more_digits) {
   if (measure.is_percent()) return {100, 2 + more_digits, "%"};
   const std::string& quantity = measure.kind == Measure::Kind::needed ? measure.clock : measure.field;
   if (quantity == "round")
     return {1, value == std::floor(value) ? 0 : decimals_for_digits(2 + more_digits, value)};
-  Notation notation;
+  NumberFormat notation;
   if (quantity == "time" || quantity.ends_with("_s")) notation.unit = " s";
   if (quantity.starts_with("bytes")) {
     constexpr std::array kUnits{" B", " kB", " MB", " GB", " TB"};
@@ -51,7 +51,7 @@ Notation rounded_notation(double value, const Measure& measure, int more_digits)
   return notation;
 }
 
-std::string format_sample(const Sample& sample, const Measure& measure, const Notation& notation,
+std::string format_sample(const SeedValues& sample, const Measure& measure, const NumberFormat& notation,
                           bool with_deviation) {
   const auto share = [&](std::size_t count) {
     const std::size_t all = sample.values.size();
@@ -73,9 +73,9 @@ std::string format_sample(const Sample& sample, const Measure& measure, const No
 
 }  // namespace
 
-std::optional<std::size_t> winning_trial(const Cell& cell, Store& store) {
+std::optional<std::size_t> winning_trial(const Cell& cell, RunStore& store) {
   if (!cell.search) return 0;
-  const Search& search = *cell.search;
+  const SettingSearch& search = *cell.search;
   // If no trial reaches a target, the accuracy decides.
   const Measure accuracy{"best test_accuracy", Measure::Kind::best};
   std::vector<std::pair<double, double>> scores;
@@ -91,7 +91,7 @@ std::optional<std::size_t> winning_trial(const Cell& cell, Store& store) {
   return static_cast<std::size_t>(std::ranges::max_element(scores) - scores.begin());
 }
 
-std::vector<Keys> finished_runs(const Cell& cell, Store& store) {
+std::vector<Keys> finished_runs(const Cell& cell, RunStore& store) {
   const auto winner = winning_trial(cell, store);
   if (!winner) return {};
   std::vector<Keys> runs = runs_per_seed(cell, *winner);
@@ -99,11 +99,11 @@ std::vector<Keys> finished_runs(const Cell& cell, Store& store) {
   return runs;
 }
 
-double Sample::mean() const {
+double SeedValues::mean() const {
   return std::accumulate(values.begin(), values.end(), 0.0) / static_cast<double>(values.size());
 }
 
-double Sample::deviation() const {
+double SeedValues::deviation() const {
   const double centre = mean();
   if (values.size() < 2 || !std::isfinite(centre)) return 0;
   double squares = 0;
@@ -111,22 +111,23 @@ double Sample::deviation() const {
   return std::sqrt(squares / static_cast<double>(values.size() - 1));
 }
 
-std::optional<Sample> sample_over_seeds(const Cell& cell, const Measure& measure, Store& store) {
-  Sample sample;
+std::optional<SeedValues> values_over_seeds(const Cell& cell, const Measure& measure, RunStore& store) {
+  SeedValues sample;
   for (const Keys& run : finished_runs(cell, store)) {
     sample.values.push_back(store.value_of(run, measure));
-    if (store.outcome_of(run).value_or(Outcome{}).diverged) ++sample.diverged;
+    if (store.outcome_of(run).value_or(RunOutcome{}).diverged) ++sample.diverged;
   }
   if (sample.values.empty()) return std::nullopt;
   return sample;
 }
 
-std::string to_text(const Sample& sample, const Measure& measure) {
-  return format_sample(sample, measure, plain_notation(sample.mean(), measure), sample.values.size() > 1);
+std::string to_text(const SeedValues& sample, const Measure& measure) {
+  return format_sample(sample, measure, plain_number_format(sample.mean(), measure),
+                       sample.values.size() > 1);
 }
 
-std::string rounded_text(const Sample& sample, const Measure& measure, int more_digits) {
-  return format_sample(sample, measure, rounded_notation(sample.mean(), measure, more_digits),
+std::string rounded_text(const SeedValues& sample, const Measure& measure, int more_digits) {
+  return format_sample(sample, measure, rounded_number_format(sample.mean(), measure, more_digits),
                        sample.deviation() > 0);
 }
 

@@ -30,13 +30,13 @@ struct RunningJob {
 
   Job job;
   std::shared_ptr<const Descriptor> lock;
-  Child child;  // declared after `lock`, so that it ends before the lock is released
+  ChildProcess child;  // declared after `lock`, so that it ends before the lock is released
   Clock::time_point start = Clock::now();
 };
 
 class Scheduler {
  public:
-  Scheduler(const Plan& plan, Store& store, const Workers& workers)
+  Scheduler(const Plan& plan, RunStore& store, const WorkerSettings& workers)
       : plan_(plan), store_(store), workers_(workers) {}
 
   bool run(const std::function<bool()>& stop_requested) {
@@ -46,7 +46,7 @@ class Scheduler {
           std::ranges::find_if(running_, [](RunningJob& one) { return one.child.exit_code().has_value(); });
       if (stop_requested()) return stop_all_runs();
       if (ended != running_.end()) {
-        require_outcome(*ended);
+        throw_if_run_failed(*ended);
         running_.erase(ended);
       } else if (Clock::now() < next_poll) {
         continue;
@@ -88,7 +88,7 @@ class Scheduler {
     running_.emplace_back(job, std::move(lock), std::move(arguments), claim / "output.txt");
   }
 
-  void require_outcome(RunningJob& ended) {
+  void throw_if_run_failed(RunningJob& ended) {
     if (store_.outcome_of(ended.job.keys)) return;
     clear_progress_line();
     const int code = ended.child.exit_code().value_or(0);
@@ -122,7 +122,7 @@ class Scheduler {
     };
     std::map<const Sweep*, Total> totals;  // null: all sweeps
     for (const Job& job : backlog.finished) {
-      const Outcome outcome = store_.outcome_of(job.keys).value_or(Outcome{});
+      const RunOutcome outcome = store_.outcome_of(job.keys).value_or(RunOutcome{});
       if (outcome.diverged) continue;
       for (Total* total : {&totals[job.sweep], &totals[nullptr]})
         *total = {total->seconds + outcome.wall_s, total->runs + 1};
@@ -161,15 +161,15 @@ class Scheduler {
   }
 
   const Plan& plan_;
-  Store& store_;
-  const Workers& workers_;
+  RunStore& store_;
+  const WorkerSettings& workers_;
   std::list<RunningJob> running_;
   std::optional<std::size_t> shown_;
 };
 
 }  // namespace
 
-Backlog backlog_of(const Plan& plan, Store& store) {
+Backlog backlog_of(const Plan& plan, RunStore& store) {
   Backlog backlog;
   std::set<std::filesystem::path> seen;
   std::set<std::filesystem::path> waiting;
@@ -194,8 +194,8 @@ Backlog backlog_of(const Plan& plan, Store& store) {
   return backlog;
 }
 
-bool run_missing(const Plan& plan, Store& store, const Workers& workers,
-                 const std::function<bool()>& stop_requested) {
+bool execute_missing_runs(const Plan& plan, RunStore& store, const WorkerSettings& workers,
+                          const std::function<bool()>& stop_requested) {
   return Scheduler(plan, store, workers).run(stop_requested);
 }
 

@@ -23,9 +23,9 @@ struct Backlog {
   std::vector<Job> finished{};
 };
 
-Backlog backlog_of(const Plan& plan, Store& store);
+Backlog backlog_of(const Plan& plan, RunStore& store);
 
-struct Workers {
+struct WorkerSettings {
   int jobs = 1;   // runs at a time in this process
   int cores = 1;  // cores that these runs share
   int ranks = 1;  // processes that share the plan, including this one
@@ -34,7 +34,7 @@ struct Workers {
 
 // Runs the missing runs, and returns false if `stop_requested` has ended that. If a run fails, other than by
 // diverging, stops the others and throws that run's error.
-bool run_missing(const Plan& plan, Store& store, const Workers& workers,
-                 const std::function<bool()>& stop_requested);
+bool execute_missing_runs(const Plan& plan, RunStore& store, const WorkerSettings& workers,
+                          const std::function<bool()>& stop_requested);
 
 }  // namespace gossamer::experiment

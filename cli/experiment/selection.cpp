@@ -15,15 +15,15 @@ using WantedAxisValues = std::map<std::string, std::vector<std::string>>;  // va
 std::vector<std::string> axis_values(const Sweep& sweep, const std::string& axis) {
   std::vector<std::string> values;
   for (const Cell& cell : sweep.cells) {
-    const std::string& value = cell.on(axis)->value;
+    const std::string& value = cell.coordinate_on(axis)->value;
     if (std::ranges::count(values, value) == 0) values.push_back(value);
   }
   return values;
 }
 
 // Adds a word such as "tau=16|64", "tau=*" or "eamsgd". Returns false if flags have removed its value.
-bool add_word(const Plan& plan, const Sweep& sweep, const Setting& setting, const std::string& word,
-              WantedAxisValues& wanted) {
+bool add_selector_word(const Plan& plan, const Sweep& sweep, const Setting& setting, const std::string& word,
+                       WantedAxisValues& wanted) {
   const std::size_t equals = word.find('=');
   const bool names_axis = equals != std::string::npos;
   const std::vector<std::string> values = split_and_trim(names_axis ? word.substr(equals + 1) : word, "|");
@@ -43,7 +43,8 @@ bool add_word(const Plan& plan, const Sweep& sweep, const Setting& setting, cons
     setting.refuse(word + ": not an axis of " + sweep.name + "; " +
                    expected_one_of(word.substr(0, equals), axes));
   for (const std::string& value : values) {
-    if (plan.request.is_plain() && !(names_axis && value == "*") && std::ranges::count(known, value) == 0)
+    if (plan.request.changes_nothing() && !(names_axis && value == "*") &&
+        std::ranges::count(known, value) == 0)
       setting.refuse("no run of " + sweep.name + " has " + value + "; " + expected_one_of(value, known));
   }
   if (fitting.empty()) return false;
@@ -54,28 +55,28 @@ bool add_word(const Plan& plan, const Sweep& sweep, const Setting& setting, cons
   return true;
 }
 
-void add_cell(Selection& selection, const Cell& cell, const WantedAxisValues& wanted) {
+void add_cell(CellSelection& selection, const Cell& cell, const WantedAxisValues& wanted) {
   std::vector<Coordinate> open;
   for (const Coordinate& coordinate : cell.coordinates) {
     const auto named = wanted.find(coordinate.axis);
     if (named == wanted.end()) {
-      if (selection.pick == Selection::Pick::each) open.push_back(coordinate);
+      if (selection.pick == CellSelection::Pick::each) open.push_back(coordinate);
       continue;
     }
     const bool takes_all = named->second.front() == "*";
     if (!takes_all && std::ranges::count(named->second, coordinate.value) == 0) return;
     if (takes_all || named->second.size() > 1) open.push_back(coordinate);
   }
-  const auto same = std::ranges::find_if(selection.groups, [&](const Group& group) {
+  const auto same = std::ranges::find_if(selection.groups, [&](const CellGroup& group) {
     return std::ranges::equal(group.open, open, {}, &Coordinate::value, &Coordinate::value);
   });
-  (same != selection.groups.end() ? *same : selection.groups.emplace_back(Group{open}))
+  (same != selection.groups.end() ? *same : selection.groups.emplace_back(CellGroup{open}))
       .cells.push_back(&cell);
 }
 
 }  // namespace
 
-Selection select_cells(const Plan& plan, const Setting& setting, std::string_view text) {
+CellSelection select_cells(const Plan& plan, const Setting& setting, std::string_view text) {
   text = trimmed(text);
   const std::size_t open = std::min(text.find('('), text.size());
   const std::vector<std::string> head = split_and_trim(text.substr(0, open), " \t");
@@ -83,8 +84,8 @@ Selection select_cells(const Plan& plan, const Setting& setting, std::string_vie
   if ((head.size() != 1 && !picks) || (open < text.size() && !text.ends_with(')')))
     setting.refuse(std::string(text) +
                    ": expected SWEEP(AXIS=VALUE, ...), with best or worst before it if need be");
-  Selection selection;
-  if (picks) selection.pick = head[0] == "best" ? Selection::Pick::best : Selection::Pick::worst;
+  CellSelection selection;
+  if (picks) selection.pick = head[0] == "best" ? CellSelection::Pick::best : CellSelection::Pick::worst;
   const std::vector<std::string> sweeps = names_of(plan.experiment.sweeps);
   if (std::ranges::count(sweeps, head.back()) == 0)
     setting.refuse("there is no sweep " + head.back() + "; " + expected_one_of(head.back(), sweeps));
@@ -94,7 +95,7 @@ Selection select_cells(const Plan& plan, const Setting& setting, std::string_vie
   WantedAxisValues wanted;
   if (open < text.size()) {
     for (const std::string& word : split_and_trim(text.substr(open + 1, text.size() - open - 2), ",")) {
-      if (!add_word(plan, *sweep, setting, word, wanted)) return selection;
+      if (!add_selector_word(plan, *sweep, setting, word, wanted)) return selection;
     }
   }
   for (const Cell& cell : sweep->cells) add_cell(selection, cell, wanted);

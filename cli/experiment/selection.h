@@ -10,22 +10,22 @@
 namespace gossamer::experiment {
 
 // One cell, or several of which the best or the worst counts.
-struct Group {
+struct CellGroup {
   std::vector<Coordinate> open{};  // the coordinates that tell the groups of a selection apart
   std::vector<const Cell*> cells{};
 };
 
 // The cells that a claim or picture names, in groups. It points into the plan.
-struct Selection {
+struct CellSelection {
   enum class Pick { each, best, worst };
 
   const Sweep* sweep = nullptr;
   Pick pick = Pick::each;
-  std::vector<Group> groups{};  // empty if flags have taken these cells out of the plan
+  std::vector<CellGroup> groups{};  // empty if flags have taken these cells out of the plan
 };
 
 // Parses a selection. Throws ConfigError with the setting's place; without flags also if no cell matches.
-Selection select_cells(const Plan& plan, const Setting& setting, std::string_view text);
+CellSelection select_cells(const Plan& plan, const Setting& setting, std::string_view text);
 
 // Returns a label such as "EAMSGD, tau = 4": a value with a section by its label, others with their axis.
 std::string coordinates_label(const std::vector<Coordinate>& coordinates, const Experiment& experiment);

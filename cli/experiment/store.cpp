@@ -80,13 +80,13 @@ std::set<fs::path> list_input_files(const fs::path& folder, const fs::path& root
 
 }  // namespace
 
-Options Store::options_of(const Keys& keys) const {
+Options RunStore::options_of(const Keys& keys) const {
   Options options = defaults_;
   for (const auto& [key, value] : keys) options.set(key, value);
   return options;
 }
 
-const std::string& Store::fingerprint(const fs::path& path) {
+const std::string& RunStore::fingerprint(const fs::path& path) {
   if (const auto known = fingerprints_.find(path); known != fingerprints_.end()) return known->second;
   std::error_code ignored;
   if (fs::is_regular_file(path, ignored)) return fingerprints_[path] = hash_file_content(path);
@@ -98,7 +98,7 @@ const std::string& Store::fingerprint(const fs::path& path) {
 }
 
 // Hashes the settings itself, since Options::digest() leaves out the rounds, the network and the data.
-const fs::path& Store::folder_of(const Keys& keys) {
+const fs::path& RunStore::folder_of(const Keys& keys) {
   if (const auto known = folders_.find(keys); known != folders_.end()) return known->second;
   const Options options = options_of(keys);
   std::string identity;
@@ -119,7 +119,7 @@ const fs::path& Store::folder_of(const Keys& keys) {
   return folders_[keys] = root_ / hexadecimal(checksum_of(identity));
 }
 
-std::optional<Outcome> Store::outcome_of(const Keys& keys) {
+std::optional<RunOutcome> RunStore::outcome_of(const Keys& keys) {
   const RunFolder folder(folder_of(keys));
   if (const auto known = outcomes_.find(folder.path()); known != outcomes_.end()) return known->second;
   RunSummary summary;
@@ -134,10 +134,10 @@ std::optional<Outcome> Store::outcome_of(const Keys& keys) {
        "converged", "converged_on_fewer_clients", "stalled"});
   const bool diverged = summary.stopped_by.find(divergence()) != std::string::npos;
   if (!diverged && std::ranges::count(kEnds, summary.stopped_by) == 0) return std::nullopt;
-  return outcomes_[folder.path()] = Outcome{summary.wall_s, diverged};
+  return outcomes_[folder.path()] = RunOutcome{summary.wall_s, diverged};
 }
 
-std::string Store::resolved_setting(const Keys& keys, const std::string& key) {
+std::string RunStore::resolved_setting(const Keys& keys, const std::string& key) {
   const fs::path config = RunFolder(folder_of(keys)).config();
   if (std::error_code ignored; fs::exists(config, ignored)) {
     for (const IniEntry& entry : parse_ini(read_text(config), config.string())) {
@@ -147,7 +147,7 @@ std::string Store::resolved_setting(const Keys& keys, const std::string& key) {
   return defaults_.schema().find(key) == nullptr ? "" : defaults_.raw(key);
 }
 
-double Store::value_of(const Keys& keys, const Measure& measure) {
+double RunStore::value_of(const Keys& keys, const Measure& measure) {
   const std::pair asked{folder_of(keys), measure.text};
   if (const auto known = values_.find(asked); known != values_.end()) return known->second;
   History history = read_history(RunFolder(asked.first).metrics());
@@ -157,6 +157,8 @@ double Store::value_of(const Keys& keys, const Measure& measure) {
 }
 
 // Checkpoints lack the models of clients that pull the central model in the middle of their training.
-bool Store::must_start_over(const Keys& keys) { return resolved_setting(keys, "sync.pull") == "on_request"; }
+bool RunStore::must_start_over(const Keys& keys) {
+  return resolved_setting(keys, "sync.pull") == "on_request";
+}
 
 }  // namespace gossamer::experiment

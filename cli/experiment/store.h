@@ -10,23 +10,23 @@
 namespace gossamer::experiment {
 
 // A run that has come to its end, or has diverged.
-struct Outcome {
+struct RunOutcome {
   double wall_s = 0;
   bool diverged = false;
 };
 
 // The runs of all experiments, each in a folder named by a hash of its settings and input files. Not
 // thread-safe.
-class Store {
+class RunStore {
  public:
-  Store(std::filesystem::path root, Options defaults)
+  RunStore(std::filesystem::path root, Options defaults)
       : root_(std::move(root)), defaults_(std::move(defaults)) {}
 
   const std::filesystem::path& root() const noexcept { return root_; }
   Options options_of(const Keys& keys) const;
   const std::filesystem::path& folder_of(const Keys& keys);
   // Returns how a run has ended, or nothing if it is missing, was interrupted or has failed.
-  std::optional<Outcome> outcome_of(const Keys& keys);
+  std::optional<RunOutcome> outcome_of(const Keys& keys);
   // Returns the measure's value for a run that has an outcome. Throws FileError.
   double value_of(const Keys& keys, const Measure& measure);
   // Returns whether an unfinished run must restart, since resuming it would change its result.
@@ -40,7 +40,7 @@ class Store {
   Options defaults_;
   std::map<Keys, std::filesystem::path> folders_;
   std::map<std::filesystem::path, std::string> fingerprints_;
-  std::map<std::filesystem::path, Outcome> outcomes_;
+  std::map<std::filesystem::path, RunOutcome> outcomes_;
   std::map<std::pair<std::filesystem::path, std::string>, double> values_;
 };
 

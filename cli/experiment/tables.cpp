@@ -20,7 +20,7 @@ std::vector<Coordinate> column_coordinates(const Sweep& sweep) {
   if (sweep.columns.empty()) return {Coordinate{}};
   std::vector<Coordinate> columns;
   for (const Cell& cell : sweep.cells) {
-    const Coordinate& column = *cell.on(sweep.columns);
+    const Coordinate& column = *cell.coordinate_on(sweep.columns);
     if (std::ranges::count(columns, column.value, &Coordinate::value) == 0) columns.push_back(column);
   }
   const auto number = [](const Coordinate& column) { return parse_number_or_percent(column.value); };
@@ -84,7 +84,7 @@ Row searched_keys(const Sweep& sweep) {
 }
 
 // Returns the winner's value, marked if it is at an end of its list, beyond which a better one may lie.
-std::string chosen_value(const Search& search, std::size_t winner) {
+std::string winning_value_text(const SettingSearch& search, std::size_t winner) {
   std::vector<double> numbers;
   for (const Keys& trial : search.trials) {
     if (const auto number = parse_number_or_percent(trial.at(search.key))) numbers.push_back(*number);
@@ -100,8 +100,8 @@ std::size_t count_utf8_characters(const std::string& text) {
       std::ranges::count_if(text, [](unsigned char byte) { return (byte & 0xC0U) != 0x80U; }));
 }
 
-std::vector<Row> all_rows(const ReportTable& table,
-                          const std::function<std::string(const std::string&)>& escaped) {
+std::vector<Row> escaped_head_and_rows(const ReportTable& table,
+                                       const std::function<std::string(const std::string&)>& escaped) {
   std::vector<Row> rows{table.head};
   rows.insert(rows.end(), table.rows.begin(), table.rows.end());
   for (Row& row : rows) std::ranges::transform(row, row.begin(), escaped);
@@ -119,7 +119,7 @@ ReportTable verdict_table(const std::vector<Verdict>& verdicts, std::string Verd
   return table;
 }
 
-ReportTable sweep_table(const Sweep& sweep, Store& store) {
+ReportTable sweep_table(const Sweep& sweep, RunStore& store) {
   const Row fields = headings_of(sweep.measures);
   const auto [fewest, most] = std::ranges::minmax_element(sweep.cells, {}, &Cell::seeds);
   const std::string seeds = (fewest->seeds < most->seeds ? std::to_string(fewest->seeds) + " to " : "") +
@@ -127,23 +127,23 @@ ReportTable sweep_table(const Sweep& sweep, Store& store) {
   const bool head_names_them = sweep.columns.empty() || fields.size() > 1;
   return grid_table(sweep, sweep.title + (head_names_them ? "" : ": " + joined(fields)) + "; " + seeds,
                     fields, [&](const Cell& cell, std::size_t field) -> std::string {
-                      const auto sample = sample_over_seeds(cell, sweep.measures[field], store);
+                      const auto sample = values_over_seeds(cell, sweep.measures[field], store);
                       return sample ? rounded_text(*sample, sweep.measures[field]) : "not run";
                     });
 }
 
-ReportTable search_table(const Sweep& sweep, Store& store) {
+ReportTable search_table(const Sweep& sweep, RunStore& store) {
   const Row keys = searched_keys(sweep);
   if (keys.empty()) return {};
   return grid_table(sweep, sweep.title + ": " + joined(keys) + ", chosen on held-out training examples", keys,
                     [&](const Cell& cell, std::size_t field) -> std::string {
                       if (!cell.search || cell.search->key != keys[field]) return "";
                       const auto winner = winning_trial(cell, store);
-                      return winner ? chosen_value(*cell.search, *winner) : "not run";
+                      return winner ? winning_value_text(*cell.search, *winner) : "not run";
                     });
 }
 
-ReportTable run_table(const Sweep& sweep, Store& store) {
+ReportTable run_table(const Sweep& sweep, RunStore& store) {
   ReportTable table{sweep.title, {}, {}};
   for (const Coordinate& coordinate : sweep.cells.front().coordinates) table.head.push_back(coordinate.axis);
   Row keys = searched_keys(sweep);
@@ -167,7 +167,8 @@ ReportTable run_table(const Sweep& sweep, Store& store) {
 }
 
 std::string as_terminal_text(const ReportTable& table) {
-  const std::vector<Row> rows = all_rows(table, [](const std::string& text) { return printable(text); });
+  const std::vector<Row> rows =
+      escaped_head_and_rows(table, [](const std::string& text) { return printable(text); });
   std::vector<std::size_t> widths(table.head.size());
   for (const Row& row : rows) {
     for (std::size_t i = 0; i < row.size(); ++i)
@@ -192,7 +193,7 @@ std::string escape_markdown(const std::string& text) {
 }
 
 std::string as_markdown(const ReportTable& table) {
-  std::vector<Row> rows = all_rows(table, escape_markdown);
+  std::vector<Row> rows = escaped_head_and_rows(table, escape_markdown);
   rows.insert(rows.begin() + 1, Row(table.head.size(), "---"));
   std::string text;
   for (const Row& row : rows) {
@@ -204,7 +205,8 @@ std::string as_markdown(const ReportTable& table) {
 
 std::string as_csv(const ReportTable& table) {
   std::string text;
-  for (const Row& row : all_rows(table, [](const std::string& field) { return csv_field(field); })) {
+  for (const Row& row :
+       escaped_head_and_rows(table, [](const std::string& field) { return csv_field(field); })) {
     for (std::size_t i = 0; i < row.size(); ++i) text += row[i] + (i + 1 < row.size() ? ',' : '\n');
   }
   return text;

@@ -13,13 +13,13 @@ ReportTable verdict_table(const std::vector<Verdict>& verdicts,
                           std::string Verdict::*measured = &Verdict::statement);
 
 // Returns a table with the mean and standard deviation of a sweep's measures.
-ReportTable sweep_table(const Sweep& sweep, Store& store);
+ReportTable sweep_table(const Sweep& sweep, RunStore& store);
 
 // Returns a table of the values that a sweep's searches have chosen; without rows if it has no search.
-ReportTable search_table(const Sweep& sweep, Store& store);
+ReportTable search_table(const Sweep& sweep, RunStore& store);
 
 // Returns a table with a row per finished run and its folder, in the units of metrics.jsonl.
-ReportTable run_table(const Sweep& sweep, Store& store);
+ReportTable run_table(const Sweep& sweep, RunStore& store);
 
 // These three format a table without its title.
 std::string as_terminal_text(const ReportTable& table);

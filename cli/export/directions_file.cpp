@@ -28,7 +28,7 @@ void write_directions(const std::filesystem::path& folder, const Projection& pro
                                                 {kNoiseEntry, projection.lacks_noise ? "false" : "true"}}});
 }
 
-Projection read_directions(const std::filesystem::path& folder) {
+Projection read_pca_projection(const std::filesystem::path& folder) {
   const std::string file = (folder / kDirectionsFile).string(), bytes = read_text(file);
   Safetensors content = parse_safetensors(file, bytes);
   const auto refuse = [&] { throw FileError(file + ": expected the directions that gossamer pca writes"); };

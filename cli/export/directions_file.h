@@ -12,6 +12,6 @@ inline constexpr const char* kDirectionsFile = "directions.safetensors";
 // Writes kDirectionsFile into `folder`. Throws RunError.
 void write_directions(const std::filesystem::path& folder, const Projection& projection);
 // Reads kDirectionsFile from `folder`. Throws FileError.
-Projection read_directions(const std::filesystem::path& folder);
+Projection read_pca_projection(const std::filesystem::path& folder);
 
 }  // namespace gossamer

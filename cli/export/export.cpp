@@ -97,7 +97,7 @@ bool is_private_model(const SavedModel& saved) {
          (saved.federation && privacy_plan(saved.federation->options).is_private());
 }
 
-NamedRanges measured_ranges(const CommandLine& line, const SavedModel& saved, const TestSets& tests) {
+NamedRanges calibration_ranges(const CommandLine& line, const SavedModel& saved, const TestSets& tests) {
   constexpr std::int64_t kEnough = 1000, kMostClients = 20;
   const auto file = line.extra.find("calibration");
   if (file == line.extra.end() && is_private_model(saved))
@@ -142,7 +142,7 @@ IntegerNetwork to_integer_network(const CommandLine& line, const SavedModel& sav
     if (line.extra.contains("calibration"))
       throw ConfigError("--calibration: only the weights of a model of text get 8 bits; leave it out");
   } else if (ranges.empty() || line.extra.contains("calibration")) {
-    ranges = measured_ranges(line, saved, tests);
+    ranges = calibration_ranges(line, saved, tests);
   } else {
     log_info("ranges are those of the run");
   }
@@ -162,7 +162,7 @@ std::optional<Projection> chosen_projection(const CommandLine& line, const Saved
       log_info("the export takes projected examples; with --pca " + path + " it projects them itself");
     return std::nullopt;
   }
-  Projection projection = read_directions(folder->second);
+  Projection projection = read_pca_projection(folder->second);
   const ExampleShape &source = projection.source.shape, &shape = saved.description.data.shape;
   const std::int64_t dimensions = std::ssize(projection.directions) / source.feature_count();
   if (shape.features != std::vector{dimensions} || shape.kind != FeatureKind::reals)
@@ -196,8 +196,8 @@ ModelDescription exported_description(const SavedModel& saved, const std::option
   return description;
 }
 
-DataDescription exported_data(const ModelDescription& description,
-                              const std::optional<Projection>& projection) {
+DataDescription exported_data_description(const ModelDescription& description,
+                                          const std::optional<Projection>& projection) {
   DataDescription data = description.data;
   if (projection) {
     const TargetScale& first = projection->source.preparation.target;
@@ -227,7 +227,7 @@ int export_command(const CommandLine& line) {
   TrainedNetwork trained = trained_network_of(saved);
   check_finite_values(trained, saved.file);
   std::error_code ignored;
-  ExportFigures before = export_figures(trained, std::filesystem::file_size(saved.file, ignored));
+  ExportStatistics before = export_statistics(trained, std::filesystem::file_size(saved.file, ignored));
   fold_batch_norms(trained);
   check_finite_values(trained, saved.file);
   remove_dead_channels(trained);
@@ -236,14 +236,14 @@ int export_command(const CommandLine& line) {
       line.extra.contains("int8") ? to_integer_network(line, saved, tests, trained) : IntegerNetwork{};
 
   const OnnxGraph graph =
-      onnx_model(exported_data(saved.description, form.projection), trained, integers, form);
+      onnx_model(exported_data_description(saved.description, form.projection), trained, integers, form);
   const auto name = saved.description.keys.find("model.name");
   const std::string bytes = onnx_bytes(graph, name != saved.description.keys.end() ? name->second : "model",
                                        onnx_metadata(to_json(exported_description(saved, form.projection))));
   if (!line.dry_run) write_atomically(line.extra.at("out"), bytes);
   if (line.verbosity < 0) return 0;
 
-  ExportFigures after = export_figures(trained, bytes.size());
+  ExportStatistics after = export_statistics(trained, bytes.size());
   if (!tests.sets.empty()) {
     add_test_metrics(*saved.model, tests, before);
     add_test_metrics(*model_as_exported(line.options, saved, trained, integers), tests, after);

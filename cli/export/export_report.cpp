@@ -25,14 +25,14 @@ std::string lines_of_ports(const char* title, const std::vector<OnnxPort>& ports
 
 }  // namespace
 
-ExportFigures export_figures(const TrainedNetwork& trained, std::uintmax_t bytes) {
+ExportStatistics export_statistics(const TrainedNetwork& trained, std::uintmax_t bytes) {
   return {{"bytes", std::to_string(bytes)},
           {"parameters", std::to_string(trained.parameters())},
           {"nonzero_parameters", std::to_string(trained.nonzero_parameters())},
           {"multiplications", std::to_string(trained.multiplications())}};
 }
 
-void add_test_metrics(Model& model, const TestSets& tests, ExportFigures& figures) {
+void add_test_metrics(Model& model, const TestSets& tests, ExportStatistics& figures) {
   Evaluation together;
   for (const TestSet& set : tests.sets)
     together += in_units(Evaluator(model, set.examples).evaluate(), set.target);
@@ -69,7 +69,8 @@ std::unique_ptr<Model> model_as_exported(const Options& given, const SavedModel&
   return model;
 }
 
-std::string export_report(const ExportFigures& before, const ExportFigures& after, const OnnxGraph& graph) {
+std::string export_report(const ExportStatistics& before, const ExportStatistics& after,
+                          const OnnxGraph& graph) {
   const auto line = [](const std::string& name, const std::string& first, const std::string& second) {
     return padded(name, 20) + padded(first + ' ', 14) + second + '\n';
   };

@@ -10,7 +10,7 @@ namespace gossamer {
 namespace {
 
 int make_key_of_site(const CommandLine& line, const KeyFolder& folder) {
-  const ClientId client = count_of_flag(line, "site", 0, kMostKeyedClients - 1);
+  const ClientId client = integer_of_flag(line, "site", 0, kMostKeyedClients - 1);
   if (line.extra.contains("clients"))
     throw ConfigError("--site makes one client's signing key; leave --clients out");
   const std::string entry = make_site_key(folder, client);
@@ -27,7 +27,7 @@ int keygen_command(const CommandLine& line) {
   const KeyFolder folder(path);
   if (line.extra.contains("site")) return make_key_of_site(line, folder);
   const std::int64_t clients = line.extra.contains("clients")
-                                   ? count_of_flag(line, "clients", 1, kMostKeyedClients)
+                                   ? integer_of_flag(line, "clients", 1, kMostKeyedClients)
                                    : line.options.integer("data.clients");
   const auto [made, listed] = make_keys(folder, clients);
   if (made + listed == 0)

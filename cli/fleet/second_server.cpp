@@ -16,8 +16,8 @@ int second_server_command(const CommandLine& line) {
     return 0;
   }
   if (line.extra.contains("keygen")) {
-    std::cout << "first server and clients: --security.second_server_key " << make_second_key(folder).string()
-              << '\n';
+    std::cout << "first server and clients: --security.second_server_key "
+              << make_second_server_key(folder).string() << '\n';
     return 0;
   }
   StopSignal stop;

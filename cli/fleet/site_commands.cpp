@@ -15,7 +15,7 @@ int site_command(const CommandLine& line) {
     client.options = given;
     check_own_settings(given);
     const std::unique_ptr<Federation> site = set_up_site(client, run);
-    return TriedSite{site->options, data_of_site(*site, given, run)};
+    return TrialSiteSetup{site->options, data_of_site(*site, given, run)};
   };
   const auto print = [](const std::string& text) { std::cout << text << '\n' << std::flush; };
   run_site_command(line.command, {line.positional, line.options, print}, try_site);

@@ -46,12 +46,12 @@ void warn_if_worse_than_initial(const Federation& site, Model& model, const Fina
   const auto tests = site.data->test_of(client);
   if (tests->size() == 0) return;
   model.show(last.values.values);
-  warn_of_lost_start(options, tests, measure_sample(model, options, tests));
+  warn_of_lost_start(options, tests, evaluate_on_sample(model, options, tests));
 }
 
 }  // namespace
 
-void check_model_out(const Options& options) {
+void check_model_out_is_writable(const Options& options) {
   const std::filesystem::path out = options.text("model.out");
   if (out.empty()) return;
   const auto fault = [&](const std::string& why) {

@@ -10,7 +10,7 @@
 namespace gossamer {
 
 // Refuses a model.out that could not be written at the end of the run.
-void check_model_out(const Options& options);
+void check_model_out_is_writable(const Options& options);
 // Saves the final model, if one has arrived. `personal` is as in save_client_model(). Throws RunError if the
 // model is invalid, or model.out cannot be written.
 void keep_final_model(const Federation& federation, Model& model, const ModelInbox& inbox, ClientId client,

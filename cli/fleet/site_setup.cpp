@@ -49,7 +49,7 @@ void check_site_module(const Options& adopted) {
                     " at the server; leave it out");
 }
 
-std::unique_ptr<Federation> set_up_for_run(CommandLine line, const RunDescription& run) {
+std::unique_ptr<Federation> set_up_with_run_settings(CommandLine line, const RunDescription& run) {
   const bool names_data = !line.options.text("data.path").empty() && !line.options.given("data.dataset");
   line.options = adopt_run_settings(line.options, run);
   if (names_data && line.options.text("data.dataset") == "digits")
@@ -62,15 +62,15 @@ std::unique_ptr<Federation> set_up_for_run(CommandLine line, const RunDescriptio
   if (const std::string& theirs = line.options.text("model.file_checksum"); ours != theirs)
     throw ConfigError("model.file = " + line.options.text("model.file") + ": a module with checksum " + ours +
                       " here, " + theirs + " at the server; give a copy of the server's, at any path");
-  check_agreement(federation->options, *federation->initial->layout, run);
+  check_site_matches_server(federation->options, *federation->initial->layout, run);
   check_client_id(federation->options);
   return federation;
 }
 
 // Returns the adopted setting that names a column which this site's table lacks, if `error` says so. Other
 // errors say nothing of the layout: without data.label, another column might pass for the label.
-std::optional<std::string> missing_column_key(const Error& error, const RunDescription& run,
-                                              const Options& given) {
+std::optional<std::string> setting_of_missing_column(const Error& error, const RunDescription& run,
+                                                     const Options& given) {
   const std::string_view line = error.what();
   for (std::string key : {"data.label", "data.drop", "data.categorical", "data.client_column"}) {
     if (run.keys.contains(key) && !given.given(key) && line.starts_with(key + " = ")) return key;
@@ -102,7 +102,7 @@ bool has_one_possible_label(const Federation& site) {
 void check_own_settings(const Options& given) {
   if (are_peers(given)) check_peer_address(given);
   check_client_id(given);
-  check_model_out(given);
+  check_model_out_is_writable(given);
   const bool draws_digits = given.given("data.dataset") && given.text("data.dataset") == "digits";
   for (const std::string key : {"model.file", "data.path", "data.test_path", "distillation.teacher"}) {
     if (draws_digits && key.starts_with("data.")) continue;
@@ -127,9 +127,9 @@ std::unique_ptr<Federation> set_up_site(const CommandLine& line, const std::opti
   std::string missing_label;
   for (RunDescription fitting = *run; !site;) {
     try {
-      site = set_up_for_run(line, fitting);
+      site = set_up_with_run_settings(line, fitting);
     } catch (const Error& error) {
-      const auto key = missing_column_key(error, fitting, line.options);
+      const auto key = setting_of_missing_column(error, fitting, line.options);
       if (!key && missing_label.empty()) throw;
       if (!key) break;
       if (*key == "data.label") {

@@ -14,7 +14,7 @@ namespace gossamer {
 void check_own_settings(const Options& given);
 
 // Loads the site's data and model with the server's settings, or without `run` with its own. Throws like
-// Federation, adopt_run_settings() and check_agreement().
+// Federation, adopt_run_settings() and check_site_matches_server().
 std::unique_ptr<Federation> set_up_site(const CommandLine& line, const std::optional<RunDescription>& run);
 
 // Returns the columns and table warnings for Site::admit(). `given` are the site's own settings.

@@ -22,7 +22,7 @@ namespace {
 // Names the StandbyOrder's file descriptor. The order has the secret key, so that file is in memory only.
 constexpr const char* kOrderVariable = "GOSSAMER_STANDBY_ORDER";
 
-ByteBuffer encode_order(const StandbyOrder& order) {
+ByteBuffer encode_standby_order(const StandbyOrder& order) {
   CheckpointWriter writer;
   writer.add_text("connect", order.connection.connect);
   writer.add_text("ca file", order.connection.tls.value_or(TlsFiles{}).ca_file);
@@ -40,7 +40,7 @@ ByteBuffer encode_order(const StandbyOrder& order) {
   return writer.encode();
 }
 
-StandbyOrder read_order(const Descriptor& file) {
+StandbyOrder read_standby_order(const Descriptor& file) {
   const CheckpointReader reader("/proc/self/fd/" + std::to_string(file.get()));
   StandbyOrder order;
   order.connection.connect = reader.text("connect");
@@ -97,7 +97,7 @@ Wakeup wait_for_work(const StandbyOrder& order) {
 }  // namespace
 
 void enter_standby(const StandbyOrder& order, char** argv) {
-  const ByteBuffer bytes = encode_order(order);
+  const ByteBuffer bytes = encode_standby_order(order);
   const Descriptor file(memfd_create("standby", 0));
   std::error_code ignored;  // execv() reports it
   // Execute the program by its real name, which ps and pkill show.
@@ -112,7 +112,8 @@ void enter_standby(const StandbyOrder& order, char** argv) {
 std::optional<Wakeup> wait_in_standby() {
   const char* const number = std::getenv(kOrderVariable);
   if (number == nullptr) return std::nullopt;
-  const StandbyOrder order = read_order(Descriptor(static_cast<int>(std::strtol(number, nullptr, 10))));
+  const StandbyOrder order =
+      read_standby_order(Descriptor(static_cast<int>(std::strtol(number, nullptr, 10))));
   unsetenv(kOrderVariable);
   set_up_logging(order.verbosity, order.timestamps);
   return wait_for_work(order);

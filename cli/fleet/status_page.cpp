@@ -113,7 +113,7 @@ std::string client_row(ClientId id, const StatusBoard::Client& client) {
 }
 
 // Returns whether the page has a list of clients. Simulated clients and peers are not listed.
-bool lists_clients(const StatusBoard::Status& status) { return !status.clients.empty() || !status.last; }
+bool shows_client_list(const StatusBoard::Status& status) { return !status.clients.empty() || !status.last; }
 
 std::int64_t count_connected_clients(const StatusBoard::Status& status) {
   return std::ranges::count_if(status.clients, [](const auto& entry) { return entry.second.is_here; });
@@ -138,7 +138,7 @@ std::string status_html(const std::string& run, const StatusBoard::Status& statu
     std::snprintf(epsilon, sizeof epsilon, "%.3g", *status.epsilon);
     page += statistic_html("epsilon spent", epsilon);
   }
-  if (lists_clients(status))
+  if (shows_client_list(status))
     page += statistic_html("clients connected", std::to_string(count_connected_clients(status)) + " / " +
                                                     std::to_string(status.population));
   page += statistic_html("received", readable_bytes(static_cast<double>(status.bytes_up)));
@@ -146,7 +146,7 @@ std::string status_html(const std::string& run, const StatusBoard::Status& statu
   if (status.dropped_frames > 0)
     page += statistic_html("frames dropped", std::to_string(status.dropped_frames));
   page += "</div>\n" + time_shares_html(status.seconds) + charts_html(status);
-  if (!lists_clients(status)) return page + "</body></html>\n";
+  if (!shows_client_list(status)) return page + "</body></html>\n";
   page += unusual_clients_html(status) +
           "<table>\n<tr><th>Client</th><th>State</th><th>Examples</th><th>Cores</th><th>Memory</th>"
           "<th>Samples/s</th><th>Updates</th><th>Late</th><th>Dropped</th><th>Refused</th><th>Last round</th>"
@@ -190,7 +190,7 @@ std::string status_json(const std::string& run, const StatusBoard::Status& statu
   return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + '\n';
 }
 
-std::string status_metrics(const StatusBoard::Status& status) {
+std::string status_for_prometheus(const StatusBoard::Status& status) {
   std::string text;
   const auto add = [&](const std::string& name, const char* type, double value) {
     char number[40];
@@ -198,7 +198,7 @@ std::string status_metrics(const StatusBoard::Status& status) {
     text += "# TYPE gossamer_" + name + ' ' + type + "\ngossamer_" + name + number;
   };
   add("round", "gauge", static_cast<double>(status.last ? status.last->round : 0));
-  if (lists_clients(status))
+  if (shows_client_list(status))
     add("clients_here", "gauge", static_cast<double>(count_connected_clients(status)));
   add("received_bytes_total", "counter", static_cast<double>(status.bytes_up));
   add("sent_bytes_total", "counter", static_cast<double>(status.bytes_down));
@@ -207,8 +207,8 @@ std::string status_metrics(const StatusBoard::Status& status) {
     updates += client.updates;
     refused += client.refused;
   }
-  if (lists_clients(status)) add("updates_total", "counter", static_cast<double>(updates));
-  if (lists_clients(status)) add("refused_updates_total", "counter", static_cast<double>(refused));
+  if (shows_client_list(status)) add("updates_total", "counter", static_cast<double>(updates));
+  if (shows_client_list(status)) add("refused_updates_total", "counter", static_cast<double>(refused));
   add("dropped_frames_total", "counter", static_cast<double>(status.dropped_frames));
   for (const ActivityName& activity : kActivities) {
     const std::string field = activity.field;
@@ -229,7 +229,7 @@ std::optional<StatusResponse> status_page(std::string_view path, const std::stri
                                           const StatusBoard::Status& status) {
   if (path == "/") return StatusResponse{"text/html", status_html(run, status)};
   if (path == "/status.json") return StatusResponse{"application/json", status_json(run, status)};
-  if (path == "/metrics") return StatusResponse{"text/plain; version=0.0.4", status_metrics(status)};
+  if (path == "/metrics") return StatusResponse{"text/plain; version=0.0.4", status_for_prometheus(status)};
   return std::nullopt;
 }
 

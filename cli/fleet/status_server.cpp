@@ -34,7 +34,7 @@ bool is_loopback_host(std::string_view host) {
 // One request and its response; then the connection ends.
 class Session : public std::enable_shared_from_this<Session> {
  public:
-  Session(Tcp::socket socket, const StatusServer::Answer& answer, bool any_host, int& sessions)
+  Session(Tcp::socket socket, const StatusServer::PathHandler& answer, bool any_host, int& sessions)
       : stream_(std::move(socket)), answer_(answer), any_host_(any_host), sessions_(sessions) {
     ++sessions_;
     parser_.header_limit(kMostHeaderBytes);
@@ -114,7 +114,7 @@ class Session : public std::enable_shared_from_this<Session> {
   boost::beast::flat_buffer buffer_;
   http::request_parser<http::empty_body> parser_;
   http::response<http::string_body> response_;
-  const StatusServer::Answer& answer_;
+  const StatusServer::PathHandler& answer_;
   bool any_host_;
   int& sessions_;
 };
@@ -137,7 +137,7 @@ Tcp::endpoint endpoint_of(const std::string& address, bool insecure) {
 
 class StatusServer::State {
  public:
-  State(const std::string& address, bool insecure, Answer answer)
+  State(const std::string& address, bool insecure, PathHandler answer)
       : answer_(std::move(answer)), any_host_(insecure), acceptor_(context_) {
     const Tcp::endpoint endpoint = endpoint_of(address, insecure);
     boost::system::error_code error;
@@ -172,7 +172,7 @@ class StatusServer::State {
     });
   }
 
-  Answer answer_;
+  PathHandler answer_;
   bool any_host_;
   int sessions_ = 0;  // open sessions; only the server's thread uses it
   asio::io_context context_{1};
@@ -180,7 +180,7 @@ class StatusServer::State {
   std::thread thread_;
 };
 
-StatusServer::StatusServer(const std::string& address, bool insecure, Answer answer)
+StatusServer::StatusServer(const std::string& address, bool insecure, PathHandler answer)
     : state_(std::make_unique<State>(address, insecure, std::move(answer))) {}
 StatusServer::~StatusServer() = default;
 std::string StatusServer::url() const { return state_->url(); }

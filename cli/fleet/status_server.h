@@ -18,11 +18,11 @@ struct StatusResponse {
 class StatusServer {
  public:
   // Returns the response for a path, or nothing if the path is unknown. Called on the server's thread.
-  using Answer = std::function<std::optional<StatusResponse>(std::string_view path)>;
+  using PathHandler = std::function<std::optional<StatusResponse>(std::string_view path)>;
 
   // Listens at HOST:PORT; port 0 is any free one. Throws ConfigError if the address is invalid, in use, or
   // beyond loopback without `insecure`, since anybody who reaches it can read the page.
-  StatusServer(const std::string& address, bool insecure, Answer answer);
+  StatusServer(const std::string& address, bool insecure, PathHandler answer);
   ~StatusServer();
   StatusServer(const StatusServer&) = delete;
   StatusServer& operator=(const StatusServer&) = delete;

@@ -86,9 +86,9 @@ std::vector<std::string> columns_off_the_scale(const Federation& site) {
 
 }  // namespace
 
-std::vector<Doubt> doubts_about_table(const Federation& site, const Options& given,
-                                      const RunDescription& run) {
-  std::vector<Doubt> doubts;
+std::vector<TableDoubt> doubts_about_table(const Federation& site, const Options& given,
+                                           const RunDescription& run) {
+  std::vector<TableDoubt> doubts;
   if (!site.options.flag("data.own") || has_pooled_data(site.options)) return doubts;
   if (has_other_fill_values(site, run))
     doubts.push_back({"the site has its own data.fill, which is not the run's"});

@@ -9,7 +9,7 @@
 namespace gossamer {
 
 // Returns warnings from comparing a site's data with the run (docs/joining.md). `given`: its own settings.
-std::vector<Doubt> doubts_about_table(const Federation& site, const Options& given,
-                                      const RunDescription& run);
+std::vector<TableDoubt> doubts_about_table(const Federation& site, const Options& given,
+                                           const RunDescription& run);
 
 }  // namespace gossamer

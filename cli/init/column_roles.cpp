@@ -43,12 +43,12 @@ bool has_heading_among(const ColumnProfile& column, Names names) {
   return is_among(joined(heading_words(column), "_"), names);
 }
 
-bool has_word(const ColumnProfile& column, Names names) {
+bool heading_has_word(const ColumnProfile& column, Names names) {
   return std::ranges::any_of(heading_words(column),
                              [&](const std::string& word) { return is_among(word, names); });
 }
 
-bool ends_with_word(const ColumnProfile& column, Names names) {
+bool heading_ends_with_word(const ColumnProfile& column, Names names) {
   const std::vector<std::string> words = heading_words(column);
   return !words.empty() && is_among(words.back(), names);
 }
@@ -57,7 +57,7 @@ bool has_repeated_values(const ColumnProfile& column) {
   return column.values.size() <= kMostFoundCategories && column.rows_per_value() >= kWellRepeated;
 }
 
-bool is_site_name(const ColumnProfile& column) {
+bool is_named_like_site(const ColumnProfile& column) {
   std::vector<std::string> words = heading_words(column);
   if (words.size() == 2 && is_among(words[1], {"id", "name", "code", "no", "number"})) words.pop_back();
   return words.size() == 1 && is_among(words[0], {"site", "hospital", "clinic", "center", "centre", "client",
@@ -65,8 +65,8 @@ bool is_site_name(const ColumnProfile& column) {
 }
 
 // Returns whether a column has codes without an order, such as ids or postcodes.
-bool is_code(const ColumnProfile& column) {
-  return column.are_whole && ends_with_word(column, {"id", "zip", "zipcode", "postcode", "code"});
+bool holds_unordered_codes(const ColumnProfile& column) {
+  return column.are_whole && heading_ends_with_word(column, {"id", "zip", "zipcode", "postcode", "code"});
 }
 
 bool is_row_number(const ColumnProfile& column) {
@@ -80,11 +80,11 @@ bool is_row_number(const ColumnProfile& column) {
 }
 
 bool is_identifier(const ColumnProfile& column, bool first_without_header) {
-  if (column.are_whole && ends_with_word(column, {"id", "uuid", "guid", "mrn"}))
+  if (column.are_whole && heading_ends_with_word(column, {"id", "uuid", "guid", "mrn"}))
     return !has_repeated_values(column);
   if (!column.are_whole || column.rows_per_value() > kNearlyUnique) return false;
   constexpr double kLongNumber = 100'000;
-  return ends_with_word(column, {"index", "idx", "no", "nr", "number", "key"}) ||
+  return heading_ends_with_word(column, {"index", "idx", "no", "nr", "number", "key"}) ||
          (first_without_header && column.most >= kLongNumber);
 }
 
@@ -98,7 +98,7 @@ bool has_dots_between_thousands(const std::string& text) {
 bool has_dates(const ColumnProfile& column) {
   const std::string& example = column.with_signs;
   if (has_dots_between_thousands(example)) return false;
-  return has_word(column, {"date", "datetime", "timestamp", "dob"}) ||
+  return heading_has_word(column, {"date", "datetime", "timestamp", "dob"}) ||
          example.find(':') != std::string::npos ||
          std::ranges::count_if(example, [](char c) { return c == '-' || c == '/' || c == '.'; }) >
              (example.starts_with('-') ? 2 : 1);
@@ -113,30 +113,31 @@ std::string why_unusable(const TableProfile& table, std::size_t i) {
   if (is_identifier(column, i == 0 && !table.has_header)) return "an identifier";
   if (has_dates(column)) return "dates or times";
   if (!column.with_signs.empty()) return "numbers with signs";
-  if (column.words == 0) return is_code(column) && !has_repeated_values(column) ? "too many codes" : "";
+  if (column.words == 0)
+    return holds_unordered_codes(column) && !has_repeated_values(column) ? "too many codes" : "";
   if (has_unreadable_numbers(column)) return "numbers mixed with text";
   const bool few = column.values.size() <= kFewValues && column.rows_per_value() > kNearlyUnique;
   return few || has_repeated_values(column) ? "" : "names or free text";
 }
 
 bool is_price(const ColumnProfile& column) {
-  return ends_with_word(column, {"price", "saleprice", "msrp", "charges", "sales"});
+  return heading_ends_with_word(column, {"price", "saleprice", "msrp", "charges", "sales"});
 }
 
 // Returns whether a column has numbers that the reader cannot parse. Only its name tells "USD 120" from text.
-bool is_unreadable(const ColumnProfile& column) {
+bool has_unparsable_numbers(const ColumnProfile& column) {
   return has_unreadable_numbers(column) ||
          ((is_price(column) || has_heading_among(column, {"y", "outcome"})) && column.is_text() &&
           !has_dates(column) && column.values.size() > kFewValues && !has_repeated_values(column));
 }
 
-// Returns what has_classes() would, had the column been saved with plain numbers.
-bool holds_classes(const ColumnProfile& column) {
-  return has_classes(column) &&
-         (!is_unreadable(column) || (column.values.size() <= kFewValues && has_repeated_values(column)));
+// Returns what is_class_label() would, had the column been saved with plain numbers.
+bool would_hold_classes(const ColumnProfile& column) {
+  return is_class_label(column) && (!has_unparsable_numbers(column) ||
+                                    (column.values.size() <= kFewValues && has_repeated_values(column)));
 }
 
-bool is_called_label(const ColumnProfile& column) {
+bool is_named_like_label(const ColumnProfile& column) {
   return has_heading_among(column, {"label", "target", "class"});
 }
 
@@ -150,14 +151,14 @@ class RoleFinder {
 
   ColumnRoles find(bool files_are_sites) {
     for (std::size_t i = 0; i < table_.columns.size(); ++i) {
-      if (column(i).words > 0 || is_code(column(i))) found_.roles[i] = Role::categories;
+      if (column(i).words > 0 || holds_unordered_codes(column(i))) found_.roles[i] = Role::categories;
       if (std::string reason = why_unusable(table_, i); !reason.empty()) exclude_column(i, std::move(reason));
     }
     for (const std::size_t i : listed_columns("data.categorical")) found_.roles[i] = Role::categories;
     for (const std::size_t i : listed_columns("data.drop")) exclude_column(i, "data.drop");
     const std::vector<std::size_t> label = listed_columns("data.label");
     if (!label.empty()) found_.roles[label[0]] = Role::label;
-    choose_site(files_are_sites);
+    choose_site_column(files_are_sites);
     found_.label = label.empty() ? guess_label() : label[0];
     found_.roles[found_.label] = Role::label;
     if (table_.has_header && !given_.text("data.columns").empty()) keep_listed_columns();
@@ -219,14 +220,15 @@ class RoleFinder {
     }
   }
 
-  void choose_site(bool files_are_sites) {
+  void choose_site_column(bool files_are_sites) {
     if (given_.given("data.client_column")) {
       for (const std::size_t i : listed_columns("data.client_column")) found_.site = i;
     } else {
       const std::vector<std::size_t> wanted = listed_columns("data.categorical");
       for (const std::size_t i : features()) {
-        if (!is_site_name(column(i)) || !column(i).are_whole || std::ranges::count(wanted, i) > 0) continue;
-        if (files_are_sites || column(i).distinct().size() == 1) {
+        if (!is_named_like_site(column(i)) || !column(i).are_whole || std::ranges::count(wanted, i) > 0)
+          continue;
+        if (files_are_sites || column(i).sorted_distinct_values().size() == 1) {
           exclude_column(i, "the site's name");
         } else if (!found_.site && has_repeated_values(column(i))) {
           found_.site = i;
@@ -236,8 +238,8 @@ class RoleFinder {
     if (found_.site) found_.roles[*found_.site] = Role::site;
   }
 
-  std::size_t accept_label(std::size_t i, const char* reason) {
-    if (!is_feature(i) && !is_called_label(column(i)) && !holds_classes(column(i)))
+  std::size_t accept_label_column(std::size_t i, const char* reason) {
+    if (!is_feature(i) && !is_named_like_label(column(i)) && !would_hold_classes(column(i)))
       throw FileError(file_ + ": column " + column(i).name + " seems to be the label, but has values like " +
                       shown(column(i).first_word) +
                       "; save it with plain numbers and empty fields, or name the label with --data.label");
@@ -263,18 +265,20 @@ class RoleFinder {
     if (const auto i = last_with([&](const auto& c) { return has_heading_among(c, plain); })) return i;
     if (const auto i = last_with([&](const auto& c) { return y_is_label && has_heading_among(c, {"y"}); }))
       return i;
-    if (const auto i = last_with([&](const auto& c) { return has_word(c, plain) && holds_classes(c); }))
+    if (const auto i =
+            last_with([&](const auto& c) { return heading_has_word(c, plain) && would_hold_classes(c); }))
       return i;
     if (has_heading_among(column(candidates.back()), {"class"})) return candidates.back();
-    if (const auto i = last_with([&](const auto& c) { return has_word(c, usual) && holds_classes(c); }))
+    if (const auto i =
+            last_with([&](const auto& c) { return heading_has_word(c, usual) && would_hold_classes(c); }))
       return i;
     return last_with([](const auto& c) { return has_heading_among(c, {"class", "species"}); });
   }
 
   // Returns whether the first column seems to be the label, as is common in tables of measurements.
-  bool begins_with_label(const std::vector<std::size_t>& candidates) const {
+  bool is_first_column_label(const std::vector<std::size_t>& candidates) const {
     const ColumnProfile &first = column(candidates.front()), &last = column(candidates.back());
-    if (!holds_classes(first) || has_heading_among(first, {"sex", "gender"}) || candidates.size() < 3)
+    if (!would_hold_classes(first) || has_heading_among(first, {"sex", "gender"}) || candidates.size() < 3)
       return false;
     const auto others = [&](const auto& fits) {
       return std::count_if(candidates.begin() + 1, candidates.end(),
@@ -282,8 +286,9 @@ class RoleFinder {
     };
     // If only the last of the other columns has integers, it is more likely the target.
     if (last.are_whole && others([](const auto& c) { return c.are_whole; }) == 1) return false;
-    return others(holds_classes) == 0 || (!table_.has_header && first.is_text() && last.values.size() > 2 &&
-                                          others([](const auto& c) { return c.is_text(); }) == 0);
+    return others(would_hold_classes) == 0 ||
+           (!table_.has_header && first.is_text() && last.values.size() > 2 &&
+            others([](const auto& c) { return c.is_text(); }) == 0);
   }
 
   std::size_t guess_label() {
@@ -293,25 +298,25 @@ class RoleFinder {
       if (found_.roles[i] == Role::site || found_.reasons[i] == "data.drop") continue;
       // A column of unreadable numbers still competes, or another column would become the label.
       const bool competes =
-          is_feature(i) || (is_unreadable(column(i)) && found_.reasons[i] != "an identifier");
-      if (competes || (is_called_label(column(i)) && column(i).present() > 0)) named.push_back(i);
-      if (competes && column(i).distinct().size() > 1) varying.push_back(i);
+          is_feature(i) || (has_unparsable_numbers(column(i)) && found_.reasons[i] != "an identifier");
+      if (competes || (is_named_like_label(column(i)) && column(i).present() > 0)) named.push_back(i);
+      if (competes && column(i).sorted_distinct_values().size() > 1) varying.push_back(i);
     }
     if (varying.empty())
       throw FileError(file_ + ": " + count_with_noun(table_.rows, "row") +
                       " without a column of numbers or categories that vary; expected features and a label");
-    if (const auto i = label_by_name(named)) return accept_label(*i, "by its name");
+    if (const auto i = label_by_name(named)) return accept_label_column(*i, "by its name");
     // Without a header even a constant last column counts, since one site may have seen a single class.
     const std::size_t last = table_.has_header ? varying.back() : named.back();
     for (std::size_t at = varying.size(); at-- > 0;) {
       const ColumnProfile& candidate = column(varying[at]);
       // mpg is a label only as the first column's whole name; otherwise it is the unit of a feature.
       const bool fits = is_price(candidate) || (at == 0 && has_heading_among(candidate, {"mpg"}));
-      if (fits && !holds_classes(column(last))) return accept_label(varying[at], "by its name");
+      if (fits && !would_hold_classes(column(last))) return accept_label_column(varying[at], "by its name");
     }
-    if (begins_with_label(varying))
-      return accept_label(varying.front(), "the only column that looks like classes");
-    return accept_label(last, "the last usable column");
+    if (is_first_column_label(varying))
+      return accept_label_column(varying.front(), "the only column that looks like classes");
+    return accept_label_column(last, "the last usable column");
   }
 
   const TableProfile& table_;
@@ -333,13 +338,14 @@ bool has_unreadable_numbers(const ColumnProfile& column) {
          (column.values.size() > kFewValues && (!column.is_text() || begin_as_numbers));
 }
 
-bool has_classes(const ColumnProfile& column) {
+bool is_class_label(const ColumnProfile& column) {
   if (column.is_text()) return true;
-  const std::size_t values = column.distinct().size();
+  const std::size_t values = column.sorted_distinct_values().size();
   if (values <= 2) return true;
   constexpr double kRowsPerClass = 3;
   if (!column.are_whole || column.rows_per_value() < kRowsPerClass) return false;
-  return values <= kFewValues || (has_heading_among(column, {"label", "class"}) && column.has_all_values());
+  return values <= kFewValues ||
+         (has_heading_among(column, {"label", "class"}) && column.knows_all_distinct_values());
 }
 
 ColumnRoles assign_roles(const TableProfile& table, const Options& given, bool files_are_sites,

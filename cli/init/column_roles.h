@@ -31,6 +31,6 @@ ColumnRoles assign_roles(const TableProfile& table, const Options& given, bool f
 bool has_unreadable_numbers(const ColumnProfile& column);
 
 // Returns whether a label column has classes, as opposed to a quantity.
-bool has_classes(const ColumnProfile& column);
+bool is_class_label(const ColumnProfile& column);
 
 }  // namespace gossamer::init

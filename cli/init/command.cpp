@@ -51,7 +51,7 @@ std::string quote_for_shell(const std::string& path) {
   return quoted + '\'';
 }
 
-void check_given(const CommandLine& line, const std::string& place) {
+void check_init_arguments(const CommandLine& line, const std::string& place) {
   const Options& given = line.options;
   check_given_once(line, {"private", "rows"});
   const bool is_private = line.extra.contains("private");
@@ -70,7 +70,7 @@ void check_given(const CommandLine& line, const std::string& place) {
 Options resolve_draft(Draft& draft, const Options& loaded) {
   for (;;) {
     Options options = loaded;
-    draft.apply_preferred(options);
+    draft.apply_run_time_guesses(options);
     try {
       resolve(options);
       return options;
@@ -88,14 +88,14 @@ void name_run(Draft& draft, const std::string& place) {
 }
 
 Options configure_from_data(Draft& draft, const std::string& place) {
-  choose_data(draft);
+  choose_data_settings(draft);
   Options loaded = draft.options();
   name_run(draft, place);
   // The data is read as a run reads it, so a file that a run would refuse is refused now.
   const std::unique_ptr<FederatedData> data = make_dataset(loaded);
-  choose_training(draft, loaded, *data);
+  choose_training_settings(draft, loaded, *data);
   Options options = resolve_draft(draft, loaded);
-  try_model(options, *data, /*has_examples=*/true);
+  try_model_gradient(options, *data, /*has_examples=*/true);
   return options;
 }
 
@@ -114,7 +114,7 @@ Options configure_with_target_retry(Draft& draft, const std::string& place) {
     given.set("data.target", "number");
     draft = Draft(std::move(given));
     try {
-      choose_kind(draft, place);
+      choose_dataset_kind(draft, place);
       return configure_from_data(draft, place);
     } catch (const Error&) {
       std::rethrow_exception(as_classes);
@@ -125,23 +125,23 @@ Options configure_with_target_retry(Draft& draft, const std::string& place) {
 Options configure_from_public_facts(Draft& draft, const CommandLine& line) {
   const double epsilon =
       number_of_flag(line, "private", 0.01, 1000.0, "an epsilon from 0.01 to 1000, such as 4");
-  const std::int64_t rows = line.extra.contains("rows") ? count_of_flag(line, "rows", 1, 1'000'000'000) : 0;
+  const std::int64_t rows = line.extra.contains("rows") ? integer_of_flag(line, "rows", 1, 1'000'000'000) : 0;
   name_run(draft, line.positional.at(0));
-  choose_private(draft, epsilon, rows);
+  choose_dp_sgd_settings(draft, epsilon, rows);
   // The settings are checked as by a server without data, so that no row decides whether the file is written.
   Options loaded = draft.options();
   const std::string evaluate = loaded.text("server.evaluate");
   loaded.set("server.evaluate", "never");
   const std::unique_ptr<FederatedData> absent = make_dataset(loaded, DataUser::server);
   loaded.set("server.evaluate", evaluate);
-  choose_private_rate(draft, resolve_draft(draft, loaded));
+  choose_dp_learning_rate(draft, resolve_draft(draft, loaded));
   Options options = resolve_draft(draft, loaded);
-  try_model(options, *absent, /*has_examples=*/false);
-  note_guarantee(draft, options);
+  try_model_gradient(options, *absent, /*has_examples=*/false);
+  note_privacy_guarantee(draft, options);
   return options;
 }
 
-void note_training(Draft& draft, const Options& options) {
+void note_training_summary(Draft& draft, const Options& options) {
   const std::string& file = options.text("model.file");
   const bool is_judged = !never_evaluates(options);
   const bool weighs = options.changed("client.class_weights");
@@ -152,7 +152,7 @@ void note_training(Draft& draft, const Options& options) {
                              (weighs ? ", with class weights" : ""));
 }
 
-void print_commands(const Options& options, const std::string& file) {
+void print_next_commands(const Options& options, const std::string& file) {
   const std::string config = quote_for_shell(file);
   std::cout << "\nWrote " << config << ". To train on this machine:\n\n    gossamer simulate " << config
             << '\n';
@@ -200,17 +200,17 @@ namespace gossamer {
 
 int init_command(const CommandLine& line) {
   const std::string& place = line.positional.at(0);
-  init::check_given(line, place);
+  init::check_init_arguments(line, place);
   // Hide the readers' information lines, which the printed findings replace.
   if (line.verbosity == 0) set_up_logging(-1, line.options.flag("run.timestamps"));
 
   Options given = line.options;
   take_keys_of_initial_model(given, DataUser::all_clients);
   init::Draft draft(std::move(given));
-  init::choose_kind(draft, place);
+  init::choose_dataset_kind(draft, place);
   const Options options = line.extra.contains("private") ? init::configure_from_public_facts(draft, line)
                                                          : init::configure_with_target_retry(draft, place);
-  init::note_training(draft, options);
+  init::note_training_summary(draft, options);
 
   const std::string text =
       draft.text("Written by gossamer init. `gossamer simulate --help` explains every setting.");
@@ -223,7 +223,7 @@ int init_command(const CommandLine& line) {
   init::write_configuration(file, text, place, line.extra.contains("overwrite"));
   if (line.verbosity >= 0) {
     std::cout << draft.findings();
-    init::print_commands(options, file);
+    init::print_next_commands(options, file);
   }
   return 0;
 }

@@ -91,7 +91,7 @@ fs::path dataset_path_of(const fs::path& place) {
   return place.has_parent_path() ? place.parent_path() : fs::path(".");
 }
 
-bool has_quantities(const ArrayFile& labels) {
+bool labels_are_quantities(const ArrayFile& labels) {
   const auto bytes = std::as_bytes(std::span(labels.bytes));
   const NpyArray array = parse_npy(labels.file, bytes);
   std::set<float> values;
@@ -108,7 +108,7 @@ bool has_quantities(const ArrayFile& labels) {
 }
 
 // Chooses the meaning of 255 in masks: pixels without a class, or the lightest of a few shades.
-void choose_for_label_255(Draft& draft, const std::vector<float>& values) {
+void choose_meaning_of_label_255(Draft& draft, const std::vector<float>& values) {
   constexpr float kWhite = 255;
   constexpr std::size_t kMostShades = 8;
   const auto is_byte = [](float value) {
@@ -153,12 +153,12 @@ void choose_array_target(Draft& draft, const ArrayFile& labels) {
   std::vector<std::int64_t> extents;
   const std::vector<float> values = are_several ? read_ordered(labels, extents) : std::vector<float>();
   if (are_several && draft.given().text("data.target") != "number" && has_users_module(draft.given()))
-    choose_for_label_255(draft, values);
+    choose_meaning_of_label_255(draft, values);
   if (!draft.given().given("data.target")) {
     if (are_several) {
       if (const std::string kind = kind_of_targets(draft, values, extents); kind != "class")
         draft.guess("data.target", kind);
-    } else if (!draft.given().given("data.classes") && has_quantities(labels)) {
+    } else if (!draft.given().given("data.classes") && labels_are_quantities(labels)) {
       draft.guess("data.target", "number");
     }
   }
@@ -204,7 +204,7 @@ std::vector<exported::Input> inputs_of_module(const Draft& draft) {
   return exported::Archive(file, bytes).program().inputs;
 }
 
-void choose_inputs(Draft& draft, const ArrayFiles& arrays) {
+void choose_input_arrays(Draft& draft, const ArrayFiles& arrays) {
   const auto is_there = [&](const std::string& name) {
     return name != "y" && (arrays.has(name + "_train") || arrays.has(name));
   };
@@ -214,9 +214,9 @@ void choose_inputs(Draft& draft, const ArrayFiles& arrays) {
     draft.guess("data.inputs", joined(names, ","), "The arguments of the module.");
 }
 
-void choose_for_arrays(Draft& draft, const fs::path& place) {
+void choose_array_settings(Draft& draft, const fs::path& place) {
   ArrayFiles arrays(place);
-  choose_inputs(draft, arrays);
+  choose_input_arrays(draft, arrays);
   choose_array_target(draft, sample_of_targets(arrays));
   std::uint64_t bytes = 0;
   bool may_miss = false, may_scale = true;
@@ -234,7 +234,7 @@ void choose_for_arrays(Draft& draft, const fs::path& place) {
   if (may_miss) draft.guess("data.missing", "mean", "NaN is replaced by the mean of its feature.");
   if (may_scale) choose_shared_scale(draft);
   draft.note("data", "NumPy arrays");
-  choose_for_sites(draft, npy_has_owners(place), bytes >= kLargeSetBytes);
+  choose_site_settings(draft, npy_has_owners(place), bytes >= kLargeSetBytes);
 }
 
 // Returns the shape of the module's input; empty unless it is exported and has one input.
@@ -269,7 +269,7 @@ struct PictureSample {
   }
 };
 
-void choose_for_pictures(Draft& draft, const fs::path& place) {
+void choose_picture_settings(Draft& draft, const fs::path& place) {
   PictureFolders folders = find_picture_folders(place);
   std::vector<std::string> files;
   for (ClassFolder& folder : folders.train) std::ranges::move(folder.pictures, std::back_inserter(files));
@@ -303,10 +303,10 @@ void choose_for_pictures(Draft& draft, const fs::path& place) {
     draft.note("test",
                folders.test_place.string() +
                    (folders.test_table.empty() ? "" : ", with the labels of " + folders.test_table.string()));
-  choose_for_sites(draft, false, is_large);
+  choose_site_settings(draft, false, is_large);
 }
 
-void choose_for_tokens(Draft& draft, const fs::path& place) {
+void choose_token_settings(Draft& draft, const fs::path& place) {
   const std::vector<fs::path> files = find_token_files(place).train;
   if (const auto type =
           !files.empty() && ending_of(files[0]) == ".bin" ? likely_token_type(files[0]) : std::nullopt)
@@ -317,28 +317,29 @@ void choose_for_tokens(Draft& draft, const fs::path& place) {
   const std::string type = draft.options().text("data.tokens.type");
   draft.note("data", "tokens" + (type == "auto" ? "" : " of type " + type) + " in " +
                          count_with_noun(std::ssize(files), "file"));
-  choose_for_sites(draft, false, /*is_large=*/true);
+  choose_site_settings(draft, false, /*is_large=*/true);
 }
 
 }  // namespace
 
 void choose_shared_scale(Draft& draft) {
-  draft.prefer("data.standardize", "shared",
-               "All sites scale each feature by its mean and deviation over all their rows.", "true");
+  draft.guess_with_fallback("data.standardize", "shared",
+                            "All sites scale each feature by its mean and deviation over all their rows.",
+                            "true");
 }
 
-void choose_for_sites(Draft& draft, bool has_sites, bool is_large) {
+void choose_site_settings(Draft& draft, bool has_sites, bool is_large) {
   draft.guess("data.own", "true", "Real sites each give their own data.path, and their server needs none.");
   draft.guess("data.split", is_large ? "position" : "site",
               is_large ? "The other splits read every example before the first step."
                        : "A site holds out the same test examples in a simulation and in a fleet.");
   if (!has_sites)
     draft.guess("data.clients", "4", "The number of sites. A simulation divides the data among them.");
-  draft.prefer("server.evaluate", "clients", "Each site tests every model on its own held-out examples.",
-               "server");
+  draft.guess_with_fallback("server.evaluate", "clients",
+                            "Each site tests every model on its own held-out examples.", "server");
 }
 
-void choose_kind(Draft& draft, const fs::path& place) {
+void choose_dataset_kind(Draft& draft, const fs::path& place) {
   std::error_code failed;
   if (!fs::exists(place, failed))
     throw FileError(place.string() + ": " + (failed ? failed.message() : "no such file or folder"));
@@ -356,18 +357,18 @@ void choose_kind(Draft& draft, const fs::path& place) {
   draft.override_setting("data.path", whole.string());
 }
 
-void choose_data(Draft& draft) {
+void choose_data_settings(Draft& draft) {
   const Options drafted = draft.options();
   const std::string& kind = drafted.text("data.dataset");
   const fs::path whole = drafted.text("data.path");
   if (kind == "csv") {
-    choose_for_tables(draft, whole);
+    choose_table_settings(draft, whole);
   } else if (kind == "npy") {
-    choose_for_arrays(draft, whole);
+    choose_array_settings(draft, whole);
   } else if (kind == "pictures") {
-    choose_for_pictures(draft, whole);
+    choose_picture_settings(draft, whole);
   } else if (kind == "tokens") {
-    choose_for_tokens(draft, whole);
+    choose_token_settings(draft, whole);
   } else {
     draft.note("data", kind);
     if (const auto name = emnist_split_at(whole); name && kind == "emnist")

@@ -43,11 +43,12 @@ void Draft::override_setting(const std::string& key, std::string value, std::str
   put({key, std::move(value), std::move(comment)});
 }
 
-void Draft::suggest(const std::string& key, std::string value, std::string comment) {
+void Draft::add_commented_out(const std::string& key, std::string value, std::string comment) {
   put_unless_given({key, std::move(value), std::move(comment), State::suggested});
 }
 
-void Draft::prefer(const std::string& key, std::string value, std::string comment, std::string fallback) {
+void Draft::guess_with_fallback(const std::string& key, std::string value, std::string comment,
+                                std::string fallback) {
   put_unless_given({key, std::move(value), std::move(comment), State::preferred, std::move(fallback)});
 }
 
@@ -82,7 +83,7 @@ Options Draft::options() const {
   return options;
 }
 
-void Draft::apply_preferred(Options& options) const {
+void Draft::apply_run_time_guesses(Options& options) const {
   for (const Setting& setting : settings_) {
     if (setting.state == State::preferred || setting.state == State::fallen_back ||
         Options::is_guess_key(setting.key))

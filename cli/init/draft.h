@@ -22,18 +22,20 @@ class Draft {
   // Sets a setting even if the user has given it. `value` must take the user's value into account.
   void override_setting(const std::string& key, std::string value, std::string comment = "");
   // Adds a setting as a line that is commented out.
-  void suggest(const std::string& key, std::string value, std::string comment);
+  void add_commented_out(const std::string& key, std::string value, std::string comment);
   // Like guess(), but if the user's settings conflict with it, it becomes `fallback` or else the default.
-  void prefer(const std::string& key, std::string value, std::string comment = "", std::string fallback = "");
+  void guess_with_fallback(const std::string& key, std::string value, std::string comment = "",
+                           std::string fallback = "");
   // Adds a guess that each run applies only if its flags allow (Options::Guess), unless the user has set it.
   void add_run_time_guess(Options::Guess guess, std::string comment = "");
-  // Withdraws the first setting of prefer() that an error names, and returns its name; nothing if none.
+  // Withdraws the first setting of guess_with_fallback() that an error names, and returns its name; nothing
+  // if none.
   std::optional<std::string> withdraw_guess_in_error(std::string_view error);
 
   // Returns the user's settings plus all that this draft has set.
   Options options() const;
-  // Applies the settings of prefer() or their fallbacks, and those of add_run_time_guess().
-  void apply_preferred(Options& options) const;
+  // Applies the settings of guess_with_fallback() or their fallbacks, and those of add_run_time_guess().
+  void apply_run_time_guesses(Options& options) const;
   // Returns the configuration as INI text, with `heading` as its first comment.
   std::string text(const std::string& heading) const;
 

@@ -24,10 +24,12 @@ namespace gossamer::init {
 namespace {
 
 // Returns whether the model is cut into parts, and so may not fit into one process.
-bool is_cut(const Options& options) { return is_pipelined(options) || is_split_learning(options); }
+bool is_model_cut_into_parts(const Options& options) {
+  return is_pipelined(options) || is_split_learning(options);
+}
 
 // Returns whether a tensor has the scales of a trained norm layer. Those of a new one are all equal.
-bool is_trained_norm(const TensorSpec& tensor, const at::Tensor& values) {
+bool is_trained_norm_scale(const TensorSpec& tensor, const at::Tensor& values) {
   return values.dim() == 1 && values.numel() > 1 && tensor.name.ends_with("weight") &&
          values.max().item<float>() > values.min().item<float>();
 }
@@ -66,7 +68,7 @@ void compute_trial_gradient(Model& model, const FederatedData& data, bool has_ex
 }  // namespace
 
 ModuleTraits traits_of_module(Options options, const ExampleShape& shape) {
-  if (!has_users_module(options) || is_cut(options)) return {};
+  if (!has_users_module(options) || is_model_cut_into_parts(options)) return {};
   options.set("model.fast_layers", "false");
   const auto model = make_model(options, shape);
   if (!options.text("model.initial").empty()) load_initial_model(options, *model);
@@ -77,7 +79,7 @@ ModuleTraits traits_of_module(Options options, const ExampleShape& shape) {
   const auto& tensors = model->layout()->tensors();
   for (std::size_t i = 0; i < model->parameters().size(); ++i) {
     const at::Tensor values = model->parameters()[i].detach();
-    traits.is_trained = traits.is_trained || is_trained_norm(tensors[i], values);
+    traits.is_trained = traits.is_trained || is_trained_norm_scale(tensors[i], values);
     all += values.numel();
     heavy += has_heavy_tails(values) ? values.numel() : 0;
   }
@@ -94,8 +96,8 @@ ModuleTraits traits_of_module(Options options, const ExampleShape& shape) {
   return traits;
 }
 
-void try_model(Options& options, const FederatedData& data, bool has_examples) {
-  if (is_cut(options)) return check_metric(options, data.shape());
+void try_model_gradient(Options& options, const FederatedData& data, bool has_examples) {
+  if (is_model_cut_into_parts(options)) return check_metric(options, data.shape());
   set_up_teacher(options, data, false);
   const auto model = make_federated_model(options, data.shape());
   settle_metric(options, data.shape(), model->traits());

@@ -18,6 +18,6 @@ ModuleTraits traits_of_module(Options options, const ExampleShape& shape);
 
 // Makes the model as a run with these resolved options does, and takes the gradient of a few examples. These
 // are made up if `data` has none. Sets the default of run.metric.
-void try_model(Options& options, const FederatedData& data, bool has_examples);
+void try_model_gradient(Options& options, const FederatedData& data, bool has_examples);
 
 }  // namespace gossamer::init

@@ -12,7 +12,7 @@
 namespace gossamer::init {
 namespace {
 
-bool has_heading_of_init(const std::string& file) {
+bool is_written_by_init(const std::string& file) {
   if (std::error_code ignored; !std::filesystem::is_regular_file(file, ignored)) return false;
   std::ifstream in(file);
   std::string first;
@@ -28,7 +28,7 @@ bool is_one_of(const std::array<std::string_view, N>& values, const std::string&
 
 std::optional<std::string> outdated_guesses(const std::string& file, const Options& of_file,
                                             const Options& options) {
-  if (!of_file.guesses().empty() || !has_heading_of_init(file)) return std::nullopt;
+  if (!of_file.guesses().empty() || !is_written_by_init(file)) return std::nullopt;
   constexpr auto kRatesOfSgd = std::to_array<std::string_view>({"0.02", "0.03", "0.2", "1"});
   constexpr auto kTenSteps =
       std::to_array<std::string_view>({"sync_sgd", "local_sgd", "easgd", "eamsgd", "downpour"});

@@ -27,7 +27,7 @@ std::string format_with_precision(double value, int digits) {
   return shortest(std::stod(text.str()));
 }
 
-void check_kind(const Options& options) {
+void require_csv_with_classes(const Options& options) {
   for (const auto& [key, value] : {std::pair{"data.dataset", "csv"}, std::pair{"data.target", "class"}}) {
     if (options.text(key) != value)
       throw ConfigError(std::string(key) + " = " + options.text(key) +
@@ -37,7 +37,7 @@ void check_kind(const Options& options) {
 }
 
 // Refuses the settings with which the stated guarantee would be false, or that of another run.
-void check_guarantee(const Options& given) {
+void check_guarantee_holds(const Options& given) {
   const auto refuse_if = [&](bool applies, const std::string& key) {
     if (applies)
       throw ConfigError(key + " = " + given.raw(key) +
@@ -61,7 +61,7 @@ void check_guarantee(const Options& given) {
                       ": would take categories from the rows; list them in data.columns, as in ward=1|2|3");
 }
 
-void check_complete(const Options& given, const PublicColumns& columns, std::int64_t rows) {
+void check_no_setting_missing(const Options& given, const PublicColumns& columns, std::int64_t rows) {
   std::vector<std::string> missing;
   if (given.text("data.label").empty()) missing.emplace_back("--data.label COLUMN (the one to predict)");
   if (given.text("data.classes").empty() && given.text("data.merge_classes").empty())
@@ -111,14 +111,14 @@ void choose_noise(Draft& draft, double epsilon, std::int64_t rows) {
 
 }  // namespace
 
-void choose_private(Draft& draft, double epsilon, std::int64_t rows) {
+void choose_dp_sgd_settings(Draft& draft, double epsilon, std::int64_t rows) {
   const Options& given = draft.given();
-  check_kind(draft.options());
-  check_guarantee(given);
+  require_csv_with_classes(draft.options());
+  check_guarantee_holds(given);
   const PublicColumns columns = parse_public_columns(given.text("data.columns"));
-  check_complete(given, columns, rows);
+  check_no_setting_missing(given, columns, rows);
   choose_public_scale(draft, columns);
-  choose_for_sites(draft, true);
+  choose_site_settings(draft, true);
   if (given.text("data.test_path").empty()) {
     draft.guess("server.evaluate", "never", "Metrics of protected rows would have no noise.");
   } else {
@@ -127,23 +127,24 @@ void choose_private(Draft& draft, double epsilon, std::int64_t rows) {
   if (!has_users_module(given))
     draft.guess("model.name", "logistic", "Every weight gets noise, so few weights learn best.");
   draft.guess("run.rounds", "40");
-  if (!given.given("cohort.size")) draft.prefer("cohort.fraction", "1", "Every site trains in every round.");
+  if (!given.given("cohort.size"))
+    draft.guess_with_fallback("cohort.fraction", "1", "Every site trains in every round.");
   draft.add_run_time_guess({"", "client.local_epochs", "1"}, "The length of a round.");
   choose_noise(draft, epsilon, rows);
 }
 
-void choose_private_rate(Draft& draft, const Options& resolved) {
+void choose_dp_learning_rate(Draft& draft, const Options& resolved) {
   const bool is_plain =
       resolved.text("client.optimizer") == "sgd" && !draft.given().changed("algorithm.name");
   if (!is_plain && !draft.given().given("client.lr"))
     log_warning("client.lr is fitted to the noise only for fedavg with SGD; give your own");
   draft.add_run_time_guess(
       {"sgd", "client.lr",
-       format_with_precision(fitted_step_length(resolved) / resolved.real("privacy.clip_norm"), 2)},
+       format_with_precision(step_length_for_noise(resolved) / resolved.real("privacy.clip_norm"), 2)},
       "Fits the noise. For another epsilon or number of rounds or sites, run gossamer init again.");
 }
 
-void note_guarantee(Draft& draft, const Options& resolved) {
+void note_privacy_guarantee(Draft& draft, const Options& resolved) {
   draft.note("protected", "each row, with epsilon " + shortest(resolved.real("privacy.target_epsilon")) +
                               " at delta " + shortest(resolved.real("privacy.delta")) +
                               "; every further run on the same rows spends more");

@@ -23,7 +23,7 @@ void add_feature(PublicColumns& all, double mean, double deviation) {
 }
 
 // Adds a column NAME=LOW..HIGH, with a scale that maps its range to -2 to 2, like a standardized feature.
-void add_range(PublicColumns& all, const std::string& entry) {
+void add_column_with_range(PublicColumns& all, const std::string& entry) {
   const std::string_view range = std::string_view(entry).substr(entry.find('=') + 1);
   const std::size_t dots = range.find("..");
   // Refuse 0...5, which could end at 5 or at .5.
@@ -58,7 +58,7 @@ PublicColumns parse_public_columns(const std::string& text) {
     if (count == 0) {
       all.bare.push_back(column.name);
     } else if (count == 1) {
-      add_range(all, entry);
+      add_column_with_range(all, entry);
       column.categories.clear();
     } else {
       for (std::size_t i = 0; i < count; ++i) add_feature(all, 1 / static_cast<double>(count), 1);

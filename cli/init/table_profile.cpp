@@ -87,7 +87,7 @@ void ColumnProfile::add(std::string_view field, std::optional<double> number) {
   } else if (words++ == 0) {
     first_word = field;
   }
-  if (!has_all_values()) return;
+  if (!knows_all_distinct_values()) return;
   auto found = values.find(field);
   if (found == values.end()) found = values.emplace(field, Value{0, values.size(), number}).first;
   ++found->second.count;
@@ -96,7 +96,7 @@ void ColumnProfile::add(std::string_view field, std::optional<double> number) {
   pattern = pattern * kPrime + found->second.order + 1;
 }
 
-std::vector<std::string> ColumnProfile::distinct() const {
+std::vector<std::string> ColumnProfile::sorted_distinct_values() const {
   std::set<double> of_numbers;
   std::vector<std::string> of_words;
   for (const auto& [text, value] : values) {

@@ -40,11 +40,11 @@ struct ColumnProfile {
 
   void add(std::string_view field, std::optional<double> number);
 
-  bool has_all_values() const noexcept { return values.size() < kMostValues; }
+  bool knows_all_distinct_values() const noexcept { return values.size() < kMostValues; }
   bool is_text() const noexcept { return words > numbers; }
   std::int64_t present() const noexcept { return numbers + words + (is_text() ? dashes : 0); }
   // Returns the distinct values in ascending order, numbers first. 1 and 1.0 count as one.
-  std::vector<std::string> distinct() const;
+  std::vector<std::string> sorted_distinct_values() const;
   // Returns the mean number of rows per distinct value, which is near 1 for identifiers and measurements.
   double rows_per_value() const;
 };

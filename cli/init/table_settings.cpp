@@ -21,7 +21,7 @@ bool is_named(const std::filesystem::path& file, const std::string& name) {
 }
 
 // Chooses the table's files. A folder with train.csv holds the parts of one table, and no sites.
-CsvFiles choose_files(Draft& draft, const std::filesystem::path& place) {
+CsvFiles choose_table_files(Draft& draft, const std::filesystem::path& place) {
   CsvFiles files = find_tables(place);
   if (const std::string& test = draft.given().text("data.test_path"); !test.empty()) {
     std::error_code ignored;
@@ -56,17 +56,17 @@ std::string column_name_or_number(const TableProfile& table, std::size_t i) {
   return unique ? name : std::to_string(i + 1);
 }
 
-void suggest_merging(Draft& draft, const std::vector<std::string>& classes) {
+void suggest_merging_classes(Draft& draft, const std::vector<std::string>& classes) {
   constexpr std::size_t kMostMerged = 10;
   if (classes.size() < 3 || classes.size() > kMostMerged) return;
-  draft.suggest("data.merge_classes",
-                "no=" + classes[0] + ",yes=" + joined({classes.begin() + 1, classes.end()}, "+"),
-                "To learn groups of classes, name them here and remove the #.");
+  draft.add_commented_out("data.merge_classes",
+                          "no=" + classes[0] + ",yes=" + joined({classes.begin() + 1, classes.end()}, "+"),
+                          "To learn groups of classes, name them here and remove the #.");
 }
 
 void choose_classes(Draft& draft, const ColumnProfile& label, bool has_all_sites) {
-  if (!label.has_all_values()) return;  // too many; the reader lists the classes
-  const std::vector<std::string> classes = label.distinct();
+  if (!label.knows_all_distinct_values()) return;  // too many; the reader lists the classes
+  const std::vector<std::string> classes = label.sorted_distinct_values();
   const auto with_comma =
       std::ranges::find_if(classes, [](const auto& name) { return name.find(',') != name.npos; });
   if (with_comma != classes.end())
@@ -82,7 +82,7 @@ void choose_classes(Draft& draft, const ColumnProfile& label, bool has_all_sites
   if (classes.size() < 2) return;
   draft.guess("data.classes", are_indices ? std::to_string(classes.size()) : joined(classes, ","),
               has_all_sites ? "" : "The classes of all sites: their number, or their names.");
-  if (!label.is_text()) suggest_merging(draft, classes);
+  if (!label.is_text()) suggest_merging_classes(draft, classes);
   std::vector<std::string> single;
   for (const auto& [text, value] : label.values) {
     if (value.count == 1 && !value.number) single.push_back(shown(text));
@@ -102,9 +102,10 @@ void choose_label(Draft& draft, const TableProfile& table, const ColumnRoles& fo
                           (found.label_reason.empty()
                                ? ""
                                : " (" + found.label_reason + "; --data.label COLUMN names another)"));
-  const bool is_number = given.given("data.target") ? given.text("data.target") == "number"
-                                                    : !has_classes(label) && !given.given("data.classes") &&
-                                                          !given.given("data.merge_classes");
+  const bool is_number =
+      given.given("data.target")
+          ? given.text("data.target") == "number"
+          : !is_class_label(label) && !given.given("data.classes") && !given.given("data.merge_classes");
   if (!is_number) {
     if (label.is_text() && label.rows_per_value() < 2 && !given.given("data.classes"))
       throw ConfigError("data.label = " + label.name +
@@ -115,16 +116,16 @@ void choose_label(Draft& draft, const TableProfile& table, const ColumnRoles& fo
   }
   draft.guess("data.target", "number");
   draft.guess("data.standardize_target", "true", "Scaled for training; predictions have the file's units.");
-  draft.note(
-      "target",
-      "a number from " + shortest_float(static_cast<float>(label.least)) + " to " +
-          shortest_float(static_cast<float>(label.most)) +
-          (label.are_whole && label.has_all_values() ? " (--data.target class if these are classes)" : ""));
+  draft.note("target", "a number from " + shortest_float(static_cast<float>(label.least)) + " to " +
+                           shortest_float(static_cast<float>(label.most)) +
+                           (label.are_whole && label.knows_all_distinct_values()
+                                ? " (--data.target class if these are classes)"
+                                : ""));
 }
 
 std::string column_list_entry(const ColumnProfile& column, Role role) {
   FeatureColumn feature{column.name};
-  if (role != Role::categories || !column.has_all_values()) return column_text(feature);
+  if (role != Role::categories || !column.knows_all_distinct_values()) return column_text(feature);
   for (const auto& [text, value] : column.values)
     feature.categories.push_back(plain_category(text, value.number));
   std::ranges::sort(feature.categories);
@@ -134,7 +135,7 @@ std::string column_list_entry(const ColumnProfile& column, Role role) {
 }
 
 // Warns of features that copy the label, since a model would learn nothing else.
-void warn_of_copies(const TableProfile& table, const ColumnRoles& found) {
+void warn_of_label_copies(const TableProfile& table, const ColumnRoles& found) {
   const ColumnProfile& label = table.columns[found.label];
   for (std::size_t i = 0; i < table.columns.size(); ++i) {
     const ColumnProfile& column = table.columns[i];
@@ -180,13 +181,13 @@ void choose_features(Draft& draft, const TableProfile& table, const ColumnRoles&
   note("categories", categories);
   for (const std::string& reason : reasons) draft.note("left out", reason);
   note("missing", incomplete);
-  warn_of_copies(table, found);
+  warn_of_label_copies(table, found);
 }
 
 }  // namespace
 
-void choose_for_tables(Draft& draft, const std::filesystem::path& place) {
-  const CsvFiles files = choose_files(draft, place);
+void choose_table_settings(Draft& draft, const std::filesystem::path& place) {
+  const CsvFiles files = choose_table_files(draft, place);
   const bool files_are_sites = files.train.size() > 1;
   const TableProfile table = profile_tables(files.train);
   const ColumnRoles found = assign_roles(table, draft.given(), files_are_sites, place.string());
@@ -208,7 +209,7 @@ void choose_for_tables(Draft& draft, const std::filesystem::path& place) {
   choose_label(draft, table, found, has_sites);
   choose_features(draft, table, found, has_sites);
   choose_shared_scale(draft);
-  choose_for_sites(draft, has_sites);
+  choose_site_settings(draft, has_sites);
 }
 
 }  // namespace gossamer::init

@@ -22,7 +22,7 @@ namespace {
 constexpr std::int64_t kLargestFullCohort = 20;
 constexpr std::int64_t kBatchOfNorms = 16;  // the smallest batch with which batch norm works well
 
-struct Sizes {
+struct FederationSizes {
   std::int64_t examples = 0;  // training examples
   std::int64_t clients = 0;
   std::int64_t cohort = 0;
@@ -42,8 +42,8 @@ std::vector<std::int64_t> count_classes_in(const FederatedData& data) {
   return counts;
 }
 
-void describe_shape(Draft& draft, const Options& loaded, const FederatedData& data, const Sizes& sizes,
-                    std::int64_t tests) {
+void record_data_shape(Draft& draft, const Options& loaded, const FederatedData& data,
+                       const FederationSizes& sizes, std::int64_t tests) {
   const ExampleShape& shape = data.shape();
   std::vector<std::string> extents, sites;
   extents.reserve(shape.features.size());
@@ -77,11 +77,15 @@ void describe_shape(Draft& draft, const Options& loaded, const FederatedData& da
 void choose_metric(Draft& draft, const Options& loaded, const FederatedData& data) {
   const ExampleShape& shape = data.shape();
   const char* const comment = "Chooses the best model, and is drawn in the curve.";
-  if (shape.has_numbers()) draft.prefer("run.metric", "r2", comment);
+  if (shape.has_numbers()) draft.guess_with_fallback("run.metric", "r2", comment);
   if (shape.has_numbers() || shape.kind == FeatureKind::tokens) return;
   if (shape.has_label_array()) {
     const bool is_image = shape.label_extents.size() > 1 && shape.classes <= Evaluation::kMostCountedClasses;
-    draft.prefer("run.metric", is_image ? "iou" : shape.is_multi_label ? "auc" : "loss", comment);
+    draft.guess_with_fallback("run.metric",
+                              is_image               ? "iou"
+                              : shape.is_multi_label ? "auc"
+                                                     : "loss",
+                              comment);
     return;
   }
   std::vector<std::int64_t> counts = count_classes_in(data);
@@ -100,29 +104,33 @@ void choose_metric(Draft& draft, const Options& loaded, const FederatedData& dat
   constexpr std::int64_t kMostAucClasses = 10;
   const bool uneven = commonest > 3 * rarest;
   const bool by_auc = shape.classes == 2 || (uneven && shape.classes <= kMostAucClasses);
-  draft.prefer("run.metric", by_auc ? "auc" : uneven ? "balanced_accuracy" : "accuracy", comment);
+  draft.guess_with_fallback("run.metric",
+                            by_auc   ? "auc"
+                            : uneven ? "balanced_accuracy"
+                                     : "accuracy",
+                            comment);
   // Class weights distort the probabilities and gain no AUC, so they are only suggested.
   if (counts.size() > 1 && commonest * 100 >= all * 85)
-    draft.suggest(
+    draft.add_commented_out(
         "client.class_weights", "balanced",
         "Without the #, rare classes are predicted more often, but their probabilities are too high.");
 }
 
 // Returns a batch size, a power of two, that gives a client about `steps` steps per epoch.
-std::int64_t batch_size_for_steps(const Sizes& sizes, std::int64_t steps, std::int64_t least,
+std::int64_t batch_size_for_steps(const FederationSizes& sizes, std::int64_t steps, std::int64_t least,
                                   std::int64_t most) {
   return static_cast<std::int64_t>(
       std::bit_floor(static_cast<std::uint64_t>(std::clamp(sizes.per_client() / steps, least, most))));
 }
 
 // Returns the number of rounds that process about `budget` examples.
-std::string rounds_for_budget(const Sizes& sizes, std::int64_t budget, std::int64_t most) {
+std::string rounds_for_example_budget(const FederationSizes& sizes, std::int64_t budget, std::int64_t most) {
   constexpr std::int64_t kFewest = 10;
   return std::to_string(std::clamp(budget / sizes.per_round() / kFewest * kFewest, kFewest, most));
 }
 
 void choose_model(Draft& draft, const std::string& name) {
-  if (!has_users_module(draft.given())) draft.prefer("model.name", name);
+  if (!has_users_module(draft.given())) draft.guess_with_fallback("model.name", name);
 }
 
 // Guesses for [client], of which a run takes those for its optimizer. Empty values are left out.
@@ -135,7 +143,7 @@ struct Recipe {
   std::int64_t most_steps = 0;  // steps per round; 0: an epoch
 };
 
-void write_recipe(Draft& draft, const Recipe& recipe, const Sizes& sizes) {
+void write_recipe(Draft& draft, const Recipe& recipe, const FederationSizes& sizes) {
   const auto write = [&](const char* condition, const char* name, const std::string& value,
                          const char* comment = "") {
     if (!value.empty()) draft.add_run_time_guess({condition, std::string("client.") + name, value}, comment);
@@ -164,15 +172,16 @@ void write_recipe(Draft& draft, const Recipe& recipe, const Sizes& sizes) {
 }
 
 // Chooses an mlp: with weight decay it is as good as a linear model on small tables, and better on others.
-Recipe choose_vector_training(Draft& draft, const ExampleShape& shape, const Sizes& sizes) {
+Recipe choose_vector_training(Draft& draft, const ExampleShape& shape, const FederationSizes& sizes) {
   constexpr std::int64_t kSmall = 2000, kLarge = 20'000;
   choose_model(draft, "mlp");
-  draft.prefer("run.rounds", rounds_for_budget(sizes, 1'500'000, 100));
+  draft.guess_with_fallback("run.rounds", rounds_for_example_budget(sizes, 1'500'000, 100));
   const std::int64_t most = sizes.examples < kLarge ? 32 : 128;
   if (has_users_module(draft.given()))
     return {batch_size_for_steps(sizes, 10, kBatchOfNorms, most), "adamw",
             shape.has_numbers() ? "0.01" : "0.02", "0.9", "0.003"};
-  draft.prefer("model.mlp.hidden", sizes.examples < kLarge ? "64" : "128,64", "Units of each hidden layer.");
+  draft.guess_with_fallback("model.mlp.hidden", sizes.examples < kLarge ? "64" : "128,64",
+                            "Units of each hidden layer.");
   const bool weighs = draft.options().given("client.class_weights");
   const char* const of_small = shape.has_numbers() ? "0.05" : "0.005";
   return {.batch_size = batch_size_for_steps(sizes, 10, weighs ? 32 : 4, most),
@@ -183,7 +192,7 @@ Recipe choose_vector_training(Draft& draft, const ExampleShape& shape, const Siz
                                                : "0.0001"};
 }
 
-Recipe choose_picture_training(Draft& draft, const ExampleShape& shape, const Sizes& sizes,
+Recipe choose_picture_training(Draft& draft, const ExampleShape& shape, const FederationSizes& sizes,
                                const ModuleTraits& module) {
   // On pixels from 0 to 1 the first rounds learn next to nothing.
   if (shape.kind == FeatureKind::pixels && !draft.options().given("data.standardize")) {
@@ -199,9 +208,9 @@ Recipe choose_picture_training(Draft& draft, const ExampleShape& shape, const Si
   // With few images an epoch has few steps, so a deep network needs more rounds.
   constexpr std::int64_t kFewestSteps = 500;
   const std::int64_t for_steps = is_built_in ? 0 : kFewestSteps / (1 + sizes.per_client() / kBatchOfNorms);
-  draft.prefer(
-      "run.rounds",
-      rounds_for_budget(sizes, 600'000, module.is_trained ? 20 : std::max<std::int64_t>(50, for_steps)));
+  draft.guess_with_fallback(
+      "run.rounds", rounds_for_example_budget(
+                        sizes, 600'000, module.is_trained ? 20 : std::max<std::int64_t>(50, for_steps)));
   // Narrow layers have large weights, and Adam's steps do not grow with them.
   const char* const adam_rate = module.is_tiny                           ? "0.01"
                                 : is_built_in || module.is_convolutional ? "0.003"
@@ -211,7 +220,7 @@ Recipe choose_picture_training(Draft& draft, const ExampleShape& shape, const Si
 }
 
 // Shrinks the test split of a corpus, of which a fifth is far too much. Returns the number of test examples.
-std::int64_t shrink_corpus_test_split(Draft& draft, const FederatedData& data, const Sizes& sizes) {
+std::int64_t shrink_corpus_test_split(Draft& draft, const FederatedData& data, const FederationSizes& sizes) {
   constexpr std::int64_t kTestTokens = 200'000;
   const Options& given = draft.given();
   const std::int64_t tests = data.test()->size(), enough = 1 + kTestTokens / data.shape().labels;
@@ -223,15 +232,15 @@ std::int64_t shrink_corpus_test_split(Draft& draft, const FederatedData& data, c
 }
 
 // Chooses AdamW: a module that takes input_ids is most likely a transformer, which learns little by SGD.
-Recipe choose_token_training(Draft& draft, const Sizes& sizes) {
-  draft.prefer("run.rounds", rounds_for_budget(sizes, 100'000, 50));
+Recipe choose_token_training(Draft& draft, const FederationSizes& sizes) {
+  draft.guess_with_fallback("run.rounds", rounds_for_example_budget(sizes, 100'000, 50));
   return {batch_size_for_steps(sizes, 10, 4, 32), "adamw", "0.02", "0.9", "0.001", "", "cosine", "1"};
 }
 
 Recipe choose_text_training(Draft& draft) {
   choose_model(draft, "char_lstm");
-  draft.prefer("run.rounds", "100");
-  draft.prefer("run.eval_every", "10");
+  draft.guess_with_fallback("run.rounds", "100");
+  draft.guess_with_fallback("run.eval_every", "10");
   const bool is_corpus = draft.options().text("data.dataset") == "tokens";
   const std::int64_t most_steps = is_corpus ? 100 : 0;  // an epoch may take days
   if (is_corpus && has_users_module(draft.given()))
@@ -240,7 +249,7 @@ Recipe choose_text_training(Draft& draft) {
 }
 
 // Lowers the learning rates for fine-tuning, since those for new weights destroy trained ones.
-void fit_to_trained_weights(Draft& draft, Recipe& recipe, bool has_convolutions) {
+void lower_rates_for_fine_tuning(Draft& draft, Recipe& recipe, bool has_convolutions) {
   draft.note("module", "its weights look trained, so the learning rates are those of fine-tuning");
   recipe.sgd_rate = has_convolutions ? "0.01" : "0.001";
   recipe.momentum = "0.9";
@@ -249,13 +258,13 @@ void fit_to_trained_weights(Draft& draft, Recipe& recipe, bool has_convolutions)
 
 }  // namespace
 
-void choose_training(Draft& draft, const Options& loaded, const FederatedData& data) {
-  Sizes sizes{0, data.clients(), std::min(data.clients(), kLargestFullCohort)};
+void choose_training_settings(Draft& draft, const Options& loaded, const FederatedData& data) {
+  FederationSizes sizes{0, data.clients(), std::min(data.clients(), kLargestFullCohort)};
   for (ClientId client = 0; client < sizes.clients; ++client) sizes.examples += data.examples(client);
   const std::int64_t tests = loaded.text("data.dataset") == "tokens"
                                  ? shrink_corpus_test_split(draft, data, sizes)
                                  : data.test()->size();
-  describe_shape(draft, loaded, data, sizes, tests);
+  record_data_shape(draft, loaded, data, sizes, tests);
   constexpr std::int64_t kFewTests = 20;
   if (data.test()->size() < kFewTests)
     log_warning("only " + count_with_noun(data.test()->size(), "example") +
@@ -288,7 +297,7 @@ void choose_training(Draft& draft, const Options& loaded, const FederatedData& d
   } else {
     recipe = choose_vector_training(draft, shape, sizes);
   }
-  if (module.is_trained) fit_to_trained_weights(draft, recipe, are_pictures && module.is_convolutional);
+  if (module.is_trained) lower_rates_for_fine_tuning(draft, recipe, are_pictures && module.is_convolutional);
   write_recipe(draft, recipe, sizes);
 }
 

@@ -30,7 +30,7 @@ bool ArrayPredictions::add(std::span<const float> outputs) {
     if (!std::isfinite(std::ranges::max(row)) ||
         std::ranges::any_of(row, [](float x) { return std::isnan(x); })) {
       values_.resize(before);
-      add_empty();
+      add_missing_prediction();
       return false;
     }
     add_label(row);
@@ -55,7 +55,7 @@ void ArrayPredictions::add_label(std::span<const float> row) {
     values_.push_back(static_cast<float>(std::exp(static_cast<double>(output - *best)) / sum));
 }
 
-void ArrayPredictions::add_empty() {
+void ArrayPredictions::add_missing_prediction() {
   values_.insert(values_.end(), static_cast<std::size_t>(data_.shape.labels) * values_per_label(),
                  std::numeric_limits<float>::quiet_NaN());
   is_empty_.push_back(true);

@@ -18,7 +18,7 @@ class ArrayPredictions {
   // Adds the next example from its outputs, one row per label. If they are not finite, adds it without a
   // prediction and returns false.
   bool add(std::span<const float> outputs);
-  void add_empty();
+  void add_missing_prediction();
   std::size_t lines() const noexcept { return is_empty_.size(); }
 
   // Returns CSV with a line per example, labels in row-major order. `files`, if not empty, is a last column.

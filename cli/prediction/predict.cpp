@@ -49,7 +49,7 @@ class PredictionTable {
     // The logarithm of a probability may be -inf.
     const auto best = std::ranges::max_element(outputs);
     if (!std::isfinite(*best) || std::ranges::any_of(outputs, [](float x) { return std::isnan(x); })) {
-      add_empty();
+      add_missing_prediction();
       return false;
     }
     if (data_.shape.has_numbers()) {
@@ -68,7 +68,7 @@ class PredictionTable {
     end_line();
     return true;
   }
-  void add_empty() {
+  void add_missing_prediction() {
     if (!data_.shape.has_numbers()) text_.append(1 + classes(), ',');
     end_line();
   }
@@ -128,7 +128,7 @@ void fill_predictions(Table& table, const SavedModel& saved, const NewExamples& 
     const auto width = static_cast<std::size_t>(rows.size(1) * labels);
     for (std::size_t i = 0; i < static_cast<std::size_t>(rows.size(0) / labels); ++i) {
       if (std::ranges::binary_search(incomplete, static_cast<std::uint32_t>(table.lines()))) {
-        table.add_empty();
+        table.add_missing_prediction();
       } else if (!table.add({rows.data_ptr<float>() + i * width, width})) {
         not_finite.push_back(table.lines());
       }

@@ -34,7 +34,7 @@ std::unique_ptr<Model> build_saved_model(const Options& given, const SavedModel&
 }
 
 // Describes a state_dict by the .safetensors file beside it. Returns false unless that has the same weights.
-bool describe_by_neighbour(const Options& given, SavedModel& saved) {
+bool describe_from_sibling_file(const Options& given, SavedModel& saved) {
   const std::filesystem::path beside = RunFolder::described(saved.file);
   if (std::error_code ignored; !std::filesystem::exists(beside, ignored)) return false;
   std::optional<ModelDescription> description = inspect_model_file(beside.string()).description;
@@ -52,7 +52,7 @@ bool describe_by_neighbour(const Options& given, SavedModel& saved) {
   return false;
 }
 
-bool names_no_data(const Options& options) {
+bool lacks_own_data_path(const Options& options) {
   return options.flag("data.own") && options.text("data.path").empty() &&
          options.text("data.test_path").empty();
 }
@@ -60,12 +60,12 @@ bool names_no_data(const Options& options) {
 std::unique_ptr<Federation> load_federation(const CommandLine& line) {
   CommandLine own = line;
   own.options.set("model.initial", "");
-  return std::make_unique<Federation>(own, names_no_data(own.options) && needs_no_data(own.options)
+  return std::make_unique<Federation>(own, lacks_own_data_path(own.options) && needs_no_data(own.options)
                                                ? DataUser::server
-                                               : reader_of_configuration(own.options));
+                                               : data_user_of(own.options));
 }
 
-[[noreturn]] void refuse_without_scale(const SavedModel& saved) {
+[[noreturn]] void throw_missing_feature_scale(const SavedModel& saved) {
   throw ConfigError(saved.file + " has no scale of the features, " +
                     (saved.description.privacy
                          ? "which a private run leaves out; give a site's configuration with data.path"
@@ -90,7 +90,7 @@ void announce_remeasured_scale(const Options& given, const SavedModel& saved) {
 void describe_by_configuration(const CommandLine& line, SavedModel& saved) {
   saved.federation = load_federation(line);
   saved.description = describe_model(*saved.federation);
-  if (saved.description.lacks_scale) refuse_without_scale(saved);
+  if (saved.description.lacks_scale) throw_missing_feature_scale(saved);
   announce_remeasured_scale(line.options, saved);
   saved.model = std::move(saved.federation->model);
   load_weights(*saved.model, saved.file);
@@ -100,7 +100,7 @@ void describe_by_configuration(const CommandLine& line, SavedModel& saved) {
 }
 
 // Adds the saved run's settings to `line` for a model with several inputs or array targets, which need them.
-CommandLine with_keys_of_arrays(CommandLine line, const SavedModel& saved) {
+CommandLine with_saved_array_settings(CommandLine line, const SavedModel& saved) {
   const ExampleShape& shape = saved.description.data.shape;
   if (!shape.has_label_array() && shape.arrays.size() < 2) return line;
   for (const auto& [key, value] : saved.description.keys) {
@@ -124,10 +124,10 @@ void complete_description(const CommandLine& line, SavedModel& saved) {
   description.lacks_fill = data.missing == MissingRule::mean && data.preparation.fill.empty();
   if (!description.lacks_scale && !description.lacks_fill) return;
   if (given.text("data.path").empty()) {
-    if (description.lacks_scale) refuse_without_scale(saved);
+    if (description.lacks_scale) throw_missing_feature_scale(saved);
     return;
   }
-  saved.federation = load_federation(with_keys_of_arrays(line, saved));
+  saved.federation = load_federation(with_saved_array_settings(line, saved));
   const DataDescription found = describe_model(*saved.federation).data;
   if (found.shape.features != data.shape.features ||
       (found.shape.names != data.shape.names && !data.shape.names.empty()))
@@ -136,7 +136,7 @@ void complete_description(const CommandLine& line, SavedModel& saved) {
         (data.shape.names.empty() ? "" : "; give data.columns = " + joined(data.shape.names, ",")));
   if (description.lacks_scale) {
     if (found.preparation.scales.empty() && found.preparation.target.is_identity())
-      refuse_without_scale(saved);
+      throw_missing_feature_scale(saved);
     data.preparation.scales = found.preparation.scales;
     data.preparation.target = found.preparation.target;
     description.lacks_scale = false;
@@ -148,7 +148,7 @@ void complete_description(const CommandLine& line, SavedModel& saved) {
 
 }  // namespace
 
-DataUser reader_of_configuration(const Options& options) {
+DataUser data_user_of(const Options& options) {
   std::error_code ignored;
   const bool is_site = options.flag("data.own") && options.text("data.client_column").empty() &&
                        std::filesystem::is_regular_file(options.text("data.path"), ignored);
@@ -165,7 +165,8 @@ SavedModel open_saved_model(const CommandLine& line, const std::string& file) {
     saved.description = std::move(*facts.description);
     saved.model = build_saved_model(line.options, saved);
   }
-  saved.is_described = saved.model || (!facts.is_safetensors && describe_by_neighbour(line.options, saved));
+  saved.is_described =
+      saved.model || (!facts.is_safetensors && describe_from_sibling_file(line.options, saved));
   if (saved.is_described) {
     if (const std::string warning = saved.model->warning(); !warning.empty()) log_warning(warning);
     complete_description(line, saved);

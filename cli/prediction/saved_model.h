@@ -36,7 +36,7 @@ Options options_of_saved_model(const Options& given, const SavedModel& saved);
 std::string lack_of_personal_layers(const SavedModel& saved);
 
 // Returns the DataUser that reads the data: one client for a site's own configuration, else all clients.
-DataUser reader_of_configuration(const Options& options);
+DataUser data_user_of(const Options& options);
 
 // Throws ConfigError if the model has an added data set, which the built-in readers would bypass.
 void check_form_of_input(const SavedModel& saved, const std::string& input);

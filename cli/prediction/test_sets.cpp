@@ -88,7 +88,8 @@ TestSet prepare_test_set(const SavedModel& saved, std::string name, const Labell
   return {std::move(name), prepared(pick(raw.set, std::move(chosen)), preparation), preparation.target};
 }
 
-void add_input(const SavedModel& saved, const std::string& input, bool by_site, std::vector<TestSet>& sets) {
+void add_test_sets_from_input(const SavedModel& saved, const std::string& input, bool by_site,
+                              std::vector<TestSet>& sets) {
   const DataDescription& data = saved.description.data;
   if (data.shape.has_label_array() || data.shape.arrays.size() > 1)
     throw ConfigError("--input = " + input + ": the model's examples are arrays; give them as data.path");
@@ -152,7 +153,7 @@ Options options_for_raw_values(Options options, const SavedModel& saved) {
   return options;
 }
 
-void check_fits(const SavedModel& saved, const ExampleShape& found) {
+void check_shape_fits_model(const SavedModel& saved, const ExampleShape& found) {
   const ExampleShape& shape = saved.description.data.shape;
   const auto differ = [](const std::vector<std::string>& one, const std::vector<std::string>& other) {
     return !one.empty() && !other.empty() && one != other;
@@ -177,7 +178,7 @@ void check_fits(const SavedModel& saved, const ExampleShape& found) {
 
 // Returns the sites to test one by one. A single entry without a client means all test examples.
 std::vector<std::optional<ClientId>> tested_sites(const CommandLine& line, const FederatedData& data) {
-  if (!line.extra.contains("by_site") || reader_of_configuration(line.options) == DataUser::client)
+  if (!line.extra.contains("by_site") || data_user_of(line.options) == DataUser::client)
     return {std::nullopt};
   if (data.clients() > kMostListedSites)
     throw ConfigError("--by_site: data.clients = " + std::to_string(data.clients()) + "; expected at most " +
@@ -193,7 +194,7 @@ std::vector<std::optional<ClientId>> tested_sites(const CommandLine& line, const
 TestSets test_sets_for(const CommandLine& line, const SavedModel& saved) {
   TestSets tests;
   for (const std::string& input : test_input_files(line, saved))
-    add_input(saved, input, line.extra.contains("by_site"), tests.sets);
+    add_test_sets_from_input(saved, input, line.extra.contains("by_site"), tests.sets);
   if (!tests.sets.empty()) return tests;
 
   if (!saved.federation) {
@@ -202,9 +203,9 @@ TestSets test_sets_for(const CommandLine& line, const SavedModel& saved) {
     const Preparation& steps = saved.description.data.preparation;
     const bool timestamps = options.flag("run.timestamps");
     if (!steps.scales.empty() || !steps.target.is_identity()) set_up_logging(-2, timestamps);
-    tests.data = make_dataset(options, reader_of_configuration(options));
+    tests.data = make_dataset(options, data_user_of(options));
     set_up_logging(line.verbosity, timestamps);
-    check_fits(saved, describe_data(options, *tests.data).shape);
+    check_shape_fits_model(saved, describe_data(options, *tests.data).shape);
   } else if (!saved.federation->has_data) {
     throw ConfigError("--input is missing: give examples with their classes, or a site's data.path");
   }

@@ -13,12 +13,12 @@
 namespace gossamer {
 namespace {
 
-bool is_limited(int resource) {
+bool has_resource_limit(int resource) {
   rlimit limit{};
   return getrlimit(resource, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY;
 }
 
-void end_without_blas_buffer(int /*signal*/) {
+void exit_for_lack_of_blas_memory(int /*signal*/) {
   constexpr std::string_view kLine =
       "gossamer: the memory ran out at OpenBLAS's buffer of up to 134 MB per thread; "
       "raise ulimit -v or ulimit -d, or lower run.threads\n";
@@ -32,7 +32,7 @@ void end_without_blas_buffer(int /*signal*/) {
 class BlasWatchdog {
  public:
   BlasWatchdog() {
-    [[maybe_unused]] static const auto before = std::signal(SIGVTALRM, end_without_blas_buffer);
+    [[maybe_unused]] static const auto before = std::signal(SIGVTALRM, exit_for_lack_of_blas_memory);
     sigevent event{};
     event.sigev_notify = SIGEV_SIGNAL;
     event.sigev_signo = SIGVTALRM;
@@ -56,7 +56,8 @@ class BlasWatchdog {
 
 extern "C" [[gnu::visibility("default")]] void* blas_memory_alloc(int position) {
   static const auto allocate = reinterpret_cast<void* (*)(int)>(dlsym(RTLD_NEXT, "blas_memory_alloc"));
-  static const bool limited = gossamer::is_limited(RLIMIT_AS) || gossamer::is_limited(RLIMIT_DATA);
+  static const bool limited =
+      gossamer::has_resource_limit(RLIMIT_AS) || gossamer::has_resource_limit(RLIMIT_DATA);
   if (!limited) return allocate(position);
   const gossamer::BlasWatchdog watchdog;
   return allocate(position);

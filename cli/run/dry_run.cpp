@@ -26,7 +26,7 @@ int print_plan(const Federation& federation, std::uint64_t state_budget) {
     return 0;
   }
   const ParameterLayout& layout = *federation.initial->layout;
-  announce_uncompressed(options, layout);
+  warn_if_nothing_is_compressed(options, layout);
   const std::int64_t clients = options.integer("data.clients");
   Seconds slowest = 0;
   for (ClientId client = 0; client < std::min<ClientId>(clients, 1000); ++client)

@@ -92,7 +92,7 @@ void check_frozen_values(const std::string& file, const Model& model) {
   }
 }
 
-std::optional<ModelDescription> description_of_initial(const Options& options) {
+std::optional<ModelDescription> initial_model_description(const Options& options) {
   const std::string& file = options.text("model.initial");
   return file.empty() ? std::nullopt : inspect_model_file(file).description;
 }
@@ -104,7 +104,7 @@ bool serves_bare_tensors(const Options& options) {
   if (!options.text("model.initial").ends_with(".safetensors") || names_data(options) ||
       has_users_module(options) || gives_any_of(options, {"model.name", "model.file"}))
     return false;
-  const std::optional<ModelDescription> description = description_of_initial(options);
+  const std::optional<ModelDescription> description = initial_model_description(options);
   return !description || description->is_torchscript;
 }
 
@@ -113,7 +113,7 @@ void take_keys_of_initial_model(Options& options, DataUser user) {
     throw ConfigError("server.tensors_only = true: only gossamer server does without a module; leave it out");
   const bool lacks_data = user == DataUser::server && !names_data(options);
   if (options.given("model.name") && !lacks_data) return;
-  const std::optional<ModelDescription> description = description_of_initial(options);
+  const std::optional<ModelDescription> description = initial_model_description(options);
   if (!description) return;
   try {
     if (!options.given("model.name") && description->is_torchscript != options.text("model.file").empty())

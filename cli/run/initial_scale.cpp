@@ -28,7 +28,7 @@ bool scales_differ(const std::vector<float>& then, const std::vector<float>& now
   return false;
 }
 
-bool fills_differ(const Preparation& then, const Preparation& now) {
+bool fill_values_differ(const Preparation& then, const Preparation& now) {
   if (then.fill.size() != now.fill.size()) return false;
   const std::vector<float> scale = combined_scale(then, then.fill.size());
   std::vector<float> one = scale, other = scale;
@@ -122,7 +122,7 @@ void InitialScale::take_as_shared(Options& options, const FederatedData& data) c
   log_info(setting_ + "the run keeps its scale; an empty data.shared_scale measures a new one");
 }
 
-std::string InitialScale::remedy(const Options& options) const {
+std::string InitialScale::advice_on_differences(const Options& options) const {
   const DataDescription& data = description_->data;
   const std::string target = data.preparation.target.is_identity() ? "false" : "true";
   if (!has_scale() || (is_scaled_by_channel(data) && !scales_together(options)))
@@ -156,8 +156,8 @@ void InitialScale::warn_of_differences(const Options& options, const FederatedDa
   } else if (is_measured_later || scales_differ(as_shared_scale(then, true), as_shared_scale(now, true))) {
     log_warning(trained +
                 "scales than this run's, so its weights do not fit at first; to keep its scale, give " +
-                remedy(options));
-  } else if (fills_differ(then.preparation, now.preparation)) {
+                advice_on_differences(options));
+  } else if (fill_values_differ(then.preparation, now.preparation)) {
     log_warning(trained + "values in place of missing ones; data.fill = " + fill_text(then.preparation.fill) +
                 " has its own");
   } else if (!then.preparation.fill.empty() && now.missing == MissingRule::mean &&

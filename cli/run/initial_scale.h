@@ -25,7 +25,7 @@ class InitialScale {
  private:
   bool has_scale() const;
   bool has_features_of(const ExampleShape& shape) const;
-  std::string remedy(const Options& options) const;
+  std::string advice_on_differences(const Options& options) const;
 
   std::string setting_;  // the prefix of messages, such as "model.initial = FILE: "
   std::optional<ModelDescription> description_;

@@ -173,7 +173,7 @@ bool writes_client_models(const Federation& federation, const ParameterLayout& l
 }
 
 void save_client_models(const Federation& federation, Model& model, const RunResult& result,
-                        std::span<const ClientId> clients, const PersonalOf& personal_of) {
+                        std::span<const ClientId> clients, const PersonalLayersOfClient& personal_of) {
   if (clients.empty()) return;
   const std::string& state_dir = federation.options.text("client.state_dir");
   const RunFolder folder(state_dir.empty() ? result.folder : std::filesystem::path(state_dir));

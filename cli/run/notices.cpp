@@ -19,7 +19,7 @@ namespace gossamer {
 namespace {
 
 // Refuses noise so large that it cannot also hide the rounding to its own grid, which grows with it.
-void check_grid(const Options& options, const PrivacyPlan& plan, std::size_t parameters) {
+void check_noise_covers_rounding(const Options& options, const PrivacyPlan& plan, std::size_t parameters) {
   try {
     static_cast<void>(gaussian_deviation_for(plan.noise_multiplier, plan.clip_norm, parameters));
   } catch (const std::logic_error&) {
@@ -40,7 +40,7 @@ std::string from_to_text(double first, double last) {
 void check_example_gradients(const Options& options, Model& model) {
   const PrivacyPlan plan = privacy_plan(options);
   if (plan.placement != Placement::example) return;
-  check_grid(options, plan, model.layout()->parameter_count());
+  check_noise_covers_rounding(options, plan, model.layout()->parameter_count());
   const std::string chosen = model_message_prefix(options);
   try {
     const auto gradients = make_clipped_gradients(model);

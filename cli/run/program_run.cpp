@@ -31,7 +31,7 @@ std::string as_shell_word(const std::string& text) {
 }
 
 // Warns if all sites seem to have the same data: different data almost never gives bit-equal losses.
-void warn_of_equal_sites(const Options& options, const std::vector<SiteMeasures>& sites) {
+void warn_of_identical_site_data(const Options& options, const std::vector<SiteMeasures>& sites) {
   const Measures& first = sites.front().measures;
   if (!options.flag("data.own") || has_pooled_data(options) || options.changed("data.test_path") ||
       first.loss.value_or(0) == 0 ||
@@ -82,15 +82,15 @@ ProgramRun::ProgramRun(const CommandLine& line)
   };
   may_be_killed = command_ == "train";
   written = draw_curve;
-  opened = [this](const RunFolder& folder) { open_page(folder); };
+  opened = [this](const RunFolder& folder) { start_status_page(folder); };
   recorded = [this](const RoundMetrics& round) {
     if (board_) board_->recorded(round);
     if (command_ == "server" && round.sites.size() > 1 && !std::exchange(has_compared_sites_, true))
-      warn_of_equal_sites(options, round.sites);
+      warn_of_identical_site_data(options, round.sites);
   };
 }
 
-void ProgramRun::open_page(const RunFolder& folder) {
+void ProgramRun::start_status_page(const RunFolder& folder) {
   if (!board_) return;
   board_->follow(followed_metric(options, has_own_loop(options)));
   board_->expect_absence(absence_of_devices(options));

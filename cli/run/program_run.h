@@ -32,7 +32,7 @@ class ProgramRun : public RunSetup {
   int verbosity;
 
  private:
-  void open_page(const RunFolder& folder);
+  void start_status_page(const RunFolder& folder);
   std::string how_to_resume(const RunFolder& folder) const;
 
   std::string command_;

@@ -19,7 +19,7 @@ void serialize(Archive& archive, MetricSum& metric) {
 
 namespace {
 
-struct BatchAnswer {
+struct BatchEvaluation {
   Round number = 0;
   std::int64_t batch = 0;
   Evaluation sums;
@@ -50,7 +50,7 @@ Evaluation SharedEvaluation::evaluate(std::span<const float> values) {
   const std::int64_t batches = evaluator_.batches();
   if (batches == 0) return {};
   ++number_;
-  Parts parts;
+  EvaluationsByBatch parts;
   evaluator_.with_values(values, [&](const Evaluator::Measure& measure) {
     const Clock::time_point start = Clock::now();
     parts[0] = measure(0);
@@ -96,11 +96,11 @@ int SharedEvaluation::send_requests(std::span<const float> values, Clock::durati
   return ranks;
 }
 
-void SharedEvaluation::collect_answers(Parts& parts, Clock::duration patience) {
+void SharedEvaluation::collect_answers(EvaluationsByBatch& parts, Clock::duration patience) {
   const Clock::time_point deadline = Clock::now() + patience;
   while (const auto message = transport_->receive(deadline)) {
     const Frame& frame = message.value().frame;
-    auto answer = decode_control<BatchAnswer>(frame, FrameType::report, frame.payload.size());
+    auto answer = decode_control<BatchEvaluation>(frame, FrameType::report, frame.payload.size());
     if (answer && answer.value().number == number_)
       parts.try_emplace(answer.value().batch, std::move(answer.value().sums));
   }
@@ -132,7 +132,7 @@ void SharedEvaluation::answer_request(const Frame& request) {
     const auto ranks = static_cast<std::int64_t>(request.header.sequence);
     for (std::int64_t batch = transport_->self(); batch < evaluator_.batches() && !has_request();
          batch += ranks) {
-      const BatchAnswer answer{request.header.round, batch, measure(batch)};
+      const BatchEvaluation answer{request.header.round, batch, measure(batch)};
       static_cast<void>(transport_->send(0, encode_control(FrameType::report, data_checksum_, 0, answer)));
     }
   });

@@ -24,10 +24,10 @@ class SharedEvaluation {
 
  private:
   using Clock = Transport::Clock;
-  using Parts = std::map<std::int64_t, Evaluation>;
+  using EvaluationsByBatch = std::map<std::int64_t, Evaluation>;
 
   int send_requests(std::span<const float> values, Clock::duration alone);
-  void collect_answers(Parts& parts, Clock::duration patience);
+  void collect_answers(EvaluationsByBatch& parts, Clock::duration patience);
   void answer_request(const Frame& request);
   bool has_request();
 

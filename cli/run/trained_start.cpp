@@ -20,7 +20,7 @@ namespace gossamer {
 namespace {
 
 // Returns whether a score fell by 3 points or more, and by twice its standard error for `examples`.
-bool is_clear_fall(double first, double last, std::int64_t examples) {
+bool is_significant_score_drop(double first, double last, std::int64_t examples) {
   constexpr double kLeast = 0.03;
   const double share = std::clamp((first + last) / 2, 0.01, 0.99);
   return first - last >= std::max(kLeast, 2 * std::sqrt(share * (1 - share) / static_cast<double>(examples)));
@@ -28,8 +28,8 @@ bool is_clear_fall(double first, double last, std::int64_t examples) {
 
 }  // namespace
 
-Measures measure_sample(Model& model, const Options& options,
-                        const std::shared_ptr<const ExampleSet>& tests) {
+Measures evaluate_on_sample(Model& model, const Options& options,
+                            const std::shared_ptr<const ExampleSet>& tests) {
   constexpr std::int64_t kMostExamples = 1000;
   const std::int64_t count = std::min(tests->size(), kMostExamples);
   std::vector<std::uint32_t> indices;
@@ -52,7 +52,7 @@ void warn_of_lost_start(Options options, const std::shared_ptr<const ExampleSet>
     if (has_users_module(options)) options.set("model.fast_layers", "false");  // verifying them is slow
     const auto model = make_model(options, tests->shape());
     if (!options.text("model.initial").empty()) load_initial_model(options, *model);
-    first = measure_sample(*model, options, tests);
+    first = evaluate_on_sample(*model, options, tests);
   } catch (const Error& error) {
     return log_debug(std::string("the initial weights are not tested: ") + error.what());
   }
@@ -61,7 +61,8 @@ void warn_of_lost_start(Options options, const std::shared_ptr<const ExampleSet>
   for (const std::string name : {"accuracy", "r2", "iou", "auc"}) {
     const Metric& metric = *find_metric(name);
     const std::optional<double> before = first.*metric.value, after = last.*metric.value;
-    if (!before || !after || *before <= 0 || !is_clear_fall(*before, *after, first.examples)) continue;
+    if (!before || !after || *before <= 0 || !is_significant_score_drop(*before, *after, first.examples))
+      continue;
     return log_warning("the run ends below the weights that it began with: " + to_text(metric, last) +
                        " against " + to_text(metric, first) + "; " +
                        setting_with_value(options, "client.lr") +

@@ -10,7 +10,8 @@
 namespace gossamer {
 
 // Evaluates `model` with its current weights, on a sample if the examples are many.
-Measures measure_sample(Model& model, const Options& options, const std::shared_ptr<const ExampleSet>& tests);
+Measures evaluate_on_sample(Model& model, const Options& options,
+                            const std::shared_ptr<const ExampleSet>& tests);
 
 // Returns whether the run begins with the user's weights, and may compare its result with them.
 bool may_compare_with_start(const Options& options);

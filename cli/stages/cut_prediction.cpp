@@ -19,8 +19,8 @@
 namespace gossamer {
 namespace {
 
-Options options_at_cut(const CommandLine& line, const SavedModel& saved,
-                       const std::optional<ExitFile>& exit) {
+Options split_prediction_options(const CommandLine& line, const SavedModel& saved,
+                                 const std::optional<ExitFile>& exit) {
   if (saved.description.privacy)
     throw ConfigError(saved.file +
                       ": is of a private run, and the activations of a prediction would leave a " +
@@ -34,7 +34,7 @@ Options options_at_cut(const CommandLine& line, const SavedModel& saved,
     throw ConfigError(saved.file + ": has model.loss = module, which needs the whole module");
   options.set("model.initial", saved.file);
   options.set("split.exit_weight", exit ? "1" : "0");
-  if (is_cut_open(options, outline_model(options, saved.description.data.shape))) {
+  if (is_cut_undecided(options, outline_model(options, saved.description.data.shape))) {
     if (!exit)
       throw ConfigError(
           "split.cut = auto: only training chooses a cut; give the run's config.ini, which names it");
@@ -55,17 +55,17 @@ std::string weights_id(const SavedModel& saved) {
 }
 
 // The device's layers as a model, whose forward() asks the edge server for the rest.
-class DeviceSide final : public NativeModel {
+class DeviceSideModel final : public NativeModel {
  public:
-  DeviceSide(const CutModel& cut, const std::string& address)
+  DeviceSideModel(const CutModel& cut, const std::string& address)
       : NativeModel(cut.options()),
         predictor_(cut.device(address)),
         threshold_(cut.exit() ? cut.exit()->threshold : 0),
         row_(cut.plan().logits.back()) {
     seal();
   }
-  ~DeviceSide() override {
-    const DevicePredictor::Counts& counts = predictor_.counts();
+  ~DeviceSideModel() override {
+    const DevicePredictor::ExitAndByteCounts& counts = predictor_.counts();
     if (counts.examples == 0 || std::uncaught_exceptions() > 0) return;
     log_info(std::to_string(counts.exits) + " of " + std::to_string(counts.examples) +
              " examples took the exit; " + std::to_string(counts.bytes_up) + " bytes went to the edge, and " +
@@ -88,7 +88,7 @@ class DeviceSide final : public NativeModel {
 CutModel::CutModel(const CommandLine& line, const SavedModel& saved)
     : file_(saved.file),
       exit_(read_exit_file(exit_file_of(saved.file))),
-      options_(options_at_cut(line, saved, exit_)),
+      options_(split_prediction_options(line, saved, exit_)),
       outline_(outline_model(options_, saved.description.data.shape)),
       plan_(options_, outline_, saved.description.data.shape),
       identity_(checksum_of(weights_id(saved) + ' ' + std::to_string(plan_.upper.first) + ' ' +
@@ -113,7 +113,7 @@ DevicePredictor CutModel::device(const std::string& address) const {
       throw FileError(exit_file_of(file_).string() + ": its tensors do not fit the cut");
     std::ranges::copy(exit_->tensors.values, stages.exit->values().begin());
   }
-  DevicePredictor::Ask ask;
+  DevicePredictor::QueryEdge ask;
   if (address.empty()) {
     ask = [own = std::make_shared<EdgePredictor>(edge())](const Frame& frame) { return own->answer(frame); };
   } else {
@@ -134,7 +134,7 @@ SavedModel open_model_or_device(const CommandLine& line, const std::string& file
   if (cut.exit() && cut.exit()->threshold == 0)
     log_warning(exit_file_of(file).string() +
                 " has no threshold, so every example goes to the edge; gossamer exits chooses one");
-  saved.model = std::make_unique<DeviceSide>(cut, address->second);
+  saved.model = std::make_unique<DeviceSideModel>(cut, address->second);
   return saved;
 }
 

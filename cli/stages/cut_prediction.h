@@ -41,7 +41,7 @@ SavedModel open_model_or_device(const CommandLine& line, const std::string& file
 
 // Returns a function that queries the edge server at `address`, and throws RunError after
 // client.server_timeout_s of silence. Defined in edge.cpp, which needs ZeroMQ.
-DevicePredictor::Ask connect_to_edge(const Options& options, const std::string& address,
-                                     std::uint64_t most_payload_bytes);
+DevicePredictor::QueryEdge connect_to_edge(const Options& options, const std::string& address,
+                                           std::uint64_t most_payload_bytes);
 
 }  // namespace gossamer

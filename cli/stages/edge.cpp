@@ -15,8 +15,8 @@
 
 namespace gossamer {
 
-DevicePredictor::Ask connect_to_edge(const Options& options, const std::string& address,
-                                     std::uint64_t most_payload_bytes) {
+DevicePredictor::QueryEdge connect_to_edge(const Options& options, const std::string& address,
+                                           std::uint64_t most_payload_bytes) {
   static_cast<void>(parse_zmq_address("--edge", address));
   ZmqClientSettings settings;
   settings.connect = address;

@@ -65,7 +65,7 @@ void run_exit_trials(DevicePredictor& device, const ExampleSet& examples, const 
     one.trial.entropy = entropy_of(early);
     one.trial.exit_is_right = is_right(early);
     one.exit = lap();
-    const DevicePredictor::Counts before = device.counts();
+    const DevicePredictor::ExitAndByteCounts before = device.counts();
     one.trial.model_is_right = is_right(device.model_logits(cut));
     one.edge = lap();
     const std::size_t up = device.counts().bytes_up - before.bytes_up;
@@ -76,8 +76,8 @@ void run_exit_trials(DevicePredictor& device, const ExampleSet& examples, const 
 }
 
 // Returns one row of the report. `threshold` is not set for a device without an exit.
-std::string exits_row(const char* way, const std::vector<TimedTrial>& trials,
-                      std::optional<double> threshold) {
+std::string exit_report_row(const char* way, const std::vector<TimedTrial>& trials,
+                            std::optional<double> threshold) {
   double right = 0, exits = 0, bytes = 0;
   std::vector<Seconds> times;
   for (const TimedTrial& one : trials) {
@@ -130,14 +130,15 @@ int exits_command(const CommandLine& line) {
       reported.push_back(trials[i]);
     }
   }
-  if (!is_given) threshold = choose_threshold(held_out, most_loss);
+  if (!is_given) threshold = choose_exit_threshold(held_out, most_loss);
   std::printf("threshold %s\nheld_out_examples %zu\nreported_examples %zu\n\n", shortest(threshold).c_str(),
               held_out.size(), reported.size());
-  std::fputs(("way         accuracy   exits      bytes   mean_ms  median_ms    p99_ms\n" +
-              exits_row("edge", reported, std::nullopt) + exits_row("threshold", reported, threshold) +
-              exits_row("device", reported, std::numeric_limits<double>::infinity()))
-                 .c_str(),
-             stdout);
+  std::fputs(
+      ("way         accuracy   exits      bytes   mean_ms  median_ms    p99_ms\n" +
+       exit_report_row("edge", reported, std::nullopt) + exit_report_row("threshold", reported, threshold) +
+       exit_report_row("device", reported, std::numeric_limits<double>::infinity()))
+          .c_str(),
+      stdout);
   std::fflush(stdout);
   if (line.dry_run) return 0;
   ExitFile exit = *cut.exit();

@@ -27,7 +27,7 @@ void run_as_leader(Federation& federation, const Run& run) {
     evaluator.emplace(*federation.model, federation.data->test());
     federation.evaluate_by([&](const Parameters& model) { return evaluator->evaluate(model.values); });
   }
-  const std::optional<RunResult> result = run(*make_program_stages(federation));
+  const std::optional<RunResult> result = run(*make_pipeline_host(federation));
   if (!result) return;
   federation.report(*result);
   if (const auto picture = result->folder / "pipeline.svg";
@@ -81,14 +81,14 @@ void train_stages(Federation& federation, MpiSession& session) {
   const auto transport = at_a_distance(options, make_mpi_transport(session, most));
   const auto run = [&](PipelineHost& host) { return train_pipelines(federation, host, *transport); };
   if (session.rank() == 0) return run_as_leader(federation, run);
-  run(*make_program_stages(federation));
+  run(*make_pipeline_host(federation));
 }
 #endif
 
 #ifdef GOSSAMER_HAVE_ZMQ
 void serve_stages(Federation& federation) {
   if (const std::int64_t shard = federation.options.integer("server.id"); shard > 0) {
-    join_pipelines(federation, *make_program_stages(federation), shard);
+    join_pipelines(federation, *make_pipeline_host(federation), shard);
     return;
   }
   run_as_leader(federation, [&](PipelineHost& host) { return serve_pipelines(federation, host); });
@@ -96,7 +96,7 @@ void serve_stages(Federation& federation) {
 
 void run_stage(Federation& federation) {
   release_large_blocks(kLargeBlockMebibytes);
-  if (!join_pipelines(federation, *make_program_stages(federation))) note_stop();
+  if (!join_pipelines(federation, *make_pipeline_host(federation))) note_stop();
 }
 #endif
 

@@ -25,9 +25,9 @@ std::span<const T> elements_of(const at::Tensor& tensor) {
   return {tensor.data_ptr<T>(), static_cast<std::size_t>(tensor.numel())};
 }
 
-class ClientSource final : public BatchSource {
+class ClientBatchSource final : public BatchSource {
  public:
-  ClientSource(const Options& options, const FederatedData& data, ClientId client, std::int64_t smallest)
+  ClientBatchSource(const Options& options, const FederatedData& data, ClientId client, std::int64_t smallest)
       : options_(options), examples_(data.client(client)), client_(client), smallest_(smallest) {}
 
   std::int64_t examples() const override { return examples_->size(); }
@@ -52,7 +52,7 @@ class ClientSource final : public BatchSource {
   }
 
   LabelledInput next(std::int64_t examples) override {
-    while (!features_.defined() || features_.size(0) < examples) append_next_part();
+    while (!features_.defined() || features_.size(0) < examples) append_next_batch_part();
     const std::int64_t labels = examples * examples_->shape().labels;
     const LabelledInput batch{stage_input_of(features_.narrow(0, 0, examples)),
                               elements_of<std::int64_t>(labels_.narrow(0, 0, labels))};
@@ -64,7 +64,7 @@ class ClientSource final : public BatchSource {
  private:
   // Appends the batch's next part to the unused rows, since a micro-batch may span two parts. Copies those
   // rows first, since each part overwrites the one before.
-  void append_next_part() {
+  void append_next_batch_part() {
     const bool has_rest = features_.defined() && features_.size(0) > 0;
     const at::Tensor features = has_rest ? features_.clone() : at::Tensor();
     const at::Tensor labels = has_rest ? labels_.clone() : at::Tensor();
@@ -82,9 +82,9 @@ class ClientSource final : public BatchSource {
 };
 
 // A model for an Evaluator, whose weights are in the pipeline's stages.
-class RemoteModel final : public Model {
+class ModelInStages final : public Model {
  public:
-  RemoteModel(const Options& options, const ModelOutline& outline, const PipelineHost::Predict& predict)
+  ModelInStages(const Options& options, const ModelOutline& outline, const PipelineHost::Predict& predict)
       : loss_(options), outputs_(outline.blocks.back().output.back()), predict_(predict) {}
 
   at::Tensor forward(const at::Tensor& features) override {
@@ -104,9 +104,9 @@ class RemoteModel final : public Model {
   const PipelineHost::Predict& predict_;
 };
 
-class ProgramStages final : public PipelineHost {
+class FederationPipelineHost final : public PipelineHost {
  public:
-  explicit ProgramStages(Federation& federation)
+  explicit FederationPipelineHost(Federation& federation)
       : federation_(federation),
         options_(federation.options),
         data_(*federation.data),
@@ -132,10 +132,10 @@ class ProgramStages final : public PipelineHost {
     return measure_blocks(options_, data_.shape(), examples);
   }
   Evaluation evaluate(const Predict& predict) override {
-    RemoteModel model(options_, outline_, predict);
+    ModelInStages model(options_, outline_, predict);
     return in_units(Evaluator(model, data_.test()).evaluate(), data_, std::nullopt);
   }
-  std::string save(const Gather& gather, const std::filesystem::path& path) override {
+  std::string save(const GatherWeights& gather, const std::filesystem::path& path) override {
     GatheredWeights weights(outline_, path);
     gather(std::bind_front(&GatheredWeights::write, &weights));
     return save_gathered_model(options_, data_.shape(), weights, path, describe_model(federation_));
@@ -161,11 +161,11 @@ StageInput stage_input_of(const at::Tensor& features) {
 
 std::unique_ptr<BatchSource> make_batch_source(const Options& options, const FederatedData& data,
                                                ClientId client, std::int64_t smallest_batch) {
-  return std::make_unique<ClientSource>(options, data, client, smallest_batch);
+  return std::make_unique<ClientBatchSource>(options, data, client, smallest_batch);
 }
 
-std::unique_ptr<PipelineHost> make_program_stages(Federation& federation) {
-  return std::make_unique<ProgramStages>(federation);
+std::unique_ptr<PipelineHost> make_pipeline_host(Federation& federation) {
+  return std::make_unique<FederationPipelineHost>(federation);
 }
 
 }  // namespace gossamer

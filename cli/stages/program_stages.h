@@ -16,6 +16,6 @@ std::unique_ptr<BatchSource> make_batch_source(const Options& options, const Fed
                                                ClientId client, std::int64_t smallest_batch);
 
 // Returns the pipeline host for built-in models and data. `federation` must outlive the result.
-std::unique_ptr<PipelineHost> make_program_stages(Federation& federation);
+std::unique_ptr<PipelineHost> make_pipeline_host(Federation& federation);
 
 }  // namespace gossamer

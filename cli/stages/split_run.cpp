@@ -48,12 +48,12 @@ std::unique_ptr<ModelStage> make_split_stage(const Federation& federation, Block
 }
 
 // Adds the early exit as companion tensors of the model, so that it is averaged and checkpointed.
-void add_exit(Federation& federation, const SplitPlan& plan) {
+void add_early_exit_tensors(Federation& federation, const SplitPlan& plan) {
   Model& model = *federation.model;
-  model.add_companions(exit_tensors(plan));
+  model.add_companions(early_exit_tensors(plan));
   const std::unique_ptr<ModelStage> exit = make_exit_stage(federation.options, plan);
-  const TensorMap map(*exit->layout(), *model.layout());
-  map.to_whole(exit->values(), model.values());
+  const ModelPartMap map(*exit->layout(), *model.layout());
+  map.copy_to_whole(exit->values(), model.values());
   const std::string cut = outline_model(federation.options, plan.shape).blocks[plan.lower.end - 1].name;
   federation.save_model = [map, cut, layout = exit->layout(), save = std::move(federation.save_model)](
                               const Parameters& version, const std::filesystem::path& path,
@@ -61,7 +61,7 @@ void add_exit(Federation& federation, const SplitPlan& plan) {
     save(version, path, spent);
     ExitFile file{
         cut, weights_sha256(*version.layout, version.values), 0, {layout, FloatBuffer(layout->size())}};
-    map.to_part(version.values, file.tensors.values);
+    map.copy_to_part(version.values, file.tensors.values);
     write_exit_file(exit_file_of(path), file);
   };
 }
@@ -93,7 +93,7 @@ std::string cheapest_cut(const Options& options, const ModelOutline& model, cons
 // Replaces split.cut = auto by the chosen layer, which the run keeps if it resumes on other links.
 void resolve_auto_cut(Options& options, const FederatedData& data) {
   const ModelOutline model = outline_model(options, data.shape());
-  if (!is_cut_open(options, model)) {
+  if (!is_cut_undecided(options, model)) {
     refuse_if(options.changed("split.objective"), options, "split.objective",
               "only used with split.cut = auto; leave it out");
     return;
@@ -127,7 +127,7 @@ std::shared_ptr<SplitEdge> become_edge(Federation& federation) {
   std::shared_ptr<const Parameters> of_device = federation.initial;
   federation.make_whole_model();
   federation.initial = std::move(of_device);
-  if (plan.exit) add_exit(federation, plan);
+  if (plan.exit) add_early_exit_tensors(federation, plan);
   Model& model = *federation.model;
   auto edge = std::make_shared<SplitEdge>(federation.options, plan, model.layout(), [&federation, plan] {
     return make_split_stage(federation, plan.upper);

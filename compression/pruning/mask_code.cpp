@@ -14,10 +14,10 @@ namespace {
 enum class MaskForm : std::uint8_t { whole, lines };
 
 // The header of a list of cells (kept rows by kept columns). It lists the rarer kind, kept or pruned.
-struct CellList {
+struct CellListHeader {
   std::uint32_t kept = 0, bytes = 0;
 
-  bool lists_kept(std::size_t cells) const noexcept { return kept <= cells - kept; }
+  bool lists_kept_cells(std::size_t cells) const noexcept { return kept <= cells - kept; }
   std::size_t listed_count(std::size_t cells) const noexcept {
     return std::min<std::size_t>(kept, cells - kept);
   }
@@ -48,12 +48,12 @@ void append_flags(ByteBuffer& bytes, const Mask::Flags& flags) {
   for (std::size_t i = 0; i < flags.size(); ++i) bytes[begin + i / 8] |= std::byte{flags[i]} << (i % 8);
 }
 
-void append_cells(ByteBuffer& bytes, const KeptLines& lines, std::span<const std::uint8_t> flags) {
+void append_cells(ByteBuffer& bytes, const KeptRowsAndColumns& lines, std::span<const std::uint8_t> flags) {
   const std::size_t cells = lines.kept_rows * lines.kept_columns;
-  CellList list{static_cast<std::uint32_t>(lines.kept_values)};
+  CellListHeader list{static_cast<std::uint32_t>(lines.kept_values)};
   std::vector<std::uint32_t> listed;
   for_each_cell(lines.rows, lines.columns, [&](std::uint32_t cell, std::size_t place) {
-    if ((flags[place] != 0) == list.lists_kept(cells)) listed.push_back(cell);
+    if ((flags[place] != 0) == list.lists_kept_cells(cells)) listed.push_back(cell);
   });
   const std::size_t head = bytes.size(), body = head + sizeof list;
   if (!listed.empty()) {
@@ -102,13 +102,13 @@ class MaskReader {
   }
 
   std::optional<Mask::Flags> read_cells(std::size_t count) {
-    CellList list;
+    CellListHeader list;
     const auto head = consume_bytes(sizeof list);
     if (!head) return std::nullopt;
     std::memcpy(static_cast<void*>(&list), head->data(), sizeof list);
     const auto bytes = consume_bytes(list.bytes);
     if (!bytes || list.kept == 0 || list.kept > count) return std::nullopt;
-    Mask::Flags cells(count, list.lists_kept(count) ? 0 : 1);
+    Mask::Flags cells(count, list.lists_kept_cells(count) ? 0 : 1);
     if (list.listed_count(count) == 0) return bytes->empty() ? std::optional(std::move(cells)) : std::nullopt;
     const IndexCode code(count, list.listed_count(count));
     IndexCode::Reader reader(code, *bytes);
@@ -125,7 +125,7 @@ class MaskReader {
 
 }  // namespace
 
-KeptLines::KeptLines(const TensorSpec& tensor, const Mask::Flags& flags)
+KeptRowsAndColumns::KeptRowsAndColumns(const TensorSpec& tensor, const Mask::Flags& flags)
     : rows(mask_rows(tensor)), columns(tensor.size / rows.size()) {
   for (std::size_t row = 0; row < rows.size(); ++row) {
     const auto own = std::span(flags).subspan(tensor.offset + row * columns.size(), columns.size());
@@ -141,7 +141,7 @@ KeptLines::KeptLines(const TensorSpec& tensor, const Mask::Flags& flags)
 ByteBuffer encode_mask(const ParameterLayout& layout, const Mask& mask) {
   ByteBuffer bytes;
   for (const TensorSpec& tensor : layout.tensors()) {
-    const KeptLines lines(tensor, mask.flags());
+    const KeptRowsAndColumns lines(tensor, mask.flags());
     const bool is_whole = lines.kept_values == tensor.size;
     bytes.push_back(static_cast<std::byte>(is_whole ? MaskForm::whole : MaskForm::lines));
     if (is_whole) continue;

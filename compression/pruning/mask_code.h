@@ -9,8 +9,8 @@
 namespace gossamer {
 
 // The rows and columns in which a mask keeps any value, with the tensor seen as first axis by other axes.
-struct KeptLines {
-  KeptLines(const TensorSpec& tensor, const Mask::Flags& flags);
+struct KeptRowsAndColumns {
+  KeptRowsAndColumns(const TensorSpec& tensor, const Mask::Flags& flags);
 
   Mask::Flags rows, columns;
   std::size_t kept_rows = 0, kept_columns = 0, kept_values = 0;

@@ -21,7 +21,7 @@ class PackedCompressor : public Compressor {
 
   Compressed compress(SharedFloats values, std::span<float> state, MessageContext context,
                       Rng& rng) const final {
-    const std::uint64_t tag = next_tag(rng);
+    const std::uint64_t tag = next_mask_tag(rng);
     const Compressed kept =
         packed_->compress(SharedFloats::of(mask_of(tag)->pack(values.values)), state, context, rng);
     ByteBuffer payload(sizeof tag + kept.payload.size());
@@ -56,7 +56,7 @@ class PackedCompressor : public Compressor {
       : packed_(up_compressors().make(options, packed)) {}
 
  private:
-  virtual std::uint64_t next_tag(Rng& rng) const = 0;
+  virtual std::uint64_t next_mask_tag(Rng& rng) const = 0;
   // Returns the mask with this tag, or null if there is none.
   virtual std::shared_ptr<const Mask> mask_of(std::uint64_t tag) const = 0;
 

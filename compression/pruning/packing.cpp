@@ -20,7 +20,7 @@ struct MaskTrailer {
 std::shared_ptr<const ParameterLayout> layout_of_kept(const ParameterLayout& whole, const Mask& mask) {
   std::vector<TensorSpec> tensors = whole.tensors();
   for (TensorSpec& tensor : tensors) {
-    const KeptLines lines(tensor, mask.flags());
+    const KeptRowsAndColumns lines(tensor, mask.flags());
     if (lines.kept_values == tensor.size) continue;
     if (tensor.shape.size() > 1 && lines.is_matrix()) {
       tensor.shape = {static_cast<std::int64_t>(lines.kept_rows),
@@ -42,7 +42,7 @@ class FixedMaskCompressor final : public PackedCompressor {
   }
 
  private:
-  std::uint64_t next_tag(Rng& /*rng*/) const override { return tag_; }
+  std::uint64_t next_mask_tag(Rng& /*rng*/) const override { return tag_; }
   std::shared_ptr<const Mask> mask_of(std::uint64_t tag) const override {
     return tag == tag_ ? mask_ : nullptr;
   }

@@ -24,19 +24,19 @@ namespace {
 constexpr ClientId kNoPipeline = -1;
 constexpr std::int64_t kMostPerExample = std::int64_t{1} << 31U;
 
-std::int64_t count_per_example(std::int64_t count, const char* name) {
+std::int64_t checked_count_per_example(std::int64_t count, const char* name) {
   if (count < 1 || count > kMostPerExample)
-    throw wrong_call(std::string(name) + " = " + std::to_string(count) + "; expected 1 to 2^31");
+    throw wrong_call_error(std::string(name) + " = " + std::to_string(count) + "; expected 1 to 2^31");
   return count;
 }
 
 ModelOutline outline_of_stages(const gossamer_stages& model) {
-  ModelOutline outline{"the list of stages", {count_per_example(model.inputs, "inputs")}, {}};
+  ModelOutline outline{"the list of stages", {checked_count_per_example(model.inputs, "inputs")}, {}};
   std::set<std::string> names;
   bool is_trained = false;
   for (const gossamer_stage& stage : checked_span(model.stages, model.stage_count, "stages")) {
     BlockOutline block{
-        std::to_string(outline.blocks.size()), {}, {count_per_example(stage.outputs, "outputs")}};
+        std::to_string(outline.blocks.size()), {}, {checked_count_per_example(stage.outputs, "outputs")}};
     for (const gossamer_tensor& tensor : checked_span(stage.tensors, stage.tensor_count, "tensors")) {
       const TensorSpec spec = declared_tensor(tensor);
       const auto refuse_unless = [&](bool holds, const char* expected) {
@@ -53,7 +53,7 @@ ModelOutline outline_of_stages(const gossamer_stages& model) {
     }
     outline.blocks.push_back(std::move(block));
   }
-  if (outline.blocks.size() < 2) throw wrong_call("a pipeline has at least 2 stages");
+  if (outline.blocks.size() < 2) throw wrong_call_error("a pipeline has at least 2 stages");
   if (!is_trained)
     throw CallError(GOSSAMER_ERROR_TENSOR, "the model has nothing to train; expected a parameter");
   return outline;
@@ -62,7 +62,8 @@ ModelOutline outline_of_stages(const gossamer_stages& model) {
 // Buffers for the examples that the caller's function gathers.
 class GatheredExamples {
  public:
-  GatheredExamples(const CalledStages& host, const gossamer_stages& model) : host_(host), model_(model) {}
+  GatheredExamples(const CallbackPipelineHost& host, const gossamer_stages& model)
+      : host_(host), model_(model) {}
 
   LabelledInput gather(ClientId pipeline, std::span<const std::int64_t> indices, Rng& draws) {
     const std::size_t inputs = indices.size() * static_cast<std::size_t>(model_.inputs);
@@ -82,17 +83,17 @@ class GatheredExamples {
   }
 
  private:
-  const CalledStages& host_;
+  const CallbackPipelineHost& host_;
   const gossamer_stages& model_;
   FloatBuffer floats_;
   std::vector<std::int64_t> tokens_, labels_;
 };
 
 // Draws the same batches as Minibatches, but without libtorch.
-class CalledSource final : public BatchSource {
+class CallbackBatchSource final : public BatchSource {
  public:
-  CalledSource(const Options& options, GatheredExamples room, ClientId pipeline, std::int64_t examples,
-               std::int64_t smallest)
+  CallbackBatchSource(const Options& options, GatheredExamples room, ClientId pipeline, std::int64_t examples,
+                      std::int64_t smallest)
       : options_(options),
         room_(std::move(room)),
         pipeline_(pipeline),
@@ -141,10 +142,10 @@ class CalledSource final : public BatchSource {
   Rng augmentation_{0, Purpose::augmentation};
 };
 
-class CalledStage final : public ModelStage {
+class CallbackStage final : public ModelStage {
  public:
-  CalledStage(const CalledStages& host, const gossamer_stages& model, ClientId pipeline, std::size_t index,
-              std::uint64_t seed)
+  CallbackStage(const CallbackPipelineHost& host, const gossamer_stages& model, ClientId pipeline,
+                std::size_t index, std::uint64_t seed)
       : host_(host),
         model_(model),
         pipeline_(pipeline),
@@ -172,7 +173,7 @@ class CalledStage final : public ModelStage {
 
   std::span<const float> forward(const MicroBatch& batch, const StageInput& input) override {
     if (passes_.contains(batch.id)) throw std::invalid_argument("a micro-batch went forward twice");
-    Pass pass{input.examples};
+    PendingPass pass{input.examples};
     if (batch.stash_version)
       pass.weights = stash_.copy(*batch.stash_version, values_.first(gradient_.size()));
     gossamer_stage_call call = make_stage_call(GOSSAMER_STAGE_FORWARD, batch.id);
@@ -192,7 +193,7 @@ class CalledStage final : public ModelStage {
   }
 
   std::span<const float> backward(std::uint64_t id, std::span<const float> of_output) override {
-    const Pass pass = std::move(passes_.at(id));
+    const PendingPass pass = std::move(passes_.at(id));
     passes_.erase(id);
     require_size(of_output.size(), shape_.is_last ? 0 : pass.examples * shape_.output.front());
     result_.resize(shape_.is_first ? 0 : static_cast<std::size_t>(pass.examples * shape_.input.front()));
@@ -211,7 +212,7 @@ class CalledStage final : public ModelStage {
   }
 
  private:
-  struct Pass {
+  struct PendingPass {
     std::int64_t examples;
     std::shared_ptr<FloatBuffer> weights{};  // set if the weights are stashed
   };
@@ -241,7 +242,7 @@ class CalledStage final : public ModelStage {
     return result_;
   }
 
-  const CalledStages& host_;
+  const CallbackPipelineHost& host_;
   const gossamer_stages& model_;
   ClientId pipeline_;
   std::size_t index_;
@@ -249,42 +250,42 @@ class CalledStage final : public ModelStage {
   std::shared_ptr<const ParameterLayout> layout_;
   std::span<float> values_, gradient_;
   Rng rng_{0, Purpose::dropout};
-  std::map<std::uint64_t, Pass> passes_;
+  std::map<std::uint64_t, PendingPass> passes_;
   WeightStash stash_;
   FloatBuffer result_;
 };
 
 }  // namespace
 
-CalledStages::CalledStages(const gossamer_stages& model, const Options& options)
+CallbackPipelineHost::CallbackPipelineHost(const gossamer_stages& model, const Options& options)
     : model_(model), options_(options), outline_(outline_of_stages(model)) {
   not_null(model.function, "function");
-  count_per_example(model.labels, "labels");
+  checked_count_per_example(model.labels, "labels");
   if (model.pipelines == 0 || model.test_examples < 0)
-    throw wrong_call("expected the examples of at least one pipeline, and 0 or more test examples");
+    throw wrong_call_error("expected the examples of at least one pipeline, and 0 or more test examples");
   for (const std::int64_t examples : checked_span(model.examples, model.pipelines, "examples"))
-    count_per_example(examples, "examples");
+    checked_count_per_example(examples, "examples");
 }
 
-gossamer_stage_call CalledStages::call(gossamer_stage_call call) const {
+gossamer_stage_call CallbackPipelineHost::call(gossamer_stage_call call) const {
   if (model_.function(model_.context, &call) != 0)
     throw RunError(call.text != nullptr ? call.text : "the function of the stages has failed");
   return call;
 }
 
-std::unique_ptr<ModelStage> CalledStages::make_stage(ClientId pipeline, BlockRange blocks) {
+std::unique_ptr<ModelStage> CallbackPipelineHost::make_stage(ClientId pipeline, BlockRange blocks) {
   if (blocks.end != blocks.first + 1) throw RunError("the run has other stages than this list");
-  return std::make_unique<CalledStage>(*this, model_, pipeline, blocks.first,
-                                       static_cast<std::uint64_t>(options_.integer("run.seed")));
+  return std::make_unique<CallbackStage>(*this, model_, pipeline, blocks.first,
+                                         static_cast<std::uint64_t>(options_.integer("run.seed")));
 }
 
-std::unique_ptr<BatchSource> CalledStages::make_source(ClientId pipeline) {
-  return std::make_unique<CalledSource>(options_, GatheredExamples(*this, model_), pipeline,
-                                        model_.examples[model_.pipelines == 1 ? 0 : pipeline],
-                                        smallest_micro_batch(outline_));
+std::unique_ptr<BatchSource> CallbackPipelineHost::make_source(ClientId pipeline) {
+  return std::make_unique<CallbackBatchSource>(options_, GatheredExamples(*this, model_), pipeline,
+                                               model_.examples[model_.pipelines == 1 ? 0 : pipeline],
+                                               smallest_micro_batch(outline_));
 }
 
-Evaluation CalledStages::evaluate(const Predict& predict) {
+Evaluation CallbackPipelineHost::evaluate(const Predict& predict) {
   constexpr std::int64_t kAtOnce = 128;
   GatheredExamples room(*this, model_);
   Rng draws(0, Purpose::augmentation);
@@ -309,26 +310,26 @@ Evaluation CalledStages::evaluate(const Predict& predict) {
   return sums;
 }
 
-std::string CalledStages::save(const Gather& gather, const std::filesystem::path& path) {
+std::string CallbackPipelineHost::save(const GatherWeights& gather, const std::filesystem::path& path) {
   GatheredWeights weights(outline_, path);
   gather(std::bind_front(&GatheredWeights::write, &weights));
   write_tensor_file(RunFolder::described(path), weights.layout(), weights.values());
   return sha256(weights.values());
 }
 
-std::shared_ptr<const Parameters> CalledStages::first_values() {
+std::shared_ptr<const Parameters> CallbackPipelineHost::initial_whole_model() {
   const ParameterLayout whole(outline_.tensors(outline_.whole()));
   FloatBuffer values(whole.size());
   for (std::size_t index = 0; index < outline_.blocks.size(); ++index) {
     ModelStage& stage = *own_.emplace_back(make_stage(kNoPipeline, {index, index + 1}));
-    TensorMap(*stage.layout(), whole).to_whole(stage.values(), values);
+    ModelPartMap(*stage.layout(), whole).copy_to_whole(stage.values(), values);
   }
   return make_parameters(whole, std::move(values));
 }
 
-Evaluation CalledStages::evaluate_whole(const Parameters& model) {
+Evaluation CallbackPipelineHost::evaluate_whole_model(const Parameters& model) {
   for (const auto& stage : own_)
-    TensorMap(*stage->layout(), *model.layout).to_part(model.values, stage->values());
+    ModelPartMap(*stage->layout(), *model.layout).copy_to_part(model.values, stage->values());
   return evaluate([&](StageInput input) {
     for (const auto& stage : own_) input = {input.examples, stage->evaluate(input)};
     return FloatBuffer(input.floats.begin(), input.floats.end());

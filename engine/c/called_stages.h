@@ -10,20 +10,21 @@
 namespace gossamer {
 
 // Supplies the stages and examples of gossamer_pipeline() through its callback. Its failure throws RunError.
-class CalledStages final : public PipelineHost {
+class CallbackPipelineHost final : public PipelineHost {
  public:
   // The arguments must outlive this. Resolve `options` before the run. Throws CallError for an invalid model.
-  CalledStages(const gossamer_stages& model, const Options& options);
+  CallbackPipelineHost(const gossamer_stages& model, const Options& options);
 
   const ModelOutline& outline() const override { return outline_; }
   std::unique_ptr<ModelStage> make_stage(ClientId pipeline, BlockRange blocks) override;
   std::unique_ptr<BatchSource> make_source(ClientId pipeline) override;
   Evaluation evaluate(const Predict& predict) override;
-  std::string save(const Gather& gather, const std::filesystem::path& path) override;
+  std::string save(const GatherWeights& gather, const std::filesystem::path& path) override;
 
-  // These two serve a parameter server, which makes its own copy of all stages. Call first_values() first.
-  std::shared_ptr<const Parameters> first_values();
-  Evaluation evaluate_whole(const Parameters& model);
+  // These two serve a parameter server, which makes its own copy of all stages. Call initial_whole_model()
+  // first.
+  std::shared_ptr<const Parameters> initial_whole_model();
+  Evaluation evaluate_whole_model(const Parameters& model);
 
   // Invokes the caller's function, and returns `call` with its result fields filled in.
   gossamer_stage_call call(gossamer_stage_call call) const;

@@ -70,7 +70,7 @@ std::pair<std::string, std::string> key_and_value_of(const char* setting) {
 }
 
 Options parse_c_settings(const char* const* settings, std::size_t count) {
-  take_over_log();
+  redirect_log_to_host();
   Options options(full_schema());
   for (const char* const setting : checked_span(settings, count, "settings")) {
     const auto [key, value] = key_and_value_of(setting);

@@ -24,11 +24,11 @@ class CallError : public std::runtime_error {
   gossamer_status status_;
 };
 
-inline CallError wrong_call(const std::string& what) { return {GOSSAMER_ERROR_CALL, what}; }
+inline CallError wrong_call_error(const std::string& what) { return {GOSSAMER_ERROR_CALL, what}; }
 
 template <class Pointee>
 Pointee* not_null(Pointee* pointer, const char* name) {
-  if (pointer == nullptr) throw wrong_call(std::string(name) + " is null");
+  if (pointer == nullptr) throw wrong_call_error(std::string(name) + " is null");
   return pointer;
 }
 
@@ -46,15 +46,15 @@ struct ProcessBound : Object {
 };
 
 template <class Object>
-Object& object_in_process(ProcessBound<Object>* handle, const char* name) {
+Object& object_unless_forked(ProcessBound<Object>* handle, const char* name) {
   if (not_null(handle, name)->process != getpid())
-    throw wrong_call("the handle belongs to process " + std::to_string(handle->process) +
-                     ", and cannot be used after fork(); open a new one");
+    throw wrong_call_error("the handle belongs to process " + std::to_string(handle->process) +
+                           ", and cannot be used after fork(); open a new one");
   return *handle;
 }
 
 template <class Handle>
-void close_in_process(Handle* handle) noexcept {
+void close_unless_forked(Handle* handle) noexcept {
   if (handle != nullptr && handle->process == getpid()) std::default_delete<Handle>()(handle);
 }
 
@@ -62,7 +62,7 @@ void close_in_process(Handle* handle) noexcept {
 gossamer_status status_of_exception() noexcept;
 
 template <class Call>
-gossamer_status run_to_status(Call call) noexcept {
+gossamer_status catch_as_status(Call call) noexcept {
   try {
     call();
     return GOSSAMER_OK;
@@ -72,7 +72,7 @@ gossamer_status run_to_status(Call call) noexcept {
 }
 
 // Redirects the engine's log to the destination chosen by gossamer_set_log() or gossamer_keep_log().
-void take_over_log();
+void redirect_log_to_host();
 
 // These two parse settings of the form "NAME=VALUE", and throw ConfigError.
 std::pair<std::string, std::string> key_and_value_of(const char* setting);

@@ -35,13 +35,13 @@ namespace {
 constexpr const char* kStopped = "its loop has stopped";
 
 Options checked_for_joining(Options given, bool evaluates) {
-  check_joining(given, evaluates);
+  check_joining_options(given, evaluates);
   static_cast<void>(client_keys(given));  // reports a missing key file at once
   return given;
 }
 
 // Logs the run's preprocessing settings. A loop that prepares its examples differently would go unnoticed.
-void announce_preparation(const Options& options) {
+void announce_preprocessing(const Options& options) {
   std::vector<std::string> keys;
   for (const char* key : {"data.columns", "data.classes", "data.merge_classes", "data.standardize",
                           "data.standardize_target", "data.mean", "data.deviation", "data.fill"}) {
@@ -50,7 +50,7 @@ void announce_preparation(const Options& options) {
   if (!keys.empty()) log_info("the loop has to prepare its examples by the run's " + joined(keys));
 }
 
-void warn_of_unchecked_frozen(const Options& options, RunTensors run, LoopTensors loop) {
+void warn_of_unchecked_frozen_tensors(const Options& options, RunTensors run, LoopTensors loop) {
   const auto here = std::ranges::count(loop, GOSSAMER_FROZEN, &gossamer_tensor::role);
   if (!options.text(kFrozenChecksumKey).empty()) {
     if (here == 0)
@@ -85,9 +85,9 @@ SessionSettings session_settings(const Options& options, const ServerConnection&
 }
 
 // The connection and session of a client, from GOSSAMER_DECLARE on.
-struct Membership {
-  Membership(const Options& options, const RunDescription& run, std::shared_ptr<const ParameterLayout> layout,
-             double examples, Site& site)
+struct ConnectedSession {
+  ConnectedSession(const Options& options, const RunDescription& run,
+                   std::shared_ptr<const ParameterLayout> layout, double examples, Site& site)
       : journey(options, std::move(layout),
                 {.trainer_keeps_state = true, .model_memory = ModelMemory::least}),
         host(options, journey, {.examples = [examples](ClientId) { return examples; }}),
@@ -153,20 +153,20 @@ class ClientRole final : public LoopRole {
 
   void declare(LoopTensors tensors, std::int64_t examples) override {
     if (has_questions_) {
-      member_ = std::make_unique<Membership>(options_, run_,
-                                             std::make_shared<const ParameterLayout>(run_.tensors), 0, site_);
+      member_ = std::make_unique<ConnectedSession>(
+          options_, run_, std::make_shared<const ParameterLayout>(run_.tensors), 0, site_);
       return member_->journey.handle(WorkTerms::kQuestion, {.subject = "a question", .takes_model = false});
     }
     auto layout = std::make_shared<const ParameterLayout>(declared_layout(run_.tensors, tensors));
     if (layout->fingerprint() != run_.layout_fingerprint)
       throw CallError(GOSSAMER_ERROR_TENSOR, "the frozen tensors have other values here than in the run");
-    if (!options_.text(kFrozenChecksumKey).empty()) check_frozen(options_, frozen_checksum(tensors));
-    warn_of_unchecked_frozen(options_, run_.tensors, tensors);
+    if (!options_.text(kFrozenChecksumKey).empty()) check_frozen_checksum(options_, frozen_checksum(tensors));
+    warn_of_unchecked_frozen_tensors(options_, run_.tensors, tensors);
     examples_ = examples;
     announce_privacy(options_, *layout);
     log_info(accepted_guarantee(options_));
-    member_ =
-        std::make_unique<Membership>(options_, run_, std::move(layout), static_cast<double>(examples), site_);
+    member_ = std::make_unique<ConnectedSession>(options_, run_, std::move(layout),
+                                                 static_cast<double>(examples), site_);
     if (evaluates_)
       member_->journey.handle(WorkTerms::kEvaluate, {.subject = "an evaluation", .reads_state = true});
   }
@@ -183,7 +183,7 @@ class ClientRole final : public LoopRole {
       session.submit(*work_, std::move(*update));
     } else if (auto* bytes = std::get_if<SharedBytes>(&answer.content)) {
       session.reply(*work_, CompressedUpdate{{}, {0, std::move(*bytes)}});
-    } else if (const auto* skipping = std::get_if<Skip>(&answer.content)) {
+    } else if (const auto* skipping = std::get_if<SkipAnswer>(&answer.content)) {
       submit_skip(*skipping);
     } else if (const auto* evaluation = std::get_if<Evaluation>(&answer.content)) {
       session.reply(*work_, evaluation_answer(*evaluation));
@@ -239,9 +239,9 @@ class ClientRole final : public LoopRole {
       throw ConfigError("server.connect = " + options_.text("server.connect") +
                         (has_questions_ ? ": that server trains a model; use join()"
                                         : ": that server asks questions, and has no model; use answer()"));
-    options_ = resolved_for_joining(options_, run_, evaluates_);
+    options_ = resolve_joining_options(options_, run_, evaluates_);
     site_.admit(options_, run_, {configured_columns(options_)});
-    announce_preparation(options_);
+    announce_preprocessing(options_);
     if (options_.text("attack.name") != "none") attackers_.emplace(options_, make_update_attack(options_));
   }
 
@@ -264,7 +264,7 @@ class ClientRole final : public LoopRole {
     if (!has_update) states.after_training(work_->client, work_->round, true);
   }
 
-  void submit_skip(const Skip& skipping) {
+  void submit_skip(const SkipAnswer& skipping) {
     if (work_->terms.task != WorkTerms::kTrain) {
       member_->session.reply(*work_, skipped());
       return;
@@ -316,7 +316,7 @@ class ClientRole final : public LoopRole {
   std::future<std::optional<RunDescription>> asking_;  // its destructor waits for the thread
   RunDescription run_;
   std::int64_t examples_ = 0;  // the number that the loop has declared
-  std::unique_ptr<Membership> member_;
+  std::unique_ptr<ConnectedSession> member_;
   std::optional<Assignment> work_;
   std::optional<Attackers> attackers_;
   bool has_skipped_ = false;                   // the last training was skipped

@@ -21,16 +21,16 @@ using Json = nlohmann::ordered_json;
 // Sets *json to the result of `make`. Each `make` has its own type, and so its own thread-local text.
 template <class Make>
 gossamer_status return_json(const char** json, Make make) noexcept {
-  return run_to_status([&] {
+  return catch_as_status([&] {
     thread_local std::string text;
     *not_null(json, "json") = nullptr;
-    take_over_log();
+    redirect_log_to_host();
     text = make().dump();
     *json = text.c_str();
   });
 }
 
-Json account_as_json(std::span<const char* const> settings) {
+Json privacy_account_as_json(std::span<const char* const> settings) {
   std::map<std::string, std::string> flags;
   for (const char* const setting : settings) {
     const auto [name, value] = key_and_value_of(setting);
@@ -44,7 +44,7 @@ Json account_as_json(std::span<const char* const> settings) {
           {"explanation", answer.explanation}};
 }
 
-Json keys_as_json(const std::string& path, std::int64_t clients) {
+Json make_keys_as_json(const std::string& path, std::int64_t clients) {
   if (path.empty() || !is_utf8(path))
     throw ConfigError("folder = \"" + path + "\": expected a path in UTF-8");
   if (clients < 1 || clients > kMostKeyedClients)
@@ -65,13 +65,14 @@ Json keys_as_json(const std::string& path, std::int64_t clients) {
   return keys;
 }
 
-Json list_with_uses() {
-  constexpr std::array kUses{"honoured", "advice", "built_in", "limited"};  // in the order of ForeignUse
+Json list_with_loop_support() {
+  constexpr std::array kUses{"honoured", "advice", "built_in",
+                             "limited"};  // in the order of EffectInForeignLoop
   const auto schema = full_schema();
   Json all = Json::parse(list_as_json(*schema, all_methods()));
   for (Json& key : all["keys"]) {
-    const auto use = foreign_use(*schema, *schema->find(key["key"].get<std::string>()));
-    key["use"] = kUses.at(static_cast<std::size_t>(use.value_or(ForeignUse::built_in)));
+    const auto use = effect_in_foreign_loop(*schema, *schema->find(key["key"].get<std::string>()));
+    key["use"] = kUses.at(static_cast<std::size_t>(use.value_or(EffectInForeignLoop::built_in)));
   }
   all["version"] = GOSSAMER_VERSION;
   return all;
@@ -83,7 +84,7 @@ Json list_with_uses() {
 gossamer_status gossamer_command(const char* name, const char* const* words, size_t word_count,
                                  const char* const* settings, size_t count, const char** output) {
   using namespace gossamer;
-  return run_to_status([&] {
+  return catch_as_status([&] {
     thread_local std::string text;
     text.clear();
     *not_null(output, "output") = text.c_str();
@@ -97,14 +98,15 @@ gossamer_status gossamer_command(const char* name, const char* const* words, siz
 
 gossamer_status gossamer_account(const char* const* settings, size_t count, const char** json) {
   using namespace gossamer;
-  return return_json(json, [&] { return account_as_json(checked_span(settings, count, "settings")); });
+  return return_json(json,
+                     [&] { return privacy_account_as_json(checked_span(settings, count, "settings")); });
 }
 
 gossamer_status gossamer_keygen(const char* folder, int64_t clients, const char** json) {
   using namespace gossamer;
-  return return_json(json, [&] { return keys_as_json(not_null(folder, "folder"), clients); });
+  return return_json(json, [&] { return make_keys_as_json(not_null(folder, "folder"), clients); });
 }
 
 gossamer_status gossamer_list(const char** json) {
-  return gossamer::return_json(json, [] { return gossamer::list_with_uses(); });
+  return gossamer::return_json(json, [] { return gossamer::list_with_loop_support(); });
 }

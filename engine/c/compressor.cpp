@@ -36,9 +36,9 @@ class StandaloneCompressor {
         state_(method_->state_floats(), 0.0F) {}
 
   std::span<const std::byte> encode(LoopTensors tensors, Round round, double loss) {
-    if (round < 1) throw wrong_call("round = " + std::to_string(round) + "; expected 1 or more");
+    if (round < 1) throw wrong_call_error("round = " + std::to_string(round) + "; expected 1 or more");
     if (needs_loss_ && !std::isfinite(loss))
-      throw wrong_call("compression.up = esgd: needs the training loss, which is missing");
+      throw wrong_call_error("compression.up = esgd: needs the training loss, which is missing");
     Rng rng(seed_, Purpose::compression, 0, static_cast<std::uint64_t>(round));
     encoded_ = method_->compress(SharedFloats::of(flatten_loop_tensors(layout_, tensors)), state_,
                                  {round, loss}, rng);
@@ -71,14 +71,14 @@ struct gossamer_compressor : gossamer::StandaloneCompressor {  // NOLINT(readabi
   using StandaloneCompressor::StandaloneCompressor;
 };
 
+using gossamer::catch_as_status;
 using gossamer::checked_span;
 using gossamer::not_null;
-using gossamer::run_to_status;
 
 gossamer_status gossamer_compressor_open(const char* const* settings, size_t count,
                                          const gossamer_tensor* tensors, size_t tensor_count,
                                          gossamer_compressor** compressor) {
-  return run_to_status([&] {
+  return catch_as_status([&] {
     *not_null(compressor, "compressor") = nullptr;
     const gossamer::Options options = gossamer::parse_c_settings(settings, count);
     gossamer::check_compressor_keys(options);
@@ -90,7 +90,7 @@ gossamer_status gossamer_compressor_open(const char* const* settings, size_t cou
 
 gossamer_status gossamer_encode(gossamer_compressor* compressor, const gossamer_tensor* tensors, size_t count,
                                 int64_t round, double loss, const void** bytes, size_t* size) {
-  return run_to_status([&] {
+  return catch_as_status([&] {
     *not_null(bytes, "bytes") = nullptr;
     *not_null(size, "size") = 0;
     const auto encoded =
@@ -102,7 +102,7 @@ gossamer_status gossamer_encode(gossamer_compressor* compressor, const gossamer_
 
 gossamer_status gossamer_decode(gossamer_compressor* compressor, const void* bytes, size_t size,
                                 const gossamer_tensor* tensors, size_t count) {
-  return run_to_status([&] {
+  return catch_as_status([&] {
     not_null(compressor, "compressor")
         ->decode(checked_span(static_cast<const std::byte*>(bytes), size, "bytes"),
                  checked_span(tensors, count, "tensors"));
@@ -110,7 +110,7 @@ gossamer_status gossamer_decode(gossamer_compressor* compressor, const void* byt
 }
 
 gossamer_status gossamer_compressor_state(gossamer_compressor* compressor, float** state, size_t* count) {
-  return run_to_status([&] {
+  return catch_as_status([&] {
     const std::span<float> floats = not_null(compressor, "compressor")->state();
     *not_null(state, "state") = floats.data();
     *not_null(count, "count") = floats.size();

@@ -20,10 +20,10 @@ bool needs_answer(gossamer_task task) {
 }
 
 CallError request_error(std::uint64_t id, const char* what) {
-  return wrong_call("request " + std::to_string(id) + what);
+  return wrong_call_error("request " + std::to_string(id) + what);
 }
 
-void warn_of_rounding(RunTensors tensors) {
+void warn_of_f64_rounding(RunTensors tensors) {
   const auto first = std::ranges::find(tensors, TensorType::f64, &TensorSpec::type);
   if (first == tensors.end()) return;
   log_warning("tensor " + first->name +
@@ -33,7 +33,7 @@ void warn_of_rounding(RunTensors tensors) {
 }  // namespace
 
 template <class Step>
-auto LoopHandle::keep_fatal_error(Step step) {
+auto LoopHandle::run_and_keep_fatal_error(Step step) {
   if (end_) std::rethrow_exception(end_);
   try {
     return step();
@@ -46,19 +46,20 @@ auto LoopHandle::keep_fatal_error(Step step) {
 }
 
 void LoopHandle::batch(Batching batching) {
-  if (!role_->allows_several_requests()) throw wrong_call("only a simulation has batches");
-  if (!role_->tensors().empty()) throw wrong_call("the model is declared; call gossamer_batch() before");
+  if (!role_->allows_several_requests()) throw wrong_call_error("only a simulation has batches");
+  if (!role_->tensors().empty())
+    throw wrong_call_error("the model is declared; call gossamer_batch() before");
   role_->batch(batching);
 }
 
 void LoopHandle::use_questions() {
-  if (role_->allows_several_requests()) throw wrong_call("a simulation has no questions");
-  if (shown_.id > 0) throw wrong_call("call gossamer_questions() before gossamer_next()");
+  if (role_->allows_several_requests()) throw wrong_call_error("a simulation has no questions");
+  if (shown_.id > 0) throw wrong_call_error("call gossamer_questions() before gossamer_next()");
   role_->use_questions();
 }
 
 const gossamer_request& LoopHandle::next(std::int32_t timeout_ms) {
-  keep_fatal_error([&] {
+  run_and_keep_fatal_error([&] {
     if (shown_.task == GOSSAMER_FINISHED) return;
     release_last_request();
     const std::chrono::milliseconds wait(timeout_ms < 0 ? 1000 : timeout_ms);
@@ -116,14 +117,14 @@ void LoopHandle::fill_c_request(LoopRequest request) {
             .settings_size = work_settings_.size(),
             .lots = nullptr};
   mask_ = request.mask;
-  Held& held = held_[shown_.id] = {std::move(request)};
+  HeldRequest& held = held_[shown_.id] = {std::move(request)};
   if (!held.request.lots) return;
   held.lots = *held.request.lots;
   shown_.lots = &held.lots;
 }
 
 void LoopHandle::load(std::uint64_t id, LoopTensors tensors) {
-  require_known(id);
+  require_known_request(id);
   const auto found = held_.find(id);
   if (found == held_.end()) throw request_error(id, " is over, and has no model to load");
   const LoopRequest& request = found->second.request;
@@ -135,30 +136,30 @@ void LoopHandle::load(std::uint64_t id, LoopTensors tensors) {
   // The run has taken back the model that it lent to a cancelled request.
   if (is_stopped_ && !request.model.owner && !request.narrow.owner && called_off(id))
     throw request_error(id, " is cancelled, and has no model to load");
-  load_request(role_->tensors(), request, tensors);
+  load_model_of_request(role_->tensors(), request, tensors);
   found->second.is_loaded = true;
 }
 
 void LoopHandle::answer(std::uint64_t id, const gossamer_result* given) {
-  Held& held = open_request(id);
+  HeldRequest& held = find_open_request(id);
   if (held.request.call != nullptr) throw request_error(id, " is a strategy's; call gossamer_decide()");
-  const gossamer_result result = complete_result(given);
-  keep_fatal_error([&] {
+  const gossamer_result result = result_in_current_version(given);
+  run_and_keep_fatal_error([&] {
     if ((is_stopped_ || role_->allows_several_requests()) && called_off(id)) return;
     if (held.request.task == GOSSAMER_DECLARE) {
       role_->declare(checked_span(result.tensors, result.tensor_count, "result.tensors"), result.examples);
-      return warn_of_rounding(role_->tensors());
+      return warn_of_f64_rounding(role_->tensors());
     }
     if (!held.is_loaded && held.request.model_checksum == 0)
       throw request_error(id, ": its model was not loaded; call gossamer_load() first");
     const gossamer_lots& made = result.lots != nullptr ? *result.lots : held.lots;
     if (held.request.lots) {
       if (called_off(id)) return;  // the loop may have stopped early
-      check_steps(*held.request.lots, made);
+      check_all_lots_done(*held.request.lots, made);
     }
     LoopAnswer answer = answer_from_result(*role_, held.request, result);
     if (const auto* update = std::get_if<Update>(&answer.content); update != nullptr && held.request.lots)
-      check_covered(made, role_->tensors(), update->values);
+      check_noise_covers_update(made, role_->tensors(), update->values);
     // Zero updates can be right: EASGD's first update is zero, and in FedProto only the extras count.
     const bool may_be_zero =
         (held.request.round == 1 && strategy_has(role_->options(), "update")) || views_.empty();
@@ -176,8 +177,8 @@ void LoopHandle::copy_vector(std::uint64_t id, std::int64_t index, std::span<flo
   if (!request.has_model() || index < GOSSAMER_MODEL || std::cmp_greater_equal(index, request.call->updates))
     throw request_error(id, " has no vector of this index");
   if (values.size() != request.model.size())
-    throw wrong_call("count = " + std::to_string(values.size()) + "; expected " +
-                     std::to_string(request.model.size()));
+    throw wrong_call_error("count = " + std::to_string(values.size()) + "; expected " +
+                           std::to_string(request.model.size()));
   if (index == GOSSAMER_MODEL) {
     std::ranges::copy(request.model.values, values.begin());
   } else {
@@ -188,69 +189,70 @@ void LoopHandle::copy_vector(std::uint64_t id, std::int64_t index, std::span<flo
 void LoopHandle::decide(std::uint64_t id, const gossamer_decision& decision) {
   const LoopRequest& request = strategy_request(id);
   if (decision.size != sizeof decision)
-    throw wrong_call("decision.size = " + std::to_string(decision.size) +
-                     "; expected sizeof(gossamer_decision)");
+    throw wrong_call_error("decision.size = " + std::to_string(decision.size) +
+                           "; expected sizeof(gossamer_decision)");
   request.call->take(decision);
-  role_->answer(request, {Decided{}});
+  role_->answer(request, {AcceptedDecision{}});
   held_.erase(id);
 }
 
 void LoopHandle::reply(std::uint64_t id, std::span<const std::byte> answer) {
-  const LoopRequest& request = open_request(id).request;
+  const LoopRequest& request = find_open_request(id).request;
   if (request.task != GOSSAMER_QUESTION) throw request_error(id, " is no question");
   if (answer.size() > kMostQuestionBytes)
-    throw wrong_call("the answer has " + std::to_string(answer.size()) + " bytes; expected at most 1 GiB");
-  keep_fatal_error(
+    throw wrong_call_error("the answer has " + std::to_string(answer.size()) +
+                           " bytes; expected at most 1 GiB");
+  run_and_keep_fatal_error(
       [&] { role_->answer(request, {SharedBytes::of(ByteBuffer(answer.begin(), answer.end()))}); });
   held_.erase(id);
 }
 
 const LoopRequest& LoopHandle::strategy_request(std::uint64_t id) {
-  const LoopRequest& request = open_request(id).request;
+  const LoopRequest& request = find_open_request(id).request;
   if (request.call == nullptr) throw request_error(id, " is not a strategy's");
   return request;
 }
 
 void LoopHandle::fail(std::uint64_t id, const std::string& reason) {
-  const LoopRequest& request = open_request(id).request;
+  const LoopRequest& request = find_open_request(id).request;
   if (request.task == GOSSAMER_DECLARE) {
     end_ = std::make_exception_ptr(RunError("the loop has declared no model: " + reason));
   } else {
-    keep_fatal_error([&] { role_->answer(request, {Fault{FaultKind::failed, reason}}); });
+    run_and_keep_fatal_error([&] { role_->answer(request, {Fault{FaultKind::failed, reason}}); });
   }
   held_.erase(id);
 }
 
 void LoopHandle::skip(std::uint64_t id, LoopAnswer answer) {
-  const LoopRequest& request = open_request(id).request;
+  const LoopRequest& request = find_open_request(id).request;
   if (request.task == GOSSAMER_DECLARE || request.client < 0)
     throw request_error(id, ": only a client can skip its training or evaluation");
-  if (auto& error = std::get<Skip>(answer.content).error; error && request.task == GOSSAMER_EVALUATE)
+  if (auto& error = std::get<SkipAnswer>(answer.content).error; error && request.task == GOSSAMER_EVALUATE)
     log_warning(with_client_and_round(request.client, request.round, *std::exchange(error, {})) +
                 "; it misses this evaluation");
-  keep_fatal_error([&] { role_->answer(request, std::move(answer)); });
+  run_and_keep_fatal_error([&] { role_->answer(request, std::move(answer)); });
   held_.erase(id);
 }
 
 bool LoopHandle::called_off(std::uint64_t id) {
-  const LoopRequest& request = open_request(id).request;
+  const LoopRequest& request = find_open_request(id).request;
   if (request.task == GOSSAMER_DECLARE) return is_stopped_;
-  return keep_fatal_error([&] { return role_->called_off(request); });
+  return run_and_keep_fatal_error([&] { return role_->called_off(request); });
 }
 
 void LoopHandle::stop() {
-  keep_fatal_error([&] {
+  run_and_keep_fatal_error([&] {
     if (shown_.task != GOSSAMER_FINISHED && !std::exchange(is_stopped_, true)) role_->stop();
   });
 }
 
-const std::string& LoopHandle::next_state(ClientId& client) {
+const std::string& LoopHandle::next_client_state(ClientId& client) {
   if (!role_->allows_several_requests() || shown_.task != GOSSAMER_FINISHED)
-    throw wrong_call("only a simulation has its clients' states, after GOSSAMER_FINISHED");
+    throw wrong_call_error("only a simulation has its clients' states, after GOSSAMER_FINISHED");
   const std::int64_t clients = role_->options().integer("data.clients");
   state_.clear();
   for (client = std::max<ClientId>(client, 0); client < clients; ++client) {
-    state_ = role_->state_of(client);
+    state_ = role_->state_of_client(client);
     if (!state_.empty()) break;
   }
   return state_;
@@ -258,11 +260,11 @@ const std::string& LoopHandle::next_state(ClientId& client) {
 
 int LoopHandle::descriptor() const {
   if (const std::optional<int> descriptor = role_->descriptor()) return *descriptor;
-  throw wrong_call("a client has no descriptor; wait with gossamer_next()");
+  throw wrong_call_error("a client has no descriptor; wait with gossamer_next()");
 }
 
 const char* LoopHandle::setting(const std::string& key) {
-  if (!knows_run_) throw wrong_call(key + ": the run's settings are known from GOSSAMER_DECLARE on");
+  if (!knows_run_) throw wrong_call_error(key + ": the run's settings are known from GOSSAMER_DECLARE on");
   const Options& options = role_->options();
   if (key == "app.") {
     const nlohmann::json all = options.app();
@@ -283,13 +285,13 @@ const char* LoopHandle::setting(const std::string& key) {
   return settings_.insert(options.raw(key)).first->c_str();
 }
 
-void LoopHandle::require_known(std::uint64_t id) const {
+void LoopHandle::require_known_request(std::uint64_t id) const {
   if (end_) std::rethrow_exception(end_);
   if (id == 0 || id > shown_.id) throw request_error(id, ": expected an id from gossamer_next()");
 }
 
-LoopHandle::Held& LoopHandle::open_request(std::uint64_t id) {
-  require_known(id);
+LoopHandle::HeldRequest& LoopHandle::find_open_request(std::uint64_t id) {
+  require_known_request(id);
   const auto found = held_.find(id);
   if (found == held_.end() || !needs_answer(found->second.request.task))
     throw request_error(id, " has its answer, or needs none");

@@ -32,33 +32,33 @@ class LoopHandle {
   void skip(std::uint64_t id, LoopAnswer answer);
   bool called_off(std::uint64_t id);
   void stop();
-  const std::string& next_state(ClientId& client);
+  const std::string& next_client_state(ClientId& client);
   int descriptor() const;
   const char* setting(const std::string& key);
 
  private:
-  struct Held {
+  struct HeldRequest {
     LoopRequest request;
     bool is_loaded = false;
     gossamer_lots lots{};  // the loop's copy of request.lots
   };
 
   template <class Step>
-  auto keep_fatal_error(Step step);
+  auto run_and_keep_fatal_error(Step step);
   void release_last_request();
   void fill_c_request(LoopRequest request);
-  void require_known(std::uint64_t id) const;
-  Held& open_request(std::uint64_t id);
+  void require_known_request(std::uint64_t id) const;
+  HeldRequest& find_open_request(std::uint64_t id);
   const LoopRequest& strategy_request(std::uint64_t id);
 
   std::unique_ptr<LoopRole> role_;
   // The unanswered requests by id, plus the last request if it needs no answer.
-  std::map<std::uint64_t, Held> held_;
+  std::map<std::uint64_t, HeldRequest> held_;
   gossamer_request shown_{};  // the last request; it points into the members of the next three lines
   std::vector<gossamer_tensor> views_, views_with_extras_;
   std::string text_, state_, folder_, work_settings_;
   std::shared_ptr<const Mask> mask_;
-  ZeroUpdates zero_updates_;
+  ZeroUpdateWarner zero_updates_;
   bool knows_run_ = false;
   bool is_stopped_ = false;
   std::exception_ptr end_;

@@ -60,7 +60,7 @@ void log_to_host(LogLevel level, const std::string& line) {
 
 }  // namespace
 
-void take_over_log() {
+void redirect_log_to_host() {
   host_log();
   redirect_log(log_to_host);
 }

@@ -36,7 +36,7 @@ class HostingRole final : public LoopRole {
       setup.initial = std::make_shared<const Parameters>(
           declared_model(tensors, strategy_ && !strategy_->extras().empty()));
     const std::string frozen = frozen_checksum(tensors);
-    check_frozen(options_, frozen);
+    check_frozen_checksum(options_, frozen);
     if (!frozen.empty()) setup.options.set(kFrozenChecksumKey, frozen);
     if (evaluates_) setup.evaluate = [this](const Parameters& model) { return evaluate_in_loop(model); };
     setup.stop_requested = [this] { return is_stopping_.load(); };
@@ -78,14 +78,14 @@ class HostingRole final : public LoopRole {
 
   bool allows_several_requests() const override { return hosted_.allows_several; }
   void batch(Batching batching) override { queue_.set_batching(batching); }
-  std::string state_of(ClientId client) const override { return hosted_.state_of(client); }
+  std::string state_of_client(ClientId client) const override { return hosted_.state_of_client(client); }
   void use_strategy(std::uint32_t parts, LoopTensors extras) override {
-    if (layout_) throw wrong_call("the model is declared; call gossamer_strategy() before");
-    if (has_questions_) throw wrong_call("a run of questions has no strategy");
+    if (layout_) throw wrong_call_error("the model is declared; call gossamer_strategy() before");
+    if (has_questions_) throw wrong_call_error("a run of questions has no strategy");
     strategy_.emplace(queue_, parts, extras);
   }
   void use_questions() override {
-    if (strategy_) throw wrong_call("a run of questions has no strategy");
+    if (strategy_) throw wrong_call_error("a run of questions has no strategy");
     has_questions_ = true;
   }
   std::optional<int> descriptor() const override { return queue_.descriptor(); }

@@ -16,7 +16,7 @@ struct HostedRun {
   std::function<void(RunSetup&)> set_up;
   // Runs the training on a thread of the library. Its first request must carry the run's `folder`.
   std::function<std::optional<RunResult>(RunSetup&, RequestQueue&)> run;
-  std::function<std::string(ClientId)> state_of;  // implements LoopRole::state_of()
+  std::function<std::string(ClientId)> state_of_client;  // implements LoopRole::state_of_client()
   bool allows_several = false;
   // Whether gossamer_stop() cancels the open and later requests. gossamer_close() always does.
   bool stop_calls_off = true;

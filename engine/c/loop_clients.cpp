@@ -14,7 +14,7 @@ namespace {
 
 // Returns how many requests may be open. More than one per worker keep the loop from waiting for the run's
 // thread or a straggler. Each may hold an update, so the model's size limits their number.
-std::size_t open_requests(const Options& options, std::size_t floats) {
+std::size_t max_open_requests(const Options& options, std::size_t floats) {
   constexpr std::size_t kMostRequests = 64, kMostFloats = 16'000'000;
   const std::int64_t threads = options.integer("run.threads");
   const auto workers = static_cast<std::size_t>(threads > 0 ? threads : usable_threads());
@@ -27,15 +27,16 @@ LoopClients::LoopClients(const RunSetup& setup, LoopWork& loop, ClientStates sta
     : SimulatedClients(setup.options, std::move(states)),
       loop_(loop),
       journey_(setup.options, setup.initial->layout, {.model_memory = ModelMemory::shared}),
-      ahead_(
-          std::max(loop.min_open_requests(), open_requests(setup.options, setup.initial->layout->size()))) {
+      ahead_(std::max(loop.min_open_requests(),
+                      max_open_requests(setup.options, setup.initial->layout->size()))) {
   journey_.handle(WorkTerms::kEvaluate, {"an evaluation"});
   share_with(setup.options, journey_);
 }
 
 // Skips pass_through(): the model has not left this thread, and its checksum would be computed per client.
 void LoopClients::begin(Work work, const Parcel& model) {
-  Begun& begun = begun_.insert_or_assign(work, Begun{journey_.open(model, nullptr)}).first->second;
+  StartedWork& begun =
+      begun_.insert_or_assign(work, StartedWork{journey_.open(model, nullptr)}).first->second;
   Assignment* const assignment = begun.assignment();
   if (assignment == nullptr) return;
   const std::span<const float> values = assignment->model.values;
@@ -45,7 +46,7 @@ void LoopClients::begin(Work work, const Parcel& model) {
 }
 
 Result<Parcel> LoopClients::outcome(Work work) {
-  Begun begun = std::move(begun_.extract(work).mapped());
+  StartedWork begun = std::move(begun_.extract(work).mapped());
   if (!begun.opened) return begun.opened.fault();
   if (begun.assignment() == nullptr) {
     keep(work, 0, std::nullopt);

@@ -29,7 +29,7 @@ class LoopClients final : public SimulatedClients {
   void wait(Work /*work*/) override {}
 
  private:
-  struct Begun {
+  struct StartedWork {
     Result<Opened> opened;
     RequestQueue::Ticket ticket = 0;  // the loop's request; 0 without an assignment
 
@@ -43,7 +43,7 @@ class LoopClients final : public SimulatedClients {
   LoopWork& loop_;
   Journey journey_;
   const std::size_t ahead_;
-  std::map<Work, Begun> begun_;
+  std::map<Work, StartedWork> begun_;
 };
 
 }  // namespace gossamer

@@ -20,15 +20,15 @@ namespace {
 constexpr const char* kStateSection = "strategy";
 constexpr const char* kEndSection = "strategy has ended";
 
-std::vector<TensorSpec> declared_extras(LoopTensors given) {
+std::vector<TensorSpec> declared_extra_tensors(LoopTensors given) {
   std::vector<TensorSpec> extras;
   std::set<std::string> names;
   for (const gossamer_tensor& tensor : given) {
     TensorSpec& extra = extras.emplace_back(declared_tensor(tensor));
     if (extra.type != TensorType::f32 || extra.size == 0 || printable(extra.name) != extra.name ||
         !names.insert(extra.name).second)
-      throw wrong_call("extra " + extra.name +
-                       ": expected float32, at least one value, and a name of its own");
+      throw wrong_call_error("extra " + extra.name +
+                             ": expected float32, at least one value, and a name of its own");
     extra.name.insert(0, kExtraPrefix);
     extra.role = TensorRole::parameter;
   }
@@ -39,8 +39,8 @@ std::vector<TensorSpec> declared_extras(LoopTensors given) {
 std::span<const float> decided_values(const gossamer_decision& decision, const ParameterLayout& layout,
                                       std::size_t used) {
   if (decision.value_count != layout.size())
-    throw wrong_call("decision.value_count = " + std::to_string(decision.value_count) + "; expected " +
-                     std::to_string(layout.size()));
+    throw wrong_call_error("decision.value_count = " + std::to_string(decision.value_count) + "; expected " +
+                           std::to_string(layout.size()));
   const auto values = checked_span(decision.values, decision.value_count, "decision.values");
   for (const TensorSpec& tensor : layout.tensors()) {
     if (tensor.offset < used && !all_finite(std::as_bytes(values.subspan(tensor.offset, tensor.size))))
@@ -67,7 +67,7 @@ std::string replies_as_json(std::span<const Strategy::Reply> replies) {
 
 // Returns the fields of a round's record that a private run's strategy may see. The others, such as the
 // number of clients, have no noise. Test metrics are safe, since only the server evaluates.
-std::string private_record(const RoundMetrics& metrics) {
+std::string record_for_private_run(const RoundMetrics& metrics) {
   const auto whole = nlohmann::ordered_json::parse(to_json(metrics));
   nlohmann::ordered_json kept;
   for (const auto& [name, value] : whole.items()) {
@@ -85,16 +85,16 @@ Strategy::Plan plan_from_orders(std::span<const gossamer_order> orders, std::spa
   for (const gossamer_order& order : orders) {
     const std::string client = "client " + std::to_string(order.client);
     if (!std::ranges::binary_search(clients, order.client))
-      throw wrong_call(client +
-                       " is not among this round's clients; with cohort.fraction = 1 all are offered");
+      throw wrong_call_error(client +
+                             " is not among this round's clients; with cohort.fraction = 1 all are offered");
     if (order.settings_size > most_bytes)
-      throw wrong_call("the settings of " + client + " have " + std::to_string(order.settings_size) +
-                       " bytes; expected at most " + std::to_string(most_bytes));
+      throw wrong_call_error("the settings of " + client + " have " + std::to_string(order.settings_size) +
+                             " bytes; expected at most " + std::to_string(most_bytes));
     const auto bytes =
         checked_span(static_cast<const std::byte*>(order.settings), order.settings_size, "settings");
     const auto [copy, is_new] = copies.try_emplace({order.settings, order.settings_size});
     if (is_new) copy->second = SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end()));
-    if (!plan.emplace(order.client, copy->second).second) throw wrong_call(client + " comes twice");
+    if (!plan.emplace(order.client, copy->second).second) throw wrong_call_error(client + " comes twice");
   }
   return plan;
 }
@@ -103,12 +103,13 @@ LoopStrategy::LoopStrategy(RequestQueue& queue, std::uint32_t parts, LoopTensors
     : queue_(queue),
       parts_{(parts & GOSSAMER_PLANS) != 0, (parts & GOSSAMER_AGGREGATES) != 0,
              (parts & GOSSAMER_UPDATES) != 0, (parts & GOSSAMER_PLANS_EVALUATIONS) != 0},
-      extras_(declared_extras(extras)) {
+      extras_(declared_extra_tensors(extras)) {
   if (parts > (GOSSAMER_PLANS | GOSSAMER_AGGREGATES | GOSSAMER_UPDATES | GOSSAMER_PLANS_EVALUATIONS))
-    throw wrong_call("parts = " + std::to_string(parts) +
-                     "; expected the bits GOSSAMER_PLANS to GOSSAMER_PLANS_EVALUATIONS");
+    throw wrong_call_error("parts = " + std::to_string(parts) +
+                           "; expected the bits GOSSAMER_PLANS to GOSSAMER_PLANS_EVALUATIONS");
   if (!extras_.empty() && !parts_.aggregates && !parts_.updates)
-    throw wrong_call("the strategy has extras, but neither aggregate() nor update(), which would get them");
+    throw wrong_call_error(
+        "the strategy has extras, but neither aggregate() nor update(), which would get them");
 }
 
 std::string LoopStrategy::setting() const {
@@ -181,7 +182,7 @@ void LoopStrategy::after_round(const RoundMetrics& metrics, const Parameters& mo
   call_strategy({.task = GOSSAMER_AFTER_ROUND,
                  .round = metrics.round,
                  .model = {nullptr, model.values},
-                 .text = is_private_ ? private_record(metrics) : to_json(metrics)},
+                 .text = is_private_ ? record_for_private_run(metrics) : to_json(metrics)},
                 {.take = take});
 }
 
@@ -201,7 +202,8 @@ void LoopStrategy::call_strategy(LoopRequest request, const StrategyCall& call) 
   request.call = &call;
   const LoopAnswer answer = queue_.wait(queue_.ask(std::move(request)));
   if (const auto* fault = std::get_if<Fault>(&answer.content)) throw StrategyError(failed + fault->reason);
-  if (!std::holds_alternative<Decided>(answer.content)) throw StrategyError(failed + "its loop has ended");
+  if (!std::holds_alternative<AcceptedDecision>(answer.content))
+    throw StrategyError(failed + "its loop has ended");
 }
 
 }  // namespace gossamer

@@ -40,7 +40,7 @@ FloatBuffer aligned_floats(std::span<const std::byte> bytes) {
 
 }  // namespace
 
-void load_request(RunTensors run, const LoopRequest& request, LoopTensors loop) {
+void load_model_of_request(RunTensors run, const LoopRequest& request, LoopTensors loop) {
   if (request.narrow.size() == 0) return load_model(run, request.model.values, loop);
   const auto memory = loop_tensor_memory(run, loop);
   for_each_narrow_tensor(run, request.narrow.bytes, [&](std::size_t i, std::span<const std::byte> bytes) {

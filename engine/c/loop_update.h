@@ -5,7 +5,7 @@
 // Copies a request's model into the loop's tensors. Throws CallError.
 namespace gossamer {
 
-void load_request(RunTensors run, const LoopRequest& request, LoopTensors loop);
+void load_model_of_request(RunTensors run, const LoopRequest& request, LoopTensors loop);
 
 // Makes an update from the loop's tensors. It validates before it writes, so a refused answer can be retried.
 class LoopUpdate {

@@ -47,9 +47,9 @@ RequestQueue::Ticket LoopWork::ask(Assignment work, const ClientStates& states) 
 
 LoopAnswer LoopWork::wait(RequestQueue::Ticket ticket, const Assignment& work,
                           const std::function<bool()>& gives_up) {
-  LoopAnswer answer = ticket == kNoExamples ? LoopAnswer{Skip{}} : queue_.wait(ticket, gives_up);
+  LoopAnswer answer = ticket == kNoExamples ? LoopAnswer{SkipAnswer{}} : queue_.wait(ticket, gives_up);
   if (std::holds_alternative<std::monostate>(answer.content)) throw SimulationStopped();
-  if (std::holds_alternative<Skip>(answer.content) && work.terms.task == WorkTerms::kTrain)
+  if (std::holds_alternative<SkipAnswer>(answer.content) && work.terms.task == WorkTerms::kTrain)
     count_skip(work, answer);
   has_first_round_ = has_first_round_ || work.round_of_schedules() == 1;
   if (std::holds_alternative<Update>(answer.content)) {
@@ -61,7 +61,8 @@ LoopAnswer LoopWork::wait(RequestQueue::Ticket ticket, const Assignment& work,
     fault->reason = with_client_and_round(work.client, work.round, fault->reason);
     answer.state.reset();
   }
-  if (answer.state && !answer.state->empty() && !std::exchange(has_states_, true)) warn_of_stored_states();
+  if (answer.state && !answer.state->empty() && !std::exchange(has_states_, true))
+    warn_of_stored_client_states();
   return answer;
 }
 
@@ -88,7 +89,7 @@ void LoopWork::attack(const Assignment& work, LoopAnswer& answer, const ClientSt
 }
 
 void LoopWork::count_skip(const Assignment& work, LoopAnswer& answer) {
-  const std::optional<std::string> error = std::get<Skip>(answer.content).error;
+  const std::optional<std::string> error = std::get<SkipAnswer>(answer.content).error;
   const bool is_private = privacy_plan(options_).is_private();
   if (!error) {
     failures_.erase(work.client);
@@ -105,14 +106,14 @@ void LoopWork::count_skip(const Assignment& work, LoopAnswer& answer) {
     throw RunError("no update has come in hundreds of requests; the clients skip them all");
 }
 
-void LoopWork::warn_of_stored_states() const {
+void LoopWork::warn_of_stored_client_states() const {
   const auto limits = privacy_limits(options_);
   if (const auto line = limits.find("states"); line != limits.end()) log_warning(line->second);
 }
 
 Result<Update> take_update(LoopAnswer& answer) {
   if (const auto* const fault = std::get_if<Fault>(&answer.content)) return *fault;
-  if (std::holds_alternative<Skip>(answer.content)) return skipped();
+  if (std::holds_alternative<SkipAnswer>(answer.content)) return skipped();
   return std::get<Update>(std::move(answer.content));
 }
 

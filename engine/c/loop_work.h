@@ -41,7 +41,7 @@ class LoopWork {
 
  private:
   void count_skip(const Assignment& work, LoopAnswer& answer);
-  void warn_of_stored_states() const;
+  void warn_of_stored_client_states() const;
 
   const Options& options_;
   RequestQueue& queue_;

@@ -26,12 +26,13 @@ std::unique_ptr<NoiseSource> fresh_noise_source(const gossamer_lots& lots) {
 
 std::size_t draw_lot(gossamer_lots& lots, std::size_t examples, std::int64_t* indices) {
   if (lots.drawn != kNoLot)
-    throw wrong_call("the last lot has got no noise; add it once per lot, also to an empty one");
+    throw wrong_call_error("the last lot has got no noise; add it once per lot, also to an empty one");
   if (lots.steps_done >= lots.steps)
-    throw wrong_call("all " + std::to_string(lots.steps) +
-                     " steps of this round are made; more need a larger client.local_steps at the server");
+    throw wrong_call_error(
+        "all " + std::to_string(lots.steps) +
+        " steps of this round are made; more need a larger client.local_steps at the server");
   if (std::cmp_greater(examples, SiteReport::kMostExamples))
-    throw wrong_call("examples = " + std::to_string(examples) + "; expected 0 to 2^32 - 1");
+    throw wrong_call_error("examples = " + std::to_string(examples) + "; expected 0 to 2^32 - 1");
   if (examples > 0) not_null(indices, "indices");
   const auto source = fresh_noise_source(lots);
   lots.drawn = 0;
@@ -55,7 +56,7 @@ void check_clipped(const gossamer_lots& lots, std::span<const float> sum) {
                     "gradient to privacy.clip_norm");
 }
 
-double deviation_of_lots(const gossamer_lots& lots, std::size_t values) {
+double noise_deviation_of_lots(const gossamer_lots& lots, std::size_t values) {
   try {
     return gaussian_deviation_for(lots.noise_multiplier, lots.clip_norm, values);
   } catch (const std::logic_error&) {
@@ -66,14 +67,14 @@ double deviation_of_lots(const gossamer_lots& lots, std::size_t values) {
 
 void add_noise_to_lot(gossamer_lots& lots, std::span<float> sum) {
   if (lots.drawn == kNoLot)
-    throw wrong_call("no lot is drawn; add noise once per lot, to the sums of all parameters together");
-  if (sum.empty()) throw wrong_call("the lot's sum has no values; that of an empty lot is zeros");
+    throw wrong_call_error("no lot is drawn; add noise once per lot, to the sums of all parameters together");
+  if (sum.empty()) throw wrong_call_error("the lot's sum has no values; that of an empty lot is zeros");
   if (lots.values != 0 && std::cmp_not_equal(lots.values, sum.size()))
-    throw wrong_call("the lot's sum has " + std::to_string(sum.size()) + " values, and the last had " +
-                     std::to_string(lots.values) + "; give zeros for parameters without a gradient");
+    throw wrong_call_error("the lot's sum has " + std::to_string(sum.size()) + " values, and the last had " +
+                           std::to_string(lots.values) + "; give zeros for parameters without a gradient");
   if (lots.drawn == 0) std::ranges::fill(sum, 0.0F);
   check_clipped(lots, sum);
-  add_gaussian_noise(sum, deviation_of_lots(lots, sum.size()), *fresh_noise_source(lots));
+  add_gaussian_noise(sum, noise_deviation_of_lots(lots, sum.size()), *fresh_noise_source(lots));
   const auto share = static_cast<float>(1 / lots.lot_size);
   for (float& value : sum) value *= share;
   lots.values = std::ssize(sum);
@@ -102,7 +103,7 @@ std::optional<gossamer_lots> planned_lots(const Options& options, const Assignme
   return lots;
 }
 
-void check_steps(const gossamer_lots& granted, const gossamer_lots& made) {
+void check_all_lots_done(const gossamer_lots& granted, const gossamer_lots& made) {
   const auto terms = [](const gossamer_lots& lots) {
     return std::tie(lots.steps, lots.clip_norm, lots.sampling_rate, lots.lot_size, lots.noise_multiplier,
                     lots.id, lots.is_seeded);
@@ -118,7 +119,7 @@ void check_steps(const gossamer_lots& granted, const gossamer_lots& made) {
                       "gossamer_draw_lot() (docs/private_loops.md)");
 }
 
-void check_covered(const gossamer_lots& made, RunTensors run, std::span<const float> update) {
+void check_noise_covers_update(const gossamer_lots& made, RunTensors run, std::span<const float> update) {
   std::int64_t changed = 0;
   for (const TensorSpec& tensor : run) {
     if (tensor.role != TensorRole::parameter) continue;
@@ -135,7 +136,7 @@ void check_covered(const gossamer_lots& made, RunTensors run, std::span<const fl
 
 gossamer_status gossamer_draw_lot(gossamer_lots* lots, size_t examples, int64_t* indices, size_t* count) {
   using gossamer::not_null;
-  return gossamer::run_to_status([&] {
+  return gossamer::catch_as_status([&] {
     *not_null(count, "count") = 0;
     *count = gossamer::draw_lot(*not_null(lots, "lots"), examples, indices);
   });
@@ -143,7 +144,7 @@ gossamer_status gossamer_draw_lot(gossamer_lots* lots, size_t examples, int64_t*
 
 gossamer_status gossamer_add_noise(gossamer_lots* lots, float* sum, size_t count) {
   using gossamer::not_null;
-  return gossamer::run_to_status([&] {
+  return gossamer::catch_as_status([&] {
     gossamer::add_noise_to_lot(*not_null(lots, "lots"), {not_null(sum, "sum"), count});
   });
 }

@@ -12,8 +12,8 @@ namespace gossamer {
 std::optional<gossamer_lots> planned_lots(const Options& options, const Assignment& work);
 
 // Throws ConfigError unless `made` equals `granted` with all its steps done.
-void check_steps(const gossamer_lots& granted, const gossamer_lots& made);
+void check_all_lots_done(const gossamer_lots& granted, const gossamer_lots& made);
 // Throws ConfigError if the update changes more parameters than have received noise.
-void check_covered(const gossamer_lots& made, RunTensors run, std::span<const float> update);
+void check_noise_covers_update(const gossamer_lots& made, RunTensors run, std::span<const float> update);
 
 }  // namespace gossamer

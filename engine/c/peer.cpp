@@ -21,14 +21,16 @@
 namespace gossamer {
 namespace {
 
-std::string checked_terms(std::string terms) {
+std::string size_checked_terms(std::string terms) {
   if (terms.size() > membership::kMostTermsBytes)
-    throw wrong_call("terms of " + std::to_string(terms.size()) + " bytes; expected at most " +
-                     std::to_string(membership::kMostTermsBytes));
+    throw wrong_call_error("terms of " + std::to_string(terms.size()) + " bytes; expected at most " +
+                           std::to_string(membership::kMostTermsBytes));
   return terms;
 }
 
-std::string terms_as_lines(const char* terms) { return terms == nullptr ? "" : terms + std::string("\n"); }
+std::string terms_with_newline(const char* terms) {
+  return terms == nullptr ? "" : terms + std::string("\n");
+}
 
 LoopReplica::Model model_of_loop(LoopTensors tensors) {
   LoopReplica::Model model{tensors_by_name(tensors), frozen_checksum(tensors)};  // refuses repeated names
@@ -79,7 +81,8 @@ PeerSums::Settings settings_of_peer(const Options& options, std::string terms,
 }
 
 void check_size(std::size_t size, std::size_t expected, const std::string& name) {
-  if (size < expected) throw wrong_call("size = " + std::to_string(size) + "; expected sizeof(" + name + ")");
+  if (size < expected)
+    throw wrong_call_error("size = " + std::to_string(size) + "; expected sizeof(" + name + ")");
 }
 
 }  // namespace
@@ -92,11 +95,11 @@ class LoopPeer {
         buckets_(options_, has_local_steps(options_), model_of_loop(tensors),
                  bucketing ? std::optional(bucketing->bytes) : std::nullopt),
         thread_(options_, buckets_.layouts(),
-                settings_of_peer(
-                    options_,
-                    checked_terms(settings_as_terms(options_) + buckets_.terms() + terms_as_lines(terms)),
-                    bucketing)) {
-    announce_uncompressed(options_, ParameterLayout(tensors_by_name(tensors)), /*has_own_loop=*/true);
+                settings_of_peer(options_,
+                                 size_checked_terms(agreed_settings_text(options_) + buckets_.terms() +
+                                                    terms_with_newline(terms)),
+                                 bucketing)) {
+    warn_if_nothing_is_compressed(options_, ParameterLayout(tensors_by_name(tensors)), /*has_own_loop=*/true);
   }
 
   const gossamer_news& wait(std::int32_t timeout_ms) {
@@ -134,33 +137,34 @@ class LoopPeer {
 
   void start(const gossamer_step& step) {
     require_phase(Phase::resting, "gossamer_peer_start");
-    if (!buckets_.is_whole()) throw wrong_call("the peer has buckets; expected gossamer_peer_add()");
+    if (!buckets_.is_whole()) throw wrong_call_error("the peer has buckets; expected gossamer_peer_add()");
     check_size(step.size, offsetof(gossamer_step, is_void), "gossamer_step");
-    const LoopBuckets::Share share = checked_share(step.weight, step.loss);
+    const LoopBuckets::Share share = checked_weight_and_loss(step.weight, step.loss);
     std::string terms;
     if (!has_local_steps(options_))
-      terms = checked_terms(terms_as_lines(step.terms) + "the checksum of the parameters = " +
-                            std::to_string(buckets_.checksum_of_parameters(step.model)));
+      terms = size_checked_terms(terms_with_newline(step.terms) + "the checksum of the parameters = " +
+                                 std::to_string(buckets_.checksum_of_parameters(step.model)));
     thread_.add(buckets_.add(0, step.model, step.gradients, share));
     end_step({}, step.size >= sizeof step && step.is_void != 0, std::move(terms));
   }
 
   void add(const gossamer_bucket& bucket) {
     if (phase_ != Phase::adding) require_phase(Phase::resting, "gossamer_peer_add");
-    if (buckets_.is_whole()) throw wrong_call("the peer has no buckets; expected gossamer_peer_start()");
+    if (buckets_.is_whole())
+      throw wrong_call_error("the peer has no buckets; expected gossamer_peer_start()");
     check_size(bucket.size, sizeof bucket, "gossamer_bucket");
-    LoopBuckets::Share share = checked_share(bucket.weight, bucket.loss);
+    LoopBuckets::Share share = checked_weight_and_loss(bucket.weight, bucket.loss);
     share.scale = static_cast<float>(bucket.scale);
     share.is_overlapped = bucket.is_overlapped != 0;
     if (!std::isnormal(share.scale))
-      throw wrong_call("scale = " + shortest(bucket.scale) + "; expected a finite number other than 0");
+      throw wrong_call_error("scale = " + shortest(bucket.scale) + "; expected a finite number other than 0");
     thread_.add(buckets_.add(static_cast<std::size_t>(bucket.index), bucket.tensors, bucket.tensors, share));
     phase_ = Phase::adding;
   }
 
   void end(std::span<const std::byte> bytes, bool is_void, const char* terms) {
     require_phase(Phase::adding, "gossamer_peer_end");
-    end_step(bytes, is_void, checked_terms(terms_as_lines(terms)));
+    end_step(bytes, is_void, size_checked_terms(terms_with_newline(terms)));
   }
 
   void drop_state() {
@@ -171,7 +175,7 @@ class LoopPeer {
 
   const std::vector<std::int32_t>& bucket_of() const noexcept { return buckets_.bucket_of(); }
 
-  void give_state(LoopReplica::Data model, std::span<const std::byte> state) {
+  void donate_state(LoopReplica::Data model, std::span<const std::byte> state) {
     require_phase(Phase::asked, "gossamer_peer_give");
     thread_.give(buckets_.pack(model, state));
     phase_ = Phase::waiting;
@@ -187,7 +191,7 @@ class LoopPeer {
     phase_ = Phase::resting;
   }
 
-  std::span<const float> save() { return moments_ = buckets_.moments(); }
+  std::span<const float> save_moments() { return moments_ = buckets_.moments(); }
 
   void restore(std::span<const float> moments) {
     require_phase(Phase::opened, "gossamer_peer_restore");
@@ -211,17 +215,17 @@ class LoopPeer {
   void require_phase(Phase phase, const std::string& call) const {
     constexpr std::array kNext{"wait", "wait", "give", "load", "start", "end", "close"};
     if (phase_ == phase) return;
-    throw wrong_call(call + "() is out of order; expected gossamer_peer_" +
-                     kNext.at(static_cast<std::size_t>(phase_)) + "()");
+    throw wrong_call_error(call + "() is out of order; expected gossamer_peer_" +
+                           kNext.at(static_cast<std::size_t>(phase_)) + "()");
   }
 
-  LoopBuckets::Share checked_share(double weight, double loss) const {
+  LoopBuckets::Share checked_weight_and_loss(double weight, double loss) const {
     constexpr double kLeastWeight = 1e-9, kMostWeight = 1e12;
     if (weight != 0 && !(weight >= kLeastWeight && weight <= kMostWeight))
-      throw wrong_call("weight = " + shortest(weight) + "; expected 0, or 1e-9 to 1e12");
+      throw wrong_call_error("weight = " + shortest(weight) + "; expected 0, or 1e-9 to 1e12");
     const bool has_loss = std::isfinite(loss);
     if (!has_loss && weight > 0 && compresses_with(options_, UpdateMethod::esgd))
-      throw wrong_call("compression.up = esgd: needs the training loss, which is missing");
+      throw wrong_call_error("compression.up = esgd: needs the training loss, which is missing");
     return {.weight = static_cast<float>(weight), .loss = has_loss ? loss : 0};
   }
 
@@ -266,14 +270,14 @@ namespace {
 
 template <class Call>
 gossamer_status with_peer(gossamer_peer* peer, Call call) noexcept {
-  return gossamer::run_to_status([&] { call(gossamer::object_in_process(peer, "peer")); });
+  return gossamer::catch_as_status([&] { call(gossamer::object_unless_forked(peer, "peer")); });
 }
 
 }  // namespace
 
 gossamer_status gossamer_peer_open(const char* const* settings, size_t count, const gossamer_tensor* tensors,
                                    size_t tensor_count, const char* terms, gossamer_peer** peer) {
-  return gossamer::run_to_status([&] {
+  return gossamer::catch_as_status([&] {
     *not_null(peer, "peer") = nullptr;
     *peer = std::make_unique<gossamer_peer>(gossamer::parse_c_settings(settings, count),
                                             checked_span(tensors, tensor_count, "tensors"), terms)
@@ -285,10 +289,10 @@ gossamer_status gossamer_peer_open_buckets(const char* const* settings, size_t c
                                            const gossamer_tensor* tensors, size_t tensor_count,
                                            const char* terms, size_t bucket_bytes, int64_t all_reduces,
                                            gossamer_peer** peer) {
-  return gossamer::run_to_status([&] {
+  return gossamer::catch_as_status([&] {
     *not_null(peer, "peer") = nullptr;
     if (all_reduces < 0 || all_reduces >= std::int64_t{1} << 61U)
-      throw gossamer::wrong_call("all_reduces = " + std::to_string(all_reduces) + "; expected a count");
+      throw gossamer::wrong_call_error("all_reduces = " + std::to_string(all_reduces) + "; expected a count");
     *peer = std::make_unique<gossamer_peer>(gossamer::parse_c_settings(settings, count),
                                             checked_span(tensors, tensor_count, "tensors"), terms,
                                             gossamer::Bucketing{bucket_bytes, all_reduces})
@@ -328,7 +332,7 @@ gossamer_status gossamer_peer_start(gossamer_peer* peer, const gossamer_step* st
 
 gossamer_status gossamer_peer_give(gossamer_peer* peer, void* const* model, const void* state, size_t size) {
   return with_peer(peer, [&](LoopPeer& own) {
-    own.give_state(model, checked_span(static_cast<const std::byte*>(state), size, "state"));
+    own.donate_state(model, checked_span(static_cast<const std::byte*>(state), size, "state"));
   });
 }
 
@@ -338,7 +342,7 @@ gossamer_status gossamer_peer_load(gossamer_peer* peer, void* const* model, void
 
 gossamer_status gossamer_peer_save(gossamer_peer* peer, const float** state, size_t* count) {
   return with_peer(peer, [&](LoopPeer& own) {
-    const std::span<const float> moments = own.save();
+    const std::span<const float> moments = own.save_moments();
     *not_null(state, "state") = moments.data();
     *not_null(count, "count") = moments.size();
   });
@@ -357,10 +361,10 @@ gossamer_status gossamer_peer_leave(gossamer_peer* peer) {
   return with_peer(peer, [](LoopPeer& own) { own.leave(); });
 }
 
-void gossamer_peer_close(gossamer_peer* peer) { gossamer::close_in_process(peer); }
+void gossamer_peer_close(gossamer_peer* peer) { gossamer::close_unless_forked(peer); }
 
 gossamer_status gossamer_meeting_open(const char* const* settings, size_t count, gossamer_meeting** meeting) {
-  return gossamer::run_to_status([&] {
+  return gossamer::catch_as_status([&] {
     *not_null(meeting, "meeting") = nullptr;
     const gossamer::Options options =
         gossamer::resolve_rendezvous_options(gossamer::parse_c_settings(settings, count));
@@ -370,4 +374,4 @@ gossamer_status gossamer_meeting_open(const char* const* settings, size_t count,
   });
 }
 
-void gossamer_meeting_close(gossamer_meeting* meeting) { gossamer::close_in_process(meeting); }
+void gossamer_meeting_close(gossamer_meeting* meeting) { gossamer::close_unless_forked(meeting); }

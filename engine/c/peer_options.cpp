@@ -69,12 +69,12 @@ std::string resolve_address(Options& options, const std::string& key) {
 }
 
 // Sets a long default timeout: processes that are started by hand or load data first come minutes apart.
-void set_long_timeout(Options& options) { options.set_default("client.server_timeout_s", "600"); }
+void set_long_default_timeout(Options& options) { options.set_default("client.server_timeout_s", "600"); }
 
 }  // namespace
 
 Options resolve_peer_options(Options given, bool has_buckets) {
-  set_long_timeout(given);
+  set_long_default_timeout(given);
   resolve_data_parallel(given);
   check_feature(given, has_buckets ? "data_parallel_buckets" : "data_parallel_whole");
   const std::int64_t peers = given.integer("data.clients");
@@ -93,12 +93,12 @@ Options resolve_peer_options(Options given, bool has_buckets) {
 
 Options resolve_rendezvous_options(Options given) {
   check_feature(given, "rendezvous");
-  set_long_timeout(given);
+  set_long_default_timeout(given);
   resolve_address(given, "server.listen");
   return given;
 }
 
-std::string settings_as_terms(const Options& options) {
+std::string agreed_settings_text(const Options& options) {
   std::string terms;
   for (const OptionSpec& spec : options.schema().specs()) {
     if (!spec.is_in_any(Mode::data_parallel)) continue;

@@ -14,6 +14,6 @@ Options resolve_rendezvous_options(Options given);
 // Returns whether peers all-reduce the changes of their models, and not gradients.
 inline bool has_local_steps(const Options& options) { return options.text("algorithm.name") != "sync_sgd"; }
 // Returns the settings that must be equal at all peers, as terms (peers/elastic/membership.h).
-std::string settings_as_terms(const Options& options);
+std::string agreed_settings_text(const Options& options);
 
 }  // namespace gossamer

@@ -17,13 +17,14 @@
 namespace gossamer {
 namespace {
 
-void check_keys_of_called_stages(const Options& options) {
+void check_callback_pipeline_settings(const Options& options) {
   const std::vector<std::string> unsupported{"model.initial",      "client.class_weights",
                                              "client.random_crop", "client.random_flip",
                                              "client.processes",   "run.seeds"};
   for (const OptionSpec& spec : options.schema().specs()) {
-    if (options.changed(spec.key) && (foreign_use(options.schema(), spec) == ForeignUse::built_in ||
-                                      std::ranges::find(unsupported, spec.key) != unsupported.end()))
+    if (options.changed(spec.key) &&
+        (effect_in_foreign_loop(options.schema(), spec) == EffectInForeignLoop::built_in ||
+         std::ranges::find(unsupported, spec.key) != unsupported.end()))
       throw ConfigError(
           spec.key + " = " + options.raw(spec.key) +
           ": only used with the CLI's models and data, not with a list of stages; leave it out");
@@ -38,15 +39,15 @@ void pin_setting(Options& options, const std::string& key, const std::string& va
   options.set(key, value);
 }
 
-void resolve_for_stages(Options& options, const gossamer_stages& model, const ModelOutline& outline,
-                        std::int32_t part) {
+void resolve_pipeline_options(Options& options, const gossamer_stages& model, const ModelOutline& outline,
+                              std::int32_t part) {
   const bool simulates = part == GOSSAMER_PIPELINE_SIMULATE;
-  check_keys_of_called_stages(options);
+  check_callback_pipeline_settings(options);
   pin_setting(options, "pipeline.stages", std::to_string(model.stage_count));
   pin_setting(options, "pipeline.cuts", joined(outline.possible_cuts(), ","));
   if (simulates) pin_setting(options, "data.clients", std::to_string(model.pipelines));
   if (!simulates && model.pipelines != 1)
-    throw wrong_call("a process of a run over the network has the data of one pipeline");
+    throw wrong_call_error("a process of a run over the network has the data of one pipeline");
   if (part != GOSSAMER_PIPELINE_JOIN && model.test_examples == 0)
     pin_setting(options, "server.evaluate", "never");
   set_pipeline_defaults(options);
@@ -56,11 +57,11 @@ void resolve_for_stages(Options& options, const gossamer_stages& model, const Mo
 }
 
 // Returns the run folder, if this process has one.
-std::string run_called_stages(Options given, std::int32_t part, const gossamer_stages& model) {
+std::string run_callback_pipeline(Options given, std::int32_t part, const gossamer_stages& model) {
   RunSetup setup{.options = std::move(given)};
-  CalledStages stages(model, setup.options);
+  CallbackPipelineHost stages(model, setup.options);
   const ModelOutline& outline = stages.outline();
-  resolve_for_stages(setup.options, model, outline, part);
+  resolve_pipeline_options(setup.options, model, outline, part);
   setup.stop_requested = [&] {
     gossamer_stage_call poll{};
     poll.task = GOSSAMER_STAGE_POLL;
@@ -80,8 +81,8 @@ std::string run_called_stages(Options given, std::int32_t part, const gossamer_s
     stages.call(recorded);
   };
   if (PipelinePlan(setup.options).has_server) {
-    setup.initial = stages.first_values();
-    setup.evaluate = std::bind_front(&CalledStages::evaluate_whole, &stages);
+    setup.initial = stages.initial_whole_model();
+    setup.evaluate = std::bind_front(&CallbackPipelineHost::evaluate_whole_model, &stages);
     setup.save_model = [](const Parameters& whole, const std::filesystem::path& path, SpentEpsilons) {
       write_tensor_file(RunFolder::described(path), whole);
     };
@@ -99,17 +100,17 @@ std::string run_called_stages(Options given, std::int32_t part, const gossamer_s
 
 gossamer_status gossamer_pipeline(const char* const* settings, size_t count, int32_t part,
                                   const gossamer_stages* model, const char** folder) {
-  return gossamer::run_to_status([&] {
+  return gossamer::catch_as_status([&] {
     thread_local std::string text;
     *gossamer::not_null(folder, "folder") = "";
     if (gossamer::not_null(model, "model")->size < sizeof *model)
-      throw gossamer::wrong_call("size = " + std::to_string(model->size) +
-                                 "; expected sizeof(gossamer_stages)");
+      throw gossamer::wrong_call_error("size = " + std::to_string(model->size) +
+                                       "; expected sizeof(gossamer_stages)");
     if (part < GOSSAMER_PIPELINE_SIMULATE || part > GOSSAMER_PIPELINE_JOIN)
-      throw gossamer::wrong_call("part = " + std::to_string(part) +
-                                 "; expected a GOSSAMER_PIPELINE constant");
-    gossamer::take_over_log();
-    text = gossamer::run_called_stages(gossamer::parse_c_settings(settings, count), part, *model);
+      throw gossamer::wrong_call_error("part = " + std::to_string(part) +
+                                       "; expected a GOSSAMER_PIPELINE constant");
+    gossamer::redirect_log_to_host();
+    text = gossamer::run_callback_pipeline(gossamer::parse_c_settings(settings, count), part, *model);
     *folder = text.c_str();
   });
 }

@@ -93,7 +93,7 @@ void RequestQueue::fail(std::exception_ptr failure) {
 
 LoopRequest RequestQueue::pop(LoopRole::Clock::time_point deadline) {
   std::unique_lock lock(mutex_);
-  if (!requested_.wait_until(lock, deadline, [&] { return has_pending(); })) return {};
+  if (!requested_.wait_until(lock, deadline, [&] { return has_request_or_failure(); })) return {};
   std::deque<LoopRequest>& first = notices_.empty() ? questions_ : notices_;
   if (first.empty()) std::rethrow_exception(failure_);
   LoopRequest request = std::move(first.front());
@@ -144,7 +144,7 @@ void RequestQueue::withdraw(Ticket ticket, std::unique_lock<std::mutex> lock) {
 
 // Makes the descriptor reflect the queue. Only a change between empty and filled costs system calls.
 void RequestQueue::signal_readiness(std::unique_lock<std::mutex> lock) {
-  if (has_pending() == is_readable_) return;
+  if (has_request_or_failure() == is_readable_) return;
   is_readable_ = !is_readable_;
   if (!is_readable_) {
     eventfd_t count = 0;

@@ -60,7 +60,7 @@ class RequestQueue {
   using Batches = std::map<std::tuple<Round, double, std::uint64_t>, std::vector<LoopRequest>>;
 
   void release_batch_of(Ticket ticket);
-  bool has_pending() const { return !notices_.empty() || !questions_.empty() || failure_; }
+  bool has_request_or_failure() const { return !notices_.empty() || !questions_.empty() || failure_; }
   // These take over a held lock of mutex_.
   void release_batch(Batches::iterator batch, std::unique_lock<std::mutex> lock);
   void signal_readiness(std::unique_lock<std::mutex> lock);

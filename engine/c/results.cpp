@@ -23,17 +23,17 @@ NamedMetrics metrics_of(const Options& options, const gossamer_result& result, d
   const MetricReductions reductions(options);
   NamedMetrics all;
   for (const gossamer_metric& metric : checked_span(result.metrics, result.metric_count, "result.metrics")) {
-    if (metric.name == nullptr) throw wrong_call("a metric's name is null");
+    if (metric.name == nullptr) throw wrong_call_error("a metric's name is null");
     const std::string subject = "metric " + std::string(metric.name);
     if (!std::isfinite(metric.weight) || metric.weight < 0)
-      throw wrong_call(subject + ": weight = " + std::to_string(metric.weight) +
-                       "; expected a number from 0 on");
+      throw wrong_call_error(subject + ": weight = " + std::to_string(metric.weight) +
+                             "; expected a number from 0 on");
     double weight = metric.weight > 0 ? metric.weight : examples;
     if (reductions.of(metric.name) != Reduction::mean) weight = 1;
     if (!all.emplace(metric.name, MetricSum{metric.value * weight, weight}).second)
-      throw wrong_call(subject + ": comes twice; expected each name once");
+      throw wrong_call_error(subject + ": comes twice; expected each name once");
   }
-  if (const auto refusal = refusal_of_names(all)) throw wrong_call(*refusal);
+  if (const auto refusal = refusal_of_names(all)) throw wrong_call_error(*refusal);
   std::erase_if(all, [](const auto& metric) { return !std::isfinite(metric.second.mean()); });
   return all;
 }
@@ -61,7 +61,7 @@ double training_loss_of(const Options& options, const gossamer_result& result) {
     throw CallError(GOSSAMER_ERROR_VALUE, "loss = " + shortest(result.loss) + "; expected a finite number");
   }
   const auto needed_by = [&](const std::string& key) {
-    return wrong_call(key + " = " + options.text(key) + ": needs the training loss, which is missing");
+    return wrong_call_error(key + " = " + options.text(key) + ": needs the training loss, which is missing");
   };
   if (compresses_with(options, UpdateMethod::esgd)) throw needed_by("compression.up");
   if (cohort_samplers().make(options)->listens()) throw needed_by("cohort.sampler");
@@ -72,7 +72,7 @@ void set_update(const LoopRole& role, LoopRequest& request, const gossamer_resul
                 LoopAnswer& answer) {
   const std::int64_t examples = result.examples > 0 ? result.examples : request.examples;
   if (examples == 0 && !request.lots)
-    throw wrong_call("the client's number of examples is missing; give it with the update");
+    throw wrong_call_error("the client's number of examples is missing; give it with the update");
   Update update;
   update.info.weight = static_cast<double>(examples);
   update.info.samples = result.samples > 0 ? result.samples : examples;
@@ -90,32 +90,32 @@ void set_update(const LoopRole& role, LoopRequest& request, const gossamer_resul
 
 }  // namespace
 
-gossamer_result complete_result(const gossamer_result* given) {
+gossamer_result result_in_current_version(const gossamer_result* given) {
   constexpr std::size_t kFirstSize = offsetof(gossamer_result, state);    // size in version 1.0
   constexpr std::size_t kSecondSize = offsetof(gossamer_result, weight);  // size up to 1.5
   std::size_t size = 0;
   std::memcpy(&size, given, sizeof size);
   if (size != sizeof(gossamer_result) && size != kFirstSize && size != kSecondSize)
-    throw wrong_call("result.size = " + std::to_string(size) +
-                     "; expected sizeof(gossamer_result) = " + std::to_string(sizeof(gossamer_result)));
+    throw wrong_call_error("result.size = " + std::to_string(size) +
+                           "; expected sizeof(gossamer_result) = " + std::to_string(sizeof(gossamer_result)));
   gossamer_result result{};
   std::memcpy(&result, given, size);
   for (const auto& [name, count] : {std::pair{"examples", result.examples}, {"samples", result.samples}}) {
     if (count < 0 || count > SiteReport::kMostExamples)
-      throw wrong_call("result." + std::string(name) + " = " + std::to_string(count) +
-                       "; expected 0 to 2^32 - 1");
+      throw wrong_call_error("result." + std::string(name) + " = " + std::to_string(count) +
+                             "; expected 0 to 2^32 - 1");
   }
   if (result.missing > (GOSSAMER_NO_LOSS | GOSSAMER_NO_ACCURACY))
-    throw wrong_call("result.missing = " + std::to_string(result.missing) +
-                     "; expected the bits GOSSAMER_NO_LOSS and GOSSAMER_NO_ACCURACY");
-  if (result.state == nullptr && result.state_size > 0) throw wrong_call("result.state is null");
+    throw wrong_call_error("result.missing = " + std::to_string(result.missing) +
+                           "; expected the bits GOSSAMER_NO_LOSS and GOSSAMER_NO_ACCURACY");
+  if (result.state == nullptr && result.state_size > 0) throw wrong_call_error("result.state is null");
   return result;
 }
 
 LoopAnswer answer_from_result(const LoopRole& role, LoopRequest& request, const gossamer_result& result) {
   LoopAnswer answer;
   if (result.state != nullptr) {
-    if (request.client < 0) throw wrong_call("result.state: only a client has a state; leave it out");
+    if (request.client < 0) throw wrong_call_error("result.state: only a client has a state; leave it out");
     answer.state.emplace(static_cast<const char*>(result.state), result.state_size);
   }
   if (request.task == GOSSAMER_EVALUATE) {
@@ -133,13 +133,13 @@ LoopAnswer answer_from_result(const LoopRole& role, LoopRequest& request, const 
   return answer;
 }
 
-void ZeroUpdates::add(const LoopRequest& request, bool has_change) {
+void ZeroUpdateWarner::add(const LoopRequest& request, bool has_change) {
   if (has_warned_ || has_change_ || request.learning_rate == 0) return;
   has_change_ = has_change;
   round_ = request.round;
 }
 
-void ZeroUpdates::end_round() {
+void ZeroUpdateWarner::end_round() {
   if (round_ > 0 && !has_change_) {
     has_warned_ = true;
     log_warning("round " + std::to_string(round_) +

@@ -61,17 +61,17 @@ LoopRequest make_loop_request(const Options& options, const Assignment& work);
 CompressedUpdate evaluation_answer(const Evaluation& evaluation);
 
 // The answer of a client that has no update in this round.
-struct Skip {
+struct SkipAnswer {
   std::optional<std::string> error{};
 };
 
 // Marks an answer that StrategyCall::take() has accepted.
-struct Decided {};
+struct AcceptedDecision {};
 
 // The loop's answer: an Update or a Skip for GOSSAMER_TRAIN, an Evaluation for GOSSAMER_EVALUATE, bytes for
 // GOSSAMER_QUESTION, or for any request a Fault with the loop's reason.
 struct LoopAnswer {
-  std::variant<std::monostate, Update, Evaluation, Fault, Skip, Decided, SharedBytes>
+  std::variant<std::monostate, Update, Evaluation, Fault, SkipAnswer, AcceptedDecision, SharedBytes>
       content{};                       // monostate: cancelled
   std::optional<std::string> state{};  // the client's new state; not set: unchanged
   bool has_change = false;             // an Update's parameters are not all zero
@@ -99,10 +99,10 @@ class LoopRole {
   // Implements gossamer_batch(). Called only if allows_several_requests(), and before declare().
   virtual void batch(Batching) {}
   // Returns a client's last state. Called only if allows_several_requests(), and after GOSSAMER_FINISHED.
-  virtual std::string state_of(ClientId) const { return {}; }
+  virtual std::string state_of_client(ClientId) const { return {}; }
   // Implements gossamer_strategy(). Called before declare().
   virtual void use_strategy(std::uint32_t /*parts*/, LoopTensors /*extras*/) {
-    throw wrong_call("only a server or a simulation has a strategy");
+    throw wrong_call_error("only a server or a simulation has a strategy");
   }
   virtual std::optional<std::vector<std::string>> permitted_questions() const { return std::nullopt; }
   // Implements gossamer_questions(). Called before the first next(), and only if !allows_several_requests().

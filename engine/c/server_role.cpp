@@ -15,7 +15,7 @@ std::unique_ptr<LoopRole> make_server_role(Options given, bool evaluates) {
   HostedRun hosted;
   hosted.set_up = [](RunSetup& setup) { set_up_tensor_server(setup); };
   hosted.run = [](RunSetup& setup, RequestQueue& queue) {
-    ServerWatch watch;
+    ServerHooks watch;
     watch.listening = [&](const std::string& endpoint, const std::filesystem::path& folder) {
       queue.push_notice({.task = GOSSAMER_LISTENING, .text = endpoint, .folder = folder.string()});
     };

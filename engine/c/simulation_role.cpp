@@ -57,7 +57,7 @@ class LoopPeers final : public VirtualPeers {
   std::map<ClientId, std::pair<Assignment, RequestQueue::Ticket>> begun_;
 };
 
-void count_clients(Options& options, const std::vector<std::int64_t>& examples) {
+void set_clients_from_examples(Options& options, const std::vector<std::int64_t>& examples) {
   if (examples.empty()) throw ConfigError("examples: there is no client; expected one number per client");
   const auto invalid = std::ranges::find_if(
       examples, [](std::int64_t count) { return count < 0 || count > SiteReport::kMostExamples; });
@@ -100,11 +100,13 @@ RunResult simulate_with_loop(RunSetup& setup, RequestQueue& queue, std::span<con
 
 std::unique_ptr<LoopRole> make_simulation_role(Options given, bool evaluates,
                                                std::vector<std::int64_t> examples) {
-  count_clients(given, examples);
+  set_clients_from_examples(given, examples);
   HostedRun hosted;
   hosted.set_up = [](RunSetup& setup) { set_up_tensor_server(setup, RunsIn::simulation); };
   const auto states = std::make_shared<ClientStates>();
-  hosted.state_of = [states](ClientId client) { return loop_state({states->copy_training(client), {}}); };
+  hosted.state_of_client = [states](ClientId client) {
+    return loop_state({states->copy_training(client), {}});
+  };
   hosted.run = [examples = std::move(examples), states](RunSetup& setup, RequestQueue& queue) {
     return std::optional(simulate_with_loop(setup, queue, examples, *states));
   };

@@ -36,9 +36,9 @@ Coded<CallError> tensor_error(gossamer_status status, std::string_view tensor, c
           {FailureCode::tensor, std::string(tensor)}};
 }
 
-using gossamer::text_of;
-std::string text_of(TensorType type) { return std::string(name_of(type)); }
-std::string text_of(TensorRole role) {
+using gossamer::to_message_text;
+std::string to_message_text(TensorType type) { return std::string(name_of(type)); }
+std::string to_message_text(TensorRole role) {
   return std::array{"parameter", "frozen", "buffer", "companion"}.at(static_cast<std::size_t>(role));
 }
 
@@ -71,9 +71,9 @@ template <class Property>
 void require_equal(const std::string& tensor, const char* property, const Property& here,
                    const Property& there) {
   if (here == there) return;
-  throw tensor_error(
-      GOSSAMER_ERROR_TENSOR, tensor,
-      std::string(property) + " " + text_of(here) + " here, " + text_of(there) + " in the run");
+  throw tensor_error(GOSSAMER_ERROR_TENSOR, tensor,
+                     std::string(property) + " " + to_message_text(here) + " here, " +
+                         to_message_text(there) + " in the run");
 }
 
 // Returns the loop's bytes for each tensor of the run; empty for a frozen one unless `needs_frozen`. Frozen
@@ -96,7 +96,7 @@ std::vector<std::span<std::byte>> match_loop_tensors(RunTensors run, LoopTensors
     bytes[i] = found.mapped().bytes;
   }
   std::erase_if(unmatched, [](const auto& one) { return one.second.spec.role == TensorRole::frozen; });
-  const std::string wanted = missing == nullptr ? "" : missing->name + " " + text_of(missing->shape);
+  const std::string wanted = missing == nullptr ? "" : missing->name + " " + to_message_text(missing->shape);
   if (!unmatched.empty())
     throw tensor_error(GOSSAMER_ERROR_TENSOR, unmatched.begin()->first,
                        "not in the run's model" +
@@ -157,9 +157,9 @@ std::vector<TensorSpec> sent_tensors(LoopTensors loop, bool has_extras = false) 
       throw tensor_error(GOSSAMER_ERROR_TENSOR, '"' + spec.name + '"',
                          "a model file cannot have this name; expected printable UTF-8");
     if (spec.role == TensorRole::parameter && is_integer(spec.type))
-      throw tensor_error(
-          GOSSAMER_ERROR_TENSOR, spec.name,
-          "a parameter of type " + text_of(spec.type) + "; expected a floating type, or the role buffer");
+      throw tensor_error(GOSSAMER_ERROR_TENSOR, spec.name,
+                         "a parameter of type " + to_message_text(spec.type) +
+                             "; expected a floating type, or the role buffer");
   }
   const auto is_trained = [](const TensorSpec& spec) {
     return spec.role == TensorRole::parameter && spec.size > 0;
@@ -175,7 +175,7 @@ std::vector<TensorSpec> sent_tensors(LoopTensors loop, bool has_extras = false) 
 
 }  // namespace
 
-std::string text_of(const std::vector<std::int64_t>& shape) {
+std::string to_message_text(const std::vector<std::int64_t>& shape) {
   std::string text;
   for (const std::int64_t extent : shape) text += (text.empty() ? "" : ", ") + std::to_string(extent);
   return "[" + text + "]";
@@ -211,7 +211,7 @@ TensorSpec declared_tensor(const gossamer_tensor& tensor) {
   spec.type = static_cast<TensorType>(tensor.type);
   for (const std::int64_t extent : spec.shape) {
     if (extent < 0 || __builtin_mul_overflow(spec.size, extent, &spec.size) || spec.size > kMostElements)
-      throw invalid("shape " + text_of(spec.shape) +
+      throw invalid("shape " + to_message_text(spec.shape) +
                     "; expected extents from 0 on, and at most 2^40 elements");
   }
   return spec;
@@ -239,13 +239,13 @@ std::string frozen_checksum(LoopTensors loop) {
   for (const auto& [name, tensor] : index_tensors_by_name(loop, true)) {
     if (tensor.spec.role != TensorRole::frozen) continue;
     ++count;
-    listing += name + ' ' + text_of(tensor.spec.shape) + ' ' + text_of(tensor.spec.type) + ' ' +
-               std::to_string(checksum_of(tensor.bytes)) + '\n';
+    listing += name + ' ' + to_message_text(tensor.spec.shape) + ' ' + to_message_text(tensor.spec.type) +
+               ' ' + std::to_string(checksum_of(tensor.bytes)) + '\n';
   }
   return count == 0 ? "" : std::to_string(count) + ':' + std::to_string(checksum_of(listing));
 }
 
-void check_frozen(const Options& run, const std::string& checksum) {
+void check_frozen_checksum(const Options& run, const std::string& checksum) {
   const std::string& theirs = run.text(kFrozenChecksumKey);
   if (theirs.empty() || checksum.empty() || theirs == checksum) return;
   throw CallError(GOSSAMER_ERROR_TENSOR,

@@ -22,7 +22,7 @@ inline bool is_exchanged(const TensorSpec& tensor) {
 }
 
 // Formats a shape for error messages.
-std::string text_of(const std::vector<std::int64_t>& shape);
+std::string to_message_text(const std::vector<std::int64_t>& shape);
 
 // Returns the run's tensors as gossamer_tensor, without data. Names and shapes point into `run`.
 std::vector<gossamer_tensor> c_tensor_views(RunTensors run);
@@ -41,7 +41,7 @@ ParameterLayout declared_layout(RunTensors run, LoopTensors loop);
 // independent of their order. Empty without frozen tensors.
 std::string frozen_checksum(LoopTensors loop);
 // Compares the loop's frozen_checksum() with the run's, unless either is empty.
-void check_frozen(const Options& run, const std::string& checksum);
+void check_frozen_checksum(const Options& run, const std::string& checksum);
 
 // Returns the loop's memory for each tensor of the run; empty unless the tensor is_exchanged().
 std::vector<std::span<std::byte>> loop_tensor_memory(RunTensors run, LoopTensors loop);

@@ -12,11 +12,11 @@
 namespace gossamer {
 namespace {
 
-using Parts = std::vector<std::pair<const TensorSpec*, std::span<const std::byte>>>;
+using TensorsWithBytes = std::vector<std::pair<const TensorSpec*, std::span<const std::byte>>>;
 
 // Pairs the loop's masks, or its extras, with the run's tensors.
-Parts matched_parts(RunTensors run, LoopTensors given, bool are_extras) {
-  Parts parts;
+TensorsWithBytes match_given_tensors(RunTensors run, LoopTensors given, bool are_extras) {
+  TensorsWithBytes parts;
   if (given.empty()) return parts;
   std::map<std::string_view, const TensorSpec*> unmatched;
   for (const TensorSpec& tensor : run) {
@@ -33,8 +33,8 @@ Parts matched_parts(RunTensors run, LoopTensors given, bool are_extras) {
       throw fault(are_extras ? "the server's strategy does not list it in its `extra`"
                              : "the run sends no tensor of this name");
     if (spec.shape != found.mapped()->shape)
-      throw fault("shape " + text_of(spec.shape) + " here, " + text_of(found.mapped()->shape) +
-                  " in the run");
+      throw fault("shape " + to_message_text(spec.shape) + " here, " +
+                  to_message_text(found.mapped()->shape) + " in the run");
     if (spec.type != (are_extras ? TensorType::f32 : TensorType::boolean))
       throw fault(are_extras ? "expected float32" : "expected bool");
     parts.emplace_back(found.mapped(), checked_span(static_cast<const std::byte*>(tensor.data),
@@ -43,12 +43,12 @@ Parts matched_parts(RunTensors run, LoopTensors given, bool are_extras) {
   return parts;
 }
 
-Parts extras_of(RunTensors run, LoopTensors given) {
-  Parts extras = matched_parts(run, given, true);
+TensorsWithBytes extras_of(RunTensors run, LoopTensors given) {
+  TensorsWithBytes extras = match_given_tensors(run, given, true);
   for (const TensorSpec& tensor : run) {
     if (!is_extra(tensor)) continue;
     const std::string subject = "extra " + tensor.name.substr(kExtraPrefix.size());
-    const auto found = std::ranges::find(extras, &tensor, &Parts::value_type::first);
+    const auto found = std::ranges::find(extras, &tensor, &TensorsWithBytes::value_type::first);
     if (found == extras.end())
       throw CallError(GOSSAMER_ERROR_TENSOR,
                       subject + ": the server's strategy expects it, and it is missing here");
@@ -67,12 +67,12 @@ std::optional<Mask> mask_of_sent_values(const Options& options, RunTensors run, 
   for (const TensorSpec& tensor : run) {
     if (!tensor.travels()) std::ranges::fill(std::span(flags).subspan(tensor.offset, tensor.size), 0);
   }
-  for (const auto& [tensor, bytes] : matched_parts(run, given, false)) {
+  for (const auto& [tensor, bytes] : match_given_tensors(run, given, false)) {
     std::ranges::transform(bytes, flags.data() + tensor->offset,
                            [](std::byte flag) { return static_cast<std::uint8_t>(flag != std::byte{0}); });
   }
   Mask sent(std::move(flags));
-  if (sent.kept() == 0) throw wrong_call("the masks leave no value to send; skip the round instead");
+  if (sent.kept() == 0) throw wrong_call_error("the masks leave no value to send; skip the round instead");
   return sent;
 }
 

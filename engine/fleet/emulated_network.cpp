@@ -51,7 +51,7 @@ std::unique_ptr<Link> at_a_distance(const Options& options, std::unique_ptr<Link
   return make_paced_link(std::move(link), std::numeric_limits<double>::infinity(), latency);
 }
 
-std::shared_ptr<DeviceWaits> waits_of_devices(const Options& options, ExamplesOfClients examples) {
+std::shared_ptr<DeviceWaits> waits_of_devices(const Options& options, ExampleCountOfClient examples) {
   if (!options.flag("devices.emulated")) return nullptr;
   const auto devices = std::make_shared<const DeviceModel>(options);
   return std::make_shared<DeviceWaits>(DeviceTimes{
@@ -63,7 +63,7 @@ std::shared_ptr<DeviceWaits> waits_of_devices(const Options& options, ExamplesOf
 }
 
 std::function<Seconds(ClientId, Round)> training_of_devices(const Options& options,
-                                                            ExamplesOfClients examples) {
+                                                            ExampleCountOfClient examples) {
   if (!options.flag("devices.emulated")) return {};
   return [devices = DeviceModel(options), examples = std::move(examples)](ClientId client, Round round) {
     return devices.training_seconds(examples(client), client, round);

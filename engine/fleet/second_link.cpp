@@ -13,7 +13,8 @@
 
 namespace gossamer {
 
-SecondLink second_link(const Options& options, [[maybe_unused]] std::function<bool()> stop_requested) {
+SecondServerLink second_server_link(const Options& options,
+                                    [[maybe_unused]] std::function<bool()> stop_requested) {
   const auto settings = secure_sum::settings_of(options);
   if (!settings || settings->scheme != secure_sum::Scheme::two_servers) return {};
   if (!options.text("server.second").empty()) {

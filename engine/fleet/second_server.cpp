@@ -31,7 +31,7 @@ constexpr std::chrono::seconds kSecondGrace{2};       // wait after a stop, so t
 constexpr int kSecondAttempts = 3;  // limited, since a question may crash the second server each time
 
 // Returns the second server's X25519 key as Z85. Sealed seeds and the connection share it; nonces differ.
-std::string curve_text(const secure_sum::PublicKey& key) {
+std::string curve_key_text(const secure_sum::PublicKey& key) {
   std::string text(kCurveKeyCharacters + 1, '\0');
   return zmq_z85_encode(text.data(), key.data(), key.size());
 }
@@ -47,22 +47,22 @@ Frame numbered_frame(FrameType type, Round number, secure_sum::ByteSpan bytes) {
   return make_frame({.type = type, .round = number}, SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end())));
 }
 
-class RemoteSecond {
+class SecondServerClient {
  public:
-  RemoteSecond(const Options& options, std::function<bool()> stop_requested)
+  SecondServerClient(const Options& options, std::function<bool()> stop_requested)
       : options_(options), stop_requested_(std::move(stop_requested)) {
     settings_.connect = options.text("server.second");
     static_cast<void>(parse_zmq_address("server.second", settings_.connect));
     settings_.reconnect_max = std::chrono::seconds(1);
     const secure_sum::PublicKey key = secure_sum::second_server_key(options);
     if (const std::string& own = options.text("security.key_file"); !own.empty())
-      settings_.keys = ZmqClientKeys{read_secret_key(own), curve_text(key)};
+      settings_.keys = ZmqClientKeys{read_secret_key(own), curve_key_text(key)};
   }
 
   Result<secure_sum::Bytes> ask(secure_sum::ByteSpan question) {
     const Result<secure_sum::Context> context = secure_sum::terms_of_question(question);
     if (!context) return context.fault();
-    connect_for_payload(secure_sum::two_server_limits(0, context.value().terms().shape).second_answer);
+    connect_with_payload_limit(secure_sum::two_server_limits(0, context.value().terms().shape).second_answer);
     try {
       return exchange(numbered_frame(FrameType::update, ++asked_, question));
     } catch (const ConfigError& error) {
@@ -74,7 +74,7 @@ class RemoteSecond {
   }
 
  private:
-  void connect_for_payload(std::uint64_t answer_bytes) {
+  void connect_with_payload_limit(std::uint64_t answer_bytes) {
     if (transport_ && answer_bytes <= settings_.limits.max_payload_bytes) return;
     settings_.limits = second_server_limits(options_, answer_bytes);
     transport_ = make_zmq_client(settings_);
@@ -133,8 +133,8 @@ secure_sum::SiteRules second_server_rules(Options options) {
   return rules;
 }
 
-ZmqServerSettings second_listener_settings(const Options& options, const std::filesystem::path& folder,
-                                           const secure_sum::Key& secret) {
+ZmqServerSettings second_server_listener_settings(const Options& options, const std::filesystem::path& folder,
+                                                  const secure_sum::Key& secret) {
   ZmqServerSettings settings;
   settings.listen = options.text("server.listen");
   settings.insecure = options.flag("security.insecure");
@@ -144,7 +144,7 @@ ZmqServerSettings second_listener_settings(const Options& options, const std::fi
     const std::filesystem::path admitted = folder / "admitted";
     make_folder(admitted);
     write_atomically(public_key_file(admitted, 0), public_key_of_server(options) + '\n');
-    settings.keys = ZmqServerKeys{curve_text(secret.value), admitted};
+    settings.keys = ZmqServerKeys{curve_key_text(secret.value), admitted};
   } else if (!parse_zmq_address("server.listen", settings.listen).loopback && !settings.insecure) {
     throw ConfigError("server.listen = " + settings.listen +
                       ": listening beyond loopback needs security.server_key, the first server's public "
@@ -155,7 +155,7 @@ ZmqServerSettings second_listener_settings(const Options& options, const std::fi
 
 }  // namespace
 
-std::filesystem::path make_second_key(const std::filesystem::path& folder) {
+std::filesystem::path make_second_server_key(const std::filesystem::path& folder) {
   make_folder(folder);
   const std::filesystem::path secret = folder / "second.key";
   std::filesystem::path published = folder / "second.pub";
@@ -173,11 +173,11 @@ void serve_as_second_server(const Options& options, const std::filesystem::path&
   // Lock the folder, or two processes with one key could each answer a question of the same round.
   const auto lock = lock_folder(folder, std::chrono::seconds(1));
   if (!lock) throw ConfigError(folder.string() + ": another second server uses this folder");
-  const std::filesystem::path published = make_second_key(folder);
+  const std::filesystem::path published = make_second_server_key(folder);
   const secure_sum::Key secret = secure_sum::read_secret_file(folder / "second.key");
   secure_sum::SecondService service(secret, second_server_rules(options), secure_sum::roster_of(options),
                                     folder);
-  const auto transport = make_zmq_server(second_listener_settings(options, folder, secret));
+  const auto transport = make_zmq_server(second_server_listener_settings(options, folder, secret));
   log_info("second server: listening on " + transport->endpoint() + "; its public key is in " +
            published.string());
   if (listening) listening(transport->endpoint());
@@ -199,8 +199,8 @@ void serve_as_second_server(const Options& options, const std::filesystem::path&
   }
 }
 
-SecondLink connect_to_second(const Options& options, std::function<bool()> stop_requested) {
-  const auto second = std::make_shared<RemoteSecond>(options, std::move(stop_requested));
+SecondServerLink connect_to_second(const Options& options, std::function<bool()> stop_requested) {
+  const auto second = std::make_shared<SecondServerClient>(options, std::move(stop_requested));
   return [second](secure_sum::ByteSpan question) { return second->ask(question); };
 }
 

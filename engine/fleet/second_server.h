@@ -12,7 +12,7 @@ namespace gossamer {
 
 // Makes the second server's key pair in `folder` unless it exists, and returns the public key's file. Throws
 // FileError and RunError.
-std::filesystem::path make_second_key(const std::filesystem::path& folder);
+std::filesystem::path make_second_server_key(const std::filesystem::path& folder);
 
 // Runs the second server on server.listen until it is asked to stop. With security.server_key it admits only
 // that first server. `folder` has its key and the state of each run. `listening` gets the address, in which a
@@ -22,6 +22,6 @@ void serve_as_second_server(const Options& options, const std::filesystem::path&
                             const std::function<void(const std::string& endpoint)>& listening = {});
 
 // Returns a link to the second server at server.second, which must be set.
-SecondLink connect_to_second(const Options& options, std::function<bool()> stop_requested);
+SecondServerLink connect_to_second(const Options& options, std::function<bool()> stop_requested);
 
 }  // namespace gossamer

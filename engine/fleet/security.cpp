@@ -7,14 +7,14 @@ namespace gossamer {
 namespace {
 
 // Returns whether `text` is a key and not a file. Any path of 40 ordinary characters is also a valid key.
-bool is_key_itself(const std::string& text) {
+bool is_literal_key(const std::string& text) {
   std::error_code error;
   return is_curve_key(text) && !std::filesystem::exists(text, error);
 }
 
-std::string own_secret(const Options& options) {
+std::string read_own_secret_key(const Options& options) {
   const std::string& file = options.text("security.key_file");
-  if (is_key_itself(file))  // the message omits the secret, which would be logged
+  if (is_literal_key(file))  // the message omits the secret, which would be logged
     throw ConfigError("security.key_file: expected the name of a file, not the key itself");
   if (!has_key_folder(options)) return read_secret_key(file);
   const std::int64_t client = options.integer("client.id");
@@ -40,7 +40,7 @@ bool has_key_folder(const Options& options) {
 std::string public_key_of_server(const Options& options) {
   const std::string& given = options.text("security.server_key");
   // A mistyped path must not pass for a key.
-  return is_key_itself(given) && !given.ends_with(".pub") ? given : read_public_key(given);
+  return is_literal_key(given) && !given.ends_with(".pub") ? given : read_public_key(given);
 }
 
 std::optional<ZmqServerKeys> server_keys(const Options& options) {
@@ -51,7 +51,7 @@ std::optional<ZmqServerKeys> server_keys(const Options& options) {
   if (options.text("security.key_file").empty()) return std::nullopt;
   require_setting(options, "security.clients", "security.key_file",
                   "the folder with the public keys of the clients that a server admits");
-  return ZmqServerKeys{own_secret(options), options.text("security.clients"),
+  return ZmqServerKeys{read_own_secret_key(options), options.text("security.clients"),
                        options.integer("data.clients")};
 }
 
@@ -61,7 +61,7 @@ std::optional<ZmqClientKeys> client_keys(const Options& options) {
   require_setting(options, "security.key_file", "security.server_key",
                   "the file with this client's secret key");
   require_setting(options, "security.server_key", "security.key_file", "the server's public key");
-  return ZmqClientKeys{own_secret(options), public_key_of_server(options)};
+  return ZmqClientKeys{read_own_secret_key(options), public_key_of_server(options)};
 }
 
 TlsFiles tls_files(const Options& options) {
@@ -82,7 +82,7 @@ std::optional<ZmqServerKeys> peer_keys(const Options& options) {
 
 std::optional<ZmqClientKeys> keys_between_servers(const Options& options) {
   if (options.text("security.key_file").empty()) return std::nullopt;
-  const std::string secret = own_secret(options);
+  const std::string secret = read_own_secret_key(options);
   const bool same = options.text("security.server_key").empty();
   return ZmqClientKeys{secret, same ? curve_pair_of(secret).public_key : public_key_of_server(options)};
 }

@@ -10,15 +10,15 @@ namespace gossamer {
 namespace {
 
 // A server, or an inner node of a tree, that runs its own aggregator.
-struct AggregatorPlace {
+struct AggregatingNode {
   std::string name;
   std::string mode_key;  // the setting that chooses its sync mode
   Options options;
 };
 
-std::vector<AggregatorPlace> aggregator_places(const Options& options, const TreePlan* tree) {
+std::vector<AggregatingNode> aggregating_nodes(const Options& options, const TreePlan* tree) {
   if (tree == nullptr) return {{"the server", "sync.mode", options}};
-  std::vector<AggregatorPlace> places{
+  std::vector<AggregatingNode> places{
       {"the root", "sync.mode", options_of_node(options, *tree, tree->root())}};
   // Check only the first node of each level, which has the fewest children.
   for (std::int64_t j = 0; j < tree->aggregators(); ++j) {
@@ -30,7 +30,7 @@ std::vector<AggregatorPlace> aggregator_places(const Options& options, const Tre
   return places;
 }
 
-std::string aggregators_of_any_round() {
+std::string aggregators_for_single_updates() {
   std::vector<std::string> names = aggregators().names();
   std::erase_if(names, [](const std::string& name) {
     const AggregatorTraits traits = aggregators().make_default(name)->traits();
@@ -40,13 +40,14 @@ std::string aggregators_of_any_round() {
 }
 
 // Checks that `place` suits an aggregator of whole rounds. `chosen` names the aggregator in messages.
-void check_place(const AggregatorPlace& place, const AggregatorTraits& traits, const std::string& chosen) {
+void check_node_suits_aggregator(const AggregatingNode& place, const AggregatorTraits& traits,
+                                 const std::string& chosen) {
   const std::string& mode = place.options.text("sync.mode");
   if (sync_policies().make(place.options)->applies_single_updates())
     refuse(
         place.mode_key + " = " + mode + ": " + chosen +
         " compares the updates of a round with each other, and here each changes the model by itself; use " +
-        place.mode_key + " = " + join_as_prose(modes_for_whole_rounds()) +
+        place.mode_key + " = " + join_as_prose(sync_modes_with_whole_rounds()) +
         ", or server.aggregator = " + join_as_prose(aggregators_with_trait(&AggregatorTraits::linear)));
   const std::int64_t updates =
       mode == "buffered" ? place.options.integer("sync.buffer") : cohort_size(place.options);
@@ -63,7 +64,7 @@ void check_place(const AggregatorPlace& place, const AggregatorTraits& traits, c
   const std::string key = "server." + place.options.text("server.aggregator") + ".bad_clients";
   if (updates >= 3 && place.options.schema().find(key) != nullptr)
     ways.push_back(key + " = " + std::to_string((updates - 3) / 2));
-  ways.push_back("server.aggregator = " + aggregators_of_any_round());
+  ways.push_back("server.aggregator = " + aggregators_for_single_updates());
   refuse(chosen + ": needs " + needed + " updates in a round, and " + place.name + " has " +
          std::to_string(updates) + " here; use " + join_as_prose(ways));
 }
@@ -76,11 +77,12 @@ void check_aggregator(Options& options, const TreePlan* tree) {
     if (options.integer("server.neighbour_mixing") > 0)
       refuse("server.neighbour_mixing = " + options.raw("server.neighbour_mixing") +
              ": server.aggregator = " + options.text("server.aggregator") +
-             " does not compare updates; use server.aggregator = " + aggregators_of_any_round());
+             " does not compare updates; use server.aggregator = " + aggregators_for_single_updates());
     return;
   }
   const std::string chosen = "server.aggregator = " + options.text("server.aggregator");
-  for (const AggregatorPlace& place : aggregator_places(options, tree)) check_place(place, traits, chosen);
+  for (const AggregatingNode& place : aggregating_nodes(options, tree))
+    check_node_suits_aggregator(place, traits, chosen);
   options.preset("server.weighting", "uniform", chosen);
   options.set_default("cohort.min_size", std::to_string(traits.fewest_updates));
 }

@@ -21,7 +21,7 @@ namespace gossamer {
 namespace {
 
 // Checks a tree for compression.down that sends model deltas, whose receivers must all hold the same model.
-void check_tree_of_differences(const Options& options, const TreePlan& tree) {
+void check_tree_for_model_deltas(const Options& options, const TreePlan& tree) {
   const std::string chosen =
       setting_with_value(options, "compression.down") + ": sends differences between models, and ";
   std::string mode = "bsp";
@@ -75,7 +75,7 @@ void check_resumed_shards(const Options& options) {
 
 }  // namespace
 
-void compress_models_for_updates(Options& options) {
+void move_compression_up_to_down(Options& options) {
   const std::string method = options.text("compression.up");
   if (!has_update_compressor(options)) return;
   const std::string& down = options.text("compression.down");
@@ -96,7 +96,7 @@ void check_compression(Options& options, const Topology& topology, bool has_know
   if (topology.kind() == TopologyKind::all_reduce) check_all_reduce_form(options, topology);
   const auto tree =
       sends_differences(options) ? topology.tree_plan(options.integer("data.clients")) : nullptr;
-  if (tree) check_tree_of_differences(options, *tree);
+  if (tree) check_tree_for_model_deltas(options, *tree);
   if (keeps_state(options) && options.text("sync.late") == "finish")
     refuse(
         "sync.late = finish: a client that is late would be at two rounds of work, and what compression.up "

@@ -5,7 +5,7 @@
 
 namespace gossamer {
 
-bool needs_each_site(const Options& options) {
+bool waits_for_lost_sites(const Options& options) {
   // With more clients than this and a sampled cohort, the clients count as devices that may come and go.
   constexpr std::int64_t kMostSampledSites = 30;
   const std::int64_t clients = options.integer("data.clients");
@@ -14,7 +14,7 @@ bool needs_each_site(const Options& options) {
          options.real("cohort.deadline_s") == 0 && !options.changed("cohort.min_size");
 }
 
-void check_links(Options& options, const Topology& topology, RunsIn place) {
+void resolve_site_links(Options& options, const Topology& topology, RunsIn place) {
   if (place == RunsIn::simulation || place == RunsIn::mpi) {
     for (const char* key : {"site.policy", "site.record", "site.stay"})
       refuse_if(options.changed(key), options, key, "only a client over ZeroMQ has it; leave it out");
@@ -32,7 +32,7 @@ void check_links(Options& options, const Topology& topology, RunsIn place) {
   options.set_default("client.server_timeout_s", kMinutes);
   if (options.given("cohort.wait_s")) return;
   options.set_default("cohort.wait_s", kMinutes);
-  options.set_default("cohort.wait_for", needs_each_site(options) ? "each" : "lost");
+  options.set_default("cohort.wait_for", waits_for_lost_sites(options) ? "each" : "lost");
 }
 
 }  // namespace gossamer

@@ -22,7 +22,7 @@ void check_synchronous_tree(const Options& options, const TreePlan& tree) {
 }
 
 // Keeps protected test examples from deciding which model is the last.
-void check_held_out(Options& options) {
+void check_protected_test_examples(Options& options) {
   if (never_evaluates(options)) set_not_covered(options, "test_rows", false);
   if (!is_not_covered(options, "test_rows")) return;
   if (const std::string& metric = options.text("run.metric");
@@ -40,7 +40,7 @@ void check_held_out(Options& options) {
 }
 
 // Lists in privacy.not_covered the leaks that these settings cause. Call it before settle_lots().
-void list_run_limits(Options& options) {
+void list_uncovered_leaks(Options& options) {
   const bool counts_rows =
       options.real("privacy.sampling_rate") == 0 ||
       (options.real("privacy.lot_size") == 0 && options.integer("client.batch_size") == 0);
@@ -60,14 +60,14 @@ void list_run_limits(Options& options) {
 }
 
 // Returns whether a resumed run's checkpoints hold the client states already, so that refusing is no use.
-bool has_stored_states(const Options& options) {
+bool checkpoints_hold_client_states(const Options& options) {
   const auto folder = stored_setting(options, "client.state_dir", "");
   return folder && folder->empty();
 }
 
 }  // namespace
 
-void check_private_states(Options& options, RunsIn place) {
+void check_noiseless_client_states(Options& options, RunsIn place) {
   // With placement = example all states come from noisy gradients; with placement = client, residuals do.
   const Placement placement = privacy_plan(options).placement;
   if (placement != Placement::client && !has_noisy_sums(placement)) return;
@@ -77,7 +77,8 @@ void check_private_states(Options& options, RunsIn place) {
       place == RunsIn::simulation || (place == RunsIn::mpi && options.text("client.state_dir").empty());
   const bool stored = without_noise && in_folder && options.integer("server.checkpoint_every") > 0 &&
                       saves_client_state(options, place == RunsIn::simulation);
-  if (stored && place == RunsIn::mpi && placement != Placement::central && !has_stored_states(options))
+  if (stored && place == RunsIn::mpi && placement != Placement::central &&
+      !checkpoints_hold_client_states(options))
     refuse("client.state_dir is missing: with privacy.placement = " + options.text("privacy.placement") +
            " the coordinator is not trusted, and its checkpoints would have the clients' states without "
            "noise; give a folder that only the clients read, or server.checkpoint_every = 0");
@@ -89,8 +90,8 @@ void check_privacy(Options& options, const TreePlan* tree, double examples_a_cli
     if (tree != nullptr) check_synchronous_tree(options, *tree);
     // Weight clients equally, since their exact numbers of examples are not sent.
     options.preset("server.weighting", "uniform", setting_with_value(options, "privacy.placement"));
-    check_held_out(options);
-    list_run_limits(options);
+    check_protected_test_examples(options);
+    list_uncovered_leaks(options);
   }
   settle_lots(options, examples_a_client);
   settle_privacy(options, !is_private_run(options) ? 0 : counting_plan(options).planned);

@@ -14,26 +14,27 @@ using SumSettings = secure_sum::Settings;
 
 constexpr const char* kSumScheme = "privacy.secure_aggregation";
 
-[[noreturn]] void refuse_under_sum(const Options& options, const std::string& key, const std::string& why,
-                                   const std::string& remedy) {
+[[noreturn]] void refuse_with_secure_sum(const Options& options, const std::string& key,
+                                         const std::string& why, const std::string& remedy) {
   refuse(setting_with_value(options, key) + ": with " + setting_with_value(options, kSumScheme) + ' ' + why +
          "; " + remedy);
 }
 
 // Refuses the methods that need a single client's update or report, which secure aggregation hides.
-void check_summed_methods(const Options& options, const AlgorithmTraits& algorithm) {
+void check_methods_for_secure_sum(const Options& options, const AlgorithmTraits& algorithm) {
   if (options.changed("server.outlier_factor") && options.real("server.outlier_factor") > 0)
-    refuse_under_sum(options, "server.outlier_factor", "the server cannot measure an update", "leave it out");
+    refuse_with_secure_sum(options, "server.outlier_factor", "the server cannot measure an update",
+                           "leave it out");
   if (const auto reason = why_not_summable(options)) refuse(*reason);
   if (algorithm.client_state && options.real("devices.dropout") > 0 &&
       !rules_of_algorithm(options).companion.empty())
-    refuse_under_sum(options, "devices.dropout",
-                     "rounds may be given up, after which the states of " +
-                         setting_with_value(options, "algorithm.name") + " would not fit the server's",
-                     "leave it out");
+    refuse_with_secure_sum(options, "devices.dropout",
+                           "rounds may be given up, after which the states of " +
+                               setting_with_value(options, "algorithm.name") + " would not fit the server's",
+                           "leave it out");
 }
 
-void check_sum_keys(Options& options, const SumSettings& settings, RunsIn place) {
+void check_secure_sum_keys(Options& options, const SumSettings& settings, RunsIn place) {
   const bool has_roster = !options.text("security.roster").empty();
   if (has_roster && !options.given("privacy.signed")) options.set("privacy.signed", "true");
   if (has_roster && !options.flag("privacy.signed"))
@@ -56,7 +57,7 @@ void check_sum_keys(Options& options, const SumSettings& settings, RunsIn place)
            " needs the public key of gossamer second-server, from its operator");
 }
 
-std::optional<Fault> fault_of_cohort(const SumSettings& settings, std::int64_t clients) {
+std::optional<Fault> fault_of_cohort_size(const SumSettings& settings, std::int64_t clients) {
   if (clients > secure_sum::kMostClients)
     return malformed(std::to_string(clients) + " clients: expected at most " +
                      std::to_string(secure_sum::kMostClients));
@@ -66,7 +67,7 @@ std::optional<Fault> fault_of_cohort(const SumSettings& settings, std::int64_t c
   return context ? std::nullopt : std::optional(context.fault());
 }
 
-std::vector<std::int64_t> summed_cohorts(const Options& options, const TreePlan* tree) {
+std::vector<std::int64_t> secure_sum_cohort_sizes(const Options& options, const TreePlan* tree) {
   if (tree == nullptr) return {cohort_size(options)};
   std::vector<std::int64_t> sizes;
   for (std::int64_t j = 0; j < tree->aggregators(); ++j) {
@@ -78,10 +79,10 @@ std::vector<std::int64_t> summed_cohorts(const Options& options, const TreePlan*
   return sizes;
 }
 
-void check_summed_cohorts(Options& options, const SumSettings& settings, const TreePlan* tree) {
+void check_secure_sum_cohorts(Options& options, const SumSettings& settings, const TreePlan* tree) {
   const auto first_fault = [&]() -> std::optional<Fault> {
-    for (const std::int64_t size : summed_cohorts(options, tree)) {
-      if (auto fault = fault_of_cohort(settings, size)) return fault;
+    for (const std::int64_t size : secure_sum_cohort_sizes(options, tree)) {
+      if (auto fault = fault_of_cohort_size(settings, size)) return fault;
     }
     return std::nullopt;
   };
@@ -98,9 +99,10 @@ void check_summed_cohorts(Options& options, const SumSettings& settings, const T
   options.set_default("cohort.min_size", std::to_string(settings.least_cohort));
   const std::int64_t first = options.integer("server.start_clients");
   if (first > 0 && first < settings.least_cohort)
-    refuse_under_sum(options, "server.start_clients",
-                     "a round needs " + setting_with_value(options, "privacy.least_cohort") + " clients",
-                     "give at least that");
+    refuse_with_secure_sum(
+        options, "server.start_clients",
+        "a round needs " + setting_with_value(options, "privacy.least_cohort") + " clients",
+        "give at least that");
 }
 
 }  // namespace
@@ -110,9 +112,9 @@ void check_secure_sum(Options& options, const AlgorithmTraits& algorithm, const 
   const auto settings = secure_sum::settings_of(options);
   if (!settings) return;
   check_round_phase(options, kSumScheme);
-  check_summed_methods(options, algorithm);
-  check_sum_keys(options, *settings, place);
-  check_summed_cohorts(options, *settings, tree);
+  check_methods_for_secure_sum(options, algorithm);
+  check_secure_sum_keys(options, *settings, place);
+  check_secure_sum_cohorts(options, *settings, tree);
 }
 
 }  // namespace gossamer

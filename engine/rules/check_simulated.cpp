@@ -15,7 +15,7 @@ void check_attack(const Options& options, const AlgorithmTraits& algorithm, Runs
             "bad clients train on the data of all of them, which no process of a fleet has" + others +
                 ", or gossamer simulate");
   refuse_if(algorithm.client_state, options, "attack.name",
-            "bad clients train for each other, and with " + key_of_client_state(options) +
+            "bad clients train for each other, and with " + setting_causing_client_state(options) +
                 " each has a state of its own" + others);
   refuse_if(is_private_run(options), options, "attack.name",
             "bad clients train on each other's data, for which no noise is counted" + others);

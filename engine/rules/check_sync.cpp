@@ -17,7 +17,7 @@ std::int64_t concurrent_senders(const Options& options, const TreePlan* tree) {
 
 // If clients keep their momentum, lowers server.lr so that a cohort's updates together make one step.
 // Staleness is a second momentum (Mitliagkas et al. 2016), so full steps of small buffers oscillate.
-void set_buffered_rate(Options& options, std::int64_t cohort) {
+void set_buffered_server_lr(Options& options, std::int64_t cohort) {
   const std::int64_t buffer = options.integer("sync.buffer");
   const std::string& optimizer = options.text("server.optimizer");
   if (!keeps_momentum(options) || buffer >= cohort || (optimizer != "sgd" && optimizer != "momentum")) return;
@@ -27,7 +27,7 @@ void set_buffered_rate(Options& options, std::int64_t cohort) {
 
 }  // namespace
 
-std::string key_of_client_state(const Options& options) {
+std::string setting_causing_client_state(const Options& options) {
   const char* key = "algorithm.name";
   if (!rules_of_algorithm(options).traits.client_state) {
     if (keeps_momentum(options) && options.changed("client.optimizer_state")) key = "client.optimizer_state";
@@ -36,11 +36,11 @@ std::string key_of_client_state(const Options& options) {
   return std::string(key) + " = " + options.text(key);
 }
 
-bool needs_every_update(const Options& options) {
+bool states_need_every_update(const Options& options) {
   return rules_of_algorithm(options).traits.client_state || !options.text("model.personal").empty();
 }
 
-bool set_adaptive_rate(Options& options, std::int64_t steps_a_round) {
+bool set_adaptive_server_lr(Options& options, std::int64_t steps_a_round) {
   const std::string& optimizer = options.text("server.optimizer");
   const bool adagrad = optimizer == "adagrad";
   if (!adagrad && optimizer != "adam" && optimizer != "yogi") return false;
@@ -48,7 +48,7 @@ bool set_adaptive_rate(Options& options, std::int64_t steps_a_round) {
   return true;
 }
 
-void check_sync(Options& options, const AlgorithmTraits& algorithm, const TreePlan* tree) {
+void resolve_sync_mode(Options& options, const AlgorithmTraits& algorithm, const TreePlan* tree) {
   const std::string mode = options.text("sync.mode");
   const auto policy = sync_policies().make(options);
   const std::string chosen = "sync.mode = " + mode;
@@ -63,30 +63,30 @@ void check_sync(Options& options, const AlgorithmTraits& algorithm, const TreePl
              std::to_string(cohort_size(options)) +
              " and its backups are more than data.clients = " + options.raw("data.clients") +
              "; give a smaller " + (options.given("cohort.fraction") ? "cohort.fraction" : "cohort.size"));
-    if (needs_every_update(options) && policy->backups() > 0)
+    if (states_need_every_update(options) && policy->backups() > 0)
       refuse("sync.backup_workers = " + std::to_string(policy->backups()) + ": " +
-             key_of_client_state(options) + " needs every client in every round; leave it out");
+             setting_causing_client_state(options) + " needs every client in every round; leave it out");
     return;
   }
-  if (needs_every_update(options) && !pulls_on_request(options))
-    refuse(chosen + ": " + key_of_client_state(options) +
+  if (states_need_every_update(options) && !pulls_on_request(options))
+    refuse(chosen + ": " + setting_causing_client_state(options) +
            " keeps a state on every client and works with sync.mode = bsp" +
            (algorithm.exchanges_on_request ? " or async" : " only"));
   // Each update has the weight 1, since no cohort exists whose examples could normalize it.
   options.preset("server.weighting", "uniform", chosen);
   if (policy->everybody_works()) {
     preset_whole_cohort(options, chosen);
-    set_adaptive_rate(options, options.integer("data.clients"));  // each update is a step
+    set_adaptive_server_lr(options, options.integer("data.clients"));  // each update is a step
     return;
   }
-  if (mode == "buffered") set_buffered_rate(options, concurrent_senders(options, tree));
+  if (mode == "buffered") set_buffered_server_lr(options, concurrent_senders(options, tree));
   // A round is one update here, so scale the defaults by the cohort's size.
   if (policy->applies_single_updates()) {
     const std::int64_t cohort = concurrent_senders(options, tree);
     // Scale server.lr down, or a cohort's updates would add up to many times their mean. Exceptions: mixing,
     // which has its own rate, and an algorithm that sums updates, if the user has chosen client.lr for it.
     const bool adds_up = algorithm.adds_up && options.given("client.lr");
-    if (!set_adaptive_rate(options, cohort) && options.text("sync.correction") == "none" && !adds_up)
+    if (!set_adaptive_server_lr(options, cohort) && options.text("sync.correction") == "none" && !adds_up)
       options.set_default("server.lr", std::to_string(1.0 / static_cast<double>(cohort)));
     options.set_default("run.eval_every", std::to_string(cohort));
     options.set_default("run.rounds", std::to_string(options.integer("run.rounds") * cohort));

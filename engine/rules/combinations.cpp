@@ -58,7 +58,7 @@ std::vector<std::string> aggregators_with_trait(bool AggregatorTraits::*trait) {
   return names;
 }
 
-std::vector<std::string> modes_for_whole_rounds() {
+std::vector<std::string> sync_modes_with_whole_rounds() {
   Names modes = sync_policies().names();
   std::erase_if(modes, [](const std::string& mode) {
     return sync_policies().make_default(mode)->applies_single_updates();
@@ -66,7 +66,7 @@ std::vector<std::string> modes_for_whole_rounds() {
   return modes;
 }
 
-std::vector<std::string> with_modes_of_their_kinds(std::vector<std::string> modes) {
+std::vector<std::string> with_similar_added_modes(std::vector<std::string> modes) {
   for (const AddedMethod& added : added_methods("sync.mode")) {
     if (std::ranges::any_of(modes,
                             [&](const std::string& mode) { return kind_of_sync(mode) == added.kind(); }))
@@ -104,12 +104,12 @@ std::optional<std::string> refusal_of_combination(const std::string& topology, c
            (kind == TopologyKind::server ? " needs a server right above its clients;" : " needs a server;") +
            " use topology.name = parameter_server, or algorithm.name = " + traits.alternative;
   }
-  if (!traits.sync_modes.empty() && !has_name(with_modes_of_their_kinds(traits.sync_modes), mode)) {
+  if (!traits.sync_modes.empty() && !has_name(with_similar_added_modes(traits.sync_modes), mode)) {
     return "sync.mode = " + mode + ": algorithm.name = " + algorithm +
            " works with sync.mode = " + join_as_prose(traits.sync_modes) + " only, since " + traits.why;
   }
   const TopologyModes of_topology = topology_sync_modes(kind);
-  if (!has_name(with_modes_of_their_kinds(of_topology.modes), mode)) {
+  if (!has_name(with_similar_added_modes(of_topology.modes), mode)) {
     return "sync.mode = " + mode + ": not with topology.name = " + topology + ", where " + of_topology.why +
            "; use sync.mode = " + join_as_prose(of_topology.modes) +
            ", or topology.name = " + (mode == "async" ? "gossip or " : "") + "parameter_server";

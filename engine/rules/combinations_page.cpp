@@ -16,7 +16,7 @@ namespace {
 using MethodNames = std::vector<std::string>;
 
 // Formats names as "`a`, `b`", or as "-" if there are none.
-std::string names_cell(const MethodNames& names) {
+std::string names_as_table_cell(const MethodNames& names) {
   std::string cell;
   for (const std::string& name : names) cell += (cell.empty() ? "`" : ", `") + name + '`';
   return cell.empty() ? "-" : cell;
@@ -32,8 +32,9 @@ std::string table_of_aggregators() {
       "`privacy.placement = central` |\n|---|---|---|---|---|\n";
   for (const std::string& name : aggregators().names()) {
     const AggregatorTraits traits = aggregators().make_default(name)->traits();
-    table += "| `" + name + "` | " + (traits.whole_rounds ? names_cell(modes_for_whole_rounds()) : "all") +
-             " | " + (traits.linear ? "all" : names_cell(servers)) + " | " +
+    table += "| `" + name + "` | " +
+             (traits.whole_rounds ? names_as_table_cell(sync_modes_with_whole_rounds()) : "all") + " | " +
+             (traits.linear ? "all" : names_as_table_cell(servers)) + " | " +
              (traits.elementwise ? "yes" : "no") + " | " + (traits.linear ? "yes" : "no") + " |\n";
   }
   return table;
@@ -75,7 +76,7 @@ std::string table_of_features() {
     rows += '\n';
     MethodNames settings;
     for (const auto& [key, value] : feature.example) settings.push_back(joined({key, value}, " = "));
-    examples += "| " + feature_title(feature) + " | " + names_cell(settings) + " |\n";
+    examples += "| " + feature_title(feature) + " | " + names_as_table_cell(settings) + " |\n";
   }
   return head + '\n' + rule + '\n' + rows + examples;
 }
@@ -109,7 +110,8 @@ std::string settings_outside_mode(const OptionSchema& schema, Mode mode, SpecSet
     }
   }
   const MethodNames these = short_names(schema, refused), others = short_names(schema, accepted);
-  return these.size() <= others.size() ? names_cell(these) : "All settings but " + names_cell(others);
+  return these.size() <= others.size() ? names_as_table_cell(these)
+                                       : "All settings but " + names_as_table_cell(others);
 }
 
 std::string lists_of_requirements() {
@@ -128,7 +130,7 @@ std::string lists_of_requirements() {
       for (std::string& key : keys) key += key.ends_with('.') ? "*" : "";
       const std::string values = '`' + joined(requirement.values, "` or `") + '`';
       text += "- " + (keys.empty() ? settings_outside_mode(*schema, requirement.unless_in, listed)
-                                   : names_cell(keys));
+                                   : names_as_table_cell(keys));
       text += requirement.values.empty()
                   ? " must not be changed"
                   : (requirement.is_exclusion ? " must not be " : " must be ") + values;
@@ -176,7 +178,7 @@ std::string combinations_page() {
       std::erase_if(working, [&](const std::string& mode) {
         return refusal_of_combination(topology, mode, algorithm).has_value();
       });
-      page += ' ' + names_cell(working) + " |";
+      page += ' ' + names_as_table_cell(working) + " |";
     }
     page += '\n';
   }

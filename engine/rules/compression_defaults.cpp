@@ -27,7 +27,7 @@ bool is_unset(Options& options, const char* key) {
 }
 
 // Sets `rule` unless the setting has a value. Unlike a default, it enters the digest as if from config.ini.
-void choose_rule(Options& options, const char* key, const char* rule, bool applies) {
+void set_rule_unless_chosen(Options& options, const char* key, const char* rule, bool applies) {
   if (is_unset(options, key) && applies) options.set(key, rule);
 }
 
@@ -77,8 +77,9 @@ bool set_dgc_density(Options& options, const Topology& topology, bool has_known_
   const bool is_short = is_unset(options, density) && has_known_length && fitted > options.real(density);
   if (is_short) options.set_default(density, shortest(fitted));
   if (is_unset(options, warmup) && is_short) options.set_default(warmup, "0");
-  choose_rule(options, "compression.dgc.values", "signs",
-              is_short && fitted >= kLeastDensityOfSigns && !asks_for_momentum_correction(options));
+  set_rule_unless_chosen(
+      options, "compression.dgc.values", "signs",
+      is_short && fitted >= kLeastDensityOfSigns && !asks_for_momentum_correction(options));
   return is_short;
 }
 
@@ -93,19 +94,20 @@ bool server_has_momentum(const Options& options) {
 void choose_momentum_correction(Options& options, bool is_short, bool has_own_loop) {
   const char* const key = "compression.momentum_correction";
   if (!compresses_with(options, UpdateMethod::dgc)) return;
-  if (is_one_step(options)) keep_stored_value(options, key);
+  if (is_update_one_step(options)) keep_stored_value(options, key);
   if (corrects_client_momentum(options)) return;
-  const bool overshoots = !is_one_step(options) || has_momentum(options) || server_has_momentum(options) ||
-                          is_short || (compresses_gradients(options) && !has_own_loop);
+  const bool overshoots = !is_update_one_step(options) || has_momentum(options) ||
+                          server_has_momentum(options) || is_short ||
+                          (compresses_gradients(options) && !has_own_loop);
   if (overshoots && !asks_for_momentum_correction(options)) options.set_default(key, "off");
 }
 
 void set_one_bit_defaults(Options& options) {
   const char *const block = "compression.one_bit.block", *const scales = "compression.one_bit.scales";
   if (!compresses_with(options, UpdateMethod::one_bit)) return;
-  const bool has_gradients = compresses_gradients(options) || is_one_step(options);
+  const bool has_gradients = compresses_gradients(options) || is_update_one_step(options);
   const bool has_no_block = is_unset(options, block);
-  choose_rule(options, scales, "matrix", has_gradients && has_no_block);
+  set_rule_unless_chosen(options, scales, "matrix", has_gradients && has_no_block);
   if (options.text(scales) == "matrix") options.set_default(block, "256");
 }
 
@@ -129,7 +131,7 @@ void set_consensus_step(Options& options) {
   const char* const key = "topology.gossip.consensus_step";
   if (!sends_differences(options)) return;
   const bool has_no_step = is_unset(options, key);
-  choose_rule(options, "topology.gossip.trains_from", "shared", has_no_step);
+  set_rule_unless_chosen(options, "topology.gossip.trains_from", "shared", has_no_step);
   // The share that threshold and bounded_error carry depends on the magnitude of the model's values.
   const std::string& method = options.text("compression.down");
   if (!has_consensus_step(options) || method == "threshold" || method == "bounded_error") return;

@@ -24,7 +24,7 @@ constexpr std::array kMomentumKeys{"compression.momentum_correction", "compressi
                                    "compression.nesterov", "compression.factor_masking",
                                    "compression.local_clip"};
 
-void announce_unused_memories(const Options& options) {
+void warn_of_unused_feedback_settings(const Options& options) {
   const std::string& method = options.text("compression.up");
   const auto announce = [&](const char* key, const std::string& reason) {
     const std::string& value = options.raw(key);
@@ -51,7 +51,7 @@ MeanForm all_reduce_form(const Options& options, const ParameterLayout& layout, 
   return possible_form_of_compressed_mean(gradient_compressor_options(options), layout, topology, peers);
 }
 
-void announce_fitted_dgc(const Options& options, const ParameterLayout& layout) {
+void announce_fitted_dgc_density(const Options& options, const ParameterLayout& layout) {
   const char* const key = "compression.dgc.density";
   const bool is_for_updates = compresses_with(options, UpdateMethod::dgc);
   if ((!is_for_updates && options.text("compression.down") != "dgc") || options.given(key)) return;
@@ -65,7 +65,7 @@ void announce_fitted_dgc(const Options& options, const ParameterLayout& layout) 
 }
 
 // Warns if the run has too few messages for dgc to send every value once.
-void announce_short_dgc(const Options& options) {
+void warn_of_run_too_short_for_dgc(const Options& options) {
   const char* const key = "compression.dgc.density";
   const std::int64_t messages = options.integer("run.rounds") *
                                 (compresses_gradients(options) ? options.integer("client.local_steps") : 1);
@@ -87,7 +87,7 @@ void announce_dgc_momentum(const Options& options) {
     log_warning(setting_with_value(options, key) + ": comes on top of the kept " +
                 setting_with_value(options, "client.momentum") + ", which overshoots; leave one of them out");
   if (!compresses_with(options, UpdateMethod::dgc) ||
-      options.text("compression.momentum_correction") != "auto" || is_one_step(options) ||
+      options.text("compression.momentum_correction") != "auto" || is_update_one_step(options) ||
       compresses_gradients(options))
     return;
   log_warning(
@@ -110,7 +110,7 @@ void announce_compressed_gossip(const Options& options) {
 }
 
 // Warns that companions are sent uncompressed: the server's copy must be the exact mean of client states.
-void announce_companions(const Options& options) {
+void warn_of_uncompressed_companions(const Options& options) {
   const ParameterLayout any_model({{"weight", {1}, 0, 0, TensorRole::parameter}});
   const auto companions = rules_of_algorithm(options).companions(any_model);
   if (companions.empty()) return;
@@ -147,7 +147,7 @@ void announce_costly_all_reduce(const Options& options, const ParameterLayout& l
 
 }  // namespace
 
-bool is_one_step(const Options& options) {
+bool is_update_one_step(const Options& options) {
   const std::int64_t steps = options.integer("client.local_steps");
   if (steps > 0) return steps == 1;
   return options.integer("client.batch_size") == 0 && options.integer("client.local_epochs") == 1;
@@ -167,15 +167,15 @@ bool has_consensus_step(const Options& options) {
 }
 
 void announce_compression(const Options& options) {
-  announce_unused_memories(options);
-  announce_short_dgc(options);
+  warn_of_unused_feedback_settings(options);
+  warn_of_run_too_short_for_dgc(options);
   announce_dgc_momentum(options);
-  announce_companions(options);
+  warn_of_uncompressed_companions(options);
   announce_compressed_gossip(options);
 }
 
-void announce_uncompressed(const Options& options, const ParameterLayout& layout, bool has_own_loop) {
-  announce_fitted_dgc(options, layout);
+void warn_if_nothing_is_compressed(const Options& options, const ParameterLayout& layout, bool has_own_loop) {
+  announce_fitted_dgc_density(options, layout);
   const TensorWays ways(options);
   const auto is_compressed = [&](const TensorSpec& spec) { return ways.of(spec) == TensorWay::compressed; };
   if (!has_update_compressor(options)) return;
@@ -194,7 +194,7 @@ void announce_pruning(const Options& options) {
                 setting_with_value(options, "pruning.sparsity") + " is reached");
 }
 
-void announce_unpruned(const Options& options, const RunSummary& summary) {
+void warn_of_unfinished_pruning(const Options& options, const RunSummary& summary) {
   const Round end = pruning_plan(options).end_round;
   if (summary.rounds >= end || end > options.integer("run.rounds")) return;
   log_warning("the run has ended after round " + std::to_string(summary.rounds) + ", before " +

@@ -29,14 +29,14 @@ inline void refuse_if(bool unfit, const Options& options, const std::string& key
 // Returns the names of the aggregators that have this trait.
 std::vector<std::string> aggregators_with_trait(bool AggregatorTraits::*trait);
 // Returns the sync modes that aggregate several updates, and do not apply each one singly.
-std::vector<std::string> modes_for_whole_rounds();
+std::vector<std::string> sync_modes_with_whole_rounds();
 // Returns these built-in sync modes, plus the user-added modes that have the traits of one of them.
-std::vector<std::string> with_modes_of_their_kinds(std::vector<std::string> modes);
+std::vector<std::string> with_similar_added_modes(std::vector<std::string> modes);
 
 // Returns "NAME = VALUE" of the setting that makes clients keep a state from round to round.
-std::string key_of_client_state(const Options& options);
+std::string setting_causing_client_state(const Options& options);
 // Returns whether client states need every update to count, in its own round. Momentum does not need that.
-bool needs_every_update(const Options& options);
+bool states_need_every_update(const Options& options);
 
 // Resolves the settings of data-parallel peers, except their addresses. Call it instead of resolve().
 void resolve_data_parallel(Options& options);
@@ -55,16 +55,16 @@ void check_min_peers(Options& options, const AlgorithmTraits& algorithm, RunsIn 
 void check_shards(const Options& options);
 
 // Checks the settings against sync.mode, and sets its defaults. `tree` is null without a tree.
-void check_sync(Options& options, const AlgorithmTraits& algorithm, const TreePlan* tree);
+void resolve_sync_mode(Options& options, const AlgorithmTraits& algorithm, const TreePlan* tree);
 // Sets a small default server.lr for adam, yogi and adagrad, whose steps have the length of that rate however
 // short the updates are; a rate of 1 ruins a model at once. Returns false for any other optimizer.
-bool set_adaptive_rate(Options& options, std::int64_t steps_a_round);
+bool set_adaptive_server_lr(Options& options, std::int64_t steps_a_round);
 
 // Checks that the server or tree suits an aggregator that needs all updates of a round, such as the median.
 void check_aggregator(Options& options, const TreePlan* tree);
 
 // Moves compression.up to compression.down, since gossip sends models and not updates.
-void compress_models_for_updates(Options& options);
+void move_compression_up_to_down(Options& options);
 // Checks compression.*. `has_known_length` is false if a user's loop ends the run, and not run.rounds.
 // `examples_a_client` is as in resolve().
 void check_compression(Options& options, const Topology& topology, bool has_known_length,
@@ -72,7 +72,7 @@ void check_compression(Options& options, const Topology& topology, bool has_know
 // Sets the defaults of compression.* that depend on the run's length, optimizers and number of peers.
 void set_compression_defaults(Options& options, const Topology& topology, bool has_known_length,
                               double examples_a_client);
-// Settles the schedule of pruning.method. Call it after check_sync() and check_compression().
+// Settles the schedule of pruning.method. Call it after resolve_sync_mode() and check_compression().
 void check_pruning(Options& options);
 // Checks quantization.method, and may set quantization.warmup_rounds.
 void check_quantization(Options& options);
@@ -81,16 +81,16 @@ void check_privacy(Options& options, const TreePlan* tree, double examples_a_cli
 
 // Handles client states that reach a private run's checkpoints without noise: lists them in
 // privacy.not_covered, or refuses them if the folder's coordinator is untrusted. Call after check_privacy().
-void check_private_states(Options& options, RunsIn place);
+void check_noiseless_client_states(Options& options, RunsIn place);
 
 // Checks privacy.secure_aggregation and its settings. May set cohort.fraction and cohort.min_size, so it
 // comes before the checks that read them.
 void check_secure_sum(Options& options, const AlgorithmTraits& algorithm, const TreePlan* tree, RunsIn place);
 
 // Checks site.* and WebSocket addresses, and sets how long a run over ZeroMQ waits by default.
-void check_links(Options& options, const Topology& topology, RunsIn place);
+void resolve_site_links(Options& options, const Topology& topology, RunsIn place);
 // Returns whether a run over ZeroMQ waits for each lost site by default.
-bool needs_each_site(const Options& options);
+bool waits_for_lost_sites(const Options& options);
 
 void check_energy(const Options& options, RunsIn place);
 

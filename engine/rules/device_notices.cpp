@@ -26,7 +26,7 @@ bool can_be_emulated(const std::string& key, bool among_peers) {
 
 }  // namespace
 
-void announce_real_devices(const Options& options) {
+void announce_ignored_device_settings(const Options& options) {
   const bool among_peers = kind_of_topology(options.text("topology.name")) != TopologyKind::server;
   const bool is_cut = is_pipelined(options) || is_split_learning(options);
   const bool may_emulate = !is_cut && !is_private_run(options) && !has_secure_aggregation(options);

@@ -11,16 +11,16 @@
 namespace gossamer {
 namespace {
 
-std::string place_of_pair(const Feature& first, const Feature& second) {
+std::string launcher_for_pair(const Feature& first, const Feature& second) {
   const auto has = [&](const char* name) { return first.name == name || second.name == name; };
   if (has("data_parallel")) return "data_parallel";
   if (has("foreign_loop")) return "loop";
   return has("elastic_peers") || has("copies") ? "zmq" : "simulation";
 }
 
-FeaturePair judged_pair(const Feature& first, const Feature& second, Options options) {
-  FeaturePair pair{.first = &first, .second = &second, .runs_in = place_of_pair(first, second)};
-  if (first.when == Checked::by_name && second.when == Checked::by_name) {
+FeaturePair check_feature_pair(const Feature& first, const Feature& second, Options options) {
+  FeaturePair pair{.first = &first, .second = &second, .runs_in = launcher_for_pair(first, second)};
+  if (first.when == CheckTime::by_name && second.when == CheckTime::by_name) {
     pair.refusal = "each has an interface of its own";
     return pair;
   }
@@ -78,7 +78,7 @@ std::vector<FeaturePair> feature_pairs() {
   const std::vector<Feature>& table = feature_table();
   for (auto first = table.begin(); first != table.end(); ++first) {
     for (auto second = first + 1; second != table.end() && !first->example.empty(); ++second) {
-      if (!second->example.empty()) pairs.push_back(judged_pair(*first, *second, defaults));
+      if (!second->example.empty()) pairs.push_back(check_feature_pair(*first, *second, defaults));
     }
   }
   return pairs;

@@ -28,8 +28,8 @@ bool is_fixed_by_algorithm(const Options& options, const std::string& key,
          preset.raw(key) == options.raw(key);
 }
 
-std::string remedy(const Options& options, const Requirement& requirement, const std::string& key,
-                   std::vector<std::string> accepted) {
+std::string remedy_text(const Options& options, const Requirement& requirement, const std::string& key,
+                        std::vector<std::string> accepted) {
   if (accepted.empty()) return "; leave it out";
   if (!requirement.advised.empty()) accepted = requirement.advised;
   if (key == "algorithm.name" && requirement.is_exclusion) {
@@ -48,19 +48,19 @@ void check_requirements(const Options& options, const Feature& feature) {
       if (accepted.empty() ? !options.changed(key) : std::ranges::count(accepted, options.raw(key)) > 0)
         continue;
       const std::string subject = feature.setting.empty() ? "" : setting_with_value(options, feature.setting);
-      if (feature.when == Checked::after_presets && is_fixed_by_algorithm(options, key, accepted))
+      if (feature.when == CheckTime::after_presets && is_fixed_by_algorithm(options, key, accepted))
         refuse(setting_with_value(options, "algorithm.name") + ": goes with " +
                setting_with_value(options, key) + ", which is refused: " +
                requirement_reason(requirement, subject) + "; use algorithm.name = fedavg");
       refuse_if(true, options, key,
-                requirement_reason(requirement, subject) + remedy(options, requirement, key, accepted) +
+                requirement_reason(requirement, subject) + remedy_text(options, requirement, key, accepted) +
                     (requirement.otherwise.empty() ? "" : ", or use " + requirement.otherwise));
     }
   }
 }
 
 // Returns whether a value turns nothing on, and so is true of any run.
-bool is_neutral(const std::string& value) {
+bool is_off_value(const std::string& value) {
   constexpr auto kNeutral = std::to_array<std::string_view>({"", "0", "1", "-1", "false", "none", "auto"});
   return std::ranges::count(kNeutral, value) > 0;
 }
@@ -101,7 +101,7 @@ std::string requirement_reason(const Requirement& requirement, const std::string
   return reason;
 }
 
-void check_features(const Options& options, Checked when) {
+void check_features(const Options& options, CheckTime when) {
   for (const Feature& feature : feature_table()) {
     if (feature.when == when && feature.test(options)) check_requirements(options, feature);
   }
@@ -116,13 +116,13 @@ void check_feature(const Options& options, std::string_view name) {
 std::vector<std::string> unused_setting_warnings(const Options& options) {
   std::vector<std::string> lines, named;
   for (const Feature& feature : feature_table()) {
-    if (feature.when == Checked::by_name || !feature.test(options)) continue;
+    if (feature.when == CheckTime::by_name || !feature.test(options)) continue;
     const std::string subject = feature.setting.empty() ? "" : setting_with_value(options, feature.setting);
     for (const Requirement& requirement : feature.requirements) {
       if (requirement.keys.empty() || !requirement.values.empty()) continue;
       for (const OptionSpec* spec : constrained_settings(requirement, options.schema())) {
         const std::string& key = spec->key;
-        if (!options.chosen(key) || options.changed(key) || is_neutral(options.raw(key)) ||
+        if (!options.chosen(key) || options.changed(key) || is_off_value(options.raw(key)) ||
             std::ranges::count(named, key) > 0)
           continue;
         named.push_back(key);

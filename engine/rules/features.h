@@ -22,22 +22,22 @@ struct Requirement {
   Mode unless_in = Mode::none;         // if `keys` is empty: applies to all settings without this mode
 };
 
-enum class Checked : std::uint8_t {
+enum class CheckTime : std::uint8_t {
   before_presets,  // while only the user's settings are changed
   after_presets,
   by_name,  // only by check_feature(), since the options do not show the feature
 };
 
-using FeatureTest = std::function<bool(const Options&)>;
+using OptionsPredicate = std::function<bool(const Options&)>;
 using ExampleSettings = std::vector<std::pair<std::string, std::string>>;
 
 struct Feature {
   std::string name;
   std::string setting;  // the setting that turns the feature on
-  FeatureTest test;
+  OptionsPredicate test;
   std::vector<Requirement> requirements;
   ExampleSettings example;  // settings that enable it; if any, it is in the manual's matrix
-  Checked when;
+  CheckTime when;
   std::string topic;      // its heading in the manual
   std::string condition;  // the test in words, as Markdown
 };
@@ -55,7 +55,7 @@ std::string requirement_reason(const Requirement& requirement, const std::string
 
 // Both throw ConfigError for the first requirement that is not met, with the setting, its value, the reason
 // and the accepted values.
-void check_features(const Options& options, Checked when);
+void check_features(const Options& options, CheckTime when);
 void check_feature(const Options& options, std::string_view name);
 // Returns a warning for each setting that the user gave at its default value, but a feature makes useless.
 std::vector<std::string> unused_setting_warnings(const Options& options);

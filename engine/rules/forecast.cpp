@@ -24,7 +24,7 @@ constexpr double kSparseness = 3;         // an update's L2 norm over that of a 
 constexpr std::size_t kFewWeights = 1000;
 
 // Returns the largest number of updates that reach the model in one round.
-double averaged_updates(const Options& options) {
+double most_updates_per_round(const Options& options) {
   const std::string& mode = options.text("sync.mode");
   if (!has_parameter_server(options))
     return static_cast<double>(options.integer("data.clients")) *
@@ -61,7 +61,7 @@ CompressionTrial effect_of_compression(const Options& options, const PrivacyPlan
 
 // Returns the noise's standard deviation per weight in one step's mean, in clip norms, before compression.
 double noise_per_step(const Options& options, const PrivacyPlan& plan) {
-  const double updates = averaged_updates(options);
+  const double updates = most_updates_per_round(options);
   const double deviation = plan.noise_multiplier * (plan.noise == NoiseKind::gaussian ? 1 : std::sqrt(2));
   if (plan.placement == Placement::example) return deviation / plan.nominal_lot / std::sqrt(updates);
   if (plan.placement == Placement::client) return 2 * deviation / std::sqrt(updates);
@@ -100,7 +100,7 @@ std::optional<double> known_step_length(const Options& options, const PrivacyPla
 
 }  // namespace
 
-double fitted_step_length(const Options& options) {
+double step_length_for_noise(const Options& options) {
   // The standard deviation per weight that the noise of all steps should reach. More would hide the weights,
   // and with less the steps are too short to reach them.
   constexpr double kNoisePerWeight = 0.25;
@@ -111,14 +111,14 @@ double fitted_step_length(const Options& options) {
   return std::min(kNoisePerWeight / (noise * std::sqrt(steps)), kLongestStep);
 }
 
-Forecast forecast_of(const Options& options, std::size_t weights) {
+NoiseForecast noise_forecast_of(const Options& options, std::size_t weights) {
   const PrivacyPlan plan = privacy_plan(options);
   const double directions = std::min(static_cast<double>(weights), kMostDirections);
   const double steps = affordable_rounds(options, plan) * static_cast<double>(plan.steps);
   const CompressionTrial compression = effect_of_compression(options, plan);
   const double signal = steps * signal_per_step(options, plan, directions) * compression.gain;
   const double noise = noise_per_step(options, plan) * compression.norm;
-  Forecast forecast{.noise = noise * std::sqrt(steps * directions) / signal};
+  NoiseForecast forecast{.noise = noise * std::sqrt(steps * directions) / signal};
   const auto length = known_step_length(options, plan, weights);
   if (!length) return forecast;
   const double reach = signal * *length;
@@ -128,7 +128,7 @@ Forecast forecast_of(const Options& options, std::size_t weights) {
   }
   forecast.first_weights = kFirstNorm / reach;
   if (plan.placement == Placement::example && reach < 2 * kUsefulDistance)
-    forecast.rate_factor = fitted_step_length(options) / *length;
+    forecast.rate_factor = step_length_for_noise(options) / *length;
   return forecast;
 }
 

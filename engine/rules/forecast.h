@@ -12,17 +12,17 @@
 namespace gossamer {
 
 // The norms of the noise and of the initial weights, each relative to the signal that the whole run can add.
-struct Forecast {
+struct NoiseForecast {
   double noise = 0;
   double first_weights = 0;  // assumes random weights; 0 if the step length is unknown
   double rate_factor = 1;  // if DP-SGD's steps are too short: the factor by which their noise lets them grow
 };
 
 // Returns the product of learning rate and clip norm that suits the noise of a resolved run with DP-SGD.
-double fitted_step_length(const Options& options);
+double step_length_for_noise(const Options& options);
 
 // Computes the forecast from the settings of a resolved private run and its number of trained weights.
-Forecast forecast_of(const Options& options, std::size_t weights);
+NoiseForecast noise_forecast_of(const Options& options, std::size_t weights);
 
 struct PlannedRun {
   const Options& given;  // the settings before `resolve`

@@ -21,7 +21,7 @@ namespace {
 // Thresholds for noise_to_signal().
 constexpr double kWarnedRatio = 5, kLearningRatio = 2.5, kAmpleRatio = 0.2;
 
-double noise_to_signal(const Forecast& forecast) {
+double noise_to_signal(const NoiseForecast& forecast) {
   return std::hypot(forecast.noise, forecast.first_weights);
 }
 
@@ -32,7 +32,7 @@ struct ForecastAdvice {
 };
 
 // Returns the changes of settings that might help. Those that keep the privacy guarantee come first.
-std::vector<ForecastAdvice> possible_changes(const Options& options, const ParameterLayout& layout) {
+std::vector<ForecastAdvice> candidate_setting_changes(const Options& options, const ParameterLayout& layout) {
   const PrivacyPlan plan = privacy_plan(options);
   const std::string epsilon = plan.target_epsilon ? "" : "changes epsilon";
   std::vector<ForecastAdvice> changes{{}};
@@ -87,7 +87,7 @@ void tune_step_length(ForecastAdvice& advice, const Options& options, std::size_
   const auto consider = [&](const char* key, const char* value) {
     Options tuned = options;
     tuned.set(key, value);
-    const double ratio = std::max(noise_to_signal(forecast_of(tuned, weights)), kAmpleRatio);
+    const double ratio = std::max(noise_to_signal(noise_forecast_of(tuned, weights)), kAmpleRatio);
     if (ratio > 0.7 * alone.ratio || ratio > 0.85 * advice.ratio) return;
     advice = alone;
     advice.settings.emplace_back(key, value);
@@ -110,9 +110,9 @@ Options without_compressor(const Options& given) {
   return options;
 }
 
-ForecastAdvice best_change(const PlannedRun& run) {
+ForecastAdvice best_setting_change(const PlannedRun& run) {
   ForecastAdvice best;
-  for (ForecastAdvice& change : possible_changes(run.resolved, run.layout)) {
+  for (ForecastAdvice& change : candidate_setting_changes(run.resolved, run.layout)) {
     if (best.ratio <= kLearningRatio && change.price != best.price) break;
     const bool drops_compressor = !change.settings.empty() && change.settings[0].first == "compression.up";
     Options options = drops_compressor ? without_compressor(run.given) : run.given;
@@ -123,7 +123,7 @@ ForecastAdvice best_change(const PlannedRun& run) {
     } catch (const ConfigError&) {
       continue;
     }
-    change.ratio = noise_to_signal(forecast_of(options, run.layout.parameter_count()));
+    change.ratio = noise_to_signal(noise_forecast_of(options, run.layout.parameter_count()));
     tune_step_length(change, options, run.layout.parameter_count());
     if (change.ratio < 0.8 * best.ratio) best = change;
   }
@@ -136,7 +136,7 @@ std::string ratio_text(double ratio) {
 }
 
 // Returns whether the lot size is unknown, since its default says nothing about a given sampling rate.
-bool has_unknown_lots(const Options& given) {
+bool is_lot_size_unknown(const Options& given) {
   return given.real("privacy.sampling_rate") > 0 && given.real("privacy.lot_size") == 0 &&
          given.integer("client.batch_size") > 0;
 }
@@ -159,9 +159,9 @@ std::optional<std::string> forecast_warning(const PlannedRun& run) {
   // No forecast for a resumed run, or if personal layers or a split model's edge server learn without noise.
   if (privacy_plan(options).noise_multiplier == 0 || options.integer("run.rounds") == 0 ||
       options.flag("run.resume") || !options.text("model.personal").empty() ||
-      !options.text("split.cut").empty() || has_unknown_lots(run.given))
+      !options.text("split.cut").empty() || is_lot_size_unknown(run.given))
     return std::nullopt;
-  Forecast forecast = forecast_of(options, run.layout.parameter_count());
+  NoiseForecast forecast = noise_forecast_of(options, run.layout.parameter_count());
   if (options.flag("server.tensors_only") || options.changed("model.initial") || has_users_module(options))
     forecast.first_weights = 0;  // the initial weights may be trained, or zero
   const double ratio = noise_to_signal(forecast);
@@ -171,7 +171,7 @@ std::optional<std::string> forecast_warning(const PlannedRun& run) {
       (forecast.noise > forecast.first_weights ? "noise is"
                                                : "steps are so short that its random first weights are") +
       " about " + ratio_text(ratio) + " times the clipped signal of all rounds; ";
-  const ForecastAdvice best = best_change(run);
+  const ForecastAdvice best = best_setting_change(run);
   if (best.settings.empty() || best.ratio > kWarnedRatio)
     return finding + "no single change is enough (docs/privacy_guarantees.md has settings that learn)";
   std::vector<std::string> settings;

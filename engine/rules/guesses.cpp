@@ -15,6 +15,7 @@
 #include "core/text.h"
 #include "engine/coordinators.h"
 #include "engine/rules/configuration_checks.h"
+#include "engine/rules/notices.h"
 #include "engine/settings/configuration.h"
 
 namespace gossamer {
@@ -29,7 +30,7 @@ Options with_algorithm_preset(Options options) {
 }
 
 // Returns whether the setting is given, or another one that answers the same question.
-bool is_answered(const Options& options, const std::string& key) {
+bool is_given_or_implied(const Options& options, const std::string& key) {
   constexpr std::array kAlternatives{std::pair{"client.local_epochs", "client.local_steps"},
                                      std::pair{"cohort.fraction", "cohort.size"}};
   for (const auto& [one, other] : kAlternatives) {
@@ -45,7 +46,7 @@ bool is_chosen_by_algorithm(Options options, const Guess& guess) {
   options.set_default(guess.key, guess.value);
   options = with_algorithm_preset(std::move(options));
   // A server's clients would forget their momentum after each step.
-  if ((guess.key == "client.momentum" || guess.key == "client.optimizer") && is_one_step(options) &&
+  if ((guess.key == "client.momentum" || guess.key == "client.optimizer") && is_update_one_step(options) &&
       !options.given("client.optimizer_state") && !are_peers(options))
     return true;
   return options.raw(guess.key) != guess.value &&
@@ -53,7 +54,7 @@ bool is_chosen_by_algorithm(Options options, const Guess& guess) {
 }
 
 // Returns the guessed rate, adjusted to the run's momentum m, which makes steps 1 / (1 - m) times as long.
-std::string rate_for_momentum(const Options& options, const std::vector<Guess>& guesses) {
+std::string lr_adjusted_to_momentum(const Options& options, const std::vector<Guess>& guesses) {
   const auto guessed = std::ranges::find_if(
       guesses, [](const Guess& guess) { return guess.condition == "sgd" && guess.key == "client.momentum"; });
   const double planned = guessed == guesses.end() ? 0 : std::stod(guessed->value);
@@ -72,7 +73,7 @@ void apply_guesses(Options& options, const std::vector<Guess>& guesses,
   const auto take = [&](const std::string& condition, const std::string& only = "") {
     for (const Guess& guess : guesses) {
       if (guess.condition != condition || (!only.empty() && guess.key != only)) continue;
-      if (withdrawn.contains(guess.key) || is_answered(options, guess.key)) continue;
+      if (withdrawn.contains(guess.key) || is_given_or_implied(options, guess.key)) continue;
       taken.push_back(guess.key);  // before the algorithm may refuse it
       if (is_chosen_by_algorithm(options, guess)) {
         taken.pop_back();
@@ -85,7 +86,7 @@ void apply_guesses(Options& options, const std::vector<Guess>& guesses,
   const std::string optimizer = with_algorithm_preset(options).text("client.optimizer");
   take(optimizer);
   if (optimizer == "sgd" && std::ranges::count(taken, "client.lr") > 0)
-    options.set("client.lr", rate_for_momentum(options, guesses));
+    options.set("client.lr", lr_adjusted_to_momentum(options, guesses));
   Options by_epochs = options;
   by_epochs.set("client.local_epochs", "1");
   if (with_algorithm_preset(by_epochs).integer("client.local_steps") > 0) take("steps");
@@ -123,7 +124,8 @@ void announce_guesses(const Options& given, const Options& resolved) {
   };
   std::vector<std::string> changes;
   for (const Guess& guess : given.guesses()) {
-    if ((!guess.condition.empty() && guess.condition != optimizer) || is_answered(given, guess.key)) continue;
+    if ((!guess.condition.empty() && guess.condition != optimizer) || is_given_or_implied(given, guess.key))
+      continue;
     if (!is_taken(guess.key))
       changes.push_back(setting_with_value(resolved, guess.key) + " in place of " + guess.value);
     if (guess.key == "client.local_epochs" && resolved.integer("client.local_steps") > 0 &&

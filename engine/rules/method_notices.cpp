@@ -40,7 +40,7 @@ std::optional<std::string> too_sparse_setting(const Options& options) {
 }
 
 // Warns if a round has too few updates for a robust aggregator, or more bad ones than it is set to tolerate.
-void announce_aggregator(const Options& options) {
+void warn_of_weak_robust_aggregator(const Options& options) {
   const std::string& name = options.text("server.aggregator");
   const std::int64_t at_once =
       options.text("sync.mode") == "buffered" ? options.integer("sync.buffer") : cohort_size(options);
@@ -75,7 +75,7 @@ void announce_aggregator(const Options& options) {
 }
 
 // Warns if the cosine schedule was fixed for a shorter run, so that the last rounds have a rate of 0.
-void announce_cosine(const Options& options) {
+void warn_of_short_cosine_schedule(const Options& options) {
   if (options.text("client.lr_schedule") != "cosine" || options.real("client.lr_schedule.cosine.final") > 0)
     return;
   const std::int64_t last =
@@ -88,7 +88,7 @@ void announce_cosine(const Options& options) {
 
 // Warns if the default cohort.fraction, meant for hundreds of devices, picks only one site per round. Each
 // round would then undo what the other sites have taught the model.
-void announce_cohort(const Options& options) {
+void warn_of_single_site_cohort(const Options& options) {
   const std::int64_t clients = options.integer("data.clients");
   if (clients < 2 || cohort_size(options) > 1 || options.given("cohort.fraction") ||
       options.changed("cohort.size") || !in_lockstep(options) || !has_parameter_server(options))
@@ -149,7 +149,7 @@ std::optional<std::string> excessive_loss(const Options& options, const Measures
 std::string percent_text(double share) { return shortest(std::round(share * 1000) / 10) + '%'; }
 
 // Warns if resetting optimizers each round, which suits rare turns of many steps, loses this run's momentum.
-void announce_reset_optimizers(const Options& options) {
+void warn_of_optimizer_resets(const Options& options) {
   if (options.given("client.optimizer_state") || !has_momentum(options) || keeps_momentum(options)) return;
   if (is_added(options, "algorithm.name")) return;
   const bool is_split = !options.text("split.cut").empty(), is_bsp = in_lockstep(options);
@@ -159,12 +159,12 @@ void announce_reset_optimizers(const Options& options) {
                         (is_bsp || options.integer("pipeline.stages") == 1);
   const std::string start =
       "client.optimizer_state: not set, so momentum and Adam's moments begin at zero in each round, ";
-  if (is_one_step(options) && options.text("client.optimizer") == "sgd" &&
+  if (is_update_one_step(options) && options.text("client.optimizer") == "sgd" &&
       asks_for_momentum_correction(options))
     return log_warning(setting_with_value(options, "client.momentum") + ": not used, since " +
                        setting_with_value(options, "compression.momentum") +
                        " takes its place in rounds of one step");
-  if (is_one_step(options))
+  if (is_update_one_step(options))
     return log_warning(start + "which has only one step; give " +
                        (may_keep ? "keep or reset" : "more client.local_steps, or reset"));
   const bool is_like_one_process =
@@ -173,7 +173,7 @@ void announce_reset_optimizers(const Options& options) {
     log_warning(start + "unlike in one process; give keep or reset");
 }
 
-void announce_advice_to_loop(const Options& options) {
+void warn_of_settings_left_to_loop(const Options& options) {
   if (!is_added(options, "algorithm.name")) return;
   for (const char* key :
        {"client.optimizer", "client.momentum", "client.weight_decay", "client.clip_gradients",
@@ -185,7 +185,7 @@ void announce_advice_to_loop(const Options& options) {
 }
 
 // Warns of given settings that have no effect. Values other than their defaults were refused earlier.
-void announce_unused_defaults(const Options& options) {
+void warn_of_ineffective_settings(const Options& options) {
   for (const std::string& line : unused_setting_warnings(options)) log_warning(line);
   if (options.changed("cohort.size") && options.chosen("cohort.fraction") &&
       options.real("cohort.fraction") < 1)
@@ -196,15 +196,16 @@ void announce_unused_defaults(const Options& options) {
                 setting_with_value(options, "algorithm.name") + " finds its own steps");
 }
 
-void announce_wait(const Options& options) {
+void warn_that_wait_skips_lost_sites(const Options& options) {
   if (options.given("cohort.wait_s") && options.real("cohort.wait_s") > 0 &&
-      !options.given("cohort.wait_for") && options.integer("data.clients") > 1 && needs_each_site(options))
+      !options.given("cohort.wait_for") && options.integer("data.clients") > 1 &&
+      waits_for_lost_sites(options))
     log_warning(setting_with_value(options, "cohort.wait_s") +
                 ": the run goes on without a lost site while another is left; to wait for every site, add "
                 "cohort.wait_for = each");
 }
 
-void announce_unconverged(const Options& options, const RunSummary& summary) {
+void warn_of_unconverged_search(const Options& options, const RunSummary& summary) {
   if (!has_line_search(options) || summary.stopped_by == name_of(SearchEnd::converged)) return;
   log_warning(options.text("algorithm.name") + " has not converged on all clients' data (stopped_by = " +
               summary.stopped_by + "), so the model may differ from that of the pooled rows");
@@ -231,13 +232,13 @@ void announce_choices(const Options& options) {
       options.integer("pipeline.stages") == 1)
     log_warning(setting_with_value(options, "server.weighting") +
                 ": not used, since sync_sgd weights all examples alike");
-  announce_unused_defaults(options);
-  announce_reset_optimizers(options);
-  announce_advice_to_loop(options);
-  announce_cohort(options);
-  announce_wait(options);
-  announce_aggregator(options);
-  announce_cosine(options);
+  warn_of_ineffective_settings(options);
+  warn_of_optimizer_resets(options);
+  warn_of_settings_left_to_loop(options);
+  warn_of_single_site_cohort(options);
+  warn_that_wait_skips_lost_sites(options);
+  warn_of_weak_robust_aggregator(options);
+  warn_of_short_cosine_schedule(options);
   announce_compression(options);
   announce_pruning(options);
   announce_secure_sum(options);
@@ -247,14 +248,14 @@ void announce_single_batches(Options options, double examples_a_client) {
   const bool is_one_batch =
       examples_a_client > 0 && examples_a_client <= static_cast<double>(options.integer("client.batch_size"));
   const bool has_lots = is_private_run(options) && !is_momentum_secret(options);
-  if (!is_one_batch || has_lots || is_one_step(options)) return;
+  if (!is_one_batch || has_lots || is_update_one_step(options)) return;
   options.set("client.batch_size", "0");
-  if (is_one_step(options)) announce_reset_optimizers(options);
+  if (is_update_one_step(options)) warn_of_optimizer_resets(options);
 }
 
 void announce_outcome(const Options& options, const RunSummary& summary, std::int64_t classes) {
   if (summary.rounds == 0 || summary.stopped_by == "signal") return;
-  announce_unconverged(options, summary);
+  warn_of_unconverged_search(options, summary);
   if (!summary.final_test_accuracy) return;
   const Measures measures = measures_of(summary);
   std::vector<std::string> keys = suspect_settings(options, summary.rounds);

@@ -14,14 +14,14 @@ namespace gossamer {
 void announce_choices(const Options& options);
 
 // Logs the given settings of simulated devices and links, which have no effect in a real run.
-void announce_real_devices(const Options& options);
+void announce_ignored_device_settings(const Options& options);
 
 // Warns if a run has ended no better than guessing among `classes` classes, or than always predicting the
 // commonest class or the mean, and names the likely settings. Also warns if a line search has not converged.
 void announce_outcome(const Options& options, const RunSummary& summary, std::int64_t classes);
 
 // Returns whether an update is one step of the client's optimizer, whatever the client's data.
-bool is_one_step(const Options& options);
+bool is_update_one_step(const Options& options);
 // Returns whether the user's settings ask the compressor of updates for momentum correction.
 bool asks_for_momentum_correction(const Options& options);
 // Returns whether gossip peers mix their models with topology.gossip.consensus_step.
@@ -33,11 +33,12 @@ void announce_single_batches(Options options, double examples_a_client);
 // Warns if compression will not do what its name promises with the rest of a resolved configuration.
 void announce_compression(const Options& options);
 // Warns if compression.up compresses no tensor of this model.
-void announce_uncompressed(const Options& options, const ParameterLayout& layout, bool has_own_loop = false);
+void warn_if_nothing_is_compressed(const Options& options, const ParameterLayout& layout,
+                                   bool has_own_loop = false);
 // Warns if the pruning schedule ends after the run.
 void announce_pruning(const Options& options);
 // Warns if the run has ended early, before pruning.sparsity was reached.
-void announce_unpruned(const Options& options, const RunSummary& summary);
+void warn_of_unfinished_pruning(const Options& options, const RunSummary& summary);
 
 // Returns whether the model has batch norm that is not frozen.
 bool has_running_statistics(const ParameterLayout& layout);

@@ -13,7 +13,7 @@
 namespace gossamer {
 namespace {
 
-void announce_shares(const Options& options) {
+void announce_noise_shares(const Options& options) {
   const NoiseShares shares = noise_shares(options);
   const double excess = std::sqrt(static_cast<double>(shares.most_clients) / shares.honest);
   log_info("distributed noise: the shares of " + std::to_string(shares.honest) +
@@ -52,7 +52,7 @@ void announce_privacy(const Options& options, const ParameterLayout& layout, std
                 std::to_string(records) + (plan.placement == Placement::example ? " examples" : " clients") +
                 ", so that publishing one of them whole would count as private; give less");
   if (plan.noise_multiplier == 0) log_warning("privacy.noise_multiplier = 0: no noise, so no privacy");
-  if (plan.placement == Placement::distributed && plan.noise_multiplier > 0) announce_shares(options);
+  if (plan.placement == Placement::distributed && plan.noise_multiplier > 0) announce_noise_shares(options);
   for (const auto& [name, line] : privacy_limits(options)) {
     // These limits are only notes: every private run or loop has them, and no setting changes that.
     (name == "records" || name.starts_with("loop_") ? log_info : log_warning)(line);

@@ -13,7 +13,7 @@ namespace gossamer {
 namespace {
 
 // Returns the number of clients in one secure sum; in a tree, that of the last aggregator.
-std::size_t summed_clients(const Options& options) {
+std::size_t clients_per_secure_sum(const Options& options) {
   const auto tree = topologies().make(options)->tree_plan(options.integer("data.clients"));
   return static_cast<std::size_t>(cohort_size(
       tree ? options_of_node(options, *tree, tree->aggregator(tree->aggregators() - 1)) : options));
@@ -47,7 +47,7 @@ std::string trust_assumptions_text(const secure_sum::Settings& settings) {
 void announce_secure_sum(const Options& options) {
   const auto settings = secure_sum::settings_of(options);
   if (!settings) return;
-  const std::size_t clients = summed_clients(options);
+  const std::size_t clients = clients_per_secure_sum(options);
   const std::uint32_t lost = settings->lost_of(clients);
   log_info("secure aggregation (" + options.text("privacy.secure_aggregation") + "): sums of " +
            std::to_string(clients) + " clients, of which " + std::to_string(lost) + " may be lost and " +

@@ -30,7 +30,7 @@ bool is_of_chosen_method(const Options& options, const OptionSpec& spec) {
 }
 
 // Returns whether the site has left this setting to be derived, so that it takes the server's value.
-bool is_left_open(const Options& given, const OptionSpec& spec, const std::string& theirs) {
+bool is_left_to_server(const Options& given, const OptionSpec& spec, const std::string& theirs) {
   constexpr auto kWorkedOut = std::to_array<std::string_view>(
       {"client.lr_schedule.cosine.rounds", "data.classes", "data.columns", "data.fill", "data.split",
        "privacy.lot_size", "privacy.sampling_rate", "pruning.end_round", "pruning.start_round",
@@ -158,7 +158,7 @@ Options adopt_run_settings(const Options& of_site, const RunDescription& run) {
   Options given = of_site;
   if (const auto topology = run.keys.find("topology.name");
       topology != run.keys.end() && topology->second == "gossip")
-    compress_models_for_updates(given);  // as the server did with its settings
+    move_compression_up_to_down(given);  // as the server did with its settings
   Options adopted = given;
   Contradictions contradictions;
   // The site's own schema decides what is adopted, whatever else the server has sent.
@@ -166,8 +166,9 @@ Options adopt_run_settings(const Options& of_site, const RunDescription& run) {
     const auto theirs = run.keys.find(spec.key);
     const Scope scope = scope_of(spec);
     if (theirs == run.keys.end() || scope == Scope::site) continue;
-    if (!is_left_open(given, spec, theirs->second) || names_file(spec.key, theirs->second)) {
-      // The site's data completes data.columns and data.classes, so check_agreement() compares them later.
+    if (!is_left_to_server(given, spec, theirs->second) || names_file(spec.key, theirs->second)) {
+      // The site's data completes data.columns and data.classes, so check_site_matches_server() compares them
+      // later.
       if (scope == Scope::shared && spec.key != "data.columns" && spec.key != "data.classes")
         contradictions.compare(given, spec.key, theirs->second);
       continue;
@@ -188,7 +189,8 @@ Options adopt_run_settings(const Options& of_site, const RunDescription& run) {
   return adopted;
 }
 
-void check_agreement(const Options& options, const ParameterLayout& layout, const RunDescription& run) {
+void check_site_matches_server(const Options& options, const ParameterLayout& layout,
+                               const RunDescription& run) {
   Contradictions contradictions;
   std::vector<std::string> not_sent;
   for (const OptionSpec& spec : options.schema().specs()) {

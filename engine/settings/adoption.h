@@ -13,7 +13,7 @@
 //   const auto run = fetch_run_description(given, stop_requested);
 //   Options options = adopt_run_settings(given, *run);
 //   resolve(options, RunsIn::zmq);
-//   check_agreement(options, layout, *run);
+//   check_site_matches_server(options, layout, *run);
 //   log_info(accepted_guarantee(options));  // engine/site/site_privacy.h
 namespace gossamer {
 
@@ -35,6 +35,7 @@ Options adopt_run_settings(const Options& of_site, const RunDescription& run);
 
 // Throws ConfigError that names the setting or tensor in which a resolved site differs from the server. On
 // success agreed_digest(options) is run.digest. The server checks frozen values itself, in the hello.
-void check_agreement(const Options& options, const ParameterLayout& layout, const RunDescription& run);
+void check_site_matches_server(const Options& options, const ParameterLayout& layout,
+                               const RunDescription& run);
 
 }  // namespace gossamer

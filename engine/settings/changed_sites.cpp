@@ -21,7 +21,7 @@ bool can_regroup_peers(const Options& options) {
 
 }  // namespace
 
-void follow_change_of_clients(Options& options, RunsIn place) {
+void allow_changed_client_count(Options& options, RunsIn place) {
   options.set("data.first_clients", "0");
   const bool has_sites = options.flag("data.own") && place == RunsIn::zmq && !has_pooled_data(options);
   if (!has_sites && !can_regroup_peers(options)) return;
@@ -37,7 +37,7 @@ void follow_change_of_clients(Options& options, RunsIn place) {
       {"privacy.placement", {"none", "example", "client"}},
       {"algorithm.name", {"fedavg", "fedprox", "fednova"}},
       {"topology.name", {"parameter_server"}},
-      {"sync.mode", with_modes_of_their_kinds({"bsp"})},
+      {"sync.mode", with_similar_added_modes({"bsp"})},
       {"cohort.sampler", {"uniform", "poisson"}},
       {"server.shards", {"1"}}};
   for (const auto& [key, values] : independent) {

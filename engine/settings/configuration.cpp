@@ -78,7 +78,7 @@ void check_optimizers(const Options& options) {
 
 // Sets the default client.lr of adaptive optimizers. Their steps have the length of that rate however small
 // the gradients are, so SGD's rate would ruin a model.
-void set_client_rate(Options& options) {
+void set_adaptive_client_lr(Options& options) {
   const std::string& optimizer = options.text("client.optimizer");
   if (optimizer == "adagrad") options.set_default("client.lr", "0.01");
   if (optimizer == "adadelta") options.set_default("client.lr", "1");
@@ -89,9 +89,9 @@ void set_client_rate(Options& options) {
 
 // Keeps a peer's optimizer state if a round is one step, which would otherwise have no momentum. A server's
 // clients are exempt, since they may take part too rarely.
-void set_optimizer_state(Options& options) {
+void keep_peer_optimizer_state(Options& options) {
   const char* const key = "client.optimizer_state";
-  if (!is_one_step(options) || !has_momentum(options) || keeps_momentum(options)) return;
+  if (!is_update_one_step(options) || !has_momentum(options) || keeps_momentum(options)) return;
   keep_stored_value(options, key);
   // Two momenta on top of each other diverge.
   if (options.text("client.optimizer") == "sgd" && asks_for_momentum_correction(options)) return;
@@ -104,12 +104,12 @@ void set_optimizer_state(Options& options) {
 }
 
 // If all clients train, shrinks the cohort so that the backup workers are among them.
-void leave_room_for_backups(Options& options) {
+void shrink_cohort_for_backups(Options& options) {
   const std::int64_t backups = options.integer("sync.backup_workers"),
                      clients = options.integer("data.clients");
   if (backups > 0 && backups < clients && options.changed("cohort.fraction") &&
       options.real("cohort.fraction") == 1 && options.integer("cohort.size") == 0 &&
-      has_parameter_server(options) && !is_pipelined(options) && !needs_every_update(options))
+      has_parameter_server(options) && !is_pipelined(options) && !states_need_every_update(options))
     options.set("cohort.size", std::to_string(clients - backups));
 }
 
@@ -139,15 +139,15 @@ AlgorithmTraits apply_presets(Options& options) {
   set_pipeline_defaults(options);
   derive_stage_count(options);
   const AlgorithmRules& algorithm = rules_of_algorithm(options);
-  set_client_rate(options);
+  set_adaptive_client_lr(options);
   algorithm.preset(options);
-  set_optimizer_state(options);
-  leave_room_for_backups(options);
+  keep_peer_optimizer_state(options);
+  shrink_cohort_for_backups(options);
   AlgorithmTraits traits = algorithm.traits;
   traits.client_state = trainer_keeps_state(options);
   options.preset("devices.partial_work", traits.keeps_partial_work ? "keep" : "drop",
                  setting_with_value(options, "algorithm.name"));
-  set_adaptive_rate(options, 1);
+  set_adaptive_server_lr(options, 1);
   if (is_gossip_run(options) && !in_lockstep(options))
     options.set_default("topology.gossip.method", "pairwise");
   return traits;
@@ -162,7 +162,8 @@ void check_added_loop(const Options& options) {
     check_feature(options, "foreign_loop_among_peers");
 }
 
-void check_all(Options& options, const AlgorithmTraits& traits, RunsIn place, double examples_a_client) {
+void check_all_settings(Options& options, const AlgorithmTraits& traits, RunsIn place,
+                        double examples_a_client) {
   options.check_methods();
   check_added_loop(options);
   if (is_pipelined(options))
@@ -181,7 +182,7 @@ void check_all(Options& options, const AlgorithmTraits& traits, RunsIn place, do
   check_personal_layers(options, rules_of_algorithm(options).traits);  // may set server.evaluate
   static_cast<void>(wanted_gpu(options));                              // refuses an invalid name
   const bool has_scale = stand_in_for_sites(options, place);
-  check_features(options, Checked::after_presets);
+  check_features(options, CheckTime::after_presets);
 
   check_pipeline(options);
   const auto topology = topologies().make(options);
@@ -190,7 +191,7 @@ void check_all(Options& options, const AlgorithmTraits& traits, RunsIn place, do
   check_secure_sum(options, traits, tree.get(), place);
   if (topology->kind() == TopologyKind::server) {
     check_aggregator(options, tree.get());
-    check_sync(options, traits, tree.get());
+    resolve_sync_mode(options, traits, tree.get());
   } else {
     check_peers(options, *topology);
   }
@@ -204,23 +205,24 @@ void check_all(Options& options, const AlgorithmTraits& traits, RunsIn place, do
   if (!has_scale) check_scaling(options);
   check_privacy(options, tree.get(), examples_a_client);
   check_min_peers(options, traits, place);
-  check_private_states(options, place);
+  check_noiseless_client_states(options, place);
   static_cast<void>(cohort_samplers().make(options));  // validates its settings, and reads privacy.*
   check_noiseless_statistics(options, place);
   check_pruning(options);
   check_quantization(options);
   check_attack(options, traits, place);
   check_energy(options, place);
-  check_links(options, *topology, place);
-  if (place == RunsIn::simulation || place == RunsIn::mpi) follow_change_of_clients(options, place);
-  refuse_if(needs_every_update(options) && options.real("cohort.deadline_s") > 0, options,
-            "cohort.deadline_s",
-            key_of_client_state(options) + " needs every client in every round; leave the deadline out");
+  resolve_site_links(options, *topology, place);
+  if (place == RunsIn::simulation || place == RunsIn::mpi) allow_changed_client_count(options, place);
+  refuse_if(
+      states_need_every_update(options) && options.real("cohort.deadline_s") > 0, options,
+      "cohort.deadline_s",
+      setting_causing_client_state(options) + " needs every client in every round; leave the deadline out");
   // A client without a module keeps the checksum that it has adopted from its server.
   if (place != RunsIn::zmq || !options.text("model.file").empty()) options.set("model.file_checksum", "");
 }
 
-std::string with_up_for_down(std::string text) {
+std::string rename_compression_down_to_up(std::string text) {
   constexpr std::string_view kDown = "compression.down";
   for (std::size_t at = text.find(kDown); at != std::string::npos; at = text.find(kDown, at + 1)) {
     if (text[at + kDown.size()] != '_') text.replace(at, kDown.size(), "compression.up");
@@ -230,18 +232,18 @@ std::string with_up_for_down(std::string text) {
 
 void resolve_without_guesses(Options& options, RunsIn place, double examples_a_client) {
   check_given_settings(options, place);
-  check_features(options, Checked::before_presets);
+  check_features(options, CheckTime::before_presets);
   const AlgorithmTraits traits = apply_presets(options);
   if (!is_gossip_run(options) || !has_update_compressor(options))
-    return check_all(options, traits, place, examples_a_client);
+    return check_all_settings(options, traits, place, examples_a_client);
   check_feature(options, "gossip_with_compressed_updates");
-  compress_models_for_updates(options);
+  move_compression_up_to_down(options);
   try {
-    check_all(options, traits, place, examples_a_client);
+    check_all_settings(options, traits, place, examples_a_client);
   } catch (const ConfigError& error) {  // name compression.up, which the user gave
     const Failure failure = failure_of(error);
-    throw Coded(ConfigError(with_up_for_down(error.what())),
-                {failure.code, with_up_for_down(failure.subject)});
+    throw Coded(ConfigError(rename_compression_down_to_up(error.what())),
+                {failure.code, rename_compression_down_to_up(failure.subject)});
   }
 }
 

@@ -11,18 +11,19 @@
 
 namespace gossamer {
 
-std::optional<ForeignUse> foreign_use(const OptionSchema& schema, const OptionSpec& spec) {
-  if (spec.is_in_any(Mode::built_in)) return ForeignUse::built_in;
-  if (spec.is_in_any(Mode::advice)) return ForeignUse::advice;
+std::optional<EffectInForeignLoop> effect_in_foreign_loop(const OptionSchema& schema,
+                                                          const OptionSpec& spec) {
+  if (spec.is_in_any(Mode::built_in)) return EffectInForeignLoop::built_in;
+  if (spec.is_in_any(Mode::advice)) return EffectInForeignLoop::advice;
   for (const Feature& feature : feature_table()) {
     if (!feature.name.starts_with("foreign_loop")) continue;
     for (const Requirement& requirement : feature.requirements) {
       if (!requirement.keys.empty() &&
           std::ranges::count(constrained_settings(requirement, schema), &spec) > 0)
-        return ForeignUse::limited;
+        return EffectInForeignLoop::limited;
     }
   }
-  return spec.is_in_any(Mode::loop) ? std::optional(ForeignUse::honoured) : std::nullopt;
+  return spec.is_in_any(Mode::loop) ? std::optional(EffectInForeignLoop::honoured) : std::nullopt;
 }
 
 void check_foreign_loop(const Options& options, ForeignLoop loop) {
@@ -60,10 +61,10 @@ void resolve_for_loop(Options& options, RunsIn place, bool evaluates) {
   }
   resolve(options, place);
   check_foreign_loop(options, loop);  // presets count too
-  list_loop_promises(options);
+  list_loop_privacy_assumptions(options);
 }
 
-void list_loop_promises(Options& options) {
+void list_loop_privacy_assumptions(Options& options) {
   for (const char* promise : kLoopPromises) set_not_covered(options, promise, has_example_noise(options));
 }
 

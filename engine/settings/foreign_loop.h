@@ -35,16 +35,16 @@ void resolve_for_loop(Options& options, RunsIn place, bool evaluates);
 std::vector<std::string> advisory_keys(const Options& options);
 
 // The effect of a setting in a run with a user's own loop.
-enum class ForeignUse : std::uint8_t {
+enum class EffectInForeignLoop : std::uint8_t {
   honoured,  // the engine applies it, whoever trains
   advice,    // the loop may follow it
   built_in,  // only for built-in models and data: a server refuses it, a client leaves it to other clients
   limited,   // some of its values are refused
 };
 // Returns a setting's effect, or nothing if it is unclassified and so refused unless it has its default.
-std::optional<ForeignUse> foreign_use(const OptionSchema& schema, const OptionSpec& spec);
+std::optional<EffectInForeignLoop> effect_in_foreign_loop(const OptionSchema& schema, const OptionSpec& spec);
 
 // Under DP-SGD, adds to privacy.not_covered the conditions that only the user's loop can ensure.
-void list_loop_promises(Options& options);
+void list_loop_privacy_assumptions(Options& options);
 
 }  // namespace gossamer

@@ -47,7 +47,7 @@ std::uint64_t max_payload_bytes(const RunSetup& setup) {
   const auto members =
       static_cast<std::uint64_t>(membership::min_peers(options) > 0 ? options.integer("data.clients") : 0);
   const std::uint64_t model = shown * sizeof(float) + floats / 4 + 16 * members + kSlack;
-  const ExampleFacts& facts = setup.examples;
+  const DatasetFacts& facts = setup.examples;
   const ParameterLayout& layout = *setup.initial->layout;
   return std::max({model, setup.least_payload_bytes,
                    most_answer_bytes(options, facts.scale_width, facts.classes),

@@ -65,7 +65,7 @@ void add_run_options(OptionSchema& schema) {
                  .in(Mode::common));
 }
 
-void add_place_options(OptionSchema& schema) {
+void add_process_options(OptionSchema& schema) {
   schema.add(
       integer_option("client.id", -1, "this client's id, 0 .. data.clients - 1; -1: assigned by the server")
           .at_least(-1)
@@ -146,7 +146,7 @@ void add_place_options(OptionSchema& schema) {
                  .in(Mode::common | Mode::peer));
 }
 
-void add_own_site_options(OptionSchema& schema) {
+void add_site_local_options(OptionSchema& schema) {
   const auto file = [&](const char* key, const char* help, Mode modes) {
     schema.add(text_option(key, "", help).local().path(FileUse::other).in(modes));
   };
@@ -256,11 +256,11 @@ void add_split_options(OptionSchema& schema) {
           .newer()
           .in(Mode::federated));
   schema.add(text_option("split.compression", "none", "the compression of activations")
-                 .one_of(cut_methods())
+                 .one_of(cut_compressor_names())
                  .newer()
                  .in(Mode::federated));
   schema.add(text_option("split.gradient_compression", "none", "the compression of their gradients")
-                 .one_of(cut_methods())
+                 .one_of(cut_compressor_names())
                  .newer()
                  .in(Mode::federated));
   schema.add(real_option("split.density", 0.1, "the share of the values that top_k sends")
@@ -318,8 +318,8 @@ std::shared_ptr<const OptionSchema> full_schema() {
   add_distillation_options(*schema);
   add_quantization_options(*schema);
   add_attack_options(*schema);
-  add_place_options(*schema);
-  add_own_site_options(*schema);
+  add_process_options(*schema);
+  add_site_local_options(*schema);
   add_methods(*schema, topologies().describe(), Mode::loop | Mode::pipeline | Mode::data_parallel);
   schema->add(integer_option("topology.min_peers", 0,
                              "ring and all_to_all over ZeroMQ: peers may fail and rejoin, and the run "

@@ -78,15 +78,16 @@ class Audit {
 
   void read(const std::string& file) {
     const std::size_t first = visits_.size();
-    const ReadRecord record = read_record(file, true, [&](const RecordLine& line, const std::string& hash) {
-      const std::string run = text_field(line, "run");
-      auto visit = std::ranges::find(std::span(visits_).subspan(first), run, &RecordedRun::run);
-      if (visit == std::span(visits_).subspan(first).end()) {
-        visits_.emplace_back().run = run;
-        return visits_.back().add(line, hash);
-      }
-      visit->add(line, hash);
-    });
+    const RecordVerification record =
+        read_record(file, true, [&](const RecordLine& line, const std::string& hash) {
+          const std::string run = text_field(line, "run");
+          auto visit = std::ranges::find(std::span(visits_).subspan(first), run, &RecordedRun::run);
+          if (visit == std::span(visits_).subspan(first).end()) {
+            visits_.emplace_back().run = run;
+            return visits_.back().add(line, hash);
+          }
+          visit->add(line, hash);
+        });
     if (visits_.size() == first && !record.faults.empty()) throw FileError(file + ": is not a site's record");
     if (visits_.size() == first) empty_.push_back(file);
     const std::string key = record.last ? secure_sum::hex_of(record.last->key) : "";
@@ -99,7 +100,7 @@ class Audit {
     for (const std::string& fault : record.faults) add_finding(file, fault);
   }
 
-  void compare_sites() {
+  void compare_models_of_sites() {
     std::map<std::pair<std::string, double>, const RecordedRun*> first;  // by run and round
     for (const RecordedRun& visit : visits_) {
       if (text_field(visit.joined, "sync") != "bsp") continue;
@@ -241,7 +242,7 @@ void audit_command(const SiteCommand& command) {
   }
   if (folders.size() + models.size() == command.words.size())
     throw ConfigError("audit: expected a site's record, such as site/record.jsonl");
-  audit.compare_sites();
+  audit.compare_models_of_sites();
   if (folders.empty())
     command.print("NOT CHECKED without the run's folder: whether a record's end is cut off");
   std::string run;

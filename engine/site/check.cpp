@@ -17,7 +17,7 @@ namespace {
 constexpr std::array kLinkSteps{"name",      "proxy",  "connection", "TLS",
                                 "WebSocket", "server", "server key", "admission"};
 
-void check_link(const Options& options, const SiteCommand& command) {
+void check_server_connection(const Options& options, const SiteCommand& command) {
   const ZmqClientSettings settings = client_settings(options, zmq_limits(options, kMaxTextBytes));
   const std::optional<LinkFailure> failure = try_link(settings);
   const std::string& address = settings.connect;
@@ -35,15 +35,15 @@ void check_link(const Options& options, const SiteCommand& command) {
   }
 }
 
-TriedSite try_loop_site(const Options& given, const RunDescription& run) {
-  const Options options = resolved_for_joining(adopt_run_settings(given, run), run, /*evaluates=*/true);
+TrialSiteSetup try_site_with_own_loop(const Options& given, const RunDescription& run) {
+  const Options options = resolve_joining_options(adopt_run_settings(given, run), run, /*evaluates=*/true);
   return {options, {configured_columns(options)}};
 }
 
 // Prints warnings about the site's table. Fails for grave ones, or for any if the server may not be told.
-void check_doubts(const TriedSite& site, const SiteCommand& command) {
+void check_table_doubts(const TrialSiteSetup& site, const SiteCommand& command) {
   std::vector<std::string> failures;
-  for (const Doubt& doubt : site.data.doubts) {
+  for (const TableDoubt& doubt : site.data.doubts) {
     if (doubt.is_grave || !may_report_doubts(site.options)) {
       failures.push_back(doubt.text);
     } else {
@@ -65,11 +65,11 @@ auto run_named_step(const std::string& name, const Step& step) {
 
 }  // namespace
 
-void check_command(const SiteCommand& command, const TrySite& try_site) {
+void check_command(const SiteCommand& command, const TrySiteSetup& try_site) {
   Options given = command.options;
   if (!command.words.empty()) given.set("server.connect", command.words.front());
   SitePolicy::of(given).check_server(given);
-  check_link(given, command);
+  check_server_connection(given, command);
 
   const auto run = run_named_step("run", [&] { return fetch_run_description(given, [] { return false; }); });
   if (!run) throw ConfigError(std::string("run: ") + kNoDescription);
@@ -78,12 +78,12 @@ void check_command(const SiteCommand& command, const TrySite& try_site) {
   Site rules = run_named_step("policy", [&] { return Site(given, Site::Use::trial); });
   run_named_step("policy", [&] { rules.check_description(*run); });
   const bool is_loop = !try_site || run->tensors_only;
-  TriedSite site =
-      run_named_step("data", [&] { return is_loop ? try_loop_site(given, *run) : try_site(given, *run); });
+  TrialSiteSetup site = run_named_step(
+      "data", [&] { return is_loop ? try_site_with_own_loop(given, *run) : try_site(given, *run); });
   command.print(is_loop ? "data: not tried, since your loop reads it" : "data: ok");
   run_named_step("policy", [&] { rules.admit(site.options, *run, site.data); });
   if (given.changed("site.policy") || given.changed("site.record")) command.print("policy: ok");
-  check_doubts(site, command);
+  check_table_doubts(site, command);
 }
 
 }  // namespace gossamer

@@ -2,7 +2,7 @@
 
 namespace gossamer {
 
-void run_site_command(const std::string& name, const SiteCommand& command, const TrySite& try_site) {
+void run_site_command(const std::string& name, const SiteCommand& command, const TrySiteSetup& try_site) {
   const std::size_t words = command.words.size();
   if (name == "check" && words <= 1) return check_command(command, try_site);
   if (name == "enrol" && words == 1) return enrol_command(command);

@@ -19,20 +19,20 @@ struct SiteCommand {
 };
 
 // The settings and data with which a site would take part in a run, as `gossamer check` finds them.
-struct TriedSite {
+struct TrialSiteSetup {
   Options options;  // resolved
   SiteData data;
 };
 // Sets a site up without joining the run, and throws if that fails. Empty for a site with its own loop.
-using TrySite = std::function<TriedSite(const Options& given, const RunDescription& run)>;
+using TrySiteSetup = std::function<TrialSiteSetup(const Options& given, const RunDescription& run)>;
 
-void check_command(const SiteCommand& command, const TrySite& try_site);  // [ADDRESS]
-void enrol_command(const SiteCommand& command);                           // DIR
-void admit_command(const SiteCommand& command);                           // DIR [LINE]...
-void revoke_command(const SiteCommand& command);                          // DIR K...
-void audit_command(const SiteCommand& command);                           // FILE...
+void check_command(const SiteCommand& command, const TrySiteSetup& try_site);  // [ADDRESS]
+void enrol_command(const SiteCommand& command);                                // DIR
+void admit_command(const SiteCommand& command);                                // DIR [LINE]...
+void revoke_command(const SiteCommand& command);                               // DIR K...
+void audit_command(const SiteCommand& command);                                // FILE...
 
 // Runs one of the five commands above by its name.
-void run_site_command(const std::string& name, const SiteCommand& command, const TrySite& try_site);
+void run_site_command(const std::string& name, const SiteCommand& command, const TrySiteSetup& try_site);
 
 }  // namespace gossamer

@@ -113,7 +113,7 @@ void list_sites(const KeyFolder& folder, const SiteCommand& command) {
                   ", and start the server and all sites again");
 }
 
-Options with_earlier_settings(const Options& given, const fs::path& file) {
+Options with_settings_from_file(const Options& given, const fs::path& file) {
   Options all = given;
   for (const IniEntry& entry : fs::exists(file) ? read_ini(file.string()) : std::vector<IniEntry>()) {
     if (entry.key == "client.id" && given.given(entry.key) && given.raw(entry.key) != entry.value)
@@ -126,7 +126,7 @@ Options with_earlier_settings(const Options& given, const fs::path& file) {
 
 // Refuses to replace the site's copy of the server's key if the policy names that file, since the policy
 // would then silently permit the new key.
-void check_permitted_key(const Options& site, const fs::path& copy, const std::string& key) {
+void refuse_replacing_permitted_key(const Options& site, const fs::path& copy, const std::string& key) {
   const fs::path policy = site.text("site.policy");
   if (!fs::exists(policy) || !fs::exists(copy) || read_public_key(copy) == key) return;
   for (const std::string& entry : SitePolicy::of(site).servers.value_or(std::vector<std::string>())) {
@@ -165,7 +165,7 @@ std::string settings_of_site(Options site, const KeyFolder& folder, ClientId cli
 
 void enrol_command(const SiteCommand& command) {
   const fs::path top = command.words.front(), settings = top / "site.ini";
-  const Options given = with_earlier_settings(command.options, settings);
+  const Options given = with_settings_from_file(command.options, settings);
   const ClientId client = given.integer("client.id");
   if (client < 0 || !given.given("server.connect") || !given.given("security.server_key"))
     throw ConfigError(
@@ -179,8 +179,8 @@ void enrol_command(const SiteCommand& command) {
     throw ConfigError("security.server_key = " + file + ": that is a secret key; expected server.pub");
   const std::string server_key = public_key_of_server(given);
   const KeyFolder folder(top);
-  check_permitted_key(given, folder.server_public(), server_key);
-  const std::string policy = SitePolicy::first_text(given);
+  refuse_replacing_permitted_key(given, folder.server_public(), server_key);
+  const std::string policy = SitePolicy::initial_file_text(given);
   Enrolment site{client};
   site.signing = secure_sum::key_of_hex(make_site_key(folder, client).substr(std::to_string(client).size()))
                      .value_or(secure_sum::PublicKey{});

@@ -7,7 +7,7 @@
 
 namespace gossamer {
 
-void check_joining(const Options& options, bool evaluates) {
+void check_joining_options(const Options& options, bool evaluates) {
   check_foreign_loop(options, {.side = ForeignLoop::Side::client, .evaluates = evaluates});
   if (const std::string& out = options.text("model.out"); !out.empty())
     throw ConfigError("model.out = " + out + ": the loop loads the final model at the end; leave it out");
@@ -23,16 +23,16 @@ void check_joining(const Options& options, bool evaluates) {
     throw ConfigError("client.id = -1: client.state_dir keeps the state under a client's id; give one");
 }
 
-Options resolved_for_joining(Options options, const RunDescription& run, bool evaluates) {
-  check_joining(options, evaluates);
+Options resolve_joining_options(Options options, const RunDescription& run, bool evaluates) {
+  check_joining_options(options, evaluates);
   if (has_example_noise(options) && !run.tensors_only)
     throw ConfigError(
         "privacy.placement = example: this server's guarantee is for Gossamer's own training loop; other "
         "loops need gossamer.serve(), gossamer_serve() or server.tensors_only = true");
   resolve(options, RunsIn::zmq);
-  check_joining(options, evaluates);  // presets count too
-  check_agreement(options, ParameterLayout(run.tensors), run);
-  list_loop_promises(options);
+  check_joining_options(options, evaluates);  // presets count too
+  check_site_matches_server(options, ParameterLayout(run.tensors), run);
+  list_loop_privacy_assumptions(options);
   return options;
 }
 

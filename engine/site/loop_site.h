@@ -6,9 +6,9 @@
 // Checks the settings of a site that has its own training loop. Throws ConfigError.
 namespace gossamer {
 
-void check_joining(const Options& options, bool evaluates);
+void check_joining_options(const Options& options, bool evaluates);
 // Resolves and checks such a site's `options`, which adopt_run_settings() has made from `run`. Throws
 // ConfigError.
-Options resolved_for_joining(Options options, const RunDescription& run, bool evaluates);
+Options resolve_joining_options(Options options, const RunDescription& run, bool evaluates);
 
 }  // namespace gossamer

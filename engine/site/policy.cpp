@@ -50,7 +50,7 @@ std::uint64_t planned_updates(const Options& run) {
 }
 
 void check_budget(const SitePolicy& policy, const Options& run, const std::string& id,
-                  const Spending& spent) {
+                  const PrivacySpending& spent) {
   const RecordLine noise = site_noise_record(run);
   if (text_field(noise, "protects") != policy.protects)
     throw PolicyRefusal("epsilon",
@@ -111,7 +111,7 @@ SitePolicy SitePolicy::of(const Options& site) {
           .protects = rules.text("protects")};
 }
 
-std::string SitePolicy::first_text(const Options& site) {
+std::string SitePolicy::initial_file_text(const Options& site) {
   Options rules(policy_schema());
   rules.set_default("servers", public_key_of_server(site));
   const bool has_record = !site.given("site.record") || site.changed("site.record");
@@ -152,7 +152,7 @@ void SitePolicy::check_columns(const UsedColumns& used) const {
 }
 
 void SitePolicy::check_run(const Options& run, const std::string& id, const UsedColumns& used,
-                           const Spending& spent) const {
+                           const PrivacySpending& spent) const {
   check_columns(used);
   if (questions && questions->empty() && strategy_has(run, "questions"))
     throw PolicyRefusal("questions", "it allows none");

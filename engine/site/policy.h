@@ -42,13 +42,13 @@ struct SitePolicy {
   // Reads the file site.policy, if that is set. Throws ConfigError.
   static SitePolicy of(const Options& site);
   // Returns the policy file of a new site. All rules are commented out, except its privacy.target_epsilon.
-  static std::string first_text(const Options& site);
+  static std::string initial_file_text(const Options& site);
 
   // These throw PolicyRefusal. `run` must be resolved. `id` is its id in the record that `spent` has read.
   void check_server(const Options& site) const;
   void check_columns(const UsedColumns& used) const;
   void check_run(const Options& run, const std::string& id, const UsedColumns& used,
-                 const Spending& spent) const;
+                 const PrivacySpending& spent) const;
 
   std::optional<std::vector<std::string>> servers, columns, questions;
   std::int64_t least_cohort = 0;

@@ -76,11 +76,11 @@ std::uint64_t read_json_lines(
   return bytes;
 }
 
-ReadRecord read_record(const std::filesystem::path& file, bool checks_each_signature,
-                       const std::function<void(const RecordLine&, const std::string& hash)>& use) {
+RecordVerification read_record(const std::filesystem::path& file, bool checks_each_signature,
+                               const std::function<void(const RecordLine&, const std::string& hash)>& use) {
   constexpr std::size_t kMostFaults = 20;
   secure_sum::start_crypto();
-  ReadRecord record;
+  RecordVerification record;
   std::optional<secure_sum::PublicKey> key;
   bool follows_fault = false;
   record.whole_bytes =
@@ -104,11 +104,11 @@ ReadRecord read_record(const std::filesystem::path& file, bool checks_each_signa
   return record;
 }
 
-ReadRecord read_own_record(const std::filesystem::path& file, const std::filesystem::path& key_file,
-                           const std::function<void(const RecordLine&)>& follow) {
+RecordVerification read_own_record(const std::filesystem::path& file, const std::filesystem::path& key_file,
+                                   const std::function<void(const RecordLine&)>& follow) {
   const secure_sum::SigningKey key(secure_sum::read_secret_file(key_file));
   if (!std::filesystem::exists(file)) return {};
-  ReadRecord record =
+  RecordVerification record =
       read_record(file, false, [&](const RecordLine& line, const std::string&) { follow(line); });
   if (!record.faults.empty())
     throw FileError(file.string() + ": " + record.faults.front() + "; restore the record, or name a new one");
@@ -129,7 +129,7 @@ RecordWriter::RecordWriter(const std::filesystem::path& file, const std::filesys
   if (flock(lock_.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
     throw ConfigError("site.record = " + file.string() +
                       ": another process writes this record; end it first");
-  const ReadRecord record = read_own_record(file, key_file, follow_);
+  const RecordVerification record = read_own_record(file, key_file, follow_);
   if (!record.last) return;
   last_ = *record.last;
   // Drop an incomplete last line. Its frame was never sent, since a frame is recorded first.
@@ -142,14 +142,14 @@ RecordWriter::RecordWriter(const std::filesystem::path& file, const std::filesys
 // Unlocks explicitly, since a forked child would keep the lock after close().
 RecordWriter::~RecordWriter() { flock(lock_.get(), LOCK_UN); }
 
-void RecordWriter::require_whole() const {
+void RecordWriter::require_all_lines_written() const {
   if (!file_) throw FileError("site.record: a line could not be written; start the site again");
   if (!std::filesystem::exists(path_))
     throw FileError(path_.string() + ": was moved or deleted; restore the record");
 }
 
 void RecordWriter::append(const RecordLine& fields) {
-  require_whole();
+  require_all_lines_written();
   std::string time = timestamp();
   time.pop_back();
   RecordLine line{{"time", time}};

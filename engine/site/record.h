@@ -35,20 +35,20 @@ std::uint64_t read_json_lines(
     const std::filesystem::path& file,
     const std::function<void(std::size_t, const RecordLine&, std::string_view)>& use);
 
-struct ReadRecord {
+struct RecordVerification {
   std::vector<std::string> faults;  // messages such as "line 7: ..."
   std::optional<SignedHash> last;
   std::uint64_t whole_bytes = 0;
 };
 // Verifies a record, and calls `use` with each line and its hash. The last signature covers all lines, but
 // only checking each signature tells which line was changed. Throws FileError.
-ReadRecord read_record(const std::filesystem::path& file, bool checks_each_signature,
-                       const std::function<void(const RecordLine&, const std::string& hash)>& use);
+RecordVerification read_record(const std::filesystem::path& file, bool checks_each_signature,
+                               const std::function<void(const RecordLine&, const std::string& hash)>& use);
 
 // Reads the record that a site continues, which may be missing. Throws FileError if it is damaged or signed
 // with another key.
-ReadRecord read_own_record(const std::filesystem::path& file, const std::filesystem::path& key_file,
-                           const std::function<void(const RecordLine&)>& follow);
+RecordVerification read_own_record(const std::filesystem::path& file, const std::filesystem::path& key_file,
+                                   const std::function<void(const RecordLine&)>& follow);
 
 // Appends to a record, and locks it against other processes.
 class RecordWriter {
@@ -61,10 +61,11 @@ class RecordWriter {
   RecordWriter(const RecordWriter&) = delete;
   RecordWriter& operator=(const RecordWriter&) = delete;
 
-  // Appends a line with `fields` and the time, and syncs it. Throws RunError, and like require_whole().
+  // Appends a line with `fields` and the time, and syncs it. Throws RunError, and like
+  // require_all_lines_written().
   void append(const RecordLine& fields);
   // Throws FileError if a line could not be written, or the file is gone.
-  void require_whole() const;
+  void require_all_lines_written() const;
   const SignedHash& last() const noexcept { return last_; }
 
  private:

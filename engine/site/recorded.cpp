@@ -16,7 +16,7 @@
 namespace gossamer {
 namespace {
 
-std::string kind_in_record(const FrameHeader& header) {
+std::string frame_kind_name(const FrameHeader& header) {
   if (header.type == FrameType::hello) return "hello";
   if (header.type == FrameType::leave) return "leave";
   if (header.type != FrameType::update) return "signal";
@@ -84,7 +84,7 @@ class Site::Recorded final : public ForwardingTransport {
                             task == WorkTerms::kQuestion ? first_string_in(frame.payload) : ""});
       if (requests_.size() > kKeptRequests) requests_.pop_back();
       // Check the budget before the training, and not inside the call that submits the update.
-      if (task == WorkTerms::kTrain && header.round != last_update_.first) require_budget();
+      if (task == WorkTerms::kTrain && header.round != last_update_.first) require_privacy_budget();
     } else if (header.type == FrameType::state && !is_first_layers(header)) {
       append(header, {{"kind", "final model"},
                       {"model", hash_of_final_model(frame, site_.tensors_, site_.has_narrow_models_)}});
@@ -103,7 +103,7 @@ class Site::Recorded final : public ForwardingTransport {
 
   Result<std::monostate> send_frame(Rank to, const Frame& frame) override {
     const FrameHeader& header = frame.header;
-    const std::string kind = kind_in_record(header);
+    const std::string kind = frame_kind_name(header);
     // An empty question only tests the link, and so does its answer.
     if (kind == "answer" && frame.payload.size() == 0) return forward(to, frame);
     const HeaderBytes head = encode_header(header);
@@ -121,7 +121,7 @@ class Site::Recorded final : public ForwardingTransport {
       if (request != requests_.end() && !request->question.empty()) line["question"] = request->question;
       if (kind == "answer" && first_string_in(frame.payload) == "failure") line["kind"] = "no answer";
       if (kind == "update" && site_.trained_.first == header.round) line["model"] = site_.trained_.second;
-      if (kind == "update") require_budget();
+      if (kind == "update") require_privacy_budget();
       if (kind == "update") last_update_ = sent;
       // A private run sends no answers but its updates. An infinite epsilon becomes null.
       if (kind == "update" || (kind != "sum step" && site_.noise_.is_null()))
@@ -150,7 +150,7 @@ class Site::Recorded final : public ForwardingTransport {
   }
 
   // Leaves the run if one more update would exceed the policy's epsilon. A server may exceed its plan.
-  void require_budget() {
+  void require_privacy_budget() {
     if (!site_.policy_.epsilon ||
         site_.spent_.epsilon(site_.delta_, site_.noise_, 1) <= *site_.policy_.epsilon)
       return;

@@ -53,12 +53,13 @@ void check_site_settings(const Options& options, const RunDescription& run) {
   if (has_aggregator_tree(options) || options.integer("server.shards") > 1)
     throw ConfigError(own +
                       ": needs a single server, which keeps its signatures; this run has a tree or shards");
-  if (run_entry(run, kRunIdKey).empty()) throw ConfigError(own + ": this server keeps no signatures");
+  if (run_description_entry(run, kRunIdKey).empty())
+    throw ConfigError(own + ": this server keeps no signatures");
 }
 
 }  // namespace
 
-std::string run_entry(const RunDescription& run, const char* key) {
+std::string run_description_entry(const RunDescription& run, const char* key) {
   const auto found = run.keys.find(key);
   return found != run.keys.end() && is_random_id(found->second) ? found->second : std::string();
 }
@@ -74,7 +75,7 @@ Site::Site(Options given, Use use) : given_(std::move(given)), use_(use), policy
   policy_.check_server(given_);
   const std::string& file = given_.text("site.record");
   if (file.empty()) return;
-  const auto follow = [this](const RecordLine& line) { spent_.account_line(line); };
+  const auto follow = [this](const RecordLine& line) { spent_.add_record_line(line); };
   if (use == Use::trial) {
     read_own_record(file, record_signing_key_file(given_), follow);
   } else {
@@ -82,9 +83,9 @@ Site::Site(Options given, Use use) : given_(std::move(given)), use_(use), policy
   }
 }
 
-std::optional<RunDescription> Site::next_run(const Stop& stop, bool skips_ended_run) {
+std::optional<RunDescription> Site::next_run(const StopRequested& stop, bool skips_ended_run) {
   using std::chrono::milliseconds;
-  if (record_) record_->require_whole();
+  if (record_) record_->require_all_lines_written();
   if (std::exchange(has_failed_, false)) {
     pause_ = std::clamp(2 * pause_, milliseconds(200), milliseconds(30'000));
     const auto end = Transport::Clock::now() + pause_;
@@ -97,8 +98,8 @@ std::optional<RunDescription> Site::next_run(const Stop& stop, bool skips_ended_
   std::optional<RunDescription> run = fetch_run_description(asking, stop, skips_ended_run || stays());
   if (const std::string own = first_site_setting(given_); !run && !own.empty() && !stop())
     throw ConfigError(own + ": " + kNoDescription);
-  if (run && start_ != run_entry(*run, kStartIdKey)) {
-    start_ = run_entry(*run, kStartIdKey);
+  if (run && start_ != run_description_entry(*run, kStartIdKey)) {
+    start_ = run_description_entry(*run, kStartIdKey);
     failure_.clear();
     pause_ = {};
   }
@@ -116,7 +117,7 @@ void Site::check_description(const RunDescription& run) {
     if (const auto named = run.keys.find("data.columns"); named != run.keys.end())
       policy_.check_columns(parse_column_names(named->second));
   } catch (const PolicyRefusal& refusal) {
-    refuse(run_entry(run, kRunIdKey), refusal);
+    refuse(run_description_entry(run, kRunIdKey), refusal);
     throw;
   }
   // Check this before resolve(), whose message would advise the site to drop its policy.
@@ -134,7 +135,7 @@ void Site::report_failed_setup(const RunDescription& run, const Error& error) {
   const OptionSpec* const blamed = given_.schema().find(line.substr(0, line.find_first_of(" :")));
   const std::string key = blamed != nullptr ? blamed->key : "";
   if (record_)
-    record_->append({{"run", run_entry(run, kRunIdKey)},
+    record_->append({{"run", run_description_entry(run, kRunIdKey)},
                      {"kind", "refusal"},
                      {"server", given_.text("server.connect")},
                      {"setting", key}});
@@ -143,7 +144,7 @@ void Site::report_failed_setup(const RunDescription& run, const Error& error) {
 
 void Site::admit(Options& options, const RunDescription& run, const SiteData& data) {
   check_site_settings(options, run);
-  const std::string id = run_entry(run, kRunIdKey);
+  const std::string id = run_description_entry(run, kRunIdKey);
   policy_ = SitePolicy::of(given_);  // reread, since the file may have changed during the wait
   try {
     policy_.check_server(given_);
@@ -159,8 +160,8 @@ void Site::admit(Options& options, const RunDescription& run, const SiteData& da
   choose_state_folder(options, run);
   record_joining(options, run, data.columns);
   report_doubts(data.doubts, may_report_doubts(options));
-  warn_of_target();
-  if (!options.flag("devices.emulated")) announce_real_devices(options);
+  warn_that_epsilon_is_per_run();
+  if (!options.flag("devices.emulated")) announce_ignored_device_settings(options);
 }
 
 void Site::choose_state_folder(Options& options, const RunDescription& run) {
@@ -195,17 +196,17 @@ void Site::record_joining(const Options& options, const RunDescription& run, con
                    {"salt", random_id()}});  // so that a hash tells this server nothing of earlier runs
 }
 
-void Site::report_doubts(const std::vector<Doubt>& doubts, bool tells_server) {
+void Site::report_doubts(const std::vector<TableDoubt>& doubts, bool tells_server) {
   if (doubts.empty()) return;
   std::string text;
-  for (const Doubt& doubt : doubts) text += (text.empty() ? "" : "; ") + doubt.text;
+  for (const TableDoubt& doubt : doubts) text += (text.empty() ? "" : "; ") + doubt.text;
   log_warning(text + (tells_server ? "; the server is told so" : "; in this run the server is not told"));
   if (!tells_server) return;
   if (record_) record_->append({{"run", id_}, {"kind", "warning"}, {"bytes", text.size()}, {"reason", text}});
   send_notice(kDoubts, text);
 }
 
-void Site::warn_of_target() const {
+void Site::warn_that_epsilon_is_per_run() const {
   if (!given_.changed("privacy.target_epsilon") || policy_.epsilon || (!record_ && !stays())) return;
   log_warning("privacy.target_epsilon = " + given_.raw("privacy.target_epsilon") + ": holds per run" +
               (record_ ? ", and the record has " + in_hundredths(spent_.epsilon(delta_)) + " so far" : "") +

@@ -18,7 +18,7 @@ struct Assignment;
 
 // A warning that a site may read its table differently than the run intends. The text is for the server's
 // operator: it may name the run's columns, but has no value or count.
-struct Doubt {
+struct TableDoubt {
   std::string text;
   bool is_grave = false;
 };
@@ -26,14 +26,14 @@ struct Doubt {
 // The columns that a site would use in a run, and the warnings about its table.
 struct SiteData {
   UsedColumns columns;
-  std::vector<Doubt> doubts{};
+  std::vector<TableDoubt> doubts{};
 };
 
 // Implements a client's site.* settings: its policy, its record, and its wait for the next run. Without them
 // it only asks the server for the run. Not thread-safe.
 class Site {
  public:
-  using Stop = std::function<bool()>;
+  using StopRequested = std::function<bool()>;
   // A trial takes the same steps up to admit(), but writes no file and tells the server nothing.
   enum class Use : std::uint8_t { real, trial };
 
@@ -44,7 +44,7 @@ class Site {
   bool stays() const { return given_.flag("site.stay"); }
   // Asks for the next run like fetch_run_description(), with site.stay without a time limit. After a failure
   // it first backs off, each time longer.
-  std::optional<RunDescription> next_run(const Stop& stop, bool skips_ended_run = false);
+  std::optional<RunDescription> next_run(const StopRequested& stop, bool skips_ended_run = false);
   // Notes why the site could not take part in the run, and logs the error unless it equals failure().
   void fail(const Error& error);
   // Returns the message of the last failure since the server's start; empty if there was none.
@@ -72,14 +72,14 @@ class Site {
   void refuse(const std::string& id, const PolicyRefusal& refusal);
   void choose_state_folder(Options& options, const RunDescription& run);
   void record_joining(const Options& options, const RunDescription& run, const UsedColumns& columns);
-  void report_doubts(const std::vector<Doubt>& doubts, bool tells_server);
-  void warn_of_target() const;
+  void report_doubts(const std::vector<TableDoubt>& doubts, bool tells_server);
+  void warn_that_epsilon_is_per_run() const;
   void send_notice(std::uint64_t notice, const std::string& text) const;
 
   Options given_;
   Use use_;
   SitePolicy policy_;
-  Spending spent_;
+  PrivacySpending spent_;
   std::optional<RecordWriter> record_;
   std::string start_;  // the kStartIdKey of the last run
   std::string failure_;
@@ -98,6 +98,6 @@ class Site {
 // Returns false for private runs and secure aggregation, whose server must not learn of one site's table.
 bool may_report_doubts(const Options& options);
 // Returns the entry `key` of the description, such as kRunIdKey; empty if there is none.
-std::string run_entry(const RunDescription& run, const char* key);
+std::string run_description_entry(const RunDescription& run, const char* key);
 
 }  // namespace gossamer

@@ -19,7 +19,7 @@ constexpr auto kKeysOfSums = std::to_array<std::string_view>(
      "privacy.signed", "privacy.sum_bits", "privacy.least_cohort", "security.roster", "security.signing_key",
      "security.second_server_key"});
 
-bool has_set_noise(const Options& given) {
+bool has_own_noise_settings(const Options& given) {
   return std::ranges::any_of(given.schema().specs(), [&](const OptionSpec& spec) {
     return spec.key.starts_with("privacy.") && scope_of(spec) == Scope::shared && given.changed(spec.key) &&
            std::ranges::find(kKeysOfSums, spec.key) == kKeysOfSums.end();
@@ -28,7 +28,7 @@ bool has_set_noise(const Options& given) {
 
 // Returns the first setting of secure aggregation that the site has set; empty if none. A number given at its
 // default counts too, except in a run's config.ini, which gives every setting.
-std::string own_key_of_sums(const Options& given) {
+std::string first_own_secure_sum_setting(const Options& given) {
   const bool names_scheme = given.given("privacy.secure_aggregation");
   const auto found = std::ranges::find_if(kKeysOfSums, [&](std::string_view key) {
     const OptionKind kind = given.schema().find(key)->kind;
@@ -67,7 +67,7 @@ std::string accepted_noise_text(const Options& options) {
                   : "");
 }
 
-std::string accepted_sums_text(const Options& options) {
+std::string accepted_secure_sum_text(const Options& options) {
   const std::string sums = "secure aggregation of at least " + options.raw("privacy.least_cohort") +
                            " clients (" + options.text("privacy.secure_aggregation") + "), ";
   if (options.text("security.roster").empty())
@@ -92,17 +92,17 @@ void check_site_privacy(const Options& given, const Options& adopted) {
   for (const OptionSpec& spec : given.schema().specs())
     needs_consent(spec.key, spec.key.starts_with("attack."), "an attack spoils updates on purpose");
   const std::string weakens = "that weakens the privacy that is set here";
-  const std::string own_key = own_key_of_sums(given);
+  const std::string own_key = first_own_secure_sum_setting(given);
   if (!own_key.empty() && !has_secure_aggregation(adopted))
     throw ConfigError("privacy.secure_aggregation = none at the server, and this site has set " + own_key +
                       "; the site enforces that, so agree on it with the server's operator");
   const bool is_distributed = has_distributed_noise(adopted);
-  if (!own_key.empty() || (is_distributed && has_set_noise(given))) {
+  if (!own_key.empty() || (is_distributed && has_own_noise_settings(given))) {
     needs_consent("privacy.colluding", adopted.real("privacy.colluding") < given.real("privacy.colluding"),
                   weakens);
     needs_consent("privacy.lost", adopted.real("privacy.lost") > given.real("privacy.lost"), weakens);
   }
-  if (!has_set_noise(given)) return;
+  if (!has_own_noise_settings(given)) return;
   if (!is_private_run(adopted))
     throw ConfigError(
         "privacy.mechanism = none at the server, and this site has privacy settings; it enforces them, so "
@@ -122,7 +122,7 @@ std::string accepted_guarantee(const Options& options) {
   const std::string start = "accepted privacy: ";
   if (!has_secure_aggregation(options)) return start + accepted_noise_text(options);
   const bool is_private = is_private_run(options);
-  return start + accepted_sums_text(options) +
+  return start + accepted_secure_sum_text(options) +
          (is_private ? "; noise: " + accepted_noise_text(options) : "; no noise");
 }
 

@@ -27,14 +27,14 @@ RecordLine site_noise_record(const Options& options) {
   return noise;
 }
 
-void Spending::account_line(const RecordLine& line) {
+void PrivacySpending::add_record_line(const RecordLine& line) {
   if (text_field(line, "kind") == "join") noise_ = line.value("noise", RecordLine());
   if (!line.contains("epsilon")) return;
   add(total_, cost_of(noise_), 1);
   ++updates_[text_field(line, "run")];
 }
 
-double Spending::epsilon(double delta, const RecordLine& noise, std::uint64_t more) const {
+double PrivacySpending::epsilon(double delta, const RecordLine& noise, std::uint64_t more) const {
   std::optional<Cost> total = total_;
   if (more > 0) add(total, cost_of(noise), more);
   if (!total) return 0;
@@ -46,7 +46,7 @@ double Spending::epsilon(double delta, const RecordLine& noise, std::uint64_t mo
 }
 
 // Caches its results, since each update asks several times.
-double Spending::tight_epsilon(const PrivacyEvent& event, double delta) const {
+double PrivacySpending::tight_epsilon(const PrivacyEvent& event, double delta) const {
   const auto key =
       std::tuple(event.mechanism, event.noise_multiplier, event.sampling_rate, event.steps, delta);
   if (const auto known = tight_.find(key); known != tight_.end()) return known->second;
@@ -55,12 +55,12 @@ double Spending::tight_epsilon(const PrivacyEvent& event, double delta) const {
   return tight_[key] = accountant->epsilon(delta);
 }
 
-std::uint64_t Spending::updates_in_run(const std::string& run) const {
+std::uint64_t PrivacySpending::updates_in_run(const std::string& run) const {
   const auto found = updates_.find(run);
   return found == updates_.end() ? 0 : found->second;
 }
 
-const Spending::Cost& Spending::cost_of(const RecordLine& noise) const {
+const PrivacySpending::Cost& PrivacySpending::cost_of(const RecordLine& noise) const {
   if (known_ && known_->first == noise) return known_->second;
   Cost& cost = known_.emplace(noise, Cost{}).second;
   for (const NoiseKind kind : {NoiseKind::gaussian, NoiseKind::laplace, NoiseKind::pure}) {
@@ -79,7 +79,7 @@ const Spending::Cost& Spending::cost_of(const RecordLine& noise) const {
   return cost;
 }
 
-void Spending::add(std::optional<Cost>& total, const Cost& cost, std::uint64_t times) {
+void PrivacySpending::add(std::optional<Cost>& total, const Cost& cost, std::uint64_t times) {
   const auto terms = [](const PrivacyEvent& event) {
     return std::tie(event.mechanism, event.noise_multiplier, event.sampling_rate);
   };

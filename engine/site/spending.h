@@ -18,10 +18,10 @@ RecordLine site_noise_record(const Options& options);
 
 // Accounts the epsilon of all updates in a record. Uses Renyi differential privacy, which lets a server
 // choose each run's noise from earlier results, or the tighter pld accountant while the noise stays the same.
-class Spending {
+class PrivacySpending {
  public:
   // Accounts one line of the record. Call it with each line, in order.
-  void account_line(const RecordLine& line);
+  void add_record_line(const RecordLine& line);
 
   // Returns the epsilon after `more` further updates with `noise`. It is infinite if any update has no noise,
   // or protects another unit.

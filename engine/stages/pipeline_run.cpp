@@ -36,7 +36,7 @@ std::vector<BlockRange> choose_stages(const Options& options, const ModelOutline
   const std::int64_t parts = plan.schedule == Schedule::pipedream ? 1 : plan.micro_batches;
   const std::int64_t examples =
       micro_batch_sizes(batch > 0 ? batch : 256, parts, smallest_micro_batch(model)).front();
-  CutCosts costs = VirtualStages(options, model).costs(examples);
+  CutCosts costs = StageTimeModel(options, model).costs(examples);
   if (machine != nullptr && !do_cuts_matter(options, plan)) {
     if (std::vector<double> seconds = machine->measure(examples); !seconds.empty())
       costs = {std::move(seconds), examples, std::move(costs.link_rates)};
@@ -65,7 +65,8 @@ class PipelineLeader {
 
   RunResult run(RunFolder folder) {
     if (options_.text("pipeline.cuts").empty()) choose_and_store_cuts(folder);
-    return group_.plan().has_server ? run_server(std::move(folder)) : run_ring(std::move(folder));
+    return group_.plan().has_server ? run_with_parameter_server(std::move(folder))
+                                    : run_without_server(std::move(folder));
   }
 
  private:
@@ -86,7 +87,7 @@ class PipelineLeader {
       group_.set_up(cut_at(host_.outline(), "pipeline.cuts", options_.text("pipeline.cuts")));
       // Send the weights: stages on other machines lack model.initial, and their module may have others.
       const bool has_file = !options_.text("model.initial").empty() || !options_.text("model.file").empty();
-      if (has_file && !group_.plan().has_server && !router_.has_nodes()) group_.scatter_weights(host_);
+      if (has_file && !group_.plan().has_server && !router_.has_local_nodes()) group_.scatter_weights(host_);
     }
     group_.start_clock(keeper.time_offset());
     keeper.work_begins();
@@ -99,8 +100,8 @@ class PipelineLeader {
     host_.draw(*timeline, folder);
   }
 
-  RunResult run_ring(RunFolder folder) {
-    ResidentModel model(options_, host_.outline(), group_);
+  RunResult run_without_server(RunFolder folder) {
+    StageResidentModel model(options_, host_.outline(), group_);
     std::string sha256;
     setup_.evaluate = [&](const Parameters&) {
       return host_.evaluate([&](const StageInput& input) { return group_.predict(input); });
@@ -120,8 +121,8 @@ class PipelineLeader {
     return run_to_end(setup_, model, std::move(folder), std::move(driving_));
   }
 
-  RunResult run_server(RunFolder folder) {
-    RunSetup whole{with_plain_updates(options_), setup_.initial, setup_.examples};
+  RunResult run_with_parameter_server(RunFolder folder) {
+    RunSetup whole{without_update_compression(options_), setup_.initial, setup_.examples};
     if (group_.plan().shards > 1) {
       whole.coordinator = [&] {
         const std::vector<BlockRange> stages = choose_stages(options_, host_.outline(), nullptr);
@@ -139,7 +140,7 @@ class PipelineLeader {
       std::string stopped_by =
           PipelineServer(options_, group_, *coordinator, keeper).run(setup_.stop_requested);
       // Wait for the open work, so that no message is in flight when the processes end.
-      while (!router_.is_virtual() && group_.is_at_work()) group_.next_outcome();
+      while (!router_.is_virtual() && group_.is_any_pipeline_training()) group_.next_outcome();
       write_timeline(keeper.folder());
       return stopped_by;
     };
@@ -170,7 +171,7 @@ RunResult lead_pipelines(RunSetup& setup, PipelineHost& host, RunFolder folder,
 }
 
 RunResult simulate_pipelines(RunSetup& setup, PipelineHost& host) {
-  VirtualStages virtual_time(setup.options, host.outline());
+  StageTimeModel virtual_time(setup.options, host.outline());
   return lead_pipelines(setup, host, RunFolder::create(setup.options),
                         {PipelinePlan(setup.options).followers(), true, nullptr, &virtual_time});
 }
@@ -188,7 +189,7 @@ void check_pipeline_ranks(const Options& options, int ranks) {
 
 std::optional<RunResult> train_pipelines(RunSetup& setup, PipelineHost& host, Transport& transport) {
   const PipelinePlan plan(setup.options);
-  const auto network = make_rank_stages(transport, plan);
+  const auto network = make_rank_stage_network(transport, plan);
   StageRouter::Parts parts{plan.followers(), transport.self() == 0, network.get()};
   std::erase_if(parts.nodes, [&](Node node) { return rank_of_node(plan, node) != transport.self(); });
   if (parts.has_leader) return lead_pipelines(setup, host, RunFolder::create(setup.options), parts);

@@ -24,8 +24,8 @@ class PipelineHost : public StageHost {
   using Predict = std::function<FloatBuffer(const StageInput&)>;
   virtual Evaluation evaluate(const Predict& predict) = 0;
   // save() is like RunSetup::save_model for the weights that `gather` yields, and returns their SHA-256.
-  using Gather = std::function<void(const StageGroup::WeightSink&)>;
-  virtual std::string save(const Gather& gather, const std::filesystem::path& path) = 0;
+  using GatherWeights = std::function<void(const StageGroup::WeightSink&)>;
+  virtual std::string save(const GatherWeights& gather, const std::filesystem::path& path) = 0;
   // Draws the timeline at the end of a run that has trained at least one round.
   virtual void draw(const Timeline& /*timeline*/, const RunFolder& /*folder*/) {}
 };

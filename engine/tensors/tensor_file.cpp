@@ -146,7 +146,7 @@ TensorFile read_tensor_file(const std::string& path) {
     frozen += tensor.role == TensorRole::frozen ? tensor.size : 0;
   const float* const first = values.data() + places.parameter_count();
   auto layout = std::make_shared<const ParameterLayout>(places.tensors(), FloatBuffer(first, first + frozen));
-  TensorFileForm form{{}, content.metadata};
+  TensorFileMetadata form{{}, content.metadata};
   form.order.reserve(content.tensors.size());
   for (const StoredTensor& tensor : content.tensors) form.order.push_back(tensor.name);
   // Drop the description, whose checksum, scale and epsilon belong to the run that wrote the file.
@@ -156,12 +156,12 @@ TensorFile read_tensor_file(const std::string& path) {
 }
 
 void write_tensor_file(const std::filesystem::path& path, const Parameters& model,
-                       const TensorFileForm& form) {
+                       const TensorFileMetadata& form) {
   write_tensor_file(path, *model.layout, model.values, form);
 }
 
 void write_tensor_file(const std::filesystem::path& path, const ParameterLayout& layout,
-                       std::span<const float> floats, const TensorFileForm& form) {
+                       std::span<const float> floats, const TensorFileMetadata& form) {
   Safetensors content{{}, form.metadata};
   nlohmann::json roles = nlohmann::json::object();
   std::size_t converted_bytes = 0;

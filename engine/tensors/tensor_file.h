@@ -12,14 +12,14 @@
 namespace gossamer {
 
 // The parts of a safetensors file that a ParameterLayout does not hold.
-struct TensorFileForm {
+struct TensorFileMetadata {
   std::vector<std::string> order{};  // names of tensors; empty: the layout's order
   std::map<std::string, std::string> metadata{};
 };
 
 struct TensorFile {
   std::shared_ptr<const Parameters> model;
-  TensorFileForm form;
+  TensorFileMetadata form;
 };
 
 // Reads a model. Roles come from the metadata; without it, integers and batch norm statistics are buffers,
@@ -29,8 +29,8 @@ TensorFile read_tensor_file(const std::string& path);
 
 // Writes each tensor in its own type, and the roles into the metadata. Throws RunError.
 void write_tensor_file(const std::filesystem::path& path, const Parameters& model,
-                       const TensorFileForm& form = {});
+                       const TensorFileMetadata& form = {});
 void write_tensor_file(const std::filesystem::path& path, const ParameterLayout& layout,
-                       std::span<const float> floats, const TensorFileForm& form = {});
+                       std::span<const float> floats, const TensorFileMetadata& form = {});
 
 }  // namespace gossamer

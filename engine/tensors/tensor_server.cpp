@@ -22,7 +22,8 @@ namespace gossamer {
 namespace {
 
 // Replaces the guarantee of the run that wrote model.initial with that of this run.
-TensorFileForm with_guarantee(TensorFileForm form, const Options& options, SpentEpsilons spent) {
+TensorFileMetadata with_privacy_guarantee(TensorFileMetadata form, const Options& options,
+                                          SpentEpsilons spent) {
   constexpr const char* kEntry = "gossamer_privacy";
   form.metadata.erase(kEntry);
   const PrivacyPlan plan = privacy_plan(options);
@@ -46,7 +47,7 @@ TensorFileForm with_guarantee(TensorFileForm form, const Options& options, Spent
 }
 
 // Reconciles model.frozen_checksum with the file's: a file of adapters keeps the checksum of its base model.
-void reconcile_frozen_checksum(Options& options, TensorFileForm& form) {
+void reconcile_frozen_checksum(Options& options, TensorFileMetadata& form) {
   constexpr const char* kKey = "model.frozen_checksum";
   constexpr const char* kEntry = "gossamer_frozen";
   const auto stored = form.metadata.find(kEntry);
@@ -60,8 +61,8 @@ void reconcile_frozen_checksum(Options& options, TensorFileForm& form) {
   }
 }
 
-std::shared_ptr<const Parameters> with_extras(const Parameters& model,
-                                              const std::vector<TensorSpec>& extras) {
+std::shared_ptr<const Parameters> with_extra_tensors(const Parameters& model,
+                                                     const std::vector<TensorSpec>& extras) {
   const ParameterLayout& before = *model.layout;
   std::vector<TensorSpec> tensors = before.tensors();
   tensors.insert(std::ranges::upper_bound(tensors, TensorRole::parameter, {}, &TensorSpec::role),
@@ -94,7 +95,7 @@ void set_up_tensor_server(RunSetup& setup, RunsIn place) {
     throw ConfigError("run.target_accuracy = " + options.raw("run.target_accuracy") +
                       ": it is not computed with server.evaluate = never; use server.evaluate = clients");
 
-  TensorFileForm form;
+  TensorFileMetadata form;
   if (!setup.initial) {
     if (options.text("model.initial").empty())
       throw ConfigError("server.tensors_only = true: model.initial is missing, a safetensors file");
@@ -102,7 +103,7 @@ void set_up_tensor_server(RunSetup& setup, RunsIn place) {
     setup.initial = std::move(file.model);
     form = std::move(file.form);
   }
-  if (!setup.extras.empty()) setup.initial = with_extras(*setup.initial, setup.extras);
+  if (!setup.extras.empty()) setup.initial = with_extra_tensors(*setup.initial, setup.extras);
   reconcile_frozen_checksum(options, form);
   announce_privacy(options, *setup.initial->layout);
   announce_forecast({given, options, *setup.initial->layout, settle});
@@ -113,7 +114,7 @@ void set_up_tensor_server(RunSetup& setup, RunsIn place) {
   setup.advisory_keys = advisory_keys(options);
   setup.save_model = [options, form = std::move(form)](
                          const Parameters& model, const std::filesystem::path& path, SpentEpsilons spent) {
-    write_tensor_file(RunFolder::described(path), model, with_guarantee(form, options, spent));
+    write_tensor_file(RunFolder::described(path), model, with_privacy_guarantee(form, options, spent));
   };
 }
 

@@ -52,20 +52,20 @@ class SplitCoordinator final : public WrappingCoordinator {
     const std::shared_ptr<const Parameters>& model = trains_->model();
     for (const ClientId client : send.clients) edge_->open(client, send.round, {model, model->values});
     FloatBuffer part(layout().size());
-    map_.to_part(model->values, part);
+    map_.copy_to_part(model->values, part);
     send.model = as_they_are(SharedFloats::of(std::move(part)));
   }
 
   // Adds the edge's half to a device's update. On failure drops its values, so the coordinator refuses it.
   void add_edge_update(CompressedUpdate& update) {
-    auto joined = joined_values(update);
+    auto joined = join_device_and_edge_updates(update);
     if (!joined && joined.fault().kind != FaultKind::timeout)
       log_warning(children().name_of(update.info.client) + ", round " + std::to_string(update.info.round) +
                   ": " + joined.fault().reason);
     update.content = std::move(joined).value_or({});
   }
 
-  Result<Compressed> joined_values(const CompressedUpdate& update) {
+  Result<Compressed> join_device_and_edge_updates(const CompressedUpdate& update) {
     FloatBuffer part(layout().size()), values(whole_->size(), 0.0F);
     const auto work = edge_->close(update.info.client, update.info.round, values);
     if (!work) return work.fault();
@@ -75,7 +75,7 @@ class SplitCoordinator final : public WrappingCoordinator {
       return malformed("its update is of " + std::to_string(update.info.samples) +
                        " examples, and the edge has trained on " + std::to_string(work.value().samples));
     if (const auto read = from_device_->decompress(update.content, part); !read) return read.fault();
-    map_.to_whole(part, values);
+    map_.copy_to_whole(part, values);
     if (!all_finite(std::as_bytes(std::span(values))))
       return Fault{FaultKind::failed, divergence(" at the edge; a lower client.lr may help")};
     Rng unused(0, Purpose::compression);
@@ -84,7 +84,7 @@ class SplitCoordinator final : public WrappingCoordinator {
 
   const std::shared_ptr<SplitEdge> edge_;
   const std::shared_ptr<const ParameterLayout> whole_;
-  const TensorMap map_;
+  const ModelPartMap map_;
   const std::unique_ptr<Compressor> from_device_, to_whole_;
   const bool is_private_;
   std::uint64_t bytes_up_ = 0, bytes_down_ = 0;  // across the cut, since the last commit

@@ -14,11 +14,11 @@
 namespace gossamer {
 namespace {
 
-class RoundForecast {
+class RoundCostModel {
  public:
-  RoundForecast(const Options& options, const ExampleShape& shape, std::span<const std::int64_t> examples)
+  RoundCostModel(const Options& options, const ExampleShape& shape, std::span<const std::int64_t> examples)
       : devices_(options),
-        wire_(options, shape, CutWire::Side::device),
+        wire_(options, shape, CutFrameCodec::Side::device),
         examples_(examples),
         cohort_(std::clamp<std::int64_t>(cohort_size(options), 1, std::ssize(examples))),
         batch_(options.integer("client.batch_size")),
@@ -64,7 +64,7 @@ class RoundForecast {
   }
 
   std::vector<RoundTrip> round_trips(const SplitPlan& plan, std::int64_t examples, std::int64_t samples) {
-    using enum CutWire::Coding;
+    using enum CutFrameCodec::Coding;
     std::vector<RoundTrip> trips;
     for (std::int64_t done = 0, part = 0; done < samples; done += part) {
       const std::int64_t at = done % examples, batch = batch_ > 0 ? batch_ : examples;
@@ -84,7 +84,7 @@ class RoundForecast {
   }
 
   // Returns a frame's length. It is found by a trial, since that of a sparse code depends on the values.
-  std::size_t frame_bytes(CutWire::Coding coding, std::size_t floats) {
+  std::size_t frame_bytes(CutFrameCodec::Coding coding, std::size_t floats) {
     constexpr std::size_t kMostTried = 1U << 14U;
     if (floats == 0) return kFrameHeaderBytes;
     const std::size_t tried = std::min(floats, kMostTried);
@@ -99,11 +99,11 @@ class RoundForecast {
   }
 
   const DeviceModel devices_;
-  CutWire wire_;
+  CutFrameCodec wire_;
   const std::span<const std::int64_t> examples_;
   const std::int64_t cohort_, batch_;
   const bool counts_joules_;
-  std::map<std::pair<CutWire::Coding, std::size_t>, std::size_t> tried_bytes_;
+  std::map<std::pair<CutFrameCodec::Coding, std::size_t>, std::size_t> tried_bytes_;
 };
 
 // Returns the cuts that leave weights in front of them. Without any, a device would send its raw examples.
@@ -130,7 +130,7 @@ std::vector<std::string> candidate_cuts(const ModelOutline& model, bool in_pairs
 
 CutChoice choose_split_cut(Options options, const ModelOutline& model, const ExampleShape& shape,
                            std::span<const std::int64_t> examples) {
-  RoundForecast forecast(options, shape, examples);
+  RoundCostModel forecast(options, shape, examples);
   std::size_t floats = 0;
   for (const TensorSpec& tensor : model.tensors(model.whole()))
     floats += tensor.role == TensorRole::frozen ? 0 : tensor.size;

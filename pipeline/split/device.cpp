@@ -17,7 +17,7 @@ namespace {
 struct EdgeCancelled : std::exception {};
 
 // Returns the size of a batch's next part. It avoids a part of one example, which batch norm cannot train on.
-std::int64_t next_part_size(std::int64_t left) {
+std::int64_t next_batch_part_size(std::int64_t left) {
   return left == SplitPlan::kMostExamples + 1 ? left - 2 : std::min(left, SplitPlan::kMostExamples);
 }
 
@@ -63,7 +63,7 @@ SplitDevice::SplitDevice(const Options& options, SplitPlan plan, DeviceStages st
       privacy_(privacy_plan(options)),
       make_source_(std::move(make_source)),
       lower_(options, std::move(stages.lower), *plan_.device_layout),
-      wire_(options, plan_.shape, CutWire::Side::device),
+      wire_(options, plan_.shape, CutFrameCodec::Side::device),
       journey_(options, plan_.device_layout) {
   if (privacy_.is_private() && (!plan_.is_frozen || plan_.head || plan_.exit))
     throw std::logic_error("a private device trains nothing");
@@ -119,7 +119,7 @@ Update SplitDevice::train_batches(const Assignment& work, EdgeRound& edge) {
   const auto batches = source->examples() > 0 ? source->begin(work.round, 0) : std::vector<std::int64_t>();
   for (const std::int64_t batch : batches) {
     for (std::int64_t left = batch; left > 0;) {
-      const std::int64_t examples = next_part_size(left);
+      const std::int64_t examples = next_batch_part_size(left);
       const MicroBatch place{.begins_batch_of = left == batch ? batch : 0};
       loss_sum += static_cast<double>(train_part(source->next(examples), place, batch, edge)) *
                   static_cast<double>(examples);
@@ -154,10 +154,10 @@ float SplitDevice::train_part(const LabelledInput& part, const MicroBatch& place
   FrameHeader header{
       .type = FrameType::activation, .weight = static_cast<double>(batch), .samples = examples};
   const std::size_t returned = plan_.is_frozen ? 0 : plan_.cut_floats;
-  CutContent of_cut;
+  DecodedCutFrame of_cut;
   float loss = 0;
   if (head_) {
-    const CutContent top = exchange(edge, header, cut, {}, FrameType::activation, plan_.upper_floats);
+    const DecodedCutFrame top = exchange(edge, header, cut, {}, FrameType::activation, plan_.upper_floats);
     ModelStage& head = head_->stage();
     head.forward(place, {examples, top.values.values});
     loss = head.loss(0, part.labels, share);
@@ -183,11 +183,12 @@ float SplitDevice::train_part(const LabelledInput& part, const MicroBatch& place
   return loss;
 }
 
-CutContent SplitDevice::exchange(EdgeRound& edge, FrameHeader header, std::span<const float> values,
-                                 std::span<const std::int64_t> labels, FrameType expected,
-                                 std::size_t floats) {
+DecodedCutFrame SplitDevice::exchange(EdgeRound& edge, FrameHeader header, std::span<const float> values,
+                                      std::span<const std::int64_t> labels, FrameType expected,
+                                      std::size_t floats) {
   const auto coding_of = [](FrameType type) {
-    return type == FrameType::activation ? CutWire::Coding::activations : CutWire::Coding::gradients;
+    return type == FrameType::activation ? CutFrameCodec::Coding::activations
+                                         : CutFrameCodec::Coding::gradients;
   };
   header.run_id = edge.work.run_id;
   header.client = edge.work.client;

@@ -45,8 +45,8 @@ class SplitDevice {
 
   Update train_batches(const Assignment& work, EdgeRound& edge);
   float train_part(const LabelledInput& part, const MicroBatch& place, std::int64_t batch, EdgeRound& edge);
-  CutContent exchange(EdgeRound& edge, FrameHeader header, std::span<const float> values,
-                      std::span<const std::int64_t> labels, FrameType expected, std::size_t floats);
+  DecodedCutFrame exchange(EdgeRound& edge, FrameHeader header, std::span<const float> values,
+                           std::span<const std::int64_t> labels, FrameType expected, std::size_t floats);
   // Returns the parts of the device's model that are trained.
   std::vector<SplitLearner*> learners();
 
@@ -55,7 +55,7 @@ class SplitDevice {
   const MakeSource make_source_;
   SplitLearner lower_;
   std::optional<SplitLearner> head_, exit_;
-  CutWire wire_;
+  CutFrameCodec wire_;
   Journey journey_;
 };
 

@@ -41,7 +41,7 @@ class EdgeTransport final : public ForwardingTransport {
   std::map<ClientId, Rank> ranks_;
 };
 
-bool ends_the_wait(const Result<Message>& received, const FrameHeader& question) {
+bool ends_wait_for_answer(const Result<Message>& received, const FrameHeader& question) {
   // A frame that was dropped may have been the answer, but then the connection is ended too.
   if (!received) return received.fault().kind == FaultKind::disconnected;
   const FrameHeader& header = received.value().frame.header;
@@ -63,7 +63,8 @@ DeviceTransport::DeviceTransport(Transport& transport, std::chrono::seconds pati
 
 std::optional<Frame> DeviceTransport::ask(const Frame& question) {
   // Kept messages came after the model, during an earlier wait, and may already end this one.
-  if (std::ranges::any_of(kept_, [&](const auto& kept) { return ends_the_wait(kept, question.header); }) ||
+  if (std::ranges::any_of(kept_,
+                          [&](const auto& kept) { return ends_wait_for_answer(kept, question.header); }) ||
       !forward(0, question))
     return std::nullopt;
   const Clock::time_point asked = Clock::now();
@@ -71,7 +72,7 @@ std::optional<Frame> DeviceTransport::ask(const Frame& question) {
     Result<Message> received = ForwardingTransport::receive(Clock::now() + kPollInterval);
     if (received && is_answer_to(received.value().frame.header, question.header))
       return std::move(received).value().frame;
-    const bool ends = ends_the_wait(received, question.header);
+    const bool ends = ends_wait_for_answer(received, question.header);
     if (received ? received.value().frame.header.type != FrameType::heartbeat
                  : received.fault().kind != FaultKind::timeout)
       kept_.push_back(std::move(received));

@@ -11,7 +11,7 @@ namespace gossamer {
 
 struct SplitEdge::Trainer {
   SplitLearner upper;
-  CutWire wire;
+  CutFrameCodec wire;
 };
 
 struct SplitEdge::Session {
@@ -23,7 +23,7 @@ struct SplitEdge::Session {
   std::int64_t left = 0;             // examples of the open batch that have not come yet
   std::int64_t awaited = 0;          // examples whose gradient is due from the device's head
   std::string failure;
-  EdgeWork work;
+  EdgeRoundCounts work;
 };
 
 SplitEdge::SplitEdge(const Options& options, SplitPlan plan, std::shared_ptr<const ParameterLayout> whole,
@@ -74,7 +74,7 @@ Result<Frame> SplitEdge::train(Session& session, const Frame& question) {
   if (asked.type != (session.awaited > 0 ? FrameType::gradient : FrameType::activation))
     return malformed("a frame out of turn");
   if (!session.trainer) {
-    session.trainer = take_trainer();
+    session.trainer = take_or_make_trainer();
     session.trainer->upper.begin(session.model.values, asked.client, session.round);
   }
   FrameHeader header{
@@ -82,7 +82,7 @@ Result<Frame> SplitEdge::train(Session& session, const Frame& question) {
   if (session.awaited == 0) return forward(session, question, std::move(header));
   if (asked.samples != std::exchange(session.awaited, 0)) return malformed("a gradient of other examples");
   const auto gradient =
-      session.trainer->wire.unpack(question, CutWire::Coding::gradients, plan_.upper_floats);
+      session.trainer->wire.unpack(question, CutFrameCodec::Coding::gradients, plan_.upper_floats);
   if (!gradient) return gradient.fault();
   return backward(session, std::move(header), gradient.value().values.values);
 }
@@ -95,8 +95,9 @@ Result<Frame> SplitEdge::forward(Session& session, const Frame& question, FrameH
   if (begins && batch <= kLargestBatch) session.left = session.batch = static_cast<std::int64_t>(batch);
   if (batch != static_cast<double>(session.batch) || examples > session.left)
     return malformed("examples that do not fit their batch");
-  CutWire& wire = session.trainer->wire;
-  const auto content = wire.unpack(question, CutWire::Coding::activations, plan_.cut_floats, !plan_.head);
+  CutFrameCodec& wire = session.trainer->wire;
+  const auto content =
+      wire.unpack(question, CutFrameCodec::Coding::activations, plan_.cut_floats, !plan_.head);
   if (!content) return content.fault();
   session.left -= examples;
 
@@ -106,7 +107,7 @@ Result<Frame> SplitEdge::forward(Session& session, const Frame& question, FrameH
   if (plan_.head) {
     session.awaited = examples;
     header.type = FrameType::activation;
-    return wire.pack(std::move(header), CutWire::Coding::activations, output);
+    return wire.pack(std::move(header), CutFrameCodec::Coding::activations, output);
   }
   header.train_loss =
       upper.loss(0, content.value().labels, static_cast<float>(examples) / static_cast<float>(session.batch));
@@ -120,7 +121,7 @@ Frame SplitEdge::backward(Session& session, FrameHeader header, std::span<const 
   SplitLearner& upper = session.trainer->upper;
   const auto of_input = upper.stage().backward(0, of_output);
   header.type = FrameType::gradient;
-  Frame answer = session.trainer->wire.pack(std::move(header), CutWire::Coding::gradients,
+  Frame answer = session.trainer->wire.pack(std::move(header), CutFrameCodec::Coding::gradients,
                                             plan_.is_frozen ? std::span<const float>() : of_input);
   if (session.left == 0) {
     upper.step();
@@ -129,17 +130,17 @@ Frame SplitEdge::backward(Session& session, FrameHeader header, std::span<const 
   return answer;
 }
 
-std::unique_ptr<SplitEdge::Trainer> SplitEdge::take_trainer() {
+std::unique_ptr<SplitEdge::Trainer> SplitEdge::take_or_make_trainer() {
   const std::scoped_lock lock(mutex_);
   if (idle_.empty())
     return std::make_unique<Trainer>(
-        Trainer{{options_, make_upper_(), *whole_}, {options_, plan_.shape, CutWire::Side::edge}});
+        Trainer{{options_, make_upper_(), *whole_}, {options_, plan_.shape, CutFrameCodec::Side::edge}});
   auto trainer = std::move(idle_.back());
   idle_.pop_back();
   return trainer;
 }
 
-Result<EdgeWork> SplitEdge::close(ClientId client, Round round, std::span<float> update) {
+Result<EdgeRoundCounts> SplitEdge::close(ClientId client, Round round, std::span<float> update) {
   const std::scoped_lock lock(mutex_);
   const auto found = sessions_.find(client);
   if (found == sessions_.end() || found->second->round != round)

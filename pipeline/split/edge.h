@@ -15,7 +15,7 @@
 namespace gossamer {
 
 // The edge server's counts for one device in one round.
-struct EdgeWork {
+struct EdgeRoundCounts {
   std::int64_t samples = 0;                    // examples of completed batches
   std::uint64_t bytes_up = 0, bytes_down = 0;  // across the cut
 };
@@ -38,7 +38,7 @@ class SplitEdge {
   // Answers any frame. One that is invalid, or on which the training fails, ends the device's round.
   Frame answer(const Frame& question);
   // Ends a device's round, and writes the update of the upper layers into the whole model's `update`.
-  Result<EdgeWork> close(ClientId client, Round round, std::span<float> update);
+  Result<EdgeRoundCounts> close(ClientId client, Round round, std::span<float> update);
   void forget(ClientId client);
   void forget_all();
 
@@ -49,7 +49,7 @@ class SplitEdge {
   Result<Frame> train(Session& session, const Frame& question);
   Result<Frame> forward(Session& session, const Frame& question, FrameHeader header);
   Frame backward(Session& session, FrameHeader header, std::span<const float> of_output);
-  std::unique_ptr<Trainer> take_trainer();
+  std::unique_ptr<Trainer> take_or_make_trainer();
 
   const Options& options_;
   const SplitPlan plan_;

@@ -17,7 +17,7 @@ SplitLearner::SplitLearner(const Options& options, std::unique_ptr<ModelStage> s
 void SplitLearner::begin(std::span<const float> model, ClientId client, Round round) {
   stage_->abandon();
   stage_->clear_gradient();
-  map_.to_part(model, stage_->values());
+  map_.copy_to_part(model, stage_->values());
   stage_->set_randomness(
       Rng(seed_, Purpose::dropout, static_cast<std::uint64_t>(client), static_cast<std::uint64_t>(round)));
   optimizer_->reset();

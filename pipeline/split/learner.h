@@ -26,7 +26,7 @@ class SplitLearner {
 
  private:
   std::unique_ptr<ModelStage> stage_;
-  TensorMap map_;
+  ModelPartMap map_;
   std::unique_ptr<ClientOptimizer> optimizer_;
   LearningRate rates_;
   std::uint64_t seed_;

@@ -88,7 +88,8 @@ SplitPlan::SplitPlan(const Options& options, const ModelOutline& model, ExampleS
   }
   device_share = device_time_share(*this, model);
   std::vector<TensorSpec> tensors = model.tensors(lower);
-  for (const auto& more : {head ? model.tensors(*head) : std::vector<TensorSpec>(), exit_tensors(*this)})
+  for (const auto& more :
+       {head ? model.tensors(*head) : std::vector<TensorSpec>(), early_exit_tensors(*this)})
     tensors.insert(tensors.end(), more.begin(), more.end());
   if (tensors.empty())
     throw ConfigError("split.cut = " + options.text("split.cut") +
@@ -105,11 +106,11 @@ std::uint64_t SplitPlan::most_payload_bytes(std::int64_t examples) const {
          count * static_cast<std::uint64_t>(shape.labels) * sizeof(std::int32_t) + kSlack;
 }
 
-bool is_cut_open(const Options& options, const ModelOutline& model) {
+bool is_cut_undecided(const Options& options, const ModelOutline& model) {
   return options.text("split.cut") == "auto" && std::ranges::count(model.possible_cuts(), "auto") == 0;
 }
 
-std::vector<TensorSpec> exit_tensors(const SplitPlan& plan) {
+std::vector<TensorSpec> early_exit_tensors(const SplitPlan& plan) {
   if (!plan.exit) return {};
   std::vector<TensorSpec> tensors = outline_of(*plan.exit, "the exit").tensors(plan.exit->whole());
   for (TensorSpec& tensor : tensors) tensor.role = TensorRole::companion;

@@ -40,9 +40,9 @@ struct SplitPlan {
 };
 
 // Returns whether split.cut is auto and still to be chosen. It is not if a layer has that name.
-bool is_cut_open(const Options& options, const ModelOutline& model);
+bool is_cut_undecided(const Options& options, const ModelOutline& model);
 
 // Returns the early exit's tensors as companions of the whole model; empty without an exit.
-std::vector<TensorSpec> exit_tensors(const SplitPlan& plan);
+std::vector<TensorSpec> early_exit_tensors(const SplitPlan& plan);
 
 }  // namespace gossamer

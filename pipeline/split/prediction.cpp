@@ -22,7 +22,7 @@ double entropy_of(std::span<const float> logits) {
   return std::log(sum) + weighted / sum;
 }
 
-double choose_threshold(std::vector<ExitTrial> trials, double most_loss) {
+double choose_exit_threshold(std::vector<ExitTrial> trials, double most_loss) {
   const double allowed = most_loss * static_cast<double>(trials.size());
   std::erase_if(trials, [](const ExitTrial& trial) { return std::isinf(trial.entropy); });
   std::ranges::sort(trials, {}, &ExitTrial::entropy);
@@ -44,17 +44,17 @@ EdgePredictor::EdgePredictor(const Options& options, SplitPlan plan, std::unique
                              std::uint64_t identity)
     : plan_(std::move(plan)),
       upper_(std::move(upper)),
-      wire_(options, plan_.shape, CutWire::Side::edge),
+      wire_(options, plan_.shape, CutFrameCodec::Side::edge),
       identity_(identity) {}
 
 Frame EdgePredictor::answer(const Frame& question) {
   const FrameHeader& asked = question.header;
   if (asked.type != FrameType::activation || asked.run_id != identity_)
     return edge_refusal(asked, "it has another model, split.cut, split.labels or split.compression");
-  const auto cut = wire_.unpack(question, CutWire::Coding::activations, plan_.cut_floats);
+  const auto cut = wire_.unpack(question, CutFrameCodec::Coding::activations, plan_.cut_floats);
   if (!cut) return edge_refusal(asked, cut.fault().reason);
   try {
-    return wire_.pack(asked, CutWire::Coding::plain,
+    return wire_.pack(asked, CutFrameCodec::Coding::plain,
                       upper_->evaluate({asked.samples, cut.value().values.values}));
   } catch (const std::exception& error) {
     return edge_refusal(asked, first_line_of(error));
@@ -62,10 +62,10 @@ Frame EdgePredictor::answer(const Frame& question) {
 }
 
 DevicePredictor::DevicePredictor(const Options& options, SplitPlan plan, DeviceStages stages,
-                                 std::uint64_t identity, Ask ask)
+                                 std::uint64_t identity, QueryEdge ask)
     : plan_(std::move(plan)),
       stages_(std::move(stages)),
-      wire_(options, plan_.shape, CutWire::Side::device),
+      wire_(options, plan_.shape, CutFrameCodec::Side::device),
       ask_(std::move(ask)),
       mixes_rows_(options.text("split.compression") != "none" &&
                   !options.text("split.compression").ends_with("16")),
@@ -76,10 +76,10 @@ DevicePredictor::DevicePredictor(const Options& options, SplitPlan plan, DeviceS
 FloatBuffer DevicePredictor::model_logits(const StageInput& cut) {
   ++header_.sequence;
   header_.samples = cut.examples;
-  const Frame question = wire_.pack(header_, CutWire::Coding::activations, cut.floats);
+  const Frame question = wire_.pack(header_, CutFrameCodec::Coding::activations, cut.floats);
   const Frame answer = ask_(question);
   if (const auto reason = reason_of_refusal(answer)) throw RunError("the edge refuses: " + *reason);
-  const auto content = wire_.unpack(answer, CutWire::Coding::plain, plan_.upper_floats);
+  const auto content = wire_.unpack(answer, CutFrameCodec::Coding::plain, plan_.upper_floats);
   if (!content || answer.header.samples != cut.examples) throw RunError("the edge's answer is invalid");
   counts_.bytes_up += question.wire_bytes();
   counts_.bytes_down += answer.wire_bytes();

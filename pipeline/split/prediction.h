@@ -21,7 +21,7 @@ struct ExitTrial {
 
 // Returns the entropy threshold at which most examples exit while accuracy is at most `most_loss` (0 to 1)
 // below the model's own. It lies halfway between two entropies, and is 0 if no example exits.
-double choose_threshold(std::vector<ExitTrial> trials, double most_loss);
+double choose_exit_threshold(std::vector<ExitTrial> trials, double most_loss);
 
 // The edge server's side of a prediction. It keeps nothing between frames. Not thread-safe.
 class EdgePredictor {
@@ -35,7 +35,7 @@ class EdgePredictor {
  private:
   SplitPlan plan_;
   std::unique_ptr<ModelStage> upper_;
-  CutWire wire_;
+  CutFrameCodec wire_;
   std::uint64_t identity_;
 };
 
@@ -43,18 +43,18 @@ class EdgePredictor {
 // edge server fails or refuses. Not thread-safe.
 class DevicePredictor {
  public:
-  using Ask = std::function<Frame(const Frame&)>;
-  struct Counts {
+  using QueryEdge = std::function<Frame(const Frame&)>;
+  struct ExitAndByteCounts {
     std::int64_t examples = 0, exits = 0;  // counted by predict()
     std::uint64_t bytes_up = 0, bytes_down = 0;
   };
 
   DevicePredictor(const Options& options, SplitPlan plan, DeviceStages stages, std::uint64_t identity,
-                  Ask ask);
+                  QueryEdge ask);
 
   // Returns the early exit's logits if their entropy is below `threshold`, and otherwise the whole model's.
   FloatBuffer predict(const StageInput& input, double threshold);
-  const Counts& counts() const noexcept { return counts_; }
+  const ExitAndByteCounts& counts() const noexcept { return counts_; }
 
   // The steps of predict(). Each span is valid until the next call of the same function.
   std::span<const float> cut_activations(const StageInput& input) { return stages_.lower->evaluate(input); }
@@ -64,11 +64,11 @@ class DevicePredictor {
  private:
   SplitPlan plan_;
   DeviceStages stages_;
-  CutWire wire_;
-  Ask ask_;
+  CutFrameCodec wire_;
+  QueryEdge ask_;
   bool mixes_rows_;  // compression would couple the examples of a frame, so each is sent alone
   FrameHeader header_;
-  Counts counts_;
+  ExitAndByteCounts counts_;
 };
 
 }  // namespace gossamer

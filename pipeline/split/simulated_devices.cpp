@@ -22,7 +22,7 @@ SplitDevice& SimulatedDevices::idle_device() {
     if (std::ranges::none_of(running_, [&](const auto& work) { return work.second.device == device.get(); }))
       return *device;
   }
-  Running& first =
+  RunningDevice& first =
       std::ranges::find_if(running_, [](const auto& work) { return work.second.device != nullptr; })->second;
   first.result.wait();
   return *std::exchange(first.device, nullptr);
@@ -41,19 +41,19 @@ void SimulatedDevices::begin(Work work, const Parcel& model) {
       trips.push_back({question.wire_bytes(), answer.wire_bytes()});
       return std::optional(std::move(answer));
     });
-    return Trained{std::move(update), exchanges, std::move(trips)};
+    return TrainingResult{std::move(update), exchanges, std::move(trips)};
   };
   running_[work] = {&device, std::async(std::launch::async, train)};
 }
 
 Result<Parcel> SimulatedDevices::outcome(Work work) {
-  std::future<Trained>& result = running_.at(work).result;
+  std::future<TrainingResult>& result = running_.at(work).result;
   while (result.wait_for(kPollInterval) != std::future_status::ready) {
     if (!should_stop()) continue;
     edge_->forget_all();  // cancels all work
     throw SimulationStopped();
   }
-  Trained trained = result.get();
+  TrainingResult trained = result.get();
   running_.erase(work);
   seconds_[work] = trained.exchanges;
   trips_[work] = std::move(trained.trips);

@@ -35,14 +35,14 @@ class SimulatedDevices final : public SimulatedClients {
   void wait(Work) override {}
 
  private:
-  struct Trained {
+  struct TrainingResult {
     Result<Parcel> update;
     Seconds exchanges;
     std::vector<RoundTrip> trips;
   };
-  struct Running {
+  struct RunningDevice {
     SplitDevice* device;  // null once the work is done
-    std::future<Trained> result;
+    std::future<TrainingResult> result;
   };
 
   SplitDevice& idle_device();
@@ -53,7 +53,7 @@ class SimulatedDevices final : public SimulatedClients {
   const std::function<std::int64_t(ClientId)> examples_;
   std::map<Work, Seconds> seconds_;
   std::map<Work, std::vector<RoundTrip>> trips_;
-  std::map<Work, Running> running_;  // declared last, since destroying a future waits for its thread
+  std::map<Work, RunningDevice> running_;  // declared last, since destroying a future waits for its thread
 };
 
 }  // namespace gossamer

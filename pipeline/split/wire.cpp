@@ -20,7 +20,7 @@ bool is_label_of(const ExampleShape& shape, std::int32_t label) {
 
 }  // namespace
 
-CutWire::CutWire(const Options& options, ExampleShape shape, Side side)
+CutFrameCodec::CutFrameCodec(const Options& options, ExampleShape shape, Side side)
     : shape_(std::move(shape)),
       side_(side),
       seed_(static_cast<std::uint64_t>(options.integer("run.seed"))),
@@ -28,13 +28,13 @@ CutWire::CutWire(const Options& options, ExampleShape shape, Side side)
       gradients_(options, options.text("split.gradient_compression"), options.real("split.density")),
       plain_(options, "none", 1) {}
 
-CutCodec& CutWire::codec(Coding coding) {
+CutCodec& CutFrameCodec::codec(Coding coding) {
   if (coding == Coding::plain) return plain_;
   return coding == Coding::activations ? activations_ : gradients_;
 }
 
-Frame CutWire::pack(FrameHeader header, Coding coding, std::span<const float> values,
-                    std::span<const std::int64_t> labels) {
+Frame CutFrameCodec::pack(FrameHeader header, Coding coding, std::span<const float> values,
+                          std::span<const std::int64_t> labels) {
   if (!all_finite(std::as_bytes(values)))
     throw RunError("the values at the cut are not finite; a lower client.lr or scaled features may help");
   header.elements = values.size();
@@ -54,7 +54,8 @@ Frame CutWire::pack(FrameHeader header, Coding coding, std::span<const float> va
   return make_frame(std::move(header), SharedBytes::of(std::move(payload)));
 }
 
-Result<CutContent> CutWire::unpack(const Frame& frame, Coding coding, std::size_t floats, bool labelled) {
+Result<DecodedCutFrame> CutFrameCodec::unpack(const Frame& frame, Coding coding, std::size_t floats,
+                                              bool labelled) {
   const std::int64_t examples = frame.header.samples;
   if (examples < 1 || examples > SplitPlan::kMostExamples)
     return malformed("a frame of " + std::to_string(examples) + " examples");
@@ -65,7 +66,7 @@ Result<CutContent> CutWire::unpack(const Frame& frame, Coding coding, std::size_
     return malformed("a frame that does not fit the cut");
 
   const std::size_t coded = bytes.size() - labels * sizeof(std::int32_t);
-  CutContent content;
+  DecodedCutFrame content;
   content.labels.reserve(labels);
   for (std::size_t i = 0; i < labels; ++i) {
     std::int32_t label = 0;

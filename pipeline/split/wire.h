@@ -14,25 +14,26 @@
 // answers each frame with one of the same client, round and sequence.
 namespace gossamer {
 
-struct CutContent {
+struct DecodedCutFrame {
   SharedFloats values;
   std::vector<std::int64_t> labels;
 };
 
 // Encodes and decodes the frames that cross the cut. Not thread-safe.
-class CutWire {
+class CutFrameCodec {
  public:
   enum class Side : std::uint8_t { device, edge };
   // Chooses split.compression, split.gradient_compression, or no compression.
   enum class Coding : std::uint8_t { activations, gradients, plain };
 
-  CutWire(const Options& options, ExampleShape shape, Side side);
+  CutFrameCodec(const Options& options, ExampleShape shape, Side side);
 
   // Encodes a frame, and sets the header's `elements`. Throws RunError if a value is not finite.
   Frame pack(FrameHeader header, Coding coding, std::span<const float> values,
              std::span<const std::int64_t> labels = {});
   // Decodes a frame. Fails as `malformed` without `floats` finite values per example, or with invalid labels.
-  Result<CutContent> unpack(const Frame& frame, Coding coding, std::size_t floats, bool labelled = false);
+  Result<DecodedCutFrame> unpack(const Frame& frame, Coding coding, std::size_t floats,
+                                 bool labelled = false);
 
  private:
   CutCodec& codec(Coding coding);

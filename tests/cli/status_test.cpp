@@ -93,7 +93,7 @@ TEST(StatusPage, DrawsTheMetricOfTheRun) {
 }
 
 TEST(StatusPage, CountsForPrometheus) {
-  const std::string text = status_metrics(some_status());
+  const std::string text = status_for_prometheus(some_status());
   EXPECT_THAT(text, HasSubstr("# TYPE gossamer_round gauge\ngossamer_round 2\n"));
   EXPECT_THAT(text, HasSubstr("gossamer_received_bytes_total 10000\n"));
   EXPECT_THAT(text, HasSubstr("gossamer_refused_updates_total 1\n"));

@@ -28,7 +28,7 @@ RunDescription described(const GivenKeys& keys) {
 Options joined_site(const GivenKeys& site, const RunDescription& run, std::int64_t features = 3) {
   Options options = adopt_run_settings(configured(site), run);
   resolve(options, RunsIn::zmq);
-  check_agreement(options, layout_with(features), run);
+  check_site_matches_server(options, layout_with(features), run);
   return options;
 }
 

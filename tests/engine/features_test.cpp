@@ -23,7 +23,7 @@ TEST(FeatureTable, NamesExistingSettingsAndValues) {
   for (const Feature& feature : feature_table()) {
     SCOPED_TRACE(feature.name);
     EXPECT_TRUE(names.insert(feature.name).second);
-    EXPECT_EQ(schema->find(feature.setting) == nullptr, feature.when == Checked::by_name);
+    EXPECT_EQ(schema->find(feature.setting) == nullptr, feature.when == CheckTime::by_name);
     for (const Requirement& requirement : feature.requirements) {
       const auto specs = constrained_settings(requirement, *schema);
       EXPECT_FALSE(specs.empty()) << requirement.reason;
@@ -41,7 +41,7 @@ TEST(FeatureTable, NamesExistingSettingsAndValues) {
 
 TEST(FeatureTable, EachExampleTurnsItsFeatureOnAndIsAccepted) {
   for (const Feature& feature : feature_table()) {
-    if (feature.example.empty() || feature.when == Checked::by_name) continue;
+    if (feature.example.empty() || feature.when == CheckTime::by_name) continue;
     SCOPED_TRACE(feature.name);
     EXPECT_FALSE(feature.test(testing::configured({})));
     EXPECT_TRUE(feature.test(testing::resolved_for(RunsIn::anywhere, feature.example)));

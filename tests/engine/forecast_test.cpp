@@ -38,7 +38,7 @@ std::string warning_of(const char* placement, const GivenKeys& keys, std::int64_
   return forecast_warning({given, options, layout, settle_for_forecast}).value_or("");
 }
 
-TEST(Forecast, CountsTheUpdatesThatAverageTheNoise) {
+TEST(NoiseForecast, CountsTheUpdatesThatAverageTheNoise) {
   // The multiplier times sqrt(100 weights / 25 rounds) is 6. Adam hides the length of steps.
   const auto noise = [](const char* placement, GivenKeys keys) {
     keys.insert(
@@ -46,7 +46,7 @@ TEST(Forecast, CountsTheUpdatesThatAverageTheNoise) {
         {{"privacy.target_epsilon", "inf"}, {"privacy.noise_multiplier", "3"}, {"server.optimizer", "adam"}});
     Options options = forecast_options(placement, keys);
     settle_for_forecast(options);
-    return forecast_of(options, 100).noise;
+    return noise_forecast_of(options, 100).noise;
   };
   EXPECT_DOUBLE_EQ(noise("central", {}), 6.0 / 10);
   EXPECT_DOUBLE_EQ(noise("client", {}), 12 / std::sqrt(10));
@@ -60,7 +60,7 @@ TEST(Forecast, CountsTheUpdatesThatAverageTheNoise) {
   EXPECT_GT(noise("central", {{"privacy.target_epsilon", "2"}}), 1);  // ends early
 }
 
-TEST(Forecast, AdvisesAnAcceptedChangeAndKeepsTheGuaranteeIfItCan) {
+TEST(NoiseForecast, AdvisesAnAcceptedChangeAndKeepsTheGuaranteeIfItCan) {
   EXPECT_THAT(warning_of("central", {}), ::testing::ContainsRegex("; use cohort.* that to [0-9.]+$"));
   EXPECT_THAT(warning_of("central", {{"cohort.fraction", "1"}, {"privacy.clip_norm", "100"}}),
               HasSubstr("; use privacy.clip_norm = 0.3,"));
@@ -76,13 +76,13 @@ TEST(Forecast, AdvisesAnAcceptedChangeAndKeepsTheGuaranteeIfItCan) {
               HasSubstr("privacy.lot_size = 200"));
 }
 
-TEST(Forecast, KnowsHowACompressorScalesTheNoise) {
+TEST(NoiseForecast, KnowsHowACompressorScalesTheNoise) {
   const auto factor = [](const char* placement, const GivenKeys& keys) {
     const auto noise = [&](const GivenKeys& given) {
       Options options = forecast_options(placement, given);
       options.set("server.optimizer", "adam");
       settle_for_forecast(options);
-      return forecast_of(options, 100).noise;
+      return noise_forecast_of(options, 100).noise;
     };
     return noise(keys) / noise({});
   };
@@ -99,7 +99,7 @@ TEST(Forecast, KnowsHowACompressorScalesTheNoise) {
   EXPECT_THAT(warning_of("distributed", keys), HasSubstr("; use compression.up = none"));
 }
 
-TEST(Forecast, AdvisesTheRateThatFitsTheNoise) {
+TEST(NoiseForecast, AdvisesTheRateThatFitsTheNoise) {
   const auto warning = [](GivenKeys keys) {
     keys.insert(keys.begin(),
                 {{"client.local_steps", "4"}, {"privacy.sampling_rate", "0.1"}, {"privacy.lot_size", "60"}});
@@ -113,7 +113,7 @@ TEST(Forecast, AdvisesTheRateThatFitsTheNoise) {
   EXPECT_EQ(warning({{"model.initial", "trained.pt"}}), "");
 }
 
-TEST(Forecast, IsSilentIfTheRunMayLearn) {
+TEST(NoiseForecast, IsSilentIfTheRunMayLearn) {
   EXPECT_EQ(warning_of("central", {{"cohort.fraction", "1"}}), "");
   EXPECT_EQ(warning_of("central", {}, 14), "");
   EXPECT_EQ(warning_of("example", {{"privacy.clip_norm", "0.001"}}, 14), "");

@@ -51,7 +51,7 @@ std::vector<std::string> other_values(const OptionSpec& spec) {
 TEST(ForeignLoop, EveryKeyIsClassifiedAndTreatedAsItsClass) {
   const auto schema = full_schema();
   for (const OptionSpec& spec : schema->specs()) {
-    const auto use = foreign_use(*schema, spec);
+    const auto use = effect_in_foreign_loop(*schema, spec);
     EXPECT_TRUE(use) << spec.key << " is not classified";
     const std::vector<std::string> values = other_values(spec);
     EXPECT_FALSE(values.empty()) << spec.key;
@@ -61,12 +61,12 @@ TEST(ForeignLoop, EveryKeyIsClassifiedAndTreatedAsItsClass) {
       const std::string client = foreign_refusal(options, {ForeignLoop::Side::client, false});
       const std::string server = foreign_refusal(options, kAtServer);
       const std::string chosen = joined({spec.key, value}, " = ") + ": ";
-      const bool has_limit = use == ForeignUse::limited || spec.key == "data.standardize";
+      const bool has_limit = use == EffectInForeignLoop::limited || spec.key == "data.standardize";
       EXPECT_TRUE(client.empty() || (has_limit && client.starts_with(chosen))) << client;
       // Filters follow from a built-in model at the server, whoever trains it.
-      if (use == ForeignUse::built_in || chosen == "pruning.method = filters: ") {
+      if (use == EffectInForeignLoop::built_in || chosen == "pruning.method = filters: ") {
         EXPECT_THAT(server, StartsWith(chosen));
-      } else if (use != ForeignUse::limited) {
+      } else if (use != EffectInForeignLoop::limited) {
         EXPECT_EQ(server, "");
       }
     }

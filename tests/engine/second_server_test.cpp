@@ -56,7 +56,7 @@ class SecondServing : public ::testing::Test {
     options_.set("privacy.secure_aggregation", "two_servers");
     options_.set("server.second", address_);
     options_.set("security.key_file", keys_.server_secret().string());
-    options_.set("security.second_server_key", make_second_key(folder_ / "second").string());
+    options_.set("security.second_server_key", make_second_server_key(folder_ / "second").string());
     options_.set("client.server_timeout_s", "100");
   }
 
@@ -82,7 +82,7 @@ class SecondServing : public ::testing::Test {
   }
 
   // The sum's last value, or the refusal.
-  static std::string outcome(const SecondLink& link, secure_sum::FirstServer first) {
+  static std::string outcome(const SecondServerLink& link, secure_sum::FirstServer first) {
     const auto answer = link(first.close().value());
     return answer ? std::to_string(first.finish(answer.value()).value().values.back())
                   : answer.fault().reason;
@@ -96,7 +96,7 @@ class SecondServing : public ::testing::Test {
 
 TEST_F(SecondServing, AnswersOneQuestionPerRoundAndRunAlsoAfterARestart) {
   auto second = start();
-  const SecondLink link = second_link(options_);
+  const SecondServerLink link = second_server_link(options_);
   const secure_sum::FirstServer all = collect(1);
   EXPECT_EQ(outcome(link, all), "10");
   EXPECT_EQ(outcome(link, collect(1, 3, 8)), "6");
@@ -104,7 +104,7 @@ TEST_F(SecondServing, AnswersOneQuestionPerRoundAndRunAlsoAfterARestart) {
   second = start();
   EXPECT_THAT(outcome(link, collect(1, 3)), HasSubstr("refuses a second question for round 1"));
   EXPECT_EQ(link(collect(1, 3).close().value()).fault().code, FailureCode::answered_before);
-  EXPECT_EQ(outcome(second_link(options_), all), "10");
+  EXPECT_EQ(outcome(second_server_link(options_), all), "10");
   EXPECT_EQ(outcome(link, collect(2, 3, 7, 1'000'000)), "6");
 }
 
@@ -114,13 +114,14 @@ TEST_F(SecondServing, TheFirstWaitsForASecondThatStartsLate) {
     if (!second) second = start();
     return false;
   };
-  EXPECT_EQ(outcome(second_link(options_, starts_second), collect(1)), "10");
+  EXPECT_EQ(outcome(second_server_link(options_, starts_second), collect(1)), "10");
 }
 
 TEST_F(SecondServing, AnAbsentSecondEndsTheRunUnlessItIsStopped) {
-  EXPECT_THAT(outcome(second_link(options_, [] { return true; }), collect(1)), HasSubstr("stopped before"));
+  EXPECT_THAT(outcome(second_server_link(options_, [] { return true; }), collect(1)),
+              HasSubstr("stopped before"));
   options_.set("client.server_timeout_s", "0.01");
-  EXPECT_THAT([&] { outcome(second_link(options_), collect(1)); },
+  EXPECT_THAT([&] { outcome(second_server_link(options_), collect(1)); },
               ThrowsMessage<RunError>(HasSubstr("has not answered")));
 }
 
@@ -132,7 +133,8 @@ TEST_F(SecondServing, TheFirstWaitsAsLongAsTheSecondIsAtWork) {
   const auto second = make_zmq_server(settings);
   options_.set("security.key_file", "");
   options_.set("client.server_timeout_s", "2");
-  auto first = std::async(std::launch::async, [&] { return outcome(second_link(options_), collect(1)); });
+  auto first =
+      std::async(std::launch::async, [&] { return outcome(second_server_link(options_), collect(1)); });
   const Rank rank = second->receive(Transport::Clock::now() + 100s).value().from;
   ASSERT_TRUE(second->send(rank, encode_signal(FrameType::ready, 0, 0, 1)));
   std::this_thread::sleep_for(2500ms);
@@ -144,7 +146,7 @@ TEST_F(SecondServing, ASumMayTakeAllMemoryThatItIsGiven) {
   secure_sum::SecondService service(
       secure_sum::read_secret_file(folder_ / "second/second.key"),
       secure_sum::settings_of(options_).value_or(secure_sum::Settings{}).rules(0), nullptr, {}, 8'000);
-  const SecondLink link = [&](secure_sum::ByteSpan question) { return service.answer(question); };
+  const SecondServerLink link = [&](secure_sum::ByteSpan question) { return service.answer(question); };
   EXPECT_EQ(outcome(link, collect(1, 4, 7, 1'000)), "10");
   EXPECT_THAT(outcome(link, collect(2, 4, 7, 1'001)), HasSubstr("needs 8008 bytes of its memory"));
 }
@@ -154,15 +156,15 @@ TEST_F(SecondServing, HearsOnlyTheFirstServersKey) {
   for (const std::string& key : {keys_.client_secret(0).string(), std::string()}) {
     Options other = options_;
     other.set("security.key_file", key);
-    EXPECT_THAT([&] { outcome(second_link(other), collect(1)); },
+    EXPECT_THAT([&] { outcome(second_server_link(other), collect(1)); },
                 ThrowsMessage<ConfigError>(HasSubstr("the keys do not fit")));
   }
-  EXPECT_EQ(outcome(second_link(options_), collect(1)), "10");
+  EXPECT_EQ(outcome(second_server_link(options_), collect(1)), "10");
 }
 
 TEST_F(SecondServing, ItsOwnLeastCohortBinds) {
   const auto second = start({{"privacy.least_cohort", "4"}});
-  EXPECT_THAT(outcome(second_link(options_), collect(1)), HasSubstr("expects at least 4"));
+  EXPECT_THAT(outcome(second_server_link(options_), collect(1)), HasSubstr("expects at least 4"));
 }
 
 TEST_F(SecondServing, RefusesAnOpenAddressAndAReadableKey) {
@@ -178,10 +180,10 @@ TEST_F(SecondServing, RefusesAnOpenAddressAndAReadableKey) {
 
 TEST_F(SecondServing, TheStandInNeedsNoAddressButARealKeyDoes) {
   options_.set("server.second", "");
-  EXPECT_THAT([&] { second_link(options_); },
+  EXPECT_THAT([&] { second_server_link(options_); },
               ThrowsMessage<ConfigError>(HasSubstr("server.second is missing")));
   options_.set("security.second_server_key", "");
-  const SecondLink link = second_link(options_);
+  const SecondServerLink link = second_server_link(options_);
   EXPECT_EQ(outcome(link, collect(1)), "10");
   EXPECT_THAT(outcome(link, collect(1, 3)), HasSubstr("a second question"));
 }

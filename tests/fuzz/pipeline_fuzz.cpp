@@ -52,8 +52,9 @@ void fuzz_shard(std::span<const std::byte> input) {
   static const Options options = fuzzed_pipelines("parameter_server", "2");
   const PipelinePlan plan(options);
   const ScalarHost host({1, 1, 1, 1}, {1});
-  ShardNode node(options, host.outline(), plan.shard_node(1),
-                 [&](Node to, const StageMessage& message) { require(is_expected(plan, message, to)); });
+  ShardNode node(options, host.outline(), plan.shard_node(1), [&](Node to, const StageMessage& message) {
+    require(is_expected_by_node(plan, message, to));
+  });
   if (take_below(input, 2) == 1) {
     for (const BlockRange blocks : {BlockRange{0, 2}, {2, 3}, {3, 4}})
       node.deliver({.subject = Subject::set_up, .from = plan.leader(), .control = SetUpStage{blocks}});
@@ -81,8 +82,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const PipelinePlan plan(options);
   const Node self = take_below(input, 3);
   ScalarHost host({1, 1, 1}, {2, 1});
-  StageNode node(options, host, self, nullptr,
-                 [&](Node to, const StageMessage& message) { require(is_expected(plan, message, to)); });
+  StageNode node(options, host, self, nullptr, [&](Node to, const StageMessage& message) {
+    require(is_expected_by_node(plan, message, to));
+  });
   const auto block = static_cast<std::size_t>(self);
   StageMessage set_up = control_message(SetUpStage{{block, block + 1}});
   set_up.from = plan.leader();

@@ -23,9 +23,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   std::ofstream(file, std::ios::binary) << text;
   refused_or([&] { g::audit_command({{file, file}, options, print}); });
   refused_or([&] {
-    g::Spending spent;
+    g::PrivacySpending spent;
     g::read_record(file, false,
-                   [&](const g::RecordLine& line, const std::string&) { spent.account_line(line); });
+                   [&](const g::RecordLine& line, const std::string&) { spent.add_record_line(line); });
     static_cast<void>(spent.epsilon(1e-5));
   });
   refused_or([&] { g::admit_command({{file, text}, options, print}); });

@@ -44,7 +44,7 @@ Frame mangled(Frame frame, Choices& input) {
 }
 
 void fuzz_cut(Choices input) {
-  const std::vector<std::string> methods = cut_methods();
+  const std::vector<std::string> methods = cut_compressor_names();
   const auto method = [&] { return methods[input.byte() % methods.size()]; };
   toy_split::Pair pair({{"split.labels", input.coin() ? "edge" : "device"},
                         {"split.frozen", input.coin() ? "true" : "false"},

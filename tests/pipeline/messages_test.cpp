@@ -29,7 +29,7 @@ Control after_the_wire(const Control& control, Subject subject) {
 TEST(StageMessages, KeepTheFieldsOfControlMessages) {
   const BlockRange blocks = after_the_wire(SetUpStage{{2, 5}}, Subject::set_up).blocks;
   EXPECT_EQ(std::tuple(blocks.first, blocks.end), std::tuple(2U, 5U));
-  const CopyFloats copy = after_the_wire(CopyFloats{true, StageVector::state, 3, 4}, Subject::copy);
+  const CopyStageVector copy = after_the_wire(CopyStageVector{true, StageVector::state, 3, 4}, Subject::copy);
   EXPECT_EQ(std::tuple(copy.to_stage, copy.vector, copy.offset, copy.size),
             std::tuple(true, StageVector::state, 3U, 4U));
   const TrainStage train = after_the_wire(TrainStage{6, 7}, Subject::train);
@@ -54,7 +54,7 @@ TEST(StageMessages, SendATensorWithoutACopy) {
                           .weight = 4,
                           .content = pack<float>(values)};
   const Frame frame = encode_stage_message(1, sent);
-  EXPECT_EQ(frame.wire_bytes(), sent.counted_bytes());
+  EXPECT_EQ(frame.wire_bytes(), sent.traffic_bytes());
   const StageMessage got = decode_stage_message(frame).value();
   EXPECT_EQ(std::tuple(got.subject, got.from, got.round, got.index, got.weight),
             std::tuple(Subject::segment, 1, 2, 3, 4));

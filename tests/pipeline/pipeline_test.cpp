@@ -222,10 +222,10 @@ TEST(StageNode, RejectsInvalidCommands) {
       {{middle, TrainStage{-1, 1}}, "negative"},
       {{middle, TrainStage{1, -1}}, "negative"},
       {{middle, TrainStage{}}, "without its 1 floats"},
-      {{middle, CopyFloats{true, StageVector::values, 0, 1}}, "without its 1 floats"},
-      {{middle, CopyFloats{false, StageVector::values, 1, 1}}, "beyond its floats"},
-      {{middle, CopyFloats{false, StageVector::values, 0, kChunkFloats + 1}}, "an invalid range"},
-      {{middle, CopyFloats{false, StageVector{2}, 0, 1}}, "an invalid range"}};
+      {{middle, CopyStageVector{true, StageVector::values, 0, 1}}, "without its 1 floats"},
+      {{middle, CopyStageVector{false, StageVector::values, 1, 1}}, "beyond its floats"},
+      {{middle, CopyStageVector{false, StageVector::values, 0, kChunkFloats + 1}}, "an invalid range"},
+      {{middle, CopyStageVector{false, StageVector{2}, 0, 1}}, "an invalid range"}};
   for (const auto& [commands, reason] : cases) {
     ScalarHost host({1, 1, 1}, {1});
     StageNode node(options, host, 1, nullptr, [](Node, const StageMessage&) {});
@@ -301,7 +301,7 @@ TEST(StageNode, RejectsMessagesThatItDoesNotExpect) {
   const StageMessage labels{.subject = Subject::labels, .round = 1, .content = pack<std::int64_t>(one)};
   const std::vector<std::vector<StageMessage>> sequences{
       {{.subject = Subject::gradient, .from = 0}},
-      {command_of(2, CopyFloats{})},
+      {command_of(2, CopyStageVector{})},
       {{.subject = Subject::weights, .from = 2}},
       {{.subject = Subject::tokens, .from = 0}},
       {command_of(0, StageReady{})},

@@ -114,7 +114,7 @@ class ScalarHost : public PipelineHost {
     const float one = 1;
     return {static_cast<double>(predict({1, {&one, 1}})[0]), 0, 1};
   }
-  std::string save(const Gather& gather, const std::filesystem::path&) override {
+  std::string save(const GatherWeights& gather, const std::filesystem::path&) override {
     gather([&](BlockRange stage, std::size_t, std::span<const float> values) {
       weights[stage.first] = values[0];
     });

@@ -49,7 +49,7 @@ Turn turn_of(const Frame& question) {
 SummedSites::SummedSites(std::int64_t clients, SumKeys keys)
     : options(summed_options(clients, std::move(keys), folder / "")),
       initial(model_of(std::vector<float>(static_cast<std::size_t>(clients) + 1))),
-      second_server(second_link(options)),
+      second_server(second_server_link(options)),
       encoding_(make_round_encoding(options, *initial->layout)) {}
 
 Update SummedSites::own_update(const Assignment& work) const {

@@ -5,29 +5,29 @@
 namespace gossamer::table {
 namespace {
 
-Condition is_added_by(const char* key, const std::string& function) {
+Condition is_method_added_by(const char* key, const std::string& function) {
   return described_condition(
       key, [key](const Options& options) { return is_added(options, key); }, "from `" + function + "()`");
 }
 
 }  // namespace
 
-void add_library_features(FeatureList& t) {
-  const Condition model = is_added_by("model.name", "add_model");
-  const Condition loop = is_added_by("algorithm.name", "add_loop");
-  const Condition mode = is_added_by("sync.mode", "add_sync_mode");
+void add_user_method_features(FeatureList& t) {
+  const Condition model = is_method_added_by("model.name", "add_model");
+  const Condition loop = is_method_added_by("algorithm.name", "add_loop");
+  const Condition mode = is_method_added_by("sync.mode", "add_sync_mode");
   const std::string opaque = "needs to know the layers, and {} is compiled code";
   t.topic = "Methods added in C++";
   t.feature("added_model", model);
   t.require_default("pipeline.stages pipeline.cuts split.cut", opaque);
   t.require("quantization.method", "none", opaque);
   t.exclude("pruning.method", "filters", opaque);
-  t.advise("magnitude");
+  t.suggest_values("magnitude");
 
   t.feature("added_loop", loop);
   t.exclude("privacy.placement", "example", "the steps of {} have neither clipping nor noise",
             "algorithm.name = fedavg");
-  t.advise("central");
+  t.suggest_values("central");
   t.require("client.optimizer_state", "reset", "{} makes its own optimizer");
 
   t.feature("added_loop_without_module", !model && loop);

@@ -6,7 +6,8 @@ namespace gossamer::table {
 
 void add_split_features(FeatureList& t) {
   const Condition split = described_condition("split.cut", is_split_learning, "set");
-  const Condition dense = !is("split.compression", "top_k") && !is("split.gradient_compression", "top_k");
+  const Condition dense =
+      !setting_is("split.compression", "top_k") && !setting_is("split.gradient_compression", "top_k");
   t.topic = "Split learning";
   t.feature("no_split", !split);
   t.require_default("split.", "only used with split.cut");
@@ -26,10 +27,10 @@ void add_split_features(FeatureList& t) {
   t.require("privacy.secure_aggregation", "none", "with {} the edge reads each device's activations");
   t.require("compression.up", "none", "with {} split.compression compresses the activations");
   t.require("compression.down", "none", "with {} split.gradient_compression compresses the gradients");
-  t.require("sync.mode", modes_like("bsp"), "with {} rounds are synchronous");
+  t.require("sync.mode", modes_and_similar_added("bsp"), "with {} rounds are synchronous");
   t.require("topology.name", "parameter_server", "with {} the one server is the edge");
   t.require_default("devices.emulated", "with {} the edge takes part in each step, and would see its waits");
-  t.require_declared(Mode::split, "not possible with {}");
+  t.require_defaults_outside_mode(Mode::split, "not possible with {}");
 
   t.feature("early_exit", is_set("split.exit_weight"));
   t.require("model.loss", "cross_entropy", "an exit ({}) needs a softmax");
@@ -61,16 +62,17 @@ void add_pipeline_features(FeatureList& t) {
   t.exclude("compression.up", "auto adacomp", "needs whole updates, and with {} each stage sends its part");
   t.require_default("sync.backup_workers sync.late sync.local_steps sync.pull",
                     "with {} all stages of a pipeline do the same work in each round");
-  t.require_declared(Mode::pipeline, "with {} the stages do not support it");
+  t.require_defaults_outside_mode(Mode::pipeline, "with {} the stages do not support it");
 
-  t.feature("pipeline_ring", pipeline && is("topology.name", "ring"));
-  t.require_declared(Mode::pipeline_ring, "needs a server, and with {} the stages form a ring", kOneServer);
+  t.feature("pipeline_ring", pipeline && setting_is("topology.name", "ring"));
+  t.require_defaults_outside_mode(Mode::pipeline_ring, "needs a server, and with {} the stages form a ring",
+                                  kOneServer);
 
-  t.feature("pipedream", is("pipeline.schedule", "pipedream"));
+  t.feature("pipedream", setting_is("pipeline.schedule", "pipedream"));
   t.require_default("pipeline.micro_batches", "{} has whole batches in flight", "gpipe or 1f1b");
 
-  t.feature("dense_pipeline",
-            !is("pipeline.compression", "top_k") && !is("pipeline.gradient_compression", "top_k"));
+  t.feature("dense_pipeline", !setting_is("pipeline.compression", "top_k") &&
+                                  !setting_is("pipeline.gradient_compression", "top_k"));
   t.require_default("pipeline.density",
                     "only used with pipeline.compression or pipeline.gradient_compression = top_k");
 }

@@ -21,10 +21,10 @@ Condition operator&&(const Condition& a, const Condition& b) {
   return {a.setting, both, a.text + " and " + b.text};
 }
 
-Condition described_condition(const std::string& key, FeatureTest test, const std::string& state) {
+Condition described_condition(const std::string& key, OptionsPredicate test, const std::string& state) {
   return {key, std::move(test), '`' + key + "` is " + state, '`' + key + "` is not " + state};
 }
-Condition is(const char* key, const std::string& values) {
+Condition setting_is(const char* key, const std::string& values) {
   const std::vector<std::string> listed = split_words(values);
   const auto test = [key, listed](const Options& options) {
     return std::ranges::count(listed, options.raw(key)) > 0;
@@ -38,11 +38,11 @@ Condition is_set(const char* key) {
 Condition is_topology(TopologyKind kind) {
   std::vector<std::string> names = topologies().names();
   std::erase_if(names, [&](const std::string& name) { return kind_of_topology(name) != kind; });
-  return is("topology.name", joined(names, " "));
+  return setting_is("topology.name", joined(names, " "));
 }
 
-std::string modes_like(const std::string& modes) {
-  return joined(with_modes_of_their_kinds(split_words(modes)), " ");
+std::string modes_and_similar_added(const std::string& modes) {
+  return joined(with_similar_added_modes(split_words(modes)), " ");
 }
 
 std::string algorithms_matching(bool (*fits)(const AlgorithmRules&)) {

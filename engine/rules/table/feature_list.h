@@ -14,22 +14,22 @@ namespace gossamer::table {
 // A test that turns a feature on. Refusals name `setting`, which for a && b is that of `a`.
 struct Condition {
   std::string setting;
-  FeatureTest test;
+  OptionsPredicate test;
   std::string text, negated{};  // the test and its negation in words, for the manual
 };
 Condition operator!(const Condition& a);
 Condition operator&&(const Condition& a, const Condition& b);
 
 // Returns a condition that the manual describes as "`key` is `state`".
-Condition described_condition(const std::string& key, FeatureTest test, const std::string& state);
-Condition is(const char* key, const std::string& values);
+Condition described_condition(const std::string& key, OptionsPredicate test, const std::string& state);
+Condition setting_is(const char* key, const std::string& values);
 Condition is_set(const char* key);
 Condition is_topology(TopologyKind kind);
 // Returns these sync modes, plus the user-added modes of the same kinds.
-std::string modes_like(const std::string& modes);
-inline Condition known_to_caller(const std::string& text) { return {"", nullptr, text}; }
-inline Condition has_noise_mechanism() { return !is("privacy.mechanism", "none"); }
-inline Condition has_synchronous_rounds() { return is("sync.mode", modes_like("bsp")); }
+std::string modes_and_similar_added(const std::string& modes);
+inline Condition condition_checked_by_caller(const std::string& text) { return {"", nullptr, text}; }
+inline Condition has_noise_mechanism() { return !setting_is("privacy.mechanism", "none"); }
+inline Condition has_synchronous_rounds() { return setting_is("sync.mode", modes_and_similar_added("bsp")); }
 
 std::vector<std::string> split_words(const std::string& text);
 std::string algorithms_matching(bool (*fits)(const AlgorithmRules&));
@@ -56,19 +56,19 @@ struct FeatureList {
     features.back().requirements.back().is_exclusion = true;
   }
   // Sets the values that a refusal by the last requirement suggests.
-  void advise(Text values) { features.back().requirements.back().advised = split_words(values); }
+  void suggest_values(Text values) { features.back().requirements.back().advised = split_words(values); }
   // Requires the default for all settings that do not declare `mode`.
-  void require_declared(Mode mode, Text reason, Text otherwise = {}) {
+  void require_defaults_outside_mode(Mode mode, Text reason, Text otherwise = {}) {
     require_default("", reason, otherwise);
     features.back().requirements.back().unless_in = mode;
   }
 
   std::vector<Feature> features;
-  Checked when = Checked::before_presets;
+  CheckTime when = CheckTime::before_presets;
   std::string topic;
 };
 
-void add_library_features(FeatureList& t);
+void add_user_method_features(FeatureList& t);
 void add_split_features(FeatureList& t);
 void add_pipeline_features(FeatureList& t);
 void add_topology_features(FeatureList& t);
@@ -79,7 +79,7 @@ void add_secure_sum_features(FeatureList& t);
 void add_compression_features(FeatureList& t);
 void add_pruning_features(FeatureList& t);
 void add_training_features(FeatureList& t);
-void add_simulated_features(FeatureList& t);
+void add_simulation_features(FeatureList& t);
 void add_strategy_features(FeatureList& t);
 void add_update_features(FeatureList& t);
 void add_loop_features(FeatureList& t);

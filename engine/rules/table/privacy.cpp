@@ -21,16 +21,16 @@ void add_privacy_features(FeatureList& t) {
   t.feature("no_privacy", !noise);
   t.exclude("data.split", "content", "only used with noise; here {}");
 
-  t.feature("client_privacy", is(placement, "client") && noise, example_of_noise("client"));
+  t.feature("client_privacy", setting_is(placement, "client") && noise, example_of_noise("client"));
 
   ExampleSettings with_lots = example_of_noise("example");
   with_lots.insert(with_lots.end(), {{"privacy.sampling_rate", "1"}, {"privacy.lot_size", "1"}});
-  t.feature("example_privacy", is(placement, "example") && noise, with_lots);
+  t.feature("example_privacy", setting_is(placement, "example") && noise, with_lots);
 
-  t.feature("central_privacy", is(placement, "central") && noise, example_of_noise("central"));
+  t.feature("central_privacy", setting_is(placement, "central") && noise, example_of_noise("central"));
   t.require("topology.name", "parameter_server", "with {} one server bounds every update and adds the noise",
             per_example);
-  t.require("sync.mode", modes_like("bsp"), "with {} a client must count once in each noisy sum",
+  t.require("sync.mode", modes_and_similar_added("bsp"), "with {} a client must count once in each noisy sum",
             per_example);
   t.require("server.shards", "1", "with {} the server needs an update's whole norm");
   t.require("server.aggregator", linear_aggregators(), "with {} the noise is for a sum");
@@ -39,7 +39,7 @@ void add_privacy_features(FeatureList& t) {
 
   ExampleSettings distributed = example_of_noise("distributed");
   distributed.emplace_back("privacy.secure_aggregation", "bonawitz");
-  t.feature("distributed_privacy", is(placement, "distributed") && noise, distributed);
+  t.feature("distributed_privacy", setting_is(placement, "distributed") && noise, distributed);
   t.require("topology.name", "parameter_server", "with {} one server adds the masked updates",
             per_example + " with privacy.secure_aggregation = none");
   t.exclude("privacy.secure_aggregation", "none", "with {} one client's noise does not hide its update");
@@ -56,14 +56,14 @@ void add_privacy_features(FeatureList& t) {
   t.require("cohort.sampler", "uniform poisson turns",
             "needs the clients' losses, which a private run does not release");
 
-  t.feature("private_tree", noise && is("topology.name", "tree"));
-  t.require("sync.mode", modes_like("bsp"), "with {} the releases of asynchronous trees are not counted",
-            kOneServer);
+  t.feature("private_tree", noise && setting_is("topology.name", "tree"));
+  t.require("sync.mode", modes_and_similar_added("bsp"),
+            "with {} the releases of asynchronous trees are not counted", kOneServer);
 }
 
 void add_secure_sum_features(FeatureList& t) {
   const char* const scheme = "privacy.secure_aggregation";
-  const Condition secure = !is(scheme, "none");
+  const Condition secure = !setting_is(scheme, "none");
   const std::string unsummed = "with {} the root of a tree cannot ask clients";
   t.topic = "Secure aggregation";
   t.feature("plain_sum", !secure);
@@ -72,7 +72,7 @@ void add_secure_sum_features(FeatureList& t) {
       "privacy.sum_bits security.roster security.signing_key",
       "only used with privacy.secure_aggregation = bonawitz or two_servers; here {}");
 
-  t.feature("no_second_server", !is(scheme, "two_servers"));
+  t.feature("no_second_server", !setting_is(scheme, "two_servers"));
   t.require_default("security.second_server_key server.second",
                     "only used with privacy.secure_aggregation = two_servers; here {}");
 
@@ -81,7 +81,7 @@ void add_secure_sum_features(FeatureList& t) {
   t.require("server.shards", "1", "with {} one server adds the masked updates");
   t.require("server.aggregator", linear_aggregators(), "with {} the server cannot compare updates");
   t.exclude("privacy.placement", "central", "with {} the server cannot bound each update");
-  t.advise("distributed example");
+  t.suggest_values("distributed example");
   t.exclude("privacy.clipping", "adaptive",
             "with {} the server cannot read each client's report on its norm");
   t.exclude("algorithm.name", algorithms_with_trait(&AlgorithmTraits::reports_on_tau),
@@ -91,12 +91,12 @@ void add_secure_sum_features(FeatureList& t) {
                     "a larger cohort with cohort.deadline_s");
   t.require("sync.late", "cancel", "with {} a client at work on an old round holds up the next one's keys");
 
-  t.feature("two_servers", is(scheme, "two_servers"));
+  t.feature("two_servers", setting_is(scheme, "two_servers"));
   t.require("topology.name", "parameter_server",
             "with {} the second server answers one server once per round",
             "privacy.secure_aggregation = bonawitz");
 
-  t.feature("secure_tree", secure && is("topology.name", "tree"));
+  t.feature("secure_tree", secure && setting_is("topology.name", "tree"));
   t.require("server.evaluate", "server never", unsummed, kOneServer);
   t.require("data.standardize", "false true", unsummed, "data.mean and data.deviation");
 }

@@ -17,7 +17,7 @@ void add_strategy_features(FeatureList& t) {
   t.topic = "Strategies";
   t.feature("strategy", is_set(kStrategyKey));
   t.require("topology.name", kServerTopologies, "a strategy needs a server");
-  t.require("sync.mode", modes_like("bsp"), "a strategy needs synchronous rounds");
+  t.require("sync.mode", modes_and_similar_added("bsp"), "a strategy needs synchronous rounds");
   t.require_default("server.shards", "a strategy needs the whole model in one process");
 
   t.feature("strategy_plan", strategy_has_part("plan"));
@@ -60,25 +60,25 @@ void add_strategy_features(FeatureList& t) {
 // Adds the features of an update, which a user's loop reveals only when it submits one.
 void add_update_features(FeatureList& t) {
   const std::string ignores = "would ignore the weight of an update";
-  t.feature("own_weight", known_to_caller("an update has a `weight`"));
+  t.feature("own_weight", condition_checked_by_caller("an update has a `weight`"));
   t.require(kNoiseAndMasks, "none", "an update's own weight could give its client away");
   t.require("server.aggregator", "mean", ignores);
-  t.require("sync.mode", modes_like("bsp"), "an update's own weight needs synchronous rounds");
+  t.require("sync.mode", modes_and_similar_added("bsp"), "an update's own weight needs synchronous rounds");
   t.require("topology.name", kServerTopologies, "an update's own weight needs a server");
   t.require_default("topology.tree.sync", "an update's own weight needs synchronous rounds");
   t.require("server.weighting", "examples", ignores);
 
   const std::string partial = "an update with a mask or smaller tensors";
-  t.feature("partial_update", known_to_caller("an update has a `mask` or smaller tensors"));
+  t.feature("partial_update", condition_checked_by_caller("an update has a `mask` or smaller tensors"));
   t.require(kNoiseAndMasks, "none", "with " + partial + ", a value may have a single sender");
   t.require("topology.name", "parameter_server", partial + " needs one server");
   t.require_default("server.shards", partial + " needs one server");
-  t.require("sync.mode", modes_like("bsp"), partial + " needs synchronous rounds");
+  t.require("sync.mode", modes_and_similar_added("bsp"), partial + " needs synchronous rounds");
   t.require("server.aggregator", "mean", partial + " can only be averaged");
   t.require_default("server.neighbour_mixing", partial + " can only be averaged");
   t.require("compression.up pruning.method attack.name", "none", partial + " is sent as it is");
 
-  t.feature("aggregated_partial_update", known_to_caller("its strategy also has `aggregate`"));
+  t.feature("aggregated_partial_update", condition_checked_by_caller("its strategy also has `aggregate`"));
   t.require_default(kStrategyKey, "aggregate() takes whole updates, without a mask or smaller tensors",
                     "update()");
 }

@@ -5,12 +5,13 @@ namespace gossamer::table {
 void add_topology_features(FeatureList& t) {
   const Condition peers = !is_topology(TopologyKind::server);
   const Condition drops_stragglers =
-      is("devices.straggler_slowdown", "1") && is("devices.partial_work", "drop");
-  const Condition elastic = !is("topology.min_peers", "0"), one_shard = is("server.shards", "1");
+      setting_is("devices.straggler_slowdown", "1") && setting_is("devices.partial_work", "drop");
+  const Condition elastic = !setting_is("topology.min_peers", "0"),
+                  one_shard = setting_is("server.shards", "1");
   const std::string alone = "{} has no server that could go on without a peer";
   const std::string unweighed = "{} has no server that could weigh old updates";
   t.topic = "Trees";
-  t.feature("tree", is("topology.name", "tree"), {{"topology.name", "tree"}});
+  t.feature("tree", setting_is("topology.name", "tree"), {{"topology.name", "tree"}});
   t.require_default("cohort.size", "{} draws a cohort at each of the lowest aggregators", "cohort.fraction");
   t.require_default("cohort.deadline_s", "{} has rounds on several levels, and no deadline for them");
   t.require_default("sync.backup_workers", "{} starts all its aggregators in every round", kOneServer);
@@ -46,7 +47,8 @@ void add_topology_features(FeatureList& t) {
 
   t.feature("elastic_peers", elastic, {{"topology.name", "ring"}, {"topology.min_peers", "2"}});
   t.require("topology.name", "ring all_to_all", "has no memberships, which {} needs");
-  t.require("sync.mode", modes_like("bsp"), "with {} peers agree on each all-reduce before they train on");
+  t.require("sync.mode", modes_and_similar_added("bsp"),
+            "with {} peers agree on each all-reduce before they train on");
   t.require_default("sync.backup_workers", "with {} peers agree on who takes part in a round");
   t.require("privacy.placement", "none",
             "with {} a restarted peer may release a round twice, and epsilon counts each round once");
@@ -66,7 +68,7 @@ void add_topology_features(FeatureList& t) {
   t.exclude("algorithm.name", algorithms_with_trait(&AlgorithmTraits::reports_on_tau),
             "goes back to an earlier model, which no server keeps with {}", "server.shards = 1");
 
-  t.feature("single_server", !is("topology.name", "tree") && one_shard);
+  t.feature("single_server", !setting_is("topology.name", "tree") && one_shard);
   t.require_default("server.id", "only used with topology.name = tree, or server.shards above 1; here {}");
 
   t.feature("copies", is_set("server.replicas"), {{"server.shards", "3"}, {"server.replicas", "1"}});
@@ -75,7 +77,7 @@ void add_topology_features(FeatureList& t) {
 
 void add_gossip_features(FeatureList& t) {
   const char* const method = "topology.gossip.method";
-  const Condition gossip = is_topology(TopologyKind::gossip), gaia = is(method, "gaia");
+  const Condition gossip = is_topology(TopologyKind::gossip), gaia = setting_is(method, "gaia");
   const Condition lockstep = has_synchronous_rounds();
   const std::string learners = algorithms_matching(
       [](const AlgorithmRules& rules) { return rules.traits.needs == AlgorithmTraits::Needs::neighbours; });
@@ -83,9 +85,9 @@ void add_gossip_features(FeatureList& t) {
   t.topic = "Gossip";
   t.feature("gossip", gossip, {{"topology.name", "gossip"}});
 
-  t.feature("gossip_with_compressed_updates", gossip && !is("compression.up", "none"));
+  t.feature("gossip_with_compressed_updates", gossip && !setting_is("compression.up", "none"));
   t.exclude("compression.up", "auto adacomp esgd", "is for updates, and {} sends models");
-  t.advise("one_bit top_k");
+  t.suggest_values("one_bit top_k");
   t.require("compression.error_feedback", "auto on",
             "with {} each difference has what the last one left out");
   t.require("compression.momentum_correction", "auto off", "is for updates, and {} sends models");
@@ -106,18 +108,18 @@ void add_gossip_features(FeatureList& t) {
   t.require("sync.mode", "bsp async", "with {} topology.gossip.max_lead bounds the staleness");
   t.require_default("run.resume", "with {} no checkpoint has the updates under way", bsp);
 
-  t.feature("codistillation", is(method, "codistillation"));
+  t.feature("codistillation", setting_is(method, "codistillation"));
   t.require("algorithm.name", learners, "learns from no other peer, and {} leaves each with its own model");
   t.require_default("topology.gossip.overlap", "with {} a round begins with the neighbours' models", async);
 
   t.feature("synchronous_gossip", lockstep && gossip);
   t.exclude(method, "go_sgd", "sends at any time, which {} does not allow", async);
-  t.advise("d_psgd pairwise");
+  t.suggest_values("d_psgd pairwise");
   t.require_default("topology.gossip.probability", "synchronous peers exchange in every round", async);
 
   t.feature("asynchronous_gossip", !lockstep && gossip);
   t.exclude(method, "d_psgd", "mixes synchronously", bsp);
-  t.advise("pairwise");
+  t.suggest_values("pairwise");
   t.require_default("topology.gossip.overlap", "{} has no rounds in which everybody exchanges", bsp);
 }
 
@@ -127,33 +129,34 @@ void add_round_features(FeatureList& t) {
   const std::string draws = "{} draws the cohorts of one server's synchronous rounds";
   const std::string uniform = "cohort.sampler = uniform";
   t.topic = "Rounds and cohorts";
-  t.feature("bounded_staleness", is("sync.mode", modes_like("bsp ssp")));
+  t.feature("bounded_staleness", setting_is("sync.mode", modes_and_similar_added("bsp ssp")));
   t.require("sync.staleness_weight", "constant", "{} bounds staleness in place of weighing it", weighing);
   t.require("sync.correction", "none", "{} bounds staleness in place of correcting it", weighing);
 
-  t.feature("stale_synchronous", is("sync.mode", modes_like("ssp")), {{"sync.mode", "ssp"}});
+  t.feature("stale_synchronous", setting_is("sync.mode", modes_and_similar_added("ssp")),
+            {{"sync.mode", "ssp"}});
 
   t.feature("backup_workers", is_set("sync.backup_workers"), {{"sync.backup_workers", "1"}});
 
   t.feature("asynchronous", !has_synchronous_rounds(), {{"sync.mode", "async"}});
   t.require_default("cohort.deadline_s", "{} has no synchronous rounds that a deadline could end");
 
-  t.feature("adaptive_steps", is("sync.local_steps", "adaptive") && server);
+  t.feature("adaptive_steps", setting_is("sync.local_steps", "adaptive") && server);
   t.require("algorithm.name", algorithms_with_trait(&AlgorithmTraits::reports_on_tau),
             "sends none of the reports that {} needs");
 
-  t.feature("pull_on_request", is("sync.pull", "on_request") && server);
+  t.feature("pull_on_request", setting_is("sync.pull", "on_request") && server);
   t.require("algorithm.name", algorithms_with_trait(&AlgorithmTraits::exchanges_on_request),
             "trains the model that it is sent, and {} needs exchanges in between");
 
-  t.feature("special_sampler", !is("cohort.sampler", "uniform"));
+  t.feature("special_sampler", !setting_is("cohort.sampler", "uniform"));
   t.require("topology.name", "parameter_server", draws, uniform);
-  t.require("sync.mode", modes_like("bsp"), draws, uniform);
+  t.require("sync.mode", modes_and_similar_added("bsp"), draws, uniform);
 
-  t.feature("poisson_cohorts", is("cohort.sampler", "poisson"));
+  t.feature("poisson_cohorts", setting_is("cohort.sampler", "poisson"));
   t.require_default("sync.backup_workers", "with {} everybody who was drawn counts", uniform);
 
-  t.feature("private_turns", is("cohort.sampler", "turns") && has_noise_mechanism());
+  t.feature("private_turns", setting_is("cohort.sampler", "turns") && has_noise_mechanism());
   t.require_default("split.cut", "with {} a turn is one release, and a device may send its activations again",
                     uniform);
 
@@ -162,9 +165,9 @@ void add_round_features(FeatureList& t) {
 
   t.feature("personal_layers", is_set("model.personal"), {{"model.personal", "fc3"}});
 
-  t.feature("client_evaluation", is("server.evaluate", "clients"), {{"server.evaluate", "clients"}});
+  t.feature("client_evaluation", setting_is("server.evaluate", "clients"), {{"server.evaluate", "clients"}});
 
-  t.feature("no_client_evaluation", !is("server.evaluate", "clients"));
+  t.feature("no_client_evaluation", !setting_is("server.evaluate", "clients"));
   t.require_default("data.client_test", "only used with server.evaluate = clients, but {}");
 }
 

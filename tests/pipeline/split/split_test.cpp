@@ -32,7 +32,7 @@ std::vector<float> weights_after(Pair& pair) {
   const auto update = pair.train(pair.direct());
   std::vector<float> weights(3);
   EXPECT_TRUE(pair.edge.close(0, 1, weights).ok());
-  TensorMap(*pair.plan.device_layout, *pair.whole).to_whole(update.value().value().values, weights);
+  ModelPartMap(*pair.plan.device_layout, *pair.whole).copy_to_whole(update.value().value().values, weights);
   for (std::size_t i = 0; i < weights.size(); ++i) weights[i] += pair.model.values[i];
   return weights;
 }
@@ -185,11 +185,11 @@ TEST(PrivateSplit, EachExampleIsClippedByItself) {
 
 TEST(PrivateSplit, FramesHaveFreshNoiseOfTwiceTheClipNormAndTheUpdateIsZero) {
   Pair pair(with_noise("3", {{"client.lr", "1e-6"}}), {1000, 1000, 1000});
-  CutWire wire(pair.options, pair.plan.shape, CutWire::Side::edge);
+  CutFrameCodec wire(pair.options, pair.plan.shape, CutFrameCodec::Side::edge);
   double squares = 0;
   std::vector<float> firsts;
   const auto update = pair.train([&](const Frame& question) {
-    const auto content = wire.unpack(question, CutWire::Coding::activations, kWidth, true);
+    const auto content = wire.unpack(question, CutFrameCodec::Coding::activations, kWidth, true);
     const std::span<const float> values = content.value().values.values;
     for (std::size_t i = 0; i < values.size(); ++i)
       squares += std::pow(values[i] - (i % 2 == 0 ? 0.5 : 0), 2);
@@ -210,11 +210,11 @@ TEST(EarlyExit, EntropyIsInNaturalLogarithms) {
 TEST(EarlyExit, TheThresholdLetsMostExamplesExitWithinTheLoss) {
   const std::vector<ExitTrial> trials{{0.9, false, true}, {0.1, true, true}, {0.3, false, true},
                                       {0.5, true, false}, {0.7, true, true}, {0.7, false, true}};
-  EXPECT_DOUBLE_EQ(choose_threshold(trials, 0), 0.6);  // equal entropies exit together
-  EXPECT_DOUBLE_EQ(choose_threshold(trials, 0.2), 0.8);
-  EXPECT_GT(choose_threshold(trials, 1), 0.9);
-  EXPECT_EQ(choose_threshold({{0, false, true}}, 0), 0);
-  EXPECT_GT(choose_threshold({{0, true, true}}, 0), 0);
+  EXPECT_DOUBLE_EQ(choose_exit_threshold(trials, 0), 0.6);  // equal entropies exit together
+  EXPECT_DOUBLE_EQ(choose_exit_threshold(trials, 0.2), 0.8);
+  EXPECT_GT(choose_exit_threshold(trials, 1), 0.9);
+  EXPECT_EQ(choose_exit_threshold({{0, false, true}}, 0), 0);
+  EXPECT_GT(choose_exit_threshold({{0, true, true}}, 0), 0);
 }
 
 TEST(EarlyExit, OnlyUnsureExamplesCrossTheCut) {

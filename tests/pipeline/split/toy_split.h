@@ -125,7 +125,7 @@ struct Pair {
   }
   std::optional<Result<Update>> train(const AskEdge& ask) {
     FloatBuffer part(plan.device_layout->size());
-    TensorMap(*plan.device_layout, *whole).to_part(model.values, part);
+    ModelPartMap(*plan.device_layout, *whole).copy_to_part(model.values, part);
     return device.train({.client = 0, .round = 1, .model = SharedFloats::of(std::move(part))}, ask);
   }
   AskEdge direct() {

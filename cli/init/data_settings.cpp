@@ -286,7 +286,8 @@ void choose_picture_settings(Draft& draft, const fs::path& place) {
       draft.guess("data.pictures.channels", sample.has_colour ? "3" : "1");
     draft.guess("data.pictures.scaler", "fast");
   } else {
-    // Read all sizes, since a run would refuse a picture of another size. A large one ends the search.
+    // Read every picture's size, since a run refuses mixed sizes unless data.pictures.size is set. Stop at a
+    // side longer than kLargestPicture: all pictures are then scaled, so the other sizes do not matter.
     for (ClassFolder& folder : folders.test) std::ranges::move(folder.pictures, std::back_inserter(files));
     for (std::size_t i = 1; i < files.size() && sample.longest <= kLargestPicture; ++i) sample.add(files[i]);
   }

@@ -24,7 +24,7 @@ COMMON = ["--data.dataset", "mnist", "--model.name", "mlp", "--run.target_accura
 SLOW = {"algorithm.name=codistillation": "--data.clients 4"}
 
 
-def names_by_key() -> dict[str, list[str]]:
+def method_names_by_setting() -> dict[str, list[str]]:
     listed = subprocess.run([PROGRAM, "list"], capture_output=True, text=True, check=True).stdout
     names = {}
     for heading, lines in re.findall(r"^\w+ \((.+)\)\n((?:  .*\n)+)", listed, re.MULTILINE):
@@ -65,7 +65,7 @@ def main() -> int:
     probe = [str(Path(__file__).resolve().with_name("needs_data.sh")), PROGRAM, "simulate", *COMMON, "--dry-run"]
     if status := subprocess.run(probe, stdout=subprocess.DEVNULL).returncode:
         return 77 if status == 77 else 1
-    names = names_by_key()
+    names = method_names_by_setting()
     methods = []
     for choice in arguments.choices:
         key = choice.partition("=")[0]

@@ -47,7 +47,7 @@ def draw_settings(seed: int) -> Settings:
     return settings | {"cohort.fraction": fraction}
 
 
-def run(program: str, mnist: str, settings: Settings) -> tuple[float, str]:
+def simulate_run(program: str, mnist: str, settings: Settings) -> tuple[float, str]:
     """Returns the final accuracy, and the forecast's warning, which may be empty."""
     with tempfile.TemporaryDirectory() as folder:
         common = {"data.dataset": "mnist", "data.path": mnist, "model.name": "logistic", "run.threads": 1,
@@ -76,12 +76,12 @@ def main() -> None:
     good: list[bool] = []
     for seed in range(arguments.first, arguments.first + arguments.runs):
         settings = draw_settings(seed)
-        accuracy, warning = run(arguments.program, arguments.mnist, settings)
+        accuracy, warning = simulate_run(arguments.program, arguments.mnist, settings)
         (bad if accuracy < 0.3 else good if accuracy > 0.7 else middle).append(bool(warning))
         print(f"{seed:4} {settings['privacy.placement']:12} {accuracy:6.1%} {warning}", flush=True)
         advice = dict(re.findall(r"(\w+\.\w+) = ([\w.+-]+)", warning.partition("; ")[2]))
         if arguments.follow and advice:
-            print(f"{'as advised':>17} {run(arguments.program, arguments.mnist, settings | advice)[0]:6.1%}")
+            print(f"{'as advised':>17} {simulate_run(arguments.program, arguments.mnist, settings | advice)[0]:6.1%}")
     for name, warned in ("below 30%", bad), ("between", middle), ("above 70%", good):
         print(f"{name}: {sum(warned)} of {len(warned)} warned")
     sys.exit(10 * sum(bad) < 9 * len(bad) or any(good) or min(len(bad), len(good)) < 15)

@@ -42,7 +42,7 @@ def verdict_table(results: str) -> str:
     return VERDICTS + "\n".join(f"| {' | '.join(row)} |" for row in rows) if rows else ""
 
 
-def write_runs(folder: pathlib.Path) -> None:
+def write_runs_csv(folder: pathlib.Path) -> None:
     """Writes a CSV file with one row per run of all sweeps."""
     runs = [{"sweep": table.stem, **row} for table in sorted(folder.glob("*.md"))
             if table.with_suffix(".csv").exists() for row in read_csv_rows(table.with_suffix(".csv"))]
@@ -69,7 +69,7 @@ def regenerate_block(block: re.Match[str], report: pathlib.Path) -> str:
         else:
             parts.append((folder / f"{word}.md").read_text(encoding="utf-8").strip())
     parts.append(verdict_table(results))
-    write_runs(folder)
+    write_runs_csv(folder)
     print(name)
     return begin + "\n" + "\n\n".join(filter(None, parts)) + "\n\n" + end
 

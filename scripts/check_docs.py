@@ -82,7 +82,7 @@ class Page:
 
 
 @dataclass
-class Names:
+class KnownNames:
     keys: set[str]
     sections: set[str]
     flags: set[str]
@@ -171,7 +171,7 @@ def repository_files(root: Path) -> set[str]:
     return files
 
 
-def collect_known_names(root: Path) -> Names:
+def collect_known_names(root: Path) -> KnownNames:
     files = repository_files(root)
     reference = (root / "docs/reference.md").read_text(encoding="utf-8")
     keys = set(re.findall(r"^\| `([a-z_]+\.[\w.]+)` \|", reference, re.MULTILINE))
@@ -181,8 +181,8 @@ def collect_known_names(root: Path) -> Names:
     folders = {name for name in files if "/" not in name and (root / name).is_dir()}
     ignored = root / ".gitignore"
     made = {line.strip("/") for line in ignored.read_text(encoding="utf-8").split()} if ignored.exists() else set()
-    return Names(keys, {key.split(".")[0] for key in keys}, flags, files, folders, made,
-                 set(package_attributes(root / "python/gossamer")))
+    return KnownNames(keys, {key.split(".")[0] for key in keys}, flags, files, folders, made,
+                      set(package_attributes(root / "python/gossamer")))
 
 
 def slug(heading: str) -> str:
@@ -218,7 +218,7 @@ class Checker:
 
     def block_faults(self, page: Page, block: Block) -> Iterator[str]:
         if block.kind == "code":
-            yield from self.names_in_code(page, block)
+            yield from self.unknown_names_in_code(page, block)
             return
         if block.kind == "paragraph" and (words := len(block.text.split())) > MOST_WORDS:
             yield f"paragraph of {words} words; at most {MOST_WORDS}"
@@ -230,7 +230,7 @@ class Checker:
         for target in LINK.findall(SPAN.sub("code", block.text)):
             yield from self.dead_link(page, target)
         for span in SPAN.findall(block.text):
-            yield from self.names_in_span(page, " ".join(span.split()))
+            yield from self.unknown_names_in_span(page, " ".join(span.split()))
 
     def dead_link(self, page: Page, target: str) -> Iterator[str]:
         if re.match(r"[a-z]+:", target):
@@ -244,14 +244,14 @@ class Checker:
         elif anchor and name in self.pages and anchor not in page_anchors(self.pages[name]):
             yield f"dead link: {target}: no such heading"
 
-    def names_in_span(self, page: Page, span: str) -> Iterator[str]:
+    def unknown_names_in_span(self, page: Page, span: str) -> Iterator[str]:
         yield from self.unknown_keys(page, span)
         if span.startswith("--") or re.match(r"(mpirun .*)?\S*gossamer ", span):
             yield from self.unknown_flags(span, MPIRUN_FLAGS | FLOWER_FLAGS if span.startswith("--") else set())
         if PATH.fullmatch(span) and ("/" in span or Path(span).suffix in SOURCES) and not self.is_file(page, span):
             yield f"no such file: {span}"
 
-    def names_in_code(self, page: Page, block: Block) -> Iterator[str]:
+    def unknown_names_in_code(self, page: Page, block: Block) -> Iterator[str]:
         if block.info.split()[:1] not in ([], ["ini"], ["sh"], ["text"]):
             return  # source code is not checked
         section = ""
@@ -299,19 +299,19 @@ class Checker:
         return any(known.endswith("/" + name) for known in self.names.files)
 
 
-def written_words(text: str) -> int:
+def count_prose_words(text: str) -> int:
     """Counts the words outside code blocks and generated parts. A word has a letter or a digit."""
     prose = "\n".join(block.text for block in parse_blocks(GENERATED_PART.sub("", text)) if block.kind != "code")
     return sum(any(c.isalnum() for c in word) for word in re.split(r"[ \t\n|]+", prose))
 
 
-def words_by_page(root: Path, names: Names) -> dict[str, int]:
+def words_by_page(root: Path, names: KnownNames) -> dict[str, int]:
     files = [name for name in names.files if name.split("/")[0] not in names.made]
-    return {name: written_words((root / name).read_text(encoding="utf-8")) for name in sorted(files)
+    return {name: count_prose_words((root / name).read_text(encoding="utf-8")) for name in sorted(files)
             if name.endswith(".md") and name not in GENERATED_PAGES and (root / name).is_file()}
 
 
-def over_budget(words: dict[str, int]) -> Iterator[Finding]:
+def word_budget_findings(words: dict[str, int]) -> Iterator[Finding]:
     if words.get("README.md", 0) > MOST_README_WORDS:
         yield Finding("README.md", 1, f"{words['README.md']} words; at most {MOST_README_WORDS}")
 
@@ -326,7 +326,7 @@ def main() -> int:
     if arguments.words:
         for name, count in [*words.items(), ("total", sum(words.values()))]:
             print(f"{count:6} {name}")
-    findings = [*checker.findings(), *over_budget(words)]
+    findings = [*checker.findings(), *word_budget_findings(words)]
     for finding in findings:
         print(finding)
     return 1 if findings else 0

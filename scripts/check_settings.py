@@ -29,7 +29,7 @@ def git(*arguments: str) -> str:
     return subprocess.run(["git", *arguments], capture_output=True, text=True).stdout
 
 
-def comparisons(source: str) -> list[tuple[int, str, str]]:
+def setting_comparisons(source: str) -> list[tuple[int, str, str]]:
     """Returns the offset, setting and value of each comparison, also of those through a local variable."""
     if not re.search(READ, source):
         return []
@@ -43,10 +43,10 @@ def comparisons(source: str) -> list[tuple[int, str, str]]:
     return sorted(found)
 
 
-def findings(name: str, commit: str) -> list[str]:
+def new_comparison_findings(name: str, commit: str) -> list[str]:
     source = Path(name).read_text()
-    found = comparisons(source)
-    before = comparisons(git("show", f"{commit}:{name}")) if found else []
+    found = setting_comparisons(source)
+    before = setting_comparisons(git("show", f"{commit}:{name}")) if found else []
     added = Counter(one[1:] for one in found) - Counter(one[1:] for one in before)
     predicates = PYTHON_PREDICATES if name.endswith(".py") else CPP_PREDICATES
     return [f'{name}:{len(source[:offset + 1].splitlines())}: {setting} is compared with "{value}"; '
@@ -56,7 +56,7 @@ def findings(name: str, commit: str) -> list[str]:
 def main(commit: str) -> int:
     names = git("ls-files", "--cached", "--others", "--exclude-standard", "*.h", "*.cpp", "*.cu", "python/*.py",
                 ":!tests", f":!{CPP_PREDICATES}", f":!{PYTHON_PREDICATES}").splitlines()
-    lines = [line for name in names if Path(name).is_file() for line in findings(name, commit)]
+    lines = [line for name in names if Path(name).is_file() for line in new_comparison_findings(name, commit)]
     for line in lines:
         print(line)
     return 1 if lines else 0

@@ -47,7 +47,7 @@ class Suite:
     tests: list[Test] = field(default_factory=list)
     lacking: list[str] = field(default_factory=list)  # per skipped file, its line "skipped: REASON" or ""
 
-    def with_result(self, result: str) -> list[Test]:
+    def tests_that(self, result: str) -> list[Test]:
         return [test for test in self.tests if test.result == result]
 
     def fail(self, reason: str) -> None:
@@ -77,7 +77,7 @@ def failure_excerpt(output: str, case: str) -> list[str]:
     return lines[-SHOWN_LINES:]
 
 
-def read_file(suite: Suite, whole: Test, report: Path, output: str) -> None:
+def read_report(suite: Suite, whole: Test, report: Path, output: str) -> None:
     """Adds a report's tests to the suite, and `whole` too if the report is empty or does not explain its result."""
     lines = report.read_text(encoding="utf-8", errors="replace").splitlines() if report.exists() else []
     # Each failed subtest has a line.
@@ -94,7 +94,7 @@ def read_file(suite: Suite, whole: Test, report: Path, output: str) -> None:
     suite.tests += tests
 
 
-def read_ctest(suite: Suite, build: Path, status: int) -> None:
+def read_ctest_results(suite: Suite, build: Path, status: int) -> None:
     junit = REPORTS / f"{suite.name}.xml"
     for case in ElementTree.parse(junit).iter("testcase") if junit.exists() else []:
         name, skipped = case.attrib["name"], case.find("skipped")
@@ -103,19 +103,19 @@ def read_ctest(suite: Suite, build: Path, status: int) -> None:
             result = "skipped"
         else:
             result = "passed" if case.get("status") == "run" else "failed"
-        read_file(suite, Test(result, float(case.attrib["time"]), name), build / "results" / name,
-                  case.findtext("system-out") or "")
+        read_report(suite, Test(result, float(case.attrib["time"]), name), build / "results" / name,
+                    case.findtext("system-out") or "")
     # Suggest --only just for the release preset, and not for `chaos`, whose seeds it lacks.
-    for test in suite.with_result("failed") if build.name == "release" and suite.name != "chaos" else []:
+    for test in suite.tests_that("failed") if build.name == "release" and suite.name != "chaos" else []:
         file, _, name = test.name.partition(":")
         cases = name if re.fullmatch(r"[\w./]+", name) else os.environ.get("GOSSAMER_TEST_CASES")
         only = f"^{file}$:{cases}" if cases else f"^{file}$"
         test.command = f"scripts/test.sh --only {shlex.quote(only)}"
-    if status != 0 and not suite.with_result("failed"):
+    if status != 0 and not suite.tests_that("failed"):
         suite.fail(f"ctest ended with {status}")
 
 
-def run_alone(build: Path, name: str) -> Suite:
+def rerun_test_alone(build: Path, name: str) -> Suite:
     file, _, case = name.partition(":")
     print(f"\n== Again, alone: {name}", flush=True)
     again, junit = Suite("again"), REPORTS / "again.xml"
@@ -124,7 +124,7 @@ def run_alone(build: Path, name: str) -> Suite:
     done = subprocess.run(
         ["ctest", "--test-dir", build, "--output-on-failure", "-R", f"^{re.escape(file)}$", "--output-junit", junit],
         env=os.environ | {"GOSSAMER_TEST_JOBS": "1"} | ({"GOSSAMER_TEST_CASES": case} if case else {}), check=False)
-    read_ctest(again, build, done.returncode)
+    read_ctest_results(again, build, done.returncode)
     return again
 
 
@@ -134,7 +134,7 @@ def retry_failed_tests(suite: Suite, build: Path) -> None:
         ["ctest", "--test-dir", build, "--show-only=json-v1", "-L", MAY_RACE, "-E", ORACLES])
     commands = {test["name"]: test.get("command", []) for test in json.loads(listed)["tests"]}
     failed: dict[str, list[Test]] = {}
-    for test in suite.with_result("failed"):
+    for test in suite.tests_that("failed"):
         file = test.name.partition(":")[0]
         if file not in commands:
             return
@@ -142,9 +142,9 @@ def retry_failed_tests(suite: Suite, build: Path) -> None:
         failed.setdefault(test.name if "--each_apart" in commands[file] else file, []).append(test)
     for name, tests in failed.items():
         for _ in range(2):
-            again = run_alone(build, name)
-            skipped = {test.name for test in again.with_result("skipped")}
-            if again.with_result("failed") or not again.with_result("passed") or skipped & {t.name for t in tests}:
+            again = rerun_test_alone(build, name)
+            skipped = {test.name for test in again.tests_that("skipped")}
+            if again.tests_that("failed") or not again.tests_that("passed") or skipped & {t.name for t in tests}:
                 return
         for test in tests:
             test.result, test.flaky = "passed", True
@@ -155,20 +155,20 @@ def retry_failed_tests(suite: Suite, build: Path) -> None:
             return
 
 
-def add(arguments: argparse.Namespace) -> int:
+def record_suite(arguments: argparse.Namespace) -> int:
     suite = Suite(arguments.name, arguments.building, arguments.testing, arguments.command.strip())
     if arguments.ctest:
-        read_ctest(suite, arguments.ctest, arguments.status)
-        if arguments.retry and suite.with_result("failed"):
+        read_ctest_results(suite, arguments.ctest, arguments.status)
+        if arguments.retry and suite.tests_that("failed"):
             retry_failed_tests(suite, arguments.ctest)
     else:
         result = {0: "passed", 77: "skipped"}.get(arguments.status, "failed")
-        read_file(suite, Test(result, suite.testing_s, arguments.test or suite.name), REPORTS / f"{suite.name}.txt",
-                  (REPORTS / f"{suite.name}.log").read_text(encoding="utf-8", errors="replace"))
-    if suite.tests == suite.with_result("skipped") and not (suite.lacking and all(suite.lacking)):
+        read_report(suite, Test(result, suite.testing_s, arguments.test or suite.name), REPORTS / f"{suite.name}.txt",
+                    (REPORTS / f"{suite.name}.log").read_text(encoding="utf-8", errors="replace"))
+    if suite.tests == suite.tests_that("skipped") and not (suite.lacking and all(suite.lacking)):
         suite.fail("no test has run; if data is missing, see scripts/get_data.sh and GOSSAMER_DATA")
     suite.save()
-    return 1 if suite.with_result("failed") else 0
+    return 1 if suite.tests_that("failed") else 0
 
 
 def summarise(arguments: argparse.Namespace) -> int:
@@ -195,7 +195,7 @@ def summarise(arguments: argparse.Namespace) -> int:
         print(f"\n== From the output of {name}", *output, sep="\n")
     print("\n== Summary")
     for suite in suites:
-        print(f"{suite.name:18}", *(f"{len(suite.with_result(result)):5} {result}" for result in RESULTS),
+        print(f"{suite.name:18}", *(f"{len(suite.tests_that(result)):5} {result}" for result in RESULTS),
               f"{suite.building_s:5} s building {suite.testing_s:5} s testing")
     for suite in suites:
         for reason in sorted(set(suite.lacking) - {""}):
@@ -215,7 +215,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     commands = parser.add_subparsers(required=True)
     adding = commands.add_parser("add", help="record NAME.xml, or NAME.txt and NAME.log; ends with 1 if it failed")
-    adding.set_defaults(run=add)
+    adding.set_defaults(run=record_suite)
     adding.add_argument("name")
     adding.add_argument("status", type=int, help="its exit code; 77 means skipped")
     adding.add_argument("building", type=int, help="seconds")

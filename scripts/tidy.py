@@ -32,7 +32,7 @@ SLOW_CHECKS = ["bugprone-reserved-identifier", "bugprone-stringview-nullptr", "b
 TORCH_FIRST = ("-include", "ATen/core/ivalue.h")
 
 
-class Build(NamedTuple):
+class CompileSettings(NamedTuple):
     """How a file is compiled. Files with equal values can be compiled together."""
     group: str
     flags: tuple[str, ...]
@@ -43,8 +43,8 @@ def compile_flags(command: str) -> tuple[str, ...]:
     return tuple(word for word in words if word.startswith(("-D", "-I", "-isystem", "-std=")))
 
 
-def read_builds(folder: Path) -> dict[str, Build]:
-    builds: dict[str, Build] = {}
+def read_builds(folder: Path) -> dict[str, CompileSettings]:
+    builds: dict[str, CompileSettings] = {}
     for entry in json.loads((folder / "compile_commands.json").read_text()):
         path = Path(entry["file"])
         flags = compile_flags(entry["command"])
@@ -53,25 +53,25 @@ def read_builds(folder: Path) -> dict[str, Build]:
             text = path.read_text()
             for file in re.findall(r'^#include "(.+)"', text, re.M):
                 # Highway would repeat only the first file of a plain group for each CPU target.
-                builds.setdefault(file, Build(file if "HWY_TARGET_INCLUDE" in text else target[1], flags))
+                builds.setdefault(file, CompileSettings(file if "HWY_TARGET_INCLUDE" in text else target[1], flags))
         else:
-            builds.setdefault(os.path.relpath(path, ROOT), Build(str(path), flags))
+            builds.setdefault(os.path.relpath(path, ROOT), CompileSettings(str(path), flags))
     return builds
 
 
-def build_for_file(file: str, builds: dict[str, Build], folder: Path) -> Build:
+def build_for_file(file: str, builds: dict[str, CompileSettings], folder: Path) -> CompileSettings:
     if file.endswith(".c"):  # a C file includes only gossamer.h
-        return Build(file, ("-std=c99", f"-I{ROOT}/engine/c"))
+        return CompileSettings(file, ("-std=c99", f"-I{ROOT}/engine/c"))
     if file.startswith("examples/"):  # a separate project, which includes the library's headers
         torch = (flag for flag in builds["core/model.cpp"].flags if not flag.startswith("-I"))
-        return Build(file, (*torch, f"-I{folder}/include", *TORCH_FIRST))
+        return CompileSettings(file, (*torch, f"-I{folder}/include", *TORCH_FIRST))
     if file.startswith(("tests/fuzz/", "engine/c/highway_targets")):  # compiled by the preset asan, or for a wheel
-        return Build(file, ("-std=c++20", f"-I{ROOT}"))
+        return CompileSettings(file, ("-std=c++20", f"-I{ROOT}"))
     if file not in builds:
         sys.exit(f"{file}: no target of {folder} compiles it")
     build = builds[file]
     if re.search(r"^#include <(torch|ATen/ops)/", (ROOT / file).read_text(), re.M):
-        return Build(build.group, build.flags + TORCH_FIRST)
+        return CompileSettings(build.group, build.flags + TORCH_FIRST)
     return build
 
 
@@ -95,7 +95,7 @@ class Checker:
             digest.update((ROOT / name).read_bytes())
         return REMEMBERED / digest.hexdigest()
 
-    def is_clean(self, build: Build, group: list[str]) -> bool:
+    def passes_clang_tidy(self, build: CompileSettings, group: list[str]) -> bool:
         with tempfile.NamedTemporaryFile("w", suffix=Path(group[0]).suffix) as unit:
             unit.writelines(f'#include "{ROOT / file}"\n' for file in group)
             unit.flush()
@@ -124,14 +124,14 @@ def main() -> int:
         if mark.stat().st_mtime < time.time() - REMEMBERED_SECONDS:
             mark.unlink(missing_ok=True)
     builds = read_builds(arguments.build)
-    groups: dict[Build, list[str]] = {}
+    groups: dict[CompileSettings, list[str]] = {}
     for file in arguments.files:
         if file.endswith((".c", ".cpp")):
             groups.setdefault(build_for_file(file, builds, arguments.build), []).append(file)
     checker = Checker(arguments.files, arguments.all)
     longest_first = sorted(groups, key=lambda build: -len(groups[build]))
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        clean = list(pool.map(lambda build: checker.is_clean(build, groups[build]), longest_first))
+        clean = list(pool.map(lambda build: checker.passes_clang_tidy(build, groups[build]), longest_first))
     return 0 if all(clean) else 1
 
 

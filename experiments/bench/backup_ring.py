@@ -27,7 +27,7 @@ SETTINGS = ["--data.dataset", "mnist", "--model.name", "mlp", "--topology.name",
             "--client.local_steps", "1000", "--run.rounds", str(ROUNDS), "--run.eval_every", str(ROUNDS), "-q"]
 
 
-def run_slowly(command: list[str]) -> int:
+def run_as_straggler(command: list[str]) -> int:
     """Runs a rank at a quarter of the CPU share of the others, which are slower already if they share a core."""
     share = min(1, len(os.sched_getaffinity(0)) / RANKS) / SLOWDOWN
     with subprocess.Popen(command) as rank:
@@ -39,7 +39,7 @@ def run_slowly(command: list[str]) -> int:
     return rank.returncode
 
 
-def measure(backups: int, slow_rank: int) -> tuple[float, float]:
+def time_and_accuracy(backups: int, slow_rank: int) -> tuple[float, float]:
     """Returns the seconds per round, without the first and the last, and the test accuracy."""
     with tempfile.TemporaryDirectory() as folder:
         out = Path(folder) / "run"
@@ -52,7 +52,7 @@ def measure(backups: int, slow_rank: int) -> tuple[float, float]:
 def main() -> int:
     if sys.argv[1:2] == ["rank"]:
         if os.environ["OMPI_COMM_WORLD_RANK"] == sys.argv[2]:
-            return run_slowly(sys.argv[3:])
+            return run_as_straggler(sys.argv[3:])
         os.execvp(sys.argv[3], sys.argv[3:])
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--repeats", type=int, default=3)
@@ -61,7 +61,7 @@ def main() -> int:
     probe = [str(ROOT / "experiments/needs_data.sh"), PROGRAM, "simulate", *SETTINGS, "--dry-run"]
     if status := subprocess.run(probe, stdout=subprocess.DEVNULL).returncode:
         return 77 if status == 77 else 1
-    turns = [[measure(backups, arguments.slow_rank) for backups in (0, 1)] for _ in range(arguments.repeats)]
+    turns = [[time_and_accuracy(backups, arguments.slow_rank) for backups in (0, 1)] for _ in range(arguments.repeats)]
     for name, runs in zip(("bsp", "one backup worker"), zip(*turns)):
         seconds, accuracy = (statistics.median(values) for values in zip(*runs))
         print(f"{name:18} {seconds:.2f} s per round, test accuracy {accuracy:.2%}")

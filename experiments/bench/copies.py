@@ -37,7 +37,7 @@ def processor_seconds() -> float:
     return times.children_user + times.children_system
 
 
-def measure(floats: int, replicas: int) -> dict[str, float]:
+def measure_round_costs(floats: int, replicas: int) -> dict[str, float]:
     """Returns bytes and times per round. The wall time leaves out the first round, which waits for the processes."""
     before = processor_seconds()
     with tempfile.TemporaryDirectory() as folder:
@@ -53,7 +53,7 @@ def measure(floats: int, replicas: int) -> dict[str, float]:
 
 def main() -> None:
     floats = int(sys.argv[1]) if len(sys.argv) > 1 else 1_000_000
-    runs = [[measure(floats, replicas) for replicas in (0, 1)] for _ in range(REPEATS)]
+    runs = [[measure_round_costs(floats, replicas) for replicas in (0, 1)] for _ in range(REPEATS)]
     print("| per round | without copies | with copies |\n|---|---:|---:|")
     for name in COLUMNS:
         without, with_copies = (statistics.median(pair[replicas][name] for pair in runs) for replicas in (0, 1))

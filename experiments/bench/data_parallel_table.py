@@ -47,7 +47,7 @@ SUBJECTS = {"loopback": [*DDP, "uncompressed"], "gigabit": [*DDP, *FP16, HOOK, "
             "diloco": ["DiLoCo", "streaming", "alone"]}
 
 
-class Subject:
+class TimedTrainer:
     def __init__(self, name: str, address: str, rank: int, world_size: int = 2) -> None:
         import torch
         from data_parallel import Transformer
@@ -107,7 +107,7 @@ def wrap_with_torchft(net: Any, optimizer: Any, lighthouse: str, rank: int) -> A
         lighthouse_addr=lighthouse, replica_id=f"replica{rank}", init_sync=False)
 
     # torchft 0.2.0's DistributedDataParallel fails an assertion if an all-reduce breaks, so use its manager.
-    class Averaging(torchft.Optimizer):
+    class AveragingOptimizer(torchft.Optimizer):
         def step(self) -> None:
             gradients = [parameter.grad for parameter in net.parameters()]
             flat = torch.nn.utils.parameters_to_vector(gradients)
@@ -115,10 +115,10 @@ def wrap_with_torchft(net: Any, optimizer: Any, lighthouse: str, rank: int) -> A
             torch.nn.utils.vector_to_parameters(flat, gradients)
             super().step()
 
-    return Averaging(manager, optimizer)
+    return AveragingOptimizer(manager, optimizer)
 
 
-def time_subjects(args: argparse.Namespace) -> None:
+def time_trainers_on_rank(args: argparse.Namespace) -> None:
     """Runs one of the two processes of a part, and times all its subjects."""
     import torch
     from data_parallel import batch_of, read
@@ -128,9 +128,9 @@ def time_subjects(args: argparse.Namespace) -> None:
     torch.distributed.init_process_group("gloo", f"file:///run/{part}{args.turn}.store", rank=rank, world_size=2)
     text = read(args.folder)
     text, held_out = text[:-100_000], batch_of(text[-100_000:], 0, 32).chunk(2)[rank]
-    subjects = {name: Subject(name, f"tcp://{host}:{5001 + k}", rank) for k, name in enumerate(SUBJECTS[part])}
+    subjects = {name: TimedTrainer(name, f"tcp://{host}:{5001 + k}", rank) for k, name in enumerate(SUBJECTS[part])}
 
-    def needs_more_steps(name: str, subject: Subject) -> bool:
+    def needs_more_steps(name: str, subject: TimedTrainer) -> bool:
         steps = len(subject.seconds)
         if steps < args.steps or name in (*DDP, "uncompressed", "DiLoCo", "alone"):
             return steps < args.steps
@@ -162,7 +162,7 @@ def time_subjects(args: argparse.Namespace) -> None:
 def run_killable_peer(args: argparse.Namespace, name: str, address: str, rank: int, start: Any, pauses: Any) -> None:
     from data_parallel import read
     text, ends = read(args.folder), []
-    subject = Subject(name, address, rank, 3)
+    subject = TimedTrainer(name, address, rank, 3)
     manager = getattr(subject.optimizer, "manager", None)
     start.wait()
     counted = 0
@@ -211,7 +211,7 @@ def measure_recovery_from_kills(args: argparse.Namespace) -> None:
     print(json.dumps(lost))
 
 
-def run(args: argparse.Namespace, part: str, hosts: list[str]) -> Any:
+def run_part_on_hosts(args: argparse.Namespace, part: str, hosts: list[str]) -> Any:
     words = [sys.executable, __file__, str(args.folder), f"--steps={args.steps}", f"--turn={args.turn}", part]
     processes = [subprocess.Popen([os.environ["GOSSAMER_ON_HOST"], host, shlex.join([*words, f"--rank={rank}"])],
                                   stdout=subprocess.PIPE) for rank, host in enumerate(hosts)]
@@ -230,14 +230,14 @@ def steps_and_time_to_goal(seconds: list[float], losses: list[float], goal: floa
     return (block + share) * BLOCK, sum(seconds[:block * BLOCK]) + share * sum(seconds[block * BLOCK:][:BLOCK])
 
 
-def run_one_turn(args: argparse.Namespace) -> list[tuple[str, float, float]]:
+def print_one_turn(args: argparse.Namespace) -> list[tuple[str, float, float]]:
     """Runs a part once and prints its table. Returns the ratios, with their names and thresholds."""
     part = args.part
     if part == "kill":
-        lost = run(args, "kill", ["host0"])
+        lost = run_part_on_hosts(args, "kill", ["host0"])
         print("lost by a kill:", "; ".join(f"{name} {seconds:.2f} s" for name, seconds in lost.items()))
         return []
-    results = run(args, part, ["host0", "host0" if part == "loopback" else "host1"])
+    results = run_part_on_hosts(args, part, ["host0", "host0" if part == "loopback" else "host1"])
     goal, step, times = results[SUBJECTS[part][0]][1][-1], {}, {}
     print(f"{part}, to a loss of {goal:.3f}:")
     for name, (seconds, losses) in results.items():
@@ -265,7 +265,7 @@ def run_one_turn(args: argparse.Namespace) -> list[tuple[str, float, float]]:
 
 
 def print_table(args: argparse.Namespace) -> bool:
-    turns, meets_all = [run_one_turn(argparse.Namespace(**vars(args) | {"turn": k})) for k in range(args.turns)], True
+    turns, meets_all = [print_one_turn(argparse.Namespace(**vars(args) | {"turn": k})) for k in range(args.turns)], True
     for bars in zip(*turns):
         (name, _, least), ratios = bars[0], sorted(ratio for _, ratio, _ in bars)
         meets_all &= (meets := statistics.median(ratios) >= least)
@@ -285,4 +285,4 @@ if __name__ == "__main__":
     arguments = parser.parse_args()
     if arguments.rank is None:
         sys.exit(0 if print_table(arguments) else 1)
-    (measure_recovery_from_kills if arguments.part == "kill" else time_subjects)(arguments)
+    (measure_recovery_from_kills if arguments.part == "kill" else time_trainers_on_rank)(arguments)

@@ -19,12 +19,12 @@ import torch
 
 from pytorch_loops import flat_cross_entropy
 from pytorch_rows import ROWS, Row
-from pytorch_table import spread
+from pytorch_table import median_and_range
 
 TURNS = 3
 
 
-def our_rate(row: Row, words: list[str]) -> float:
+def gossamer_rate(row: Row, words: list[str]) -> float:
     with tempfile.TemporaryDirectory() as folder:
         subprocess.run([*words, "--run.rounds", "3", "--run.out", folder], check=True, stdout=sys.stderr)
         records = map(json.loads, Path(folder, "metrics.jsonl").read_text().splitlines())
@@ -32,7 +32,7 @@ def our_rate(row: Row, words: list[str]) -> float:
     return row.steps * row.batch / (ends[2] - ends[1])
 
 
-def peer_rate(row: Row, device: str, precision: str) -> float:
+def pytorch_rate(row: Row, device: str, precision: str) -> float:
     torch.backends.cudnn.benchmark = True
     torch.backends.cuda.matmul.allow_tf32 = torch.backends.cudnn.allow_tf32 = precision != "float32"
     module, (x, y), ends = row.module().to(device), row.data(), []
@@ -56,9 +56,10 @@ def main(gossamer: str, device: str = "cuda") -> None:
         with tempfile.TemporaryDirectory() as folder:
             words = [gossamer, "simulate", *row.write(Path(folder)), "--run.device", device, "--run.precision"]
             for precision in ["float32"] if device == "cpu" else ["float32", "tf32", "bfloat16"]:
-                pairs = [(our_rate(row, [*words, precision]), peer_rate(row, device, precision)) for _ in range(TURNS)]
-                rates = " | ".join(spread(list(side), ",.0f") for side in zip(*pairs))
-                ratio = spread([ours / theirs for ours, theirs in pairs], ".2f")
+                pairs = [(gossamer_rate(row, [*words, precision]), pytorch_rate(row, device, precision))
+                         for _ in range(TURNS)]
+                rates = " | ".join(median_and_range(list(side), ",.0f") for side in zip(*pairs))
+                ratio = median_and_range([ours / theirs for ours, theirs in pairs], ".2f")
                 print(f"| {row.title} | {row.batch} | `{precision}` | {rates} | {ratio} |", flush=True)
 
 

@@ -78,7 +78,7 @@ def write_array(gigabytes: int) -> str:
     return name
 
 
-def ten_steps(data: str) -> None:
+def print_memory_and_startup(data: str) -> None:
     """Prints peak memory and start-up time (until the metrics file opens) of the rank that needs more."""
     init_s = gossamer(f"init {data}")
     words = (f"./gossamer train {data}.ini --data.clients 2 --topology.name ring --algorithm.name sync_sgd "
@@ -105,7 +105,7 @@ def export_pt2(module: torch.nn.Module, file: str) -> str:
     return file
 
 
-def rate_of_torchvision(files: list[Path], tuned: bool) -> float:
+def torchvision_crop_rate(files: list[Path], tuned: bool) -> float:
     """Returns crops per CPU second. Unless `tuned`, channels stay last, which slows Normalize. Pillow is slower yet."""
     crop = v2.Compose([v2.RandomResizedCrop(224), *[torch.Tensor.contiguous] * tuned, v2.RandomHorizontalFlip()])
     usual = v2.Compose([v2.ToDtype(torch.float32, scale=True), v2.Normalize(MEAN, DEVIATION, inplace=True)])
@@ -121,7 +121,7 @@ def rate_of_torchvision(files: list[Path], tuned: bool) -> float:
     return STEPS * BATCH / (time.process_time() - begin)
 
 
-def cropping_run(photos: list[Path]) -> str:
+def write_cropping_config(photos: list[Path]) -> str:
     """Returns the configuration of a model that reads one pixel."""
     if os.path.exists("2000_pictures.ini"):
         return "2000_pictures.ini"
@@ -134,13 +134,13 @@ def cropping_run(photos: list[Path]) -> str:
 
 def crops(photos: list[Path]) -> None:
     """Compares crops per CPU second with torchvision's. The time of a run of one step is subtracted."""
-    config = cropping_run(photos)
+    config = write_cropping_config(photos)
     ratios: dict[str, list[float]] = {"usual": [], "tuned": []}
     for _ in range(TURNS):
         long, short = (gossamer(f"simulate {config} --client.local_steps {steps}") for steps in (STEPS + 1, 1))
         ours = STEPS * BATCH / (long - short)
         for name, turns in ratios.items():
-            theirs = rate_of_torchvision(photos, name == "tuned")
+            theirs = torchvision_crop_rate(photos, name == "tuned")
             turns.append(ours / theirs)
             print(f"pictures per CPU second: {ours:.0f}; {name} torchvision {theirs:.0f}", flush=True)
     for name, turns in ratios.items():
@@ -156,7 +156,7 @@ def seconds_on_cores(config: str, count: int, steps: int) -> float:
 
 def cores(photos: list[Path]) -> None:
     """Compares crops per second on one core and on two. The time of a run of one step is subtracted."""
-    config, steps, ratios = cropping_run(photos), 3 * STEPS, []
+    config, steps, ratios = write_cropping_config(photos), 3 * STEPS, []
     for _ in range(TURNS):
         one, two = (steps * BATCH / (seconds_on_cores(config, count, steps + 1) - seconds_on_cores(config, count, 1))
                     for count in (1, 2))
@@ -200,10 +200,10 @@ def main() -> None:
         if "growth" in given.parts:
             for data in (write_pictures(photos, 10_000), write_pictures(photos, 100_000),
                          write_tokens(10**8), write_tokens(10**9)):
-                ten_steps(data)
+                print_memory_and_startup(data)
         if "full" in given.parts:
-            ten_steps(write_pictures(photos, 1_280_000))
-            ten_steps(write_array(40))
+            print_memory_and_startup(write_pictures(photos, 1_280_000))
+            print_memory_and_startup(write_array(40))
         for part in crops, cores, centre:
             if part.__name__ in given.parts:
                 part(photos)

@@ -66,7 +66,7 @@ def run_participant(folder: str, name: str, client: int) -> None:
         work.submit(model)
 
 
-def measure(name: str, folder: str, ends: contextlib.ExitStack) -> str:
+def measure_case(name: str, folder: str, ends: contextlib.ExitStack) -> str:
     def start(client: int) -> subprocess.Popen[bytes]:
         process = ends.enter_context(subprocess.Popen([sys.executable, __file__, "--part", folder, name, str(client)]))
         ends.callback(process.kill)
@@ -92,11 +92,12 @@ def measure(name: str, folder: str, ends: contextlib.ExitStack) -> str:
     if killed.exists() != case.is_killed:
         raise SystemExit(f"{name}: the server was not killed")
 
-    def peak_copies(processes: list[subprocess.Popen[bytes]]) -> str:
+    def peak_memory_cells(processes: list[subprocess.Popen[bytes]]) -> str:
         most = max(anonymous[one.pid] - int(Path(folder, f"own-{one.pid}").read_text()) for one in processes)
         return f"{most / 4 / PARAMETERS:.2f} | {max(resident[one.pid] for one in processes) / 1e9:.2f}"
     summary = json.loads(Path(folder, "run", "summary.json").read_text())
-    return f"{peak_copies(servers)} | {peak_copies(sites)} | {together / 2 ** 30:.1f} | {summary['model_sha256'][:12]}"
+    return (f"{peak_memory_cells(servers)} | {peak_memory_cells(sites)} | {together / 2 ** 30:.1f} | "
+            f"{summary['model_sha256'][:12]}")
 
 
 def main() -> None:
@@ -108,7 +109,7 @@ def main() -> None:
         before = sum(os.times()[2:4])
         with tempfile.TemporaryDirectory(dir=os.environ.get("TMPDIR", "/var/tmp")) as folder:
             with contextlib.ExitStack() as ends:
-                row = measure(name, folder, ends)
+                row = measure_case(name, folder, ends)
         print(f"| {name} | {row} | {sum(os.times()[2:4]) - before:.0f} |", flush=True)
 
 

@@ -22,16 +22,16 @@ import torch
 from torch import distributed
 
 import gossamer.torch
-from pytorch_loops import plain_step
+from pytorch_loops import make_plain_step
 from pytorch_rows import ROWS, Row
-from pytorch_table import spread
+from pytorch_table import median_and_range
 
 TURNS, WARM_STEPS, STEPS = 5, 2, 8
 BUCKETS_MB = (4, 25)
 ON_HOST = os.environ["GOSSAMER_ON_HOST"]
 
 
-def seconds_at_rank(row: Row, rank: int, store: str, has_wrapper: bool) -> dict[str, float]:
+def step_seconds_at_rank(row: Row, rank: int, store: str, has_wrapper: bool) -> dict[str, float]:
     os.environ["GLOO_SOCKET_IFNAME"] = "lo" if has_wrapper else "eth0"
     distributed.init_process_group("gloo", f"file://{store}", rank=rank, world_size=2)
     layout = torch.channels_last if len(row.example) == 3 else torch.contiguous_format
@@ -45,7 +45,7 @@ def seconds_at_rank(row: Row, rank: int, store: str, has_wrapper: bool) -> dict[
     if has_wrapper:
         modules["Gossamer"] = gossamer.torch.DistributedDataParallel(net(), "tcp://127.0.0.1:5001", rank=rank,
                                                                      world_size=2)
-    steps = {name: plain_step(row, module, layout) for name, module in modules.items()}
+    steps = {name: make_plain_step(row, module, layout) for name, module in modules.items()}
     seconds: dict[str, list[float]] = {name: [] for name in steps}
     x, y = (tensor[rank::2].split(row.batch) for tensor in row.data())
     for number in range(WARM_STEPS + STEPS):
@@ -58,7 +58,7 @@ def seconds_at_rank(row: Row, rank: int, store: str, has_wrapper: bool) -> dict[
     return {name: statistics.mean(own[WARM_STEPS:]) for name, own in seconds.items()}
 
 
-def seconds_of_python(store: Path, hosts: list[str]) -> dict[str, float]:
+def python_step_seconds(store: Path, hosts: list[str]) -> dict[str, float]:
     words = ["env", "OMP_NUM_THREADS=1", *(f"MALLOC_{kind}_THRESHOLD_={1 << 30}" for kind in ("MMAP", "TRIM")),
              sys.executable, "-B", *sys.argv, f"--store={store}"]
     ranks = [subprocess.Popen([ON_HOST, host, shlex.join([*words, f"--rank={rank}"])], stdout=subprocess.PIPE)
@@ -66,7 +66,7 @@ def seconds_of_python(store: Path, hosts: list[str]) -> dict[str, float]:
     return dict(json.loads([rank.communicate()[0] for rank in ranks][0].splitlines()[-1]))
 
 
-def seconds_of_program(program: Path, flags: list[str], out: Path) -> float:
+def program_step_seconds(program: Path, flags: list[str], out: Path) -> float:
     """Returns the time of a step in the second round, including its share of that round's other work."""
     keys: dict[str, object] = dict(zip(flags[::2], flags[1::2]))
     keys |= {"--data.clients": 2, "--cohort.size": 2, "--algorithm.name": "sync_sgd", "--topology.name": "ring",
@@ -90,17 +90,17 @@ def main() -> None:
     arguments = parser.parse_args()
     row, program = ROWS[arguments.row], arguments.program
     if arguments.store:
-        return print(json.dumps(seconds_at_rank(row, arguments.rank, arguments.store, not program)))
+        return print(json.dumps(step_seconds_at_rank(row, arguments.rank, arguments.store, not program)))
     turns = []
     with tempfile.TemporaryDirectory() as folder:
         flags = row.write(Path(folder)) if program else []
         for turn in range(TURNS):
-            turns.append(seconds_of_python(Path(folder, f"store{turn}"), ["host0", "host1" if program else "host0"]))
+            turns.append(python_step_seconds(Path(folder, f"store{turn}"), ["host0", "host1" if program else "host0"]))
             if program:
-                turns[-1]["Gossamer"] = seconds_of_program(program, flags, Path(folder, f"run{turn}"))
+                turns[-1]["Gossamer"] = program_step_seconds(program, flags, Path(folder, f"run{turn}"))
     for name in turns[0]:
-        print(f"{name}: {spread([1000 * one[name] for one in turns], '.0f')} ms per step; Gossamer has",
-              spread([one[name] / one["Gossamer"] for one in turns], ".3f"), "of its speed")
+        print(f"{name}: {median_and_range([1000 * one[name] for one in turns], '.0f')} ms per step; Gossamer has",
+              median_and_range([one[name] / one["Gossamer"] for one in turns], ".3f"), "of its speed")
 
 
 if __name__ == "__main__":

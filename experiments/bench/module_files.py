@@ -11,14 +11,14 @@ import warnings
 from pathlib import Path
 
 from pytorch_rows import ROWS, Row, perceptron
-from pytorch_table import our_rate, spread
+from pytorch_table import gossamer_rate, median_and_range
 
 TURNS = 15
 
 
-def rate_ratios(gossamer: str, row: Row, folder: Path) -> list[float]:
+def exported_to_scripted_rates(gossamer: str, row: Row, folder: Path) -> list[float]:
     scripted, exported = row.write(folder), dataclasses.replace(row, exported=True).write(folder)
-    return [our_rate(gossamer, row, exported) / our_rate(gossamer, row, scripted) for _ in range(TURNS)]
+    return [gossamer_rate(gossamer, row, exported) / gossamer_rate(gossamer, row, scripted) for _ in range(TURNS)]
 
 
 def main() -> None:
@@ -27,7 +27,8 @@ def main() -> None:
     warnings.simplefilter("ignore")
     for row in Row("MLP", perceptron, (784,), 10, 3000), ROWS["cnn_1d"], ROWS["resnet"]:
         with tempfile.TemporaryDirectory() as folder:
-            print(f"{row.title}: {spread(rate_ratios(sys.argv[1], row, Path(folder)), '.2f')}", flush=True)
+            print(f"{row.title}: {median_and_range(exported_to_scripted_rates(sys.argv[1], row, Path(folder)), '.2f')}",
+                  flush=True)
 
 
 if __name__ == "__main__":

@@ -34,7 +34,7 @@ def read_test_set(folder: Path) -> tuple[np.ndarray, np.ndarray]:
     return examples.reshape(len(labels), -1), labels
 
 
-class Subject:
+class TimedOnnxModel:
     def __init__(self, file: Path, examples: np.ndarray) -> None:
         options = onnxruntime.SessionOptions()
         options.intra_op_num_threads = options.inter_op_num_threads = 1
@@ -74,7 +74,7 @@ def main() -> None:
     examples, labels = read_test_set(arguments.data)
     if not 1 <= arguments.batch <= len(labels) or min(arguments.turns, arguments.calls) < 1:
         parser.error(f"expected a --batch from 1 to {len(labels)}, and at least one turn and call")
-    subjects = [Subject(file, examples) for file in arguments.files]
+    subjects = [TimedOnnxModel(file, examples) for file in arguments.files]
     for _ in range(arguments.turns):
         for subject in subjects:
             subject.time_predictions(arguments.batch, arguments.calls)

@@ -24,13 +24,13 @@ MPIRUN = ["mpirun", "--allow-run-as-root", "--oversubscribe", "--bind-to", "core
 ALLOCATOR = {"MALLOC_MMAP_THRESHOLD_": str(1 << 30), "MALLOC_TRIM_THRESHOLD_": str(1 << 30)}
 
 
-def hidden_layers(width: int) -> list[int]:
+def hidden_widths(width: int) -> list[int]:
     """Returns the layers' widths. The last is wider, since the first layer needs no gradient of its input."""
     return [width] * 6 + [width * 3 // 2]
 
 
 def measure_gossamer(args: argparse.Namespace, command: list[str], schedule: str | None) -> float:
-    keys = {"model.name": "mlp", "model.mlp.hidden": ",".join(map(str, hidden_layers(args.width))), "data.clients": 1,
+    keys = {"model.name": "mlp", "model.mlp.hidden": ",".join(map(str, hidden_widths(args.width))), "data.clients": 1,
             "data.digits.samples_per_client": BATCH * STEPS, "client.batch_size": BATCH, "run.rounds": ROUNDS,
             "run.threads": 1, "server.evaluate": "never", "server.checkpoint_every": 0}
     if schedule:
@@ -42,12 +42,12 @@ def measure_gossamer(args: argparse.Namespace, command: list[str], schedule: str
     return float(statistics.median(after - before for before, after in zip(ends, ends[1:])) / STEPS)
 
 
-def torch_rank(args: argparse.Namespace) -> None:
+def run_pytorch_rank(args: argparse.Namespace) -> None:
     import torch
     from torch.distributed import pipelining
     rank = int(os.environ["OMPI_COMM_WORLD_RANK"])
     torch.distributed.init_process_group("gloo", f"file://{args.meet}", rank=rank, world_size=2)
-    sizes = [784, *hidden_layers(args.width), 10]
+    sizes = [784, *hidden_widths(args.width), 10]
     layers = [layer for pair in zip(sizes, sizes[1:]) for layer in (torch.nn.Linear(*pair), torch.nn.ReLU())][:-1]
     part = torch.nn.Sequential(*(layers[2 * CUT:] if rank else layers[:2 * CUT]))
     optimizer = torch.optim.SGD(part.parameters(), lr=0.1)
@@ -111,4 +111,4 @@ if __name__ == "__main__":
     os.environ["OMP_NUM_THREADS"] = "1"
     if arguments.meet is None:
         sys.exit(0 if print_table(arguments) else 1)
-    torch_rank(arguments)
+    run_pytorch_rank(arguments)

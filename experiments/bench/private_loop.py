@@ -66,7 +66,7 @@ def train_with_opacus(work: gossamer.Work, net: nn.Module, x: Tensor, y: Tensor)
     return time.thread_time() - began
 
 
-def measure(subject: Subject, seed: int) -> tuple[float, float]:
+def measure_accuracy_and_step(subject: Subject, seed: int) -> tuple[float, float]:
     """Returns the accuracy in percent, and the milliseconds of a step."""
     (x, y), (test_x, test_y) = read_split("train"), read_split("t10k")
     seconds: list[float] = []
@@ -96,7 +96,7 @@ def main() -> None:
     logging.disable(logging.WARNING)
     warnings.simplefilter("ignore")
     torch.set_num_threads(1)
-    turns = np.array([[measure(subject, seed) for subject in (train_with_gossamer, train_with_opacus)]
+    turns = np.array([[measure_accuracy_and_step(subject, seed) for subject in (train_with_gossamer, train_with_opacus)]
                       for seed in range(int(sys.argv[2]) if sys.argv[2:] else 5)])
     for name, (accuracy, step) in zip(("Gossamer", f"Opacus {opacus.__version__}"), turns.transpose(1, 2, 0)):
         print(f"{name}: {accuracy.mean():.2f}% ({accuracy.min():.2f} to {accuracy.max():.2f}), "

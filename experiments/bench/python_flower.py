@@ -16,8 +16,8 @@ from flwr.clientapp import ClientApp
 from flwr.serverapp import ServerApp
 from flwr.serverapp.strategy import FedAvg
 
-from python_task import (Turns, case, large_model, mnist, network, part_of, require_isolation, shift,
-                         test_in_two_threads, train)
+from python_task import (TurnTimer, case, large_model, mnist, network, examples_of_client, require_loopback_only, shift,
+                         accuracy_in_two_threads, train)
 
 ENDLESS = 1_000_000
 PROJECT = """
@@ -45,7 +45,7 @@ server_app = ServerApp()
 kept_network = functools.cache(network)
 
 
-def record_of(arrays: dict[str, Any]) -> Any:
+def to_array_record(arrays: dict[str, Any]) -> Any:
     return ArrayRecord({name: Array(array) for name, array in arrays.items()})
 
 
@@ -54,11 +54,11 @@ def train_client(message: Any, context: Any) -> Any:
     if case().model == "large":
         arrays = {name: array.numpy() for name, array in message.content["arrays"].items()}
         shift(arrays.values())
-        record = record_of(arrays)
+        record = to_array_record(arrays)
     else:
         net = kept_network()
         net.load_state_dict(message.content["arrays"].to_torch_state_dict())
-        train(net, *part_of(mnist("train"), context.node_config["partition-id"]))
+        train(net, *examples_of_client(mnist("train"), context.node_config["partition-id"]))
         record = ArrayRecord(net.state_dict())
     return Message(RecordDict({"arrays": record, "metrics": MetricRecord({"num-examples": 1})}), reply_to=message)
 
@@ -75,19 +75,19 @@ class StrictFedAvg(FedAvg):
 
 @server_app.main()
 def main(grid: Any, context: Any) -> None:
-    turns, net = Turns(), None if case().model == "large" else network()
+    turns, net = TurnTimer(), None if case().model == "large" else network()
 
     def evaluate(number: int, arrays: Any) -> None:
         if number > 0 and net is None:
             turns.end_round()
         elif number > 0 and net is not None:
             net.load_state_dict(arrays.to_torch_state_dict())
-            turns.end_round(test_in_two_threads(net))
+            turns.end_round(accuracy_in_two_threads(net))
 
     cohort = min(case().cohort, case().clients)
     strategy = StrictFedAvg(fraction_train=cohort / case().clients, fraction_evaluate=0, min_train_nodes=cohort,
                             min_available_nodes=case().clients)
-    strategy.start(grid, record_of(large_model()) if net is None else ArrayRecord(net.state_dict()), ENDLESS,
+    strategy.start(grid, to_array_record(large_model()) if net is None else ArrayRecord(net.state_dict()), ENDLESS,
                    evaluate_fn=evaluate)
 
 
@@ -105,7 +105,7 @@ def through_gossamer() -> None:
     os.execv(sys.executable, [sys.executable, "-m", "gossamer.flower", ".", f"--clients={case().clients}"])
 
 
-def wait_for(port: int) -> None:
+def wait_for_port(port: int) -> None:
     while True:
         with socket.socket() as probe:
             if probe.connect_ex(("127.0.0.1", port)) == 0:
@@ -122,7 +122,7 @@ def deployment() -> None:
     shutil.copy(__file__, app)
     os.environ["FLWR_HOME"] = str(home)
     link = subprocess.Popen(["flower-superlink", "--insecure", "--disable-runtime-dependency-installation"])
-    wait_for(8000)
+    wait_for_port(8000)
     for port in ("9094", "9095"):
         subprocess.Popen(["flower-supernode", "--insecure", "--superlink", "127.0.0.1:8000", "--port", port])
     subprocess.run(["flwr", "run", str(app), "bench"], check=True)
@@ -131,7 +131,7 @@ def deployment() -> None:
 
 def legacy_server() -> None:
     """Runs start_server(), which is deprecated, but keeps its processes and connections from round to round."""
-    turns = Turns()
+    turns = TurnTimer()
     strategy = flwr.server.strategy.FedAvg(
         fraction_evaluate=0, accept_failures=False,
         evaluate_fn=lambda number, *_: turns.end_round() if number > 0 else None,
@@ -146,11 +146,11 @@ def legacy_client() -> None:
             shift(arrays)
             return arrays, 1, {}
 
-    wait_for(8080)
+    wait_for_port(8080)
     flwr.client.start_client(server_address="127.0.0.1:8080", client=Client().to_client(), insecure=True)
 
 
 if __name__ == "__main__":
-    require_isolation()
+    require_loopback_only()
     # Ray pickles the apps for each message. Functions of an imported module go by name, and keep their caches.
     getattr(__import__("python_flower"), sys.argv[1])()

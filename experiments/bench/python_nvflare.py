@@ -10,7 +10,7 @@ from nvflare.app_common.workflows.fedavg import FedAvg
 from nvflare.job_config.api import FedJob
 from nvflare.recipe import SimEnv
 
-from python_task import Turns, case, large_model, require_isolation, shift
+from python_task import TurnTimer, case, large_model, require_loopback_only, shift
 
 ENDLESS = 1_000_000
 POLL_S = 0.01  # no setting shortens a simulated client's 0.5 s without a task, or the 0.2 s of the server's monitor
@@ -27,7 +27,7 @@ class Client(Executor):
 
 class Server(FedAvg):
     def load_model(self) -> Any:
-        self._turns = Turns()
+        self._turns = TurnTimer()
         return FLModel(params=large_model())
 
     def save_model(self, model: Any) -> None:
@@ -49,5 +49,5 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    require_isolation()
+    require_loopback_only()
     __import__("python_nvflare").main()  # a job names its classes by their module

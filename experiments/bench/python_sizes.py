@@ -16,7 +16,7 @@ from typing import Any
 import numpy as np
 
 import gossamer
-from python_task import Turns, case
+from python_task import TurnTimer, case
 
 CHUNK = 1 << 18
 
@@ -44,7 +44,7 @@ def serve(port: str, *features: str) -> None:
 
 
 def join(client: str, port: str, *features: str) -> None:
-    tensors, turns = model(), Turns()
+    tensors, turns = model(), TurnTimer()
     while not Path("has_keys").exists():
         time.sleep(0.1)
     keys = gossamer.keygen("keys", case().clients).clients[int(client)] if "keys" in features else None
@@ -71,7 +71,7 @@ def plain_serve(port: str) -> None:
 
 
 def plain_join(_: str, port: str) -> None:
-    values, turns, server = payload(), Turns(), None
+    values, turns, server = payload(), TurnTimer(), None
     while server is None:
         time.sleep(0.1)
         with contextlib.suppress(ConnectionRefusedError):
@@ -82,7 +82,7 @@ def plain_join(_: str, port: str) -> None:
 
 
 def write() -> None:
-    values, turns = payload(), Turns()
+    values, turns = payload(), TurnTimer()
     with open("bytes", "wb") as file:
         while True:
             file.writelines([values] * case().clients)
@@ -96,7 +96,7 @@ def cipher() -> None:
     sodium = ctypes.CDLL(ctypes.util.find_library("sodium"))
     sodium.sodium_init()
     plain, sealed, secret = (ctypes.create_string_buffer(size) for size in (CHUNK, CHUNK + 16, 32))
-    chunks, turns = 2 * len(payload()) // CHUNK, Turns()
+    chunks, turns = 2 * len(payload()) // CHUNK, TurnTimer()
     while True:
         for _ in range(chunks):
             sodium.crypto_box_easy_afternm(sealed, plain, ctypes.c_ulonglong(CHUNK), secret, secret)

@@ -6,29 +6,29 @@ import random
 import sys
 from typing import Any
 
-from python_task import (BATCH, COHORT, LR, Turns, accuracy_of, case, large_model, mnist, network, part_of, shift,
-                         test_batch, test_in_two_threads, train, train_together)
+from python_task import (BATCH, COHORT, LR, TurnTimer, accuracy_in_two_threads, accuracy_of, case, examples_of_client,
+                         large_model, mnist, network, shift, test_batch_size, train, train_clients_with_vmap)
 
 ENDLESS = 1_000_000  # rounds; python_table.py ends the processes
 
 
 def bare(rank: str) -> None:
     """Runs a bare loop on half of the clients and of the test images. Nothing is sent, copied or averaged."""
-    net, data, turns = network(), mnist("train"), Turns()
+    net, data, turns = network(), mnist("train"), TurnTimer()
     tests = [tensor.tensor_split(2)[int(rank)] for tensor in mnist("t10k")]
     while True:
         for client in random.sample(range(case().clients), COHORT // 2):
-            train(net, *part_of(data, client))
+            train(net, *examples_of_client(data, client))
         turns.end_round(accuracy_of(net, *tests))
 
 
 def bare_vmap(size: str) -> None:
     """Trains all clients on one core with vmap, and takes the mean of their models."""
-    net, data, turns, clients = network(), mnist("train"), Turns(), list(range(case().clients))
+    net, data, turns, clients = network(), mnist("train"), TurnTimer(), list(range(case().clients))
     while True:
         sums: dict[str, Any] = dict.fromkeys(net.state_dict(), 0)
         for start in clients[::int(size)]:
-            for name, stack in train_together(net, data, clients[start:start + int(size)]).items():
+            for name, stack in train_clients_with_vmap(net, data, clients[start:start + int(size)]).items():
                 sums[name] += stack.sum(0)
         net.load_state_dict({name: total / len(clients) for name, total in sums.items()})
         turns.end_round()
@@ -36,21 +36,21 @@ def bare_vmap(size: str) -> None:
 
 def simulate(size: str = "", strategy: Any = None) -> None:
     import gossamer
-    net, data, turns = network(), mnist("train"), Turns()
+    net, data, turns = network(), mnist("train"), TurnTimer()
 
     def train_client(work: Any) -> None:
         work.load(net)
-        train(net, *part_of(data, work.client))
+        train(net, *examples_of_client(data, work.client))
         work.submit(net)
 
     def train_batch(batch: Any) -> None:
-        batch.submit(train_together(batch.load(net), data, batch.clients))
+        batch.submit(train_clients_with_vmap(batch.load(net), data, batch.clients))
 
     def evaluate(model: Any) -> dict[str, float]:
         if not case().tests:
             turns.end_turn()
             return {}
-        accuracy = test_in_two_threads(model)
+        accuracy = accuracy_in_two_threads(model)
         turns.end_round(accuracy)
         return {"accuracy": accuracy}
 
@@ -88,7 +88,7 @@ def pfl(processes: str, rank: str) -> None:
     from pfl.model.pytorch import PyTorchModel
 
     np.random.seed(1)
-    net, data, turns = network(), mnist("train"), Turns()
+    net, data, turns = network(), mnist("train"), TurnTimer()
     net.loss = lambda x, y: torch.nn.functional.cross_entropy(net(x), y)
     net.metrics = lambda x, y: {"accuracy": Weighted(accuracy_of(net, x, y) * len(y), len(y))}
     model = PyTorchModel(net, torch.optim.SGD, torch.optim.SGD(net.parameters(), 1.0))
@@ -100,8 +100,9 @@ def pfl(processes: str, rank: str) -> None:
             turns.end_round(*found)
             return False, Metrics()
 
-    clients = FederatedDataset(lambda client: Dataset(part_of(data, client)), lambda: np.random.randint(case().clients))
-    batches = NNEvalHyperParams(local_batch_size=test_batch())
+    clients = FederatedDataset(lambda client: Dataset(examples_of_client(data, client)),
+                               lambda: np.random.randint(case().clients))
+    batches = NNEvalHyperParams(local_batch_size=test_batch_size())
     tests = [CentralEvaluationCallback(Dataset(mnist("t10k")), batches)] if case().tests else []
     FederatedAveraging().run(
         NNAlgorithmParams(ENDLESS, evaluation_frequency=ENDLESS, train_cohort_size=case().cohort, val_cohort_size=0),
@@ -112,7 +113,7 @@ def pfl(processes: str, rank: str) -> None:
 
 def serve(*settings: str) -> None:
     import gossamer
-    turns, rounds = Turns(), itertools.count(1)
+    turns, rounds = TurnTimer(), itertools.count(1)
 
     def evaluate(model: Any) -> dict[str, float]:
         if abs(model["layer0"][-1] / next(rounds) - 0.001) > 1e-6:

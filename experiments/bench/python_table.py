@@ -16,7 +16,7 @@ import time
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from python_task import Case, require_isolation
+from python_task import Case, require_loopback_only
 
 PATIENCE_S = 600
 ENVIRONMENT = {"MALLOC_MMAP_THRESHOLD_": str(1 << 30), "MALLOC_TRIM_THRESHOLD_": str(1 << 30),
@@ -25,7 +25,7 @@ ENVIRONMENT = {"MALLOC_MMAP_THRESHOLD_": str(1 << 30), "MALLOC_TRIM_THRESHOLD_":
                "RAY_USAGE_STATS_ENABLED": "0", "RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER": "0"}
 
 
-class Plan(NamedTuple):
+class LaunchPlan(NamedTuple):
     name: str
     case: Case
     commands: list[str]  # a script of this folder with its arguments, for each process
@@ -33,75 +33,75 @@ class Plan(NamedTuple):
     polls: bool = False  # the subject would use the CPU between its turns, so it is suspended then
 
 
-def round_plans(case: Case) -> list[Plan]:
+def plans_for_rounds(case: Case) -> list[LaunchPlan]:
     # Flower's rounds of the small model take much longer than the others.
     few = case._replace(rounds=max(1, case.rounds // 10))
-    plans = [Plan("bare loop", case, ["subjects bare 0", "subjects bare 1"], 2),
-             Plan("Gossamer", case, ["subjects simulate"]),
-             Plan("pfl-research, two processes", case, ["subjects pfl 2 0", "subjects pfl 2 1"], 2),
-             Plan("pfl-research, one process", case, ["subjects pfl 1 0"]),
-             Plan("Flower", few, ["flower simulation"], polls=True)]
+    plans = [LaunchPlan("bare loop", case, ["subjects bare 0", "subjects bare 1"], 2),
+             LaunchPlan("Gossamer", case, ["subjects simulate"]),
+             LaunchPlan("pfl-research, two processes", case, ["subjects pfl 2 0", "subjects pfl 2 1"], 2),
+             LaunchPlan("pfl-research, one process", case, ["subjects pfl 1 0"]),
+             LaunchPlan("Flower", few, ["flower simulation"], polls=True)]
     return [plan for plan in plans if case.model != "cnn" or "one process" not in plan.name]
 
 
-def app_plans(examples: int) -> list[Plan]:
+def plans_for_flower_apps(examples: int) -> list[LaunchPlan]:
     case = Case("logistic", 100, 3, examples, 10_000, cohort=100)
-    return [Plan("Gossamer's Grid", case, ["flower through_gossamer"]),
-            Plan("Flower", case, ["flower simulation"], polls=True)]
+    return [LaunchPlan("Gossamer's Grid", case, ["flower through_gossamer"]),
+            LaunchPlan("Flower", case, ["flower simulation"], polls=True)]
 
 
-def batch_plans(clients: int) -> list[Plan]:
+def plans_for_client_batches(clients: int) -> list[LaunchPlan]:
     case = Case("mlp", clients, 3000 // clients, 50, cohort=clients)
     few = case._replace(rounds=max(1, case.rounds // 6))
-    return [Plan("bare vmap loop", case, ["subjects bare_vmap 100"]),
-            Plan("Gossamer, batches of 100", case, ["subjects simulate 100"]),
-            Plan("Gossamer, batches of 50", case, ["subjects simulate 50"]),
-            Plan("Gossamer, single calls", few, ["subjects simulate"]),
-            Plan("pfl-research, two processes", few, ["subjects pfl 2 0", "subjects pfl 2 1"], 2)]
+    return [LaunchPlan("bare vmap loop", case, ["subjects bare_vmap 100"]),
+            LaunchPlan("Gossamer, batches of 100", case, ["subjects simulate 100"]),
+            LaunchPlan("Gossamer, batches of 50", case, ["subjects simulate 50"]),
+            LaunchPlan("Gossamer, single calls", few, ["subjects simulate"]),
+            LaunchPlan("pfl-research, two processes", few, ["subjects pfl 2 0", "subjects pfl 2 1"], 2)]
 
 
-def large_plans(case: Case) -> list[Plan]:
-    def gossamer_plan(name: str, port: int, settings: str = "") -> Plan:
+def plans_for_large_arrays(case: Case) -> list[LaunchPlan]:
+    def gossamer_plan(name: str, port: int, settings: str = "") -> LaunchPlan:
         address = f"tcp://127.0.0.1:{port}"
-        return Plan(name, case, [f"subjects serve {address} {settings}", *[f"subjects join {address}"] * 2])
+        return LaunchPlan(name, case, [f"subjects serve {address} {settings}", *[f"subjects join {address}"] * 2])
 
     return [gossamer_plan("Gossamer", 5555),
             gossamer_plan("Gossamer without its journal", 5556, "server.journal=false"),
-            Plan("Flower, start_server", case, ["flower legacy_server", *["flower legacy_client"] * 2]),
-            Plan("Flower, SuperLink", case, ["flower deployment"], polls=True),
-            Plan("NVFlare", case, ["nvflare"], polls=True)]
+            LaunchPlan("Flower, start_server", case, ["flower legacy_server", *["flower legacy_client"] * 2]),
+            LaunchPlan("Flower, SuperLink", case, ["flower deployment"], polls=True),
+            LaunchPlan("NVFlare", case, ["nvflare"], polls=True)]
 
 
-def size_plans(kind: str, sites: int, tiny: bool) -> list[Plan]:
+def plans_for_model_size(kind: str, sites: int, tiny: bool) -> list[LaunchPlan]:
     case = Case(kind, sites, 1, floats=250_000 if tiny else 120_000_000)
 
-    def fleet_plan(name: str, prefix: str, arguments: str) -> Plan:
+    def fleet_plan(name: str, prefix: str, arguments: str) -> LaunchPlan:
         joins = [f"sizes {prefix}join {client} {arguments}" for client in range(sites)]
-        return Plan(name, case, [f"sizes {prefix}serve {arguments}", *joins], sites)
+        return LaunchPlan(name, case, [f"sizes {prefix}serve {arguments}", *joins], sites)
 
     plans = [fleet_plan("plain sockets", "plain_", "5554"), fleet_plan("no journal", "", "5555"),
-             fleet_plan("journal", "", "5556 journal"), Plan("writing and syncing alone", case, ["sizes write"]),
-             fleet_plan("keys, no journal", "", "5557 keys"), Plan("cipher alone", case, ["sizes cipher"] * 2, 2)]
+             fleet_plan("journal", "", "5556 journal"), LaunchPlan("writing and syncing alone", case, ["sizes write"]),
+             fleet_plan("keys, no journal", "", "5557 keys"), LaunchPlan("cipher alone", case, ["sizes cipher"] * 2, 2)]
     return plans[:2] if sites > 2 else plans if kind == "float32" else plans[:4]
 
 
-def plan_groups(tiny: bool) -> dict[str, list[Plan]]:
+def plan_groups(tiny: bool) -> dict[str, list[LaunchPlan]]:
     small = Case("logistic", 1000, 20 if tiny else 50, 60, 10_000)
-    return {"cnn": round_plans(Case("cnn", 100, 1, *((10, 200) if tiny else (600, 10_000)))),
-            "logistic": round_plans(small),
-            "untested": round_plans(small._replace(tests=0))[:2],
-            "strategy": [Plan("Gossamer", small, ["subjects simulate"]),
-                         Plan("Gossamer, with update()", small, ["subjects simulate_with_strategy"])],
-            "app-10": app_plans(10),
-            "app-60": app_plans(60),
-            "clients": [Plan(f"Gossamer, {clients:,} clients", small._replace(clients=clients, parts=100),
-                             ["subjects simulate"]) for clients in (100, 100_000)],
-            "batches-100": batch_plans(100),
-            "batches-1000": batch_plans(1000),
-            "sizes": size_plans("float32", 2, tiny),
-            "sizes-bfloat16": size_plans("bfloat16", 2, tiny),
-            "sizes-6": size_plans("float32", 6, tiny),
-            "large": large_plans(Case("large", 2, 1, floats=250_000 if tiny else 62_500_000))}
+    return {"cnn": plans_for_rounds(Case("cnn", 100, 1, *((10, 200) if tiny else (600, 10_000)))),
+            "logistic": plans_for_rounds(small),
+            "untested": plans_for_rounds(small._replace(tests=0))[:2],
+            "strategy": [LaunchPlan("Gossamer", small, ["subjects simulate"]),
+                         LaunchPlan("Gossamer, with update()", small, ["subjects simulate_with_strategy"])],
+            "app-10": plans_for_flower_apps(10),
+            "app-60": plans_for_flower_apps(60),
+            "clients": [LaunchPlan(f"Gossamer, {clients:,} clients", small._replace(clients=clients, parts=100),
+                                   ["subjects simulate"]) for clients in (100, 100_000)],
+            "batches-100": plans_for_client_batches(100),
+            "batches-1000": plans_for_client_batches(1000),
+            "sizes": plans_for_model_size("float32", 2, tiny),
+            "sizes-bfloat16": plans_for_model_size("bfloat16", 2, tiny),
+            "sizes-6": plans_for_model_size("float32", 6, tiny),
+            "large": plans_for_large_arrays(Case("large", 2, 1, floats=250_000 if tiny else 62_500_000))}
 
 
 def process_tree(pid: int) -> list[int]:
@@ -113,8 +113,8 @@ def process_tree(pid: int) -> list[int]:
     return found
 
 
-class Subject:
-    def __init__(self, plan: Plan, ends: contextlib.ExitStack) -> None:
+class TimedProcesses:
+    def __init__(self, plan: LaunchPlan, ends: contextlib.ExitStack) -> None:
         self.plan = plan
         self.seconds: list[float] = []
         self.processor_s: list[float] = []
@@ -183,7 +183,7 @@ class Subject:
                 ticks += sum(map(int, Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:15]))
         return ticks / os.sysconf("SC_CLK_TCK")
 
-    def memory(self) -> str:
+    def peak_memory_text(self) -> str:
         """Returns each process's peak MB, and in brackets its growth in copies of the float32 model."""
         def text(pid: int, peak: float) -> str:
             before = self._log.with_name(f"before-{pid}")
@@ -192,7 +192,7 @@ class Subject:
             return f"{peak:.0f} ({(peak - float(before.read_text())) / 4e-6 / self.plan.case.floats:.2f})"
         return ", ".join(text(*entry) for entry in list(self.peaks_mb.items())[:12])
 
-    def take_turn(self) -> None:
+    def time_one_turn(self) -> None:
         self._signal(signal.SIGCONT)
         time.sleep(0.5)  # the last subject's threads fall asleep, and this one's overdue timers run
         before = self._processor_s()
@@ -202,14 +202,14 @@ class Subject:
         self.processor_s.append((self._processor_s() - before) / self.plan.case.rounds)
 
 
-def measure(group: str, plans: list[Plan], repeats: int) -> list[dict[str, Any]]:
+def measure_group(group: str, plans: list[LaunchPlan], repeats: int) -> list[dict[str, Any]]:
     with contextlib.ExitStack() as ends:
-        subjects = [Subject(plan, ends) for plan in plans]
+        subjects = [TimedProcesses(plan, ends) for plan in plans]
         for _ in range(repeats):
             for subject in subjects:
-                subject.take_turn()
+                subject.time_one_turn()
                 print(f"{group}, {subject.plan.name}: {subject.seconds[-1]:.4g} s", file=sys.stderr)
-        memory = [subject.memory() for subject in subjects]
+        memory = [subject.peak_memory_text() for subject in subjects]
     first = statistics.median(subjects[0].seconds)
     for subject, peaks in zip(subjects, memory):
         times = [1e3 * seconds for seconds in subject.seconds]
@@ -228,7 +228,7 @@ def main() -> None:
     parser.add_argument("--json", help="writes all values to this file")
     parser.add_argument("groups", nargs="*", metavar="GROUP", help=", ".join(plan_groups(False)))
     arguments = parser.parse_args()
-    require_isolation()
+    require_loopback_only()
     known = plan_groups(arguments.tiny)
     if unknown := [group for group in arguments.groups if group not in known]:
         parser.error(f"{unknown[0]}: expected {', '.join(known)}")
@@ -240,7 +240,7 @@ def main() -> None:
     rows = []
     for group in arguments.groups or known:
         if plans := [plan for plan in known[group] if plan.name.startswith(tuple(arguments.only or [""]))]:
-            rows += measure(group, plans, int(os.environ.get("REPEATS", "5")))
+            rows += measure_group(group, plans, int(os.environ.get("REPEATS", "5")))
         if arguments.json:
             Path(arguments.json).write_text(json.dumps(rows, indent=2) + "\n")
 

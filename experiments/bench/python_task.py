@@ -31,12 +31,12 @@ def case() -> Case:
     return Case(*json.loads(os.environ["BENCH_CASE"]))
 
 
-def require_isolation() -> None:
+def require_loopback_only() -> None:
     if [name for _, name in socket.if_nameindex()] != ["lo"]:
         raise SystemExit("this needs a network namespace with only loopback; use experiments/bench/python_table.sh")
 
 
-class Turns:
+class TurnTimer:
     """Times blocks of rounds, and waits for python_table.py between them. The first round only warms up."""
 
     def __init__(self) -> None:
@@ -79,7 +79,7 @@ def mnist(split: str) -> tuple[Any, Any]:
     return torch.from_numpy(images), torch.from_numpy(read("labels-idx1", 8)[:count].astype(np.int64))
 
 
-def part_of(data: tuple[Any, Any], client: int) -> tuple[Any, Any]:
+def examples_of_client(data: tuple[Any, Any], client: int) -> tuple[Any, Any]:
     start = client % (case().parts or case().clients) * case().examples
     return data[0][start:start + case().examples], data[1][start:start + case().examples]
 
@@ -107,7 +107,7 @@ def train(net: Any, images: Any, labels: Any) -> None:
         optimizer.step()
 
 
-def train_together(net: Any, data: tuple[Any, Any], clients: list[int]) -> dict[str, Any]:
+def train_clients_with_vmap(net: Any, data: tuple[Any, Any], clients: list[int]) -> dict[str, Any]:
     """Trains the clients at once. Returns the weights that train() would give for each, stacked."""
     import torch
 
@@ -124,7 +124,7 @@ def train_together(net: Any, data: tuple[Any, Any], clients: list[int]) -> dict[
     return torch.func.vmap(train_one)(*(tensor.unflatten(0, (-1, case().examples))[clients] for tensor in data))
 
 
-def test_batch() -> int:
+def test_batch_size() -> int:
     return 100 if case().model == "cnn" else 5000
 
 
@@ -133,11 +133,11 @@ def accuracy_of(net: Any, images: Any, labels: Any) -> float:
     if not len(labels):
         return 0
     with torch.no_grad():
-        batches = zip(images.split(test_batch()), labels.split(test_batch()))
+        batches = zip(images.split(test_batch_size()), labels.split(test_batch_size()))
         return sum((net(x).argmax(1) == y).sum().item() for x, y in batches) / len(labels)
 
 
-def test_in_two_threads(net: Any) -> float:
+def accuracy_in_two_threads(net: Any) -> float:
     """Returns the test accuracy, computed in halves as in the bare loop. OpenMP gains little on the small model."""
     images, labels = mnist("t10k")
     other = _HELPER.submit(accuracy_of, net, images[len(labels) // 2:], labels[len(labels) // 2:])

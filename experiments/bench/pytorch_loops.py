@@ -19,7 +19,7 @@ def flat_cross_entropy(scores: Tensor, y: Tensor) -> Tensor:
     return cross_entropy(scores.flatten(0, -2), y.flatten())
 
 
-def plain_step(row: Row, module: Any, layout: torch.memory_format = torch.contiguous_format) -> Step:
+def make_plain_step(row: Row, module: Any, layout: torch.memory_format = torch.contiguous_format) -> Step:
     optimizer = row.fused_optimizer(module.to(memory_format=layout).parameters())
 
     def step(x: Tensor, y: Tensor) -> None:
@@ -30,7 +30,7 @@ def plain_step(row: Row, module: Any, layout: torch.memory_format = torch.contig
     return step
 
 
-def layer_norms_step(row: Row, module: nn.Module) -> Step:
+def make_dense_dp_sgd_step(row: Row, module: nn.Module) -> Step:
     """Returns a DP-SGD step for dense layers, whose per-example norms follow from inputs and output gradients."""
     optimizer = row.fused_optimizer(module.parameters())
 
@@ -56,7 +56,7 @@ def layer_norms_step(row: Row, module: nn.Module) -> Step:
     return step
 
 
-def opacus_step(row: Row, module: nn.Module) -> Step:
+def make_opacus_step(row: Row, module: nn.Module) -> Step:
     """Returns a step with ghost clipping, the fastest mode of Opacus for dense layers."""
     from opacus import PrivacyEngine
     loader = torch.utils.data.DataLoader(torch.utils.data.TensorDataset(*row.data()), row.batch)
@@ -72,13 +72,13 @@ def opacus_step(row: Row, module: nn.Module) -> Step:
     return step
 
 
-def peers_of(row: Row) -> dict[str, Step]:
+def baseline_steps(row: Row) -> dict[str, Step]:
     if row.private:
-        return {"PyTorch": layer_norms_step(row, row.module()), "Opacus": opacus_step(row, row.module())}
-    peers, layout = {"eager": plain_step(row, row.module())}, torch.contiguous_format
+        return {"PyTorch": make_dense_dp_sgd_step(row, row.module()), "Opacus": make_opacus_step(row, row.module())}
+    peers, layout = {"eager": make_plain_step(row, row.module())}, torch.contiguous_format
     if len(row.example) == 3:
-        peers["channels_last"] = plain_step(row, row.module(), layout := torch.channels_last)
-    return peers | {"`torch.compile`": plain_step(row, torch.compile(row.module(), dynamic=False), layout)}
+        peers["channels_last"] = make_plain_step(row, row.module(), layout := torch.channels_last)
+    return peers | {"`torch.compile`": make_plain_step(row, torch.compile(row.module(), dynamic=False), layout)}
 
 
 def operations_per_sample(row: Row) -> float:

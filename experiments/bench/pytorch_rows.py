@@ -79,11 +79,11 @@ class Gpt(nn.Module):
 
 
 def signal_net() -> nn.Module:
-    def unit(inputs: int, outputs: int, kernel: int) -> list[nn.Module]:
+    def conv_block(inputs: int, outputs: int, kernel: int) -> list[nn.Module]:
         return [nn.Conv1d(inputs, outputs, kernel, padding=kernel // 2), nn.GroupNorm(8, outputs), nn.ReLU()]
 
-    return nn.Sequential(*unit(9, 64, 5), nn.MaxPool1d(2), *unit(64, 128, 5), nn.MaxPool1d(2), *unit(128, 128, 3),
-                         nn.AdaptiveAvgPool1d(1), nn.Flatten(), nn.Linear(128, CLASSES))
+    return nn.Sequential(*conv_block(9, 64, 5), nn.MaxPool1d(2), *conv_block(64, 128, 5), nn.MaxPool1d(2),
+                         *conv_block(128, 128, 3), nn.AdaptiveAvgPool1d(1), nn.Flatten(), nn.Linear(128, CLASSES))
 
 
 @dataclass(frozen=True)

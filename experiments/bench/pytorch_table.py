@@ -20,7 +20,7 @@ from pathlib import Path
 import torch
 from torch._inductor.cpu_vec_isa import pick_vec_isa
 
-from pytorch_loops import Step, operations_per_sample, peers_of
+from pytorch_loops import Step, operations_per_sample, baseline_steps
 from pytorch_rows import ROWS, Row
 
 WARM_ROUNDS = 1
@@ -38,7 +38,7 @@ def processor_clock(process: int) -> int:
     return clock.value
 
 
-class Peer:
+class BaselineLoop:
     def __init__(self, row: Row, step: Step) -> None:
         self._batch, self._step, (self._x, self._y) = row.batch, step, row.data()
         self.samples, self.seconds = 0, 0.0
@@ -53,7 +53,7 @@ class Peer:
         os.sched_setaffinity(0, OTHER_CORES)
 
 
-def our_rate(gossamer: str, row: Row, flags: list[str], peers: Collection[Peer] = ()) -> float:
+def gossamer_rate(gossamer: str, row: Row, flags: list[str], peers: Collection[BaselineLoop] = ()) -> float:
     """Returns the samples per CPU second in whole rounds of a simulation.
 
     A core's speed changes within seconds, so the simulation is stopped after each slice, and the baselines catch up.
@@ -66,7 +66,7 @@ def our_rate(gossamer: str, row: Row, flags: list[str], peers: Collection[Peer] 
             os.sched_setaffinity(process.pid, TIMED_CORE)
             clock = processor_clock(process.pid)
 
-            def after(rounds: int, start: float = math.inf) -> tuple[int, float]:
+            def wait_for_rounds(rounds: int, start: float = math.inf) -> tuple[int, float]:
                 while process.poll() is None:
                     lines = records.read_text().split("\n")[:-1] if records.exists() else []
                     if lines and (last := json.loads(lines[-1])["round"]) >= rounds:
@@ -81,15 +81,15 @@ def our_rate(gossamer: str, row: Row, flags: list[str], peers: Collection[Peer] 
                 sys.exit(f"{' '.join(words)}: exit code {process.returncode}\n{Path(log.name).read_text()}")
 
             try:
-                first, start = last, end = after(WARM_ROUNDS)
+                first, start = last, end = wait_for_rounds(WARM_ROUNDS)
                 while end - start < TIMED_S:
-                    last, end = after(last + 1, start)
+                    last, end = wait_for_rounds(last + 1, start)
             finally:
                 process.kill()
     return (last - first) * row.steps * row.batch / (end - start)
 
 
-def spread(values: list[float], form: str) -> str:
+def median_and_range(values: list[float], form: str) -> str:
     return f"{statistics.median(values):{form}} ({min(values):{form}} to {max(values):{form}})"
 
 
@@ -107,7 +107,7 @@ def main() -> None:
         sys.exit("torch.compile finds no vector instructions with this compiler, and would be too slow a peer")
     torch.set_num_threads(1)
     rows = {name: ROWS[name] for name in arguments.rows or ROWS}
-    peers = {name: peers_of(row) for name, row in rows.items()}
+    peers = {name: baseline_steps(row) for name, row in rows.items()}
     rates: dict[str, dict[str, list[float]]] = {name: defaultdict(list) for name in rows}
     peak = 0.0
     with tempfile.TemporaryDirectory() as folder:
@@ -116,9 +116,9 @@ def main() -> None:
             peak = max(peak, float(subprocess.check_output([arguments.peak])))
             for name, row in rows.items():
                 for step in [*peers[name].values()] * (1 if turn else 2):
-                    Peer(row, step).train_until(SLICE_S)
-                timed = {peer: Peer(row, step) for peer, step in peers[name].items()}
-                rates[name]["Gossamer"].append(our_rate(arguments.gossamer, row, flags[name], timed.values()))
+                    BaselineLoop(row, step).train_until(SLICE_S)
+                timed = {peer: BaselineLoop(row, step) for peer, step in peers[name].items()}
+                rates[name]["Gossamer"].append(gossamer_rate(arguments.gossamer, row, flags[name], timed.values()))
                 for peer, one in timed.items():
                     rates[name][peer].append(one.samples / one.seconds)
     print(f"PyTorch {torch.__version__}; peak of the core: {peak / 1e9:.0f} GFLOP/s\n")
@@ -129,8 +129,9 @@ def main() -> None:
         for peer in peers[name]:
             theirs = rates[name][peer]
             shares = ", ".join(f"{statistics.median(side) * operations / peak:.0%}" for side in (ours, theirs))
-            print(f"| {row.title} | {row.batch} | {spread(ours, ',.1f')} | {peer} | {spread(theirs, ',.1f')} | "
-                  f"{spread([a / b for a, b in zip(ours, theirs)], '.2f')} | {shares} |")
+            print(f"| {row.title} | {row.batch} | {median_and_range(ours, ',.1f')} | {peer} | "
+                  f"{median_and_range(theirs, ',.1f')} | "
+                  f"{median_and_range([a / b for a, b in zip(ours, theirs)], '.2f')} | {shares} |")
     if arguments.json:
         Path(arguments.json).write_text(json.dumps({"torch": torch.__version__, "peak": peak, "rates": rates}))
 

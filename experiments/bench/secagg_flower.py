@@ -37,7 +37,7 @@ FIRST_NODE = 100
 Row = dict[str, Any]
 
 
-class Fleet:
+class GridAndStrategy:
     """Acts as Flower's grid and strategy for one round. The last clients leave after sending their shares."""
 
     def __init__(self, row: Row) -> None:
@@ -79,7 +79,7 @@ class Fleet:
 
 def flower_ms(row: Row) -> tuple[float, float]:
     """Returns the times of a surviving client and of the server."""
-    fleet: Any = Fleet(row)
+    fleet: Any = GridAndStrategy(row)
     state = RecordDict({constant.MAIN_CONFIGS_RECORD: ConfigRecord({constant.Key.CURRENT_ROUND: 1}),
                         constant.MAIN_PARAMS_RECORD: ArrayRecord([np.zeros(1, np.float32)])})
     context = LegacyContext(Context(1, 1, {}, state, {}), strategy=fleet)

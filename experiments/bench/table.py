@@ -39,7 +39,7 @@ WIDE = ["--model.name", "mlp", "--model.mlp.hidden", "3500,2000"]
 WIDE_BYTES = 4 * (784 * 3500 + 3500 + 3500 * 2000 + 2000 + 2000 * 10 + 10)
 
 
-def run_json(words: list[str], accepted: tuple[int, ...] = (0,)) -> list[dict]:
+def run_for_json_rows(words: list[str], accepted: tuple[int, ...] = (0,)) -> list[dict]:
     """Runs a benchmark with an output file as its last argument, and returns the JSON rows that it writes."""
     with tempfile.TemporaryDirectory() as folder:
         path = os.path.join(folder, "rows.json")
@@ -78,7 +78,7 @@ def measure_training(gossamer: str) -> list[Value]:
 
     def add(name: str, keys: list[str], batch: int) -> None:
         words = [gossamer, "bench", "train", "--run.threads", "1", "--client.batch_size", str(batch), *keys]
-        row = run_json(words + ["--json"])[0]
+        row = run_for_json_rows(words + ["--json"])[0]
         # Both use one thread, so on a quiet machine CPU time equals wall time.
         values.append(Value(f"train {name}, B = {batch}", "samples per processor second",
                             row["samples_per_processor_s"], row["reference_samples_per_processor_s"],
@@ -121,17 +121,17 @@ def measure_logistic_round(gossamer: str) -> Value:
     command = "gossamer-bench-reference logistic 10 5 5000 1 60"
     program, *arguments = command.split()
 
-    def half(_: int) -> float:
+    def time_half_of_clients(_: int) -> float:
         said = subprocess.check_output([str(Path(gossamer).with_name(program)), *arguments], input="go 0\n" * rounds,
                                        text=True, env=tuned)
         return statistics.mean(map(float, said.split()[1:]))
 
     with ThreadPoolExecutor(2) as pool:
-        peer = max(pool.map(half, range(2)))
+        peer = max(pool.map(time_half_of_clients, range(2)))
     return Value("a round of logistic on MNIST, two threads", "ms", 1e3 * ours, 1e3 * peer, f"two of {command}")
 
 
-def measure_growth(gossamer: str) -> list[Value]:
+def measure_cohort_scaling(gossamer: str) -> list[Value]:
     def seconds(cohort: int, *model: str) -> float:
         return round_seconds(gossamer, ["--data.clients", str(cohort), "--cohort.size", str(cohort), "--run.rounds",
                                         "3", "--data.digits.samples_per_client", "1", "--server.evaluate", "never",
@@ -144,9 +144,9 @@ def measure_growth(gossamer: str) -> list[Value]:
             for millions, width in ((1, 680), (10, 2790), (100, 9610))]
 
 
-def measure_round(gossamer: str) -> list[Value]:
+def measure_cnn_round(gossamer: str) -> list[Value]:
     os.environ["REPEATS"] = "1"
-    row = run_json(["experiments/bench/cnn_round.sh"], (0, 1))[0]
+    row = run_for_json_rows(["experiments/bench/cnn_round.sh"], (0, 1))[0]
     return [Value("a round of the CNN on MNIST, two threads", "s", row["round_s"], row["tuned_loop_s"],
                   "two of gossamer-bench-reference cnn 10 5 5000 1"), measure_logistic_round(gossamer)]
 
@@ -155,14 +155,14 @@ def measure_ddp(_: str) -> list[Value]:
     os.environ["REPEATS"] = "1"
     return [Value(f"a step of sync_sgd, {row['model']}, B = {row['batch_size']}", "ms", row["step_ms"],
                   row["ddp_step_ms"], f"experiments/bench/ddp_reference.py {row['model']}:{row['batch_size']}")
-            for row in run_json(["experiments/bench/ddp.sh"], (0, 1))]
+            for row in run_for_json_rows(["experiments/bench/ddp.sh"], (0, 1))]
 
 
-def measure_sums(gossamer: str) -> list[Value]:
+def measure_all_reduce(gossamer: str) -> list[Value]:
     words = ["mpirun", "--oversubscribe", "-n", "2", gossamer, "bench", "allreduce", "--kept_memory", "--bytes",
              ",".join(map(str, SUM_BYTES)), "--json"]
     try:
-        rows = run_json(words)
+        rows = run_for_json_rows(words)
     except FileNotFoundError as error:
         raise Skipped(str(error)) from error
     times = {(row["implementation"], row["bytes"]): row["p50_us"] for row in rows}
@@ -187,7 +187,7 @@ def free_address() -> str:
         return f"tcp://127.0.0.1:{probe.getsockname()[1]}"
 
 
-def run_fleet(gossamer: str, keys: list[str]) -> tuple[float, float]:
+def fleet_peak_memory(gossamer: str, keys: list[str]) -> tuple[float, float]:
     """Returns the peak memory of a server and of the larger of its two clients."""
     with tempfile.TemporaryDirectory() as folder:
         address = free_address()
@@ -205,7 +205,7 @@ def unshared_mb(process: int) -> float:
     return next(float(line.split()[1]) for line in lines if line.startswith("Private_Dirty:")) * 1024e-6
 
 
-def measure_client(gossamer: str, processes: int, standby: bool = False) -> list[Value]:
+def measure_client_memory(gossamer: str, processes: int, standby: bool = False) -> list[Value]:
     """Measures a client's unshared memory while it waits for the last client, and after some rounds of lenet."""
     with tempfile.TemporaryDirectory() as folder, ExitStack() as running:
         address = free_address()
@@ -218,7 +218,7 @@ def measure_client(gossamer: str, processes: int, standby: bool = False) -> list
             running.callback(process.terminate)
             return process.pid, Path(log.name)
 
-        def wait_for(log: Path, text: str, times: int) -> None:
+        def wait_for_log_text(log: Path, text: str, times: int) -> None:
             deadline = time.monotonic() + 120
             while log.read_text().count(text) < times:
                 if time.monotonic() > deadline:
@@ -228,12 +228,12 @@ def measure_client(gossamer: str, processes: int, standby: bool = False) -> list
         _, server_log = start("server", "--server.listen", address, "--run.out", f"{folder}/run")
         client, client_log = start("clients", "--server.connect", address, "--ids", f"1-{processes}",
                                    "--client.standby", str(standby).lower())
-        wait_for(client_log, " as client ", processes)
+        wait_for_log_text(client_log, " as client ", processes)
         if processes > 1:
             client = int(subprocess.check_output(["pgrep", "--newest", "--parent", str(client)]))
         waiting = unshared_mb(client)
         start("client", "--server.connect", address, "--client.id", "0")
-        wait_for(server_log, "train loss", 5)
+        wait_for_log_text(server_log, "train loss", 5)
         training = unshared_mb(client)
     row = "unshared memory of " + ("a client" if processes == 1 else f"one of {processes} clients")
     row += " with client.standby" if standby else ""
@@ -242,10 +242,11 @@ def measure_client(gossamer: str, processes: int, standby: bool = False) -> list
 
 
 def measure_memory(gossamer: str) -> list[Value]:
-    small_server, small_client = run_fleet(gossamer, ["--model.name", "lenet"])
-    wide_server, wide_client = run_fleet(gossamer, WIDE)
+    small_server, small_client = fleet_peak_memory(gossamer, ["--model.name", "lenet"])
+    wide_server, wide_client = fleet_peak_memory(gossamer, WIDE)
     copies = WIDE_BYTES * 1e-6
-    return [*measure_client(gossamer, 1), *measure_client(gossamer, 1, standby=True), *measure_client(gossamer, 10),
+    return [*measure_client_memory(gossamer, 1), *measure_client_memory(gossamer, 1, standby=True),
+            *measure_client_memory(gossamer, 10),
             Value("memory of a client with lenet", "MB", small_client, None, ""),
             Value("memory of a server with lenet", "MB", small_server, None, ""),
             Value("copies of a model of 10 M parameters, server", "", (wide_server - small_server) / copies, None, ""),
@@ -253,11 +254,11 @@ def measure_memory(gossamer: str) -> list[Value]:
 
 
 GROUPS: dict[str, Callable[[str], list[Value]]] = {
-    "train": measure_training, "round": measure_round, "ddp": measure_ddp, "sums": measure_sums,
-    "memory": measure_memory, "growth": measure_growth}
+    "train": measure_training, "round": measure_cnn_round, "ddp": measure_ddp, "sums": measure_all_reduce,
+    "memory": measure_memory, "growth": measure_cohort_scaling}
 
 
-def spread(values: list[float]) -> str:
+def median_and_range(values: list[float]) -> str:
     return f"{statistics.median(values):.4g} ({min(values):.4g} to {max(values):.4g})"
 
 
@@ -289,7 +290,8 @@ def main() -> None:
         if peers:
             faster = statistics.median(ours) / statistics.median(peers)
             ratio = f"{faster if values[0].unit.startswith('samples') else 1 / faster:.2f}"
-        print(f"| {name} | {values[0].unit} | {spread(ours)} | {spread(peers) if peers else ''} | {ratio} | "
+        print(f"| {name} | {values[0].unit} | {median_and_range(ours)} | "
+              f"{median_and_range(peers) if peers else ''} | {ratio} | "
               f"{values[0].command and f'`{values[0].command}`'} |")
         summary.append({"row": name, "unit": values[0].unit, "ours": ours, "peer": peers, "command": values[0].command})
     if arguments.json:

@@ -98,10 +98,10 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
 
 
 def on_page_markdown(markdown: str, page: Page, config: MkDocsConfig, files: Files) -> str:
-    def relative(path: str) -> str | None:
+    def relative_site_path(path: str) -> str | None:
         place = site_path(path)
         return place and posixpath.relpath(f"/{place}", posixpath.dirname(f"/{page.file.src_uri}"))
 
-    markdown = rewrite_links(markdown, repository_path(page.file), relative)
+    markdown = rewrite_links(markdown, repository_path(page.file), relative_site_path)
     markdown = PLACEHOLDER.sub(lambda match: f"&lt;{match['name']}&gt;" if match["name"] else match[0], markdown)
     return NAMED_FENCE.sub(r'\1 title="\2"', markdown)

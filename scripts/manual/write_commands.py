@@ -41,7 +41,7 @@ def escape_markdown(text: str) -> str:
     return re.sub(r"([*|])", r"\\\1", text)
 
 
-def row(flag: str, explanation: str) -> str:
+def flag_row(flag: str, explanation: str) -> str:
     shown = " or ".join(f"`{choice}`" for choice in flag.split("|"))
     return f"| {shown} | {escape_markdown(explanation)} |\n"
 
@@ -54,7 +54,7 @@ def wrap_synopsis(synopsis: str) -> str:
 
 
 def commands_page(manual: str) -> str:
-    page = HEAD + "\n## Common flags\n" + TABLE_HEAD + "".join(row(*entry) for entry in man_entries(manual, "FLAGS"))
+    page = HEAD + "\n## Common flags\n" + TABLE_HEAD + "".join(flag_row(*flag) for flag in man_entries(manual, "FLAGS"))
     for words, explanation in man_entries(manual, "COMMANDS"):
         if words.startswith("gossamer "):
             explanation, _, example = explanation.partition("\n.br\n$ ")
@@ -63,7 +63,7 @@ def commands_page(manual: str) -> str:
             page += f"```text\n{wrap_synopsis(words)}\n```\n"
             page += f"\n```sh\n{example}\n```\n" if example else ""
         else:
-            page += ("" if page.endswith("|\n") else TABLE_HEAD) + row(words, explanation)
+            page += ("" if page.endswith("|\n") else TABLE_HEAD) + flag_row(words, explanation)
     return page
 
 

@@ -64,7 +64,7 @@ class SecureSumBench {
   SecureSumBench(std::uint32_t clients, double lost_share, std::uint32_t bits)
       : context_(make_sum_context(clients, lost_share, bits)),
         bits_(bits),
-        survivors_(clients - count_of_share(lost_share, clients)) {}
+        survivors_(clients - clients_in_fraction(lost_share, clients)) {}
 
   nlohmann::ordered_json run() {
     const Residues sum = run_sum();
@@ -95,8 +95,8 @@ class SecureSumBench {
   static Context make_sum_context(std::uint32_t clients, double lost_share, std::uint32_t bits) {
     Terms terms{.id = {1, 0},
                 .cohort = std::vector<ClientId>(clients),
-                .colluding = count_of_share(kColludingShare, clients),
-                .lost = count_of_share(std::max(lost_share, kLeastLostShare), clients),
+                .colluding = clients_in_fraction(kColludingShare, clients),
+                .lost = clients_in_fraction(std::max(lost_share, kLeastLostShare), clients),
                 .shape = {kSummedValues, bits, 0}};
     std::iota(terms.cohort.begin(), terms.cohort.end(), 0);
     return Context::of(terms).value();

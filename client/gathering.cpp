@@ -103,7 +103,7 @@ bool has_repetitions(std::span<const std::int64_t> indices) {
 
 int cores_for_reading() {
   static const int cores = [] {
-    const auto share = static_cast<int>(std::thread::hardware_concurrency()) / copies_on_this_host();
+    const auto share = static_cast<int>(std::thread::hardware_concurrency()) / processes_on_this_host();
     const auto room = static_cast<int>(1 + memory_room().free / kBytesPerReader);
     return std::clamp(std::min(share, room), 1, usable_threads());
   }();

@@ -102,7 +102,7 @@ DeviceWaits::Time DeviceWaits::next_due(Time latest) const {
   return held_.empty() ? latest : std::min(latest, held_.begin()->first);
 }
 
-std::optional<DeviceWaits::Message> DeviceWaits::take_due(Time now) {
+std::optional<DeviceWaits::Message> DeviceWaits::take_due_message(Time now) {
   if (held_.empty() || held_.begin()->first > now) return std::nullopt;
   auto next = held_.extract(held_.begin());
   HeldMessage& held = next.mapped();

@@ -67,7 +67,7 @@ class DeviceWaits {
   // Returns the time of the next message, or `latest` if that is earlier.
   Time next_due(Time latest) const;
   // Returns the next message if it is due. An answer's notes get the device's times and an EmulationNote.
-  std::optional<Message> take_due(Time now);
+  std::optional<Message> take_due_message(Time now);
 
  private:
   struct HeldMessage {

@@ -13,7 +13,7 @@ AgreedSettings::AgreedSettings(const Options& options, const ParameterLayout& la
     const auto chooses = [&](const std::string& chooser) { return options.raw(chooser) == spec.method; };
     if (!is_in_digest(spec) || scope_of(spec) != Scope::shared) continue;
     if (!spec.choosers.empty() && std::ranges::none_of(spec.choosers, chooses)) continue;
-    const std::string line = spec.key + '=' + compared_value(options, spec.key);
+    const std::string line = spec.key + '=' + value_for_comparison(options, spec.key);
     if (options.raw(spec.key) != spec.default_value)
       keys_ = secure_sum::hash("key", keys_, std::as_bytes(std::span(line)));
   }

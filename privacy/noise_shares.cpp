@@ -77,8 +77,9 @@ NoiseShares noise_shares(const Options& options) {
   std::int64_t survivors = range.most, honest = range.most;
   for (std::int64_t size = range.least; size <= range.most; ++size) {
     const auto clients = static_cast<std::size_t>(size);
-    survivors = std::min(survivors, size - settings.lost_of(clients));
-    honest = std::min(honest, size - settings.lost_of(clients) - settings.colluding_of(clients));
+    survivors = std::min(survivors, size - settings.most_lost_among(clients));
+    honest =
+        std::min(honest, size - settings.most_lost_among(clients) - settings.most_colluding_among(clients));
   }
   const bool varies = range.least < range.most;
   if (honest < 2 && varies)
@@ -101,7 +102,7 @@ MakeAccountant counting_failed_sums(MakeAccountant make) {
 }
 
 // Sampling does not count if the run ends at a client's budget or drops late clients: both depend on cohorts.
-bool counts_sampling(const Options& options) {
+bool accounts_for_client_sampling(const Options& options) {
   return noise_shares(options).hides_cohorts && !privacy_plan(options).target_epsilon &&
          options.real("cohort.deadline_s") == 0;
 }
@@ -115,7 +116,7 @@ double epsilon_against_outsiders(const Options& options, const DistributedReleas
   const NoiseShares shares = noise_shares(options);
   const double in_sum = shares.hides_cohorts ? shares.most_clients : shares.least_survivors;
   const double multiplier = plan.noise_multiplier * std::sqrt(in_sum / shares.honest);
-  if (releases.any_given_up || !counts_sampling(options)) {
+  if (releases.any_given_up || !accounts_for_client_sampling(options)) {
     const auto accountant = accountants().make(options);
     accountant->add({NoiseKind::gaussian, multiplier, 1, releases.most_participations});
     return accountant->epsilon(plan.delta);

@@ -43,6 +43,6 @@ struct DistributedReleases {
 // protocol. Infinite without noise.
 double epsilon_against_outsiders(const Options& options, const DistributedReleases& releases);
 // Returns whether epsilon_against_outsiders() counts the sampling of clients, while no round is given up.
-bool counts_sampling(const Options& options);
+bool accounts_for_client_sampling(const Options& options);
 
 }  // namespace gossamer

@@ -82,7 +82,7 @@ DecodedMetrics decode_metric_table(std::span<const std::uint64_t> totals) {
       auto numbers = std::span(cell).subspan(kCellHead);
       const auto sum = static_cast<double>(kNoteNumber.read_sum(numbers));
       const NamedMetrics found{{name, {sum, static_cast<double>(kNoteNumber.read_sum(numbers))}}};
-      if (found.at(name).weight > 0 && !refusal_of_names(found)) add_named_metrics(read.metrics, found);
+      if (found.at(name).weight > 0 && !error_in_metric_names(found)) add_named_metrics(read.metrics, found);
       read.is_complete = read.is_complete && read.metrics.contains(name);
     }
   }

@@ -15,7 +15,8 @@ namespace gossamer {
 
 // The number of totals that named metrics take, whatever their names.
 inline constexpr std::size_t kNamedMetricTotals = 1862;
-// Appends the metrics' totals, but none with a sum or weight beyond 2^72. Requires no refusal_of_names().
+// Appends the metrics' totals, but none with a sum or weight beyond 2^72. Requires no
+// error_in_metric_names().
 void append_named_metrics(const NamedMetrics& metrics, std::vector<std::uint64_t>& totals);
 // Decodes the sums by name from kNamedMetricTotals untrusted totals. Omits names that cannot be read.
 NamedMetrics summed_named_metrics(std::span<const std::uint64_t> totals);

@@ -11,7 +11,7 @@ PooledClients::PooledClients(const Options& options, const FederatedData& data, 
       data_(data),
       pool_(pool),
       keeps_state_(pool.clients().front()->keeps_state()) {
-  for (const auto& client : pool.clients()) share_with(options, client->journey());
+  for (const auto& client : pool.clients()) share_sums_and_masks_with(options, client->journey());
 }
 
 PooledClients::~PooledClients() {

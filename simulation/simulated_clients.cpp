@@ -28,7 +28,7 @@ SimulatedClients::SimulatedClients(const Options& options, ClientStates states)
     sums_ = std::make_shared<SiteSums>(options, SiteSums::Clients::simulated);
 }
 
-void SimulatedClients::share_with(const Options& options, Journey& journey) {
+void SimulatedClients::share_sums_and_masks_with(const Options& options, Journey& journey) {
   has_settings_ = strategy_has(options, "plan");
   if (sums_) journey.share_sums(sums_);
   if (!pruning_plan(options).prunes()) return;

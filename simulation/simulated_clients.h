@@ -40,7 +40,7 @@ class SimulatedClients : public VirtualClients {
 
  protected:
   // Shares secure sums and masks with a Journey that serves these clients. Call before their first work.
-  void share_with(const Options& options, Journey& journey);
+  void share_sums_and_masks_with(const Options& options, Journey& journey);
   // Stores the client's state after this work, from outcome(). `state` is not set if it is unchanged.
   void keep(Work work, ClientId client, std::optional<ClientState> state);
   virtual void changed(ClientId /*client*/) {}

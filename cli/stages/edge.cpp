@@ -36,7 +36,7 @@ DevicePredictor::QueryEdge connect_to_edge(const Options& options, const std::st
       if (received && is_answer_to(received.value().frame.header, question.header))
         return std::move(received).value().frame;
       if (!received && received.fault().kind == FaultKind::disconnected) is_sent = false;
-      if (shows_progress(received)) progress = Transport::Clock::now();
+      if (shows_payload_progress(received)) progress = Transport::Clock::now();
       cause = cause_in(received);
     }
     throw RunError(silence + cause);

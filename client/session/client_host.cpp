@@ -84,7 +84,7 @@ Result<Parcel> ClientHost::reply(const Assignment& question, Result<CompressedUp
 // Caches an answer, but not a decline: the same request may come again with the step that was missing.
 void ClientHost::record(Parcel& answer) {
   stopwatch_.switch_to(&TimeSpent::exchange_s);
-  stopwatch_.report_in(answer.first.header.notes);
+  stopwatch_.add_time_note(answer.first.header.notes);
   const auto reason =
       journey_.sums() != nullptr ? reason_of_decline(answer.first.payload.bytes) : std::nullopt;
   if (turns_ && !reason && !answer.header().notes.get<AnswerNote>())

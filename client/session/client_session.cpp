@@ -279,7 +279,7 @@ void ClientSession::send_answer(ClientId client, const Parcel& answer) {
 
 void ClientSession::send_due_messages() {
   using Kind = DeviceWaits::Message::Kind;
-  while (const auto due = waits_ ? waits_->take_due(Clock::now()) : std::nullopt) {
+  while (const auto due = waits_ ? waits_->take_due_message(Clock::now()) : std::nullopt) {
     if (due->kind == Kind::answer) {
       send_answer(due->client, due->answer);
     } else {

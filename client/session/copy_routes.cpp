@@ -28,7 +28,7 @@ std::optional<Parcel> CopyRoutes::add(Rank from, const Frame& model) {
 
   const auto first = servings.newest.find({0, 0});
   if (first == servings.newest.end()) return std::nullopt;
-  const std::uint64_t serving = serving_of_model(first->second.header);
+  const std::uint64_t serving = serve_order_of_model(first->second.header);
   Parcel parcel{first->second, {}};
   for (std::size_t further = 1; further < plan_.shards(); ++further) {
     const Frame* const frame = find(servings, further, serving);
@@ -36,7 +36,7 @@ std::optional<Parcel> CopyRoutes::add(Rank from, const Frame& model) {
     parcel.more.push_back(*frame);
   }
   std::erase_if(servings.newest,
-                [&](const auto& kept) { return serving_of_model(kept.second.header) == serving; });
+                [&](const auto& kept) { return serve_order_of_model(kept.second.header) == serving; });
   servings.serving = serving;
   servings.round = parcel.header().round;
   return parcel;
@@ -46,7 +46,7 @@ const Frame* CopyRoutes::find(const ReceivedModelParts& servings, std::size_t ra
                               std::uint64_t serving) const {
   for (const std::size_t holder : plan_.holders_of(range)) {
     const auto frame = servings.newest.find({range, holder});
-    if (frame != servings.newest.end() && serving_of_model(frame->second.header) == serving)
+    if (frame != servings.newest.end() && serve_order_of_model(frame->second.header) == serving)
       return &frame->second;
   }
   return nullptr;
@@ -62,7 +62,7 @@ std::vector<Frame> CopyRoutes::frames_for_shard(Rank shard, const Parcel& answer
   const std::uint64_t serving = clients_[answer.header().client].serving;
   std::vector<Frame> parts;
   for (const std::size_t range : plan_.ranges_of(static_cast<std::size_t>(shard))) {
-    if (range < answer.frames()) parts.push_back(as_part(answer[range], range, serving));
+    if (range < answer.frames()) parts.push_back(as_update_part(answer[range], range, serving));
   }
   return parts;
 }

@@ -112,7 +112,7 @@ Result<std::vector<std::string>> decode_shard_addresses(const Frame& frame);
 std::vector<std::span<const ShardOrder>> per_frame(std::span<const ShardOrder> orders);
 
 // Returns the number of the order that served a model, which its header has in `samples`.
-inline std::uint64_t serving_of_model(const FrameHeader& model) noexcept {
+inline std::uint64_t serve_order_of_model(const FrameHeader& model) noexcept {
   return static_cast<std::uint64_t>(model.samples);
 }
 inline Frame with_serve_order(Frame model, std::uint64_t serving) {
@@ -126,7 +126,7 @@ inline std::size_t range_of_part(const FrameHeader& part) noexcept {
   return static_cast<std::size_t>(part.samples);
 }
 inline std::uint64_t serve_order_of_part(const FrameHeader& part) noexcept { return part.sequence; }
-inline Frame as_part(Frame update, std::size_t range, std::uint64_t serving) {
+inline Frame as_update_part(Frame update, std::size_t range, std::uint64_t serving) {
   update.header.samples = static_cast<std::int64_t>(range);
   update.header.sequence = serving;
   return update;

@@ -31,7 +31,7 @@ std::vector<Handshake::Greeting> Handshake::due(Clock::time_point now) {
 
 Handshake::News Handshake::hear(const Result<Message>& received, Clock::time_point now) {
   if (!received) {
-    if (shows_progress(received)) last_heard_ = now;
+    if (shows_payload_progress(received)) last_heard_ = now;
     if (received.fault().kind == FaultKind::timeout) cause_ = cause_in(received);
     const Rank rank = std::max<Rank>(0, received.fault().peer);
     if (received.fault().kind != FaultKind::disconnected || !is_server(rank)) return News::none;

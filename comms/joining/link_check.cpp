@@ -34,7 +34,7 @@ std::optional<LinkFailure> try_key_handshake(zmq::context_t& context, const ZmqA
 
 }  // namespace
 
-std::optional<LinkFailure> try_link(const ZmqClientSettings& settings) {
+std::optional<LinkFailure> find_link_failure(const ZmqClientSettings& settings) {
   ZmqRoute route(settings);
   if (!settings.connect.starts_with("ipc://")) {
     const WebAddress server = parse_web_address("server.connect", settings.connect);

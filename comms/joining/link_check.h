@@ -8,6 +8,6 @@
 namespace gossamer {
 
 // Tries each LinkStep without sending a frame, and returns the first failure. Throws like make_zmq_client().
-std::optional<LinkFailure> try_link(const ZmqClientSettings& settings);
+std::optional<LinkFailure> find_link_failure(const ZmqClientSettings& settings);
 
 }  // namespace gossamer

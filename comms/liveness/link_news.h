@@ -8,7 +8,7 @@
 namespace gossamer {
 
 // Returns whether a long payload has advanced, either way, since the last timeout.
-inline bool shows_progress(const Result<Message>& received) {
+inline bool shows_payload_progress(const Result<Message>& received) {
   return !received && received.fault().code == FailureCode::in_transit;
 }
 

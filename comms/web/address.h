@@ -16,7 +16,7 @@ struct HostAndPort {
 std::optional<HostAndPort> split_host_and_port(std::string_view text, std::string_view default_port = {});
 
 struct WebAddress {
-  std::string scheme;  // ws or wss; tcp only for try_link()
+  std::string scheme;  // ws or wss; tcp only for find_link_failure()
   std::string host;    // a name or an address; IPv6 without its brackets
   std::string port;
   std::string target;  // the path, from its slash on

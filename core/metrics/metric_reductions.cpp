@@ -60,7 +60,7 @@ MetricReductions::MetricReductions(const Options& options) {
     const std::string name = without_outer_blanks(entry.substr(0, colon));
     const std::string how = colon == std::string::npos ? "" : without_outer_blanks(entry.substr(colon + 1));
     const auto found = std::ranges::find(kReductionNames, how);
-    if (found == kReductionNames.end() || refusal_of_names({{name, {}}}) ||
+    if (found == kReductionNames.end() || error_in_metric_names({{name, {}}}) ||
         !given_.emplace(name, static_cast<Reduction>(found - kReductionNames.begin())).second)
       throw ConfigError(setting + "expected NAME:mean, NAME:sum, NAME:min or NAME:max, once per name");
     if (name == "loss" || name == "accuracy")

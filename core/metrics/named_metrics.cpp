@@ -34,7 +34,7 @@ bool are_site_values(std::span<const std::byte> rest, std::size_t names) {
 
 }  // namespace
 
-std::optional<std::string> refusal_of_names(const NamedMetrics& metrics) {
+std::optional<std::string> error_in_metric_names(const NamedMetrics& metrics) {
   if (metrics.size() > kMostNamedMetrics)
     return std::to_string(metrics.size()) + " metrics; expected at most " + std::to_string(kMostNamedMetrics);
   for (const auto& [name, metric] : metrics) {
@@ -47,7 +47,7 @@ std::optional<std::string> refusal_of_names(const NamedMetrics& metrics) {
 }
 
 void set_named_metrics(Notes& notes, const NamedMetrics& metrics) {
-  if (const auto refusal = refusal_of_names(metrics)) throw std::invalid_argument(*refusal);
+  if (const auto refusal = error_in_metric_names(metrics)) throw std::invalid_argument(*refusal);
   std::string note;
   for (const auto& [name, metric] : metrics) {
     if (!has_finite_mean(metric)) continue;

@@ -27,9 +27,9 @@ inline constexpr std::size_t kMostMetricNameBytes = 64;
 
 // Returns a one-line error if there are too many names, or if a name is empty, too long, not UTF-8 or has
 // control characters.
-std::optional<std::string> refusal_of_names(const NamedMetrics& metrics);
+std::optional<std::string> error_in_metric_names(const NamedMetrics& metrics);
 // Stores the metrics as a note. Omits any without a finite mean and a positive weight, such as the NaN of a
-// site with one class. Throws std::invalid_argument with refusal_of_names().
+// site with one class. Throws std::invalid_argument with error_in_metric_names().
 void set_named_metrics(Notes& notes, const NamedMetrics& metrics);
 // Returns the named metrics in the notes; empty if there are none.
 NamedMetrics named_metrics_of(const Notes& notes);

@@ -16,7 +16,7 @@ Activity Stopwatch::switch_to(Activity activity) {
   return std::exchange(activity_, activity);
 }
 
-void Stopwatch::report_in(Notes& notes) {
+void Stopwatch::add_time_note(Notes& notes) {
   switch_to(activity_);
   const TimeSpent spent = std::exchange(spent_, {});
   // Without a compressor, encoding is part of the exchange.

@@ -16,7 +16,7 @@ class Stopwatch {
   // Starts timing `activity`, and returns the previous activity.
   Activity switch_to(Activity activity);
   // Adds a TimeNote with the times since the last call, unless this run's times must stay at the client.
-  void report_in(Notes& notes);
+  void add_time_note(Notes& notes);
 
   // Times an activity for one scope, and then resumes the previous activity. `watch` may be null.
   class During {

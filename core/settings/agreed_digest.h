@@ -15,14 +15,14 @@ inline std::uint64_t agreed_digest(const Options& options) {
   };
   const bool has_module = is_set("model.file_checksum");
   const bool has_graph =
-      is_set("topology.graph") && names_file("topology.graph", options.text("topology.graph"));
+      is_set("topology.graph") && is_file_path_value("topology.graph", options.text("topology.graph"));
   // Only the leader of pipelines knows whether there are test examples.
   const bool has_stages =
       options.schema().find("pipeline.stages") != nullptr && options.integer("pipeline.stages") > 1;
   if (!has_module && !has_graph && !has_stages && !is_set("devices.trace")) return options.digest();
   Options agreed = options;
   if (has_module) agreed.set("model.file", options.text("model.file_checksum"));
-  if (has_graph) agreed.set("topology.graph", compared_value(options, "topology.graph"));
+  if (has_graph) agreed.set("topology.graph", value_for_comparison(options, "topology.graph"));
   if (is_set("devices.trace")) agreed.set("devices.trace", "");
   if (has_stages) agreed.set("server.evaluate", "server");
   return agreed.digest();

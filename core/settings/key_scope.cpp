@@ -59,19 +59,19 @@ bool is_in_digest(const OptionSpec& spec) {
   return !spec.is_local && spec.scope != Scope::by_default && !is_implicitly_local(spec);
 }
 
-bool names_file(std::string_view key, std::string_view value) {
+bool is_file_path_value(std::string_view key, std::string_view value) {
   constexpr auto kGraphs =
       std::to_array<std::string_view>({"ring", "torus", "exponential", "random_regular", "complete"});
   return key == "topology.graph" && std::ranges::find(kGraphs, value) == kGraphs.end();
 }
 
 FileUse file_use_of(const OptionSpec& spec, std::string_view value) {
-  return names_file(spec.key, value) ? FileUse::input : spec.file_use;
+  return is_file_path_value(spec.key, value) ? FileUse::input : spec.file_use;
 }
 
-std::string compared_value(const Options& options, std::string_view key) {
+std::string value_for_comparison(const Options& options, std::string_view key) {
   const std::string& value = options.raw(key);
-  if (!names_file(key, value)) return value;
+  if (!is_file_path_value(key, value)) return value;
   try {
     return "a file with checksum " + std::to_string(checksum_of(read_text(value)));
   } catch (const Error&) {

@@ -19,8 +19,8 @@ bool is_in_digest(const OptionSpec& spec);
 FileUse file_use_of(const OptionSpec& spec, std::string_view value);
 
 // Returns whether this value of a shared setting is a path; topology.graph may be a name or a file.
-bool names_file(std::string_view key, std::string_view value);
+bool is_file_path_value(std::string_view key, std::string_view value);
 // Returns a setting's value as a run's processes compare it. A file becomes "a file with checksum X".
-std::string compared_value(const Options& options, std::string_view key);
+std::string value_for_comparison(const Options& options, std::string_view key);
 
 }  // namespace gossamer

@@ -46,7 +46,7 @@ PruningPlan pruning_plan(const Options& options) {
   return plan;
 }
 
-MethodGroup pruning_descriptions() {
+MethodGroup pruning_method_group() {
   return {
       "pruning_methods",
       kPruningMethodKey,
@@ -70,7 +70,7 @@ MethodGroup pruning_descriptions() {
 }
 
 void add_pruning_options(OptionSchema& schema) {
-  add_methods(schema, pruning_descriptions(), Mode::loop);
+  add_methods(schema, pruning_method_group(), Mode::loop);
   schema.add(real_option("pruning.sparsity", 0.5,
                          "the share of the weights that is pruned or left out of an update; with filters the "
                          "share of each layer's filters or units")
@@ -110,7 +110,7 @@ void add_pruning_options(OptionSchema& schema) {
   schema.add(std::move(scope).newer());
 }
 
-void settle_pruning(Options& options) {
+void fill_in_pruning_rounds(Options& options) {
   const PruningPlan plan = pruning_plan(options);
   if (!plan.prunes()) return;
   options.set(kPruningStartKey, std::to_string(plan.start_round));

@@ -30,9 +30,9 @@ struct PruningPlan {
 // Reads the pruning.* settings, which the schema may lack. end_round is 0 unless the plan prunes.
 PruningPlan pruning_plan(const Options& options);
 
-MethodGroup pruning_descriptions();
+MethodGroup pruning_method_group();
 void add_pruning_options(OptionSchema& schema);
 // Writes the start and end rounds, derived from run.rounds if unset, into the options for config.ini.
-void settle_pruning(Options& options);
+void fill_in_pruning_rounds(Options& options);
 
 }  // namespace gossamer

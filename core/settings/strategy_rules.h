@@ -21,7 +21,7 @@ inline bool strategy_has(const Options& options, std::string_view part) {
 }
 
 // Returns whether the strategy chooses clients and sends them settings.
-inline bool strategy_plans(const Options& options) {
+inline bool strategy_plans_rounds(const Options& options) {
   return strategy_has(options, "plan") || strategy_has(options, "plan_evaluation");
 }
 

@@ -58,7 +58,7 @@ std::optional<Launch> find_launch() {
   return std::nullopt;
 }
 
-int copies_on_this_host() {
+int processes_on_this_host() {
   // srun comes last, since it may start the other launchers.
   for (const char* name : {"OMPI_COMM_WORLD_LOCAL_SIZE", "LOCAL_WORLD_SIZE", "MPI_LOCALNRANKS"}) {
     if (const int copies = number_from_environment(name); copies > 0) return copies;

@@ -21,6 +21,6 @@ struct Launch {
 std::optional<Launch> find_launch();
 
 // Returns how many launched processes run on this host; 1 if no launcher says.
-int copies_on_this_host();
+int processes_on_this_host();
 
 }  // namespace gossamer

@@ -25,8 +25,8 @@ TensorType narrow_type(const TensorSpec& tensor) noexcept {
   return is_16_bits(tensor.type) && tensor.role != TensorRole::buffer ? tensor.type : TensorType::f32;
 }
 
-void subtract_received(const TensorSpec& tensor, std::span<const std::byte> elements,
-                       std::span<const float> model, std::span<float> difference) {
+void difference_from_model(const TensorSpec& tensor, std::span<const std::byte> elements,
+                           std::span<const float> model, std::span<float> difference) {
   if (!is_16_bits(tensor.type) || tensor.role != TensorRole::buffer)
     return subtract_rounded(tensor.type, elements, model, difference);
   FloatBuffer values(difference.size());
@@ -125,7 +125,7 @@ bool NarrowForm::are_values_within(const SharedBytes& payload, Magnitude bound) 
   if (payload.size() != bytes_) return false;
   bool all = true;
   for_each_part(payload, 0, floats_, [&](TensorType type, auto elements, std::size_t, std::size_t) {
-    all = all && are_all(type == TensorType::f32 ? Magnitude::finite : bound, type, elements);
+    all = all && are_elements_within(type == TensorType::f32 ? Magnitude::finite : bound, type, elements);
   });
   return all;
 }

@@ -55,7 +55,7 @@ TensorType narrow_type(const TensorSpec& tensor) noexcept;
 
 // Computes difference = elements - model like subtract_rounded(), but does not round the model for a 16-bit
 // buffer: the rounding error of a large variance would make a small one negative.
-void subtract_received(const TensorSpec& tensor, std::span<const std::byte> elements,
-                       std::span<const float> model, std::span<float> difference);
+void difference_from_model(const TensorSpec& tensor, std::span<const std::byte> elements,
+                           std::span<const float> model, std::span<float> difference);
 
 }  // namespace gossamer

@@ -231,7 +231,7 @@ void round_to(TensorType type, std::span<float> values) noexcept {
   });
 }
 
-bool are_all(Magnitude bound, TensorType type, std::span<const std::byte> elements) {
+bool are_elements_within(Magnitude bound, TensorType type, std::span<const std::byte> elements) {
   const std::int32_t limit =
       bound == Magnitude::finite ? kInfinityBits : std::bit_cast<std::int32_t>(0x1p103F);
   const std::size_t width = element_bytes(type), count = elements.size() / width;

@@ -40,7 +40,7 @@ void round_to(TensorType type, std::span<float> values) noexcept;
 // A bound on values. A `moderate` one is below 2^103, so its difference to any finite float is finite.
 enum class Magnitude : std::uint8_t { finite, moderate };
 // Returns whether all elements are within `bound`; false also if to_floats() refuses them.
-bool are_all(Magnitude bound, TensorType type, std::span<const std::byte> elements);
+bool are_elements_within(Magnitude bound, TensorType type, std::span<const std::byte> elements);
 
 // difference = elements - round_to(model). Requires elements that to_floats() accepts. `difference` may be
 // `model` itself.

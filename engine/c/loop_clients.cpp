@@ -30,7 +30,7 @@ LoopClients::LoopClients(const RunSetup& setup, LoopWork& loop, ClientStates sta
       ahead_(std::max(loop.min_open_requests(),
                       max_open_requests(setup.options, setup.initial->layout->size()))) {
   journey_.handle(WorkTerms::kEvaluate, {"an evaluation"});
-  share_with(setup.options, journey_);
+  share_sums_and_masks_with(setup.options, journey_);
 }
 
 // Skips pass_through(): the model has not left this thread, and its checksum would be computed per client.

@@ -54,7 +54,7 @@ LoopUpdate::LoopUpdate(RunTensors run, LoopRequest& request, LoopTensors loop, b
   bool is_safe = may_be_narrow || unshared_buffer(request.model) != nullptr;
   if (is_safe) trained_ = loop_tensor_memory(run, loop);
   for (std::size_t i = 0; is_safe && i < run.size(); ++i)
-    is_safe = are_all(Magnitude::moderate, run[i].type, trained_[i]);
+    is_safe = are_elements_within(Magnitude::moderate, run[i].type, trained_[i]);
   if (is_safe) return;
   FloatBuffer wide;
   if (request.narrow.size() > 0) {
@@ -83,7 +83,7 @@ void LoopUpdate::subtract_in_place() {
     if (!is_exchanged(run_[i])) {
       std::ranges::fill(values, 0.0F);
     } else {
-      subtract_received(run_[i], trained_[i], values, values);
+      difference_from_model(run_[i], trained_[i], values, values);
     }
   }
 }
@@ -106,7 +106,7 @@ bool LoopUpdate::write_narrow(Update& update) {
     const TensorSpec& tensor = run_[i];
     if (narrow_type(tensor) == TensorType::f32) {
       FloatBuffer values = aligned_floats(bytes);
-      subtract_received(tensor, trained_[i], values, values);
+      difference_from_model(tensor, trained_[i], values, values);
       has_change = has_change || changes_parameter(tensor, values);
       std::memcpy(bytes.data(), values.data(), bytes.size());
     } else {

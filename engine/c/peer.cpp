@@ -115,7 +115,7 @@ class LoopPeer {
                    [&](PeerThread::Left) { set_event_and_phase(GOSSAMER_PEER_LEFT, Phase::left); },
                    [&](const ElasticAllReduce::Adopted& adopted) {
                      phase_ = Phase::left;  // stays so if the state is invalid and the next line throws
-                     const auto bytes = buckets_.loop_bytes_in(adopted.state);
+                     const auto bytes = buckets_.loop_bytes_in_state(adopted.state);
                      news_.state = bytes.data();
                      news_.state_size = bytes.size();
                      set_event_and_phase(GOSSAMER_PEER_ADOPTED, Phase::loading);

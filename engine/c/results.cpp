@@ -33,7 +33,7 @@ NamedMetrics metrics_of(const Options& options, const gossamer_result& result, d
     if (!all.emplace(metric.name, MetricSum{metric.value * weight, weight}).second)
       throw wrong_call_error(subject + ": comes twice; expected each name once");
   }
-  if (const auto refusal = refusal_of_names(all)) throw wrong_call_error(*refusal);
+  if (const auto refusal = error_in_metric_names(all)) throw wrong_call_error(*refusal);
   std::erase_if(all, [](const auto& metric) { return !std::isfinite(metric.second.mean()); });
   return all;
 }

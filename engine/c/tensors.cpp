@@ -286,7 +286,7 @@ FloatBuffer loop_minus_model(RunTensors run, std::span<const float> model, LoopT
       const auto values = std::span(difference).subspan(tensor.offset + first, count);
       if (tensor.type == TensorType::f64 || is_integer(tensor.type))
         read_floats(tensor, elements, values);  // refuses values that float32 cannot hold
-      subtract_received(tensor, elements, model.subspan(tensor.offset + first, count), values);
+      difference_from_model(tensor, elements, model.subspan(tensor.offset + first, count), values);
       require_finite(tensor, values, first);
     }
   }

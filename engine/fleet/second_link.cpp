@@ -30,7 +30,7 @@ SecondServerLink second_server_link(const Options& options,
         "server.second is missing: with privacy.secure_aggregation = two_servers and "
         "security.second_server_key the server needs the address of gossamer second-server");
   const auto stand_in = std::make_shared<secure_sum::SecondService>(
-      secure_sum::stand_in_secret(), settings->rules(0), secure_sum::roster_of(options));
+      secure_sum::stand_in_server_secret(), settings->rules(0), secure_sum::roster_of(options));
   return [stand_in](secure_sum::ByteSpan question) { return stand_in->answer(question); };
 }
 

@@ -105,7 +105,7 @@ class SecondServerClient {
         static_cast<void>(transport_->send(0, question));
       }
       if (is_at_work) progress = std::max(progress, transport_->last_heard());
-      if (shows_progress(message) && attempts < kSecondAttempts) progress = Clock::now();
+      if (shows_payload_progress(message) && attempts < kSecondAttempts) progress = Clock::now();
       const auto waited = Clock::now() - progress;
       if (waited > allowed)
         throw RunError(name + " has not answered for client.server_timeout_s = " +

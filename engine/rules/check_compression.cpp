@@ -48,7 +48,7 @@ void check_all_reduce_form(const Options& options, const Topology& topology) {
             options, key,
             setting_with_value(options, "topology.name") +
                 " passes no chunks around; use gather, or topology.name = ring");
-  refuse_if(form == "shared_factors" && !can_share_factors(options), options, key,
+  refuse_if(form == "shared_factors" && !can_sum_powersgd_factors(options), options, key,
             "needs compression.up = powersgd, without compression.momentum_correction; leave it out");
   if (form != "shared_scaler") return;
   refuse_if(!compresses_with(options, UpdateMethod::terngrad), options, key,
@@ -120,13 +120,13 @@ void check_pruning(Options& options) {
             "compression.up",
             "keeps a residual or momentum, but pruning.method = structured_updates gives each client a mask "
             "of its own in each round; use int8 or qsgd, without compression.error_feedback");
-  settle_pruning(options);
+  fill_in_pruning_rounds(options);
 }
 
 void check_prunable(const Options& options, const ParameterLayout& layout) {
   const PruningPlan plan = pruning_plan(options);
   if (plan.method == PruningMethod::structured_updates) static_cast<void>(prunable_weights(options, layout));
-  if (plan.prunes()) static_cast<void>(make_mask_choice(options, layout));
+  if (plan.prunes()) static_cast<void>(make_mask_selector(options, layout));
 }
 
 void check_quantization(Options& options) {

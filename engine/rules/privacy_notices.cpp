@@ -21,7 +21,7 @@ void announce_noise_shares(const Options& options) {
            shortest(std::round(100 * excess) / 100) +
            " times that noise; epsilon holds against the server and the cohort, epsilon_outsiders against "
            "those who see only the models");
-  if (shares.hides_cohorts && !counts_sampling(options))
+  if (shares.hides_cohorts && !accounts_for_client_sampling(options))
     log_warning(
         "cohort.sampler = poisson: with privacy.target_epsilon or cohort.deadline_s the models depend on who "
         "was drawn, so sampling lowers no epsilon; cohort.sampler = uniform needs less noise");

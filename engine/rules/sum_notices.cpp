@@ -48,10 +48,10 @@ void announce_secure_sum(const Options& options) {
   const auto settings = secure_sum::settings_of(options);
   if (!settings) return;
   const std::size_t clients = clients_per_secure_sum(options);
-  const std::uint32_t lost = settings->lost_of(clients);
+  const std::uint32_t lost = settings->most_lost_among(clients);
   log_info("secure aggregation (" + options.text("privacy.secure_aggregation") + "): sums of " +
            std::to_string(clients) + " clients, of which " + std::to_string(lost) + " may be lost and " +
-           std::to_string(settings->colluding_of(clients)) + " may collude; " +
+           std::to_string(settings->most_colluding_among(clients)) + " may collude; " +
            trust_assumptions_text(*settings));
   if (settings->scheme == secure_sum::Scheme::two_servers &&
       options.text("security.second_server_key").empty())

@@ -54,13 +54,13 @@ std::string value_for_message(const std::string& value) {
 class Contradictions {
  public:
   void compare(const Options& options, const std::string& key, const std::string& theirs) {
-    const std::string ours = compared_value(options, key);
+    const std::string ours = value_for_comparison(options, key);
     if (ours == theirs) return;
-    const std::string file = names_file(key, options.raw(key)) ? options.raw(key) + ", " : "";
+    const std::string file = is_file_path_value(key, options.raw(key)) ? options.raw(key) + ", " : "";
     found_.push_back(key + " = " + file + value_for_message(ours) + " here, " + value_for_message(theirs) +
                      " at the server");
     has_privacy_ = has_privacy_ || key.starts_with("privacy.");
-    has_file_ = has_file_ || names_file(key, theirs);
+    has_file_ = has_file_ || is_file_path_value(key, theirs);
   }
 
   void throw_if_any() {
@@ -126,7 +126,7 @@ RunDescription describe_run(const Options& options, const ParameterLayout& layou
   RunDescription run;
   for (const OptionSpec& spec : options.schema().specs()) {
     if (scope_of(spec) != Scope::site && is_of_chosen_method(options, spec))
-      run.keys[spec.key] = compared_value(options, spec.key);
+      run.keys[spec.key] = value_for_comparison(options, spec.key);
   }
   if (options.text("data.fill") == options.text("data.measured_fill")) run.keys.erase("data.fill");
   if (!options.text(kTraceKey).empty()) run.keys[kTraceKey] = "a file";
@@ -166,7 +166,7 @@ Options adopt_run_settings(const Options& of_site, const RunDescription& run) {
     const auto theirs = run.keys.find(spec.key);
     const Scope scope = scope_of(spec);
     if (theirs == run.keys.end() || scope == Scope::site) continue;
-    if (!is_left_to_server(given, spec, theirs->second) || names_file(spec.key, theirs->second)) {
+    if (!is_left_to_server(given, spec, theirs->second) || is_file_path_value(spec.key, theirs->second)) {
       // The site's data completes data.columns and data.classes, so check_site_matches_server() compares them
       // later.
       if (scope == Scope::shared && spec.key != "data.columns" && spec.key != "data.classes")

@@ -52,7 +52,7 @@ std::uint64_t max_payload_bytes(const RunSetup& setup) {
   return std::max({model, setup.least_payload_bytes,
                    most_answer_bytes(options, facts.scale_width, facts.classes),
                    most_sum_bytes(options, layout, model, facts.scale_width, facts.classes)}) +
-         (strategy_plans(options) ? most_settings_bytes(layout) : 0);
+         (strategy_plans_rounds(options) ? most_settings_bytes(layout) : 0);
 }
 
 ZmqLimits zmq_limits(const Options& options, std::uint64_t max_payload) {

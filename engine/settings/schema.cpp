@@ -289,7 +289,7 @@ std::vector<MethodGroup> all_methods() {
           up_compressors().describe(),    down_compressors().describe(),
           clippers().describe(),          privacy_mechanisms().describe(),
           accountants().describe(),       secure_sum::protocol_descriptions(),
-          schedule_descriptions(),        pruning_descriptions(),
+          schedule_descriptions(),        pruning_method_group(),
           quantization_descriptions()};
 }
 

@@ -19,7 +19,7 @@ constexpr std::array kLinkSteps{"name",      "proxy",  "connection", "TLS",
 
 void check_server_connection(const Options& options, const SiteCommand& command) {
   const ZmqClientSettings settings = client_settings(options, zmq_limits(options, kMaxTextBytes));
-  const std::optional<LinkFailure> failure = try_link(settings);
+  const std::optional<LinkFailure> failure = find_link_failure(settings);
   const std::string& address = settings.connect;
   const bool is_web = is_web_address(address);
   const auto proxy = is_web ? proxy_for(parse_web_address("server.connect", address)) : std::nullopt;

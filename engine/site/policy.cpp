@@ -163,7 +163,7 @@ void SitePolicy::check_run(const Options& run, const std::string& id, const Used
   // Secure aggregation enforces least_cohort through its own setting, which Site::admit() sets.
   if (least_cohort > 1 && !has_secure_aggregation(run) &&
       (run.integer("cohort.min_size") < least_cohort || run.text("sync.mode") != "bsp" ||
-       strategy_plans(run)))
+       strategy_plans_rounds(run)))
     throw PolicyRefusal(
         "least_cohort",
         "it needs secure aggregation, or sync.mode = bsp with cohort.min_size = " +

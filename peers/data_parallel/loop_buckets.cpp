@@ -215,10 +215,10 @@ std::vector<std::span<const float>> LoopBuckets::split_state(std::span<const flo
   return parts;
 }
 
-std::span<const std::byte> LoopBuckets::loop_bytes_in(std::span<const float> state) const {
+std::span<const std::byte> LoopBuckets::loop_bytes_in_state(std::span<const float> state) const {
   const auto parts = split_state(state);
   std::span<const std::byte> bytes;
-  for (std::size_t i = 0; i < parts.size(); ++i) bytes = replicas_[i].loop_bytes_in(parts[i]);
+  for (std::size_t i = 0; i < parts.size(); ++i) bytes = replicas_[i].loop_bytes_in_state(parts[i]);
   return bytes;
 }
 

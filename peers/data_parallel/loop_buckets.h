@@ -54,7 +54,7 @@ class LoopBuckets {
 
   // Save and load the state like LoopReplica's functions of the same names. adopt() drops the current step.
   FloatBuffer pack(Data model, std::span<const std::byte> of_loop) const;
-  std::span<const std::byte> loop_bytes_in(std::span<const float> state) const;
+  std::span<const std::byte> loop_bytes_in_state(std::span<const float> state) const;
   void adopt(std::span<const float> state, Data model);
   FloatBuffer moments() const;
   void restore(std::span<const float> moments);

@@ -232,7 +232,7 @@ LoopReplica::PackedState LoopReplica::unpack(std::span<const float> state) const
           rest.first(parameter_bytes_), rest.subspan(parameter_bytes_, sizes.loop_bytes)};
 }
 
-std::span<const std::byte> LoopReplica::loop_bytes_in(std::span<const float> state) const {
+std::span<const std::byte> LoopReplica::loop_bytes_in_state(std::span<const float> state) const {
   return unpack(state).of_loop;
 }
 

@@ -61,8 +61,8 @@ class LoopReplica {
   // Returns the state for a newcomer, with the loop's own bytes at its end.
   FloatBuffer pack(Data model, std::span<const std::byte> of_loop) const;
   // Returns the loop's bytes in a state from pack(). Throws RunError if the state has the wrong length.
-  std::span<const std::byte> loop_bytes_in(std::span<const float> state) const;
-  // Loads a state from pack() into the model. Requires a state that loop_bytes_in() accepts.
+  std::span<const std::byte> loop_bytes_in_state(std::span<const float> state) const;
+  // Loads a state from pack() into the model. Requires a state that loop_bytes_in_state() accepts.
   void adopt(std::span<const float> state, Data model);
 
   // Returns the moments of server.optimizer, concatenated.

@@ -30,7 +30,7 @@ bool has_chunk_per_peer(const Topology& topology, int world_size) {
 bool is_form_possible(MeanForm form, const Options& options, const Topology& topology,
                       const ParameterLayout& layout, int world_size) {
   if (form == MeanForm::plain) return true;
-  if (form == MeanForm::shared_factors) return can_share_factors(options);
+  if (form == MeanForm::shared_factors) return can_sum_powersgd_factors(options);
   if (is_added(options, "topology.name") && !reduces_then_copies(topology, world_size))
     return form == MeanForm::gather;
   switch (form) {
@@ -99,7 +99,8 @@ MeanForm form_fitted_to_compressor(const Options& options, const ParameterLayout
   const double plain = bytes(MeanForm::plain), gathered = bytes(MeanForm::gather);
   const bool is_sparse = compresses_with(options, UpdateMethod::dgc, UpdateMethod::top_k);
   MeanForm form = MeanForm::gather;
-  if (can_share_factors(options) && (is_sync_sgd(options) || gathered > kMostShareBesideHops * plain)) {
+  if (can_sum_powersgd_factors(options) &&
+      (is_sync_sgd(options) || gathered > kMostShareBesideHops * plain)) {
     form = MeanForm::shared_factors;
   } else if (is_form_possible(MeanForm::stripes, options, topology, layout, world_size) &&
              !error_grows_by_hop(options)) {

@@ -218,7 +218,7 @@ class SummedMean final : public CompressedMean {
 
 }  // namespace
 
-bool can_share_factors(const Options& options) {
+bool can_sum_powersgd_factors(const Options& options) {
   return compresses_with(options, UpdateMethod::powersgd) && !memories_of("powersgd", options).momentum;
 }
 

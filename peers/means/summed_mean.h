@@ -11,7 +11,7 @@
 // another Q, such as a newcomer, only perturbs that step's P a little.
 namespace gossamer {
 
-bool can_share_factors(const Options& options);
+bool can_sum_powersgd_factors(const Options& options);
 
 std::unique_ptr<CompressedMean> make_summed_mean(const Options& options, const ParameterLayout& layout,
                                                  const Topology& topology, Rank self, int world_size,

@@ -104,7 +104,7 @@ void PeerProcess::perform(const PeerProtocol::Tell& told) {
 }
 
 void PeerProcess::report_times(Notes& notes) {
-  stopwatch_.report_in(notes);
+  stopwatch_.add_time_note(notes);
   auto spent = notes.get<TimeNote>();
   if (!spent || !place_.device_seconds) return;
   const Seconds device_s = std::exchange(device_s_, 0);

@@ -94,10 +94,11 @@ std::optional<Fault> check_terms(const Context& context, Scheme scheme, const Si
   };
   if (const auto survivors = context.plan().least_survivors; survivors < rules.least_cohort)
     return beyond(survivors, " survivors: this site expects at least ", rules.least_cohort);
-  if (const auto least = std::max(rules.least_colluding, count_of_share(rules.colluding, context.size()));
+  if (const auto least =
+          std::max(rules.least_colluding, clients_in_fraction(rules.colluding, context.size()));
       terms.colluding < least)
     return beyond(terms.colluding, " colluding clients: this site expects at least ", least);
-  if (const auto most = count_of_share(rules.lost, context.size()); terms.lost > most)
+  if (const auto most = clients_in_fraction(rules.lost, context.size()); terms.lost > most)
     return beyond(terms.lost, " lost clients: this site expects at most ", most);
   return std::nullopt;
 }

@@ -57,7 +57,7 @@ std::string cohort_in_words(std::uint32_t clients, std::uint32_t colluding, std:
 
 }  // namespace
 
-std::uint32_t count_of_share(double share, std::size_t clients) {
+std::uint32_t clients_in_fraction(double share, std::size_t clients) {
   if (!(share >= 0 && share <= 1))
     throw ConfigError("secure aggregation: a share of " + shortest(share) +
                       " of the clients: expected 0 to 1");

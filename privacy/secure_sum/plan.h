@@ -22,7 +22,7 @@ struct Plan {
 };
 
 // Returns share * clients, rounded down. Throws ConfigError unless the share is from 0 to 1.
-std::uint32_t count_of_share(double share, std::size_t clients);
+std::uint32_t clients_in_fraction(double share, std::size_t clients);
 
 // Returns the full graph, with threshold clients - lost. Fails if a sum might have under two honest clients.
 Result<Plan> full_graph_plan(std::uint32_t clients, std::uint32_t colluding, std::uint32_t lost);

@@ -50,20 +50,24 @@ void add_site_options(OptionSchema& schema) {
 
 }  // namespace
 
-std::uint32_t Settings::colluding_of(std::size_t clients) const {
-  return std::max(least_colluding, count_of_share(colluding, clients));
+std::uint32_t Settings::most_colluding_among(std::size_t clients) const {
+  return std::max(least_colluding, clients_in_fraction(colluding, clients));
 }
 
-std::uint32_t Settings::lost_of(std::size_t clients) const { return count_of_share(lost, clients); }
+std::uint32_t Settings::most_lost_among(std::size_t clients) const {
+  return clients_in_fraction(lost, clients);
+}
 
 Result<Context> Settings::context(std::uint64_t run, SumId id, std::vector<ClientId> cohort,
                                   Shape shape) const {
   const std::size_t size = cohort.size();
-  if (size < std::size_t{least_cohort} + lost_of(size))
+  if (size < std::size_t{least_cohort} + most_lost_among(size))
     return malformed(std::to_string(size) + (size == 1 ? " client with " : " clients with ") +
-                     std::to_string(lost_of(size)) + " lost: expected at least privacy.least_cohort = " +
-                     std::to_string(least_cohort) + " others");
-  return Context::of({scheme, threat, run, id, std::move(cohort), colluding_of(size), lost_of(size), shape});
+                     std::to_string(most_lost_among(size)) +
+                     " lost: expected at least privacy.least_cohort = " + std::to_string(least_cohort) +
+                     " others");
+  return Context::of(
+      {scheme, threat, run, id, std::move(cohort), most_colluding_among(size), most_lost_among(size), shape});
 }
 
 SiteRules Settings::rules(std::uint64_t run) const {
@@ -93,12 +97,12 @@ std::shared_ptr<const Roster> roster_of(const Options& options) {
 
 PublicKey second_server_key(const Options& options) {
   const std::string& given = options.text("security.second_server_key");
-  if (given.empty()) return public_key_of(stand_in_secret());
+  if (given.empty()) return public_key_of(stand_in_server_secret());
   const std::optional<PublicKey> key = key_of_hex(given);
   return key ? *key : read_public_file(given);
 }
 
-Key stand_in_secret() {
+Key stand_in_server_secret() {
   start_crypto();
   return Key{hash("stand-in", kMostClients)};
 }

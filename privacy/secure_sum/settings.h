@@ -23,8 +23,8 @@ struct Settings {
   std::uint32_t least_cohort = 3;  // this process's own demand
   std::uint32_t bits = 32;
 
-  std::uint32_t colluding_of(std::size_t clients) const;
-  std::uint32_t lost_of(std::size_t clients) const;
+  std::uint32_t most_colluding_among(std::size_t clients) const;
+  std::uint32_t most_lost_among(std::size_t clients) const;
   // Returns the server's terms for one sum. Fails if the ascending `cohort` is too small for the settings.
   Result<Context> context(std::uint64_t run, SumId id, std::vector<ClientId> cohort, Shape shape) const;
   // Returns the demands of a client or a second server.
@@ -41,7 +41,7 @@ std::shared_ptr<const Roster> roster_of(const Options& options);
 // resolve() permits a stand-in only in a simulation and under mpirun. Throws FileError.
 PublicKey second_server_key(const Options& options);
 // Returns the secret of a second server inside the first one's process. It is public, and protects nothing.
-Key stand_in_secret();
+Key stand_in_server_secret();
 
 MethodGroup protocol_descriptions();
 void add_options(OptionSchema& schema);

@@ -138,7 +138,7 @@ void HeldRange::load() {
                                .round = saved.round_of_part,
                                .client = saved.client,
                                .elements = saved.elements};
-      waiting_[saved.client] = as_part(
+      waiting_[saved.client] = as_update_part(
           make_frame(header, SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end()))), range_, saved.serving);
     }
   } catch (const FileError& error) {

@@ -29,7 +29,7 @@ void LocalQueue::set_run_time(Seconds seconds) const {
 
 LocalQueue::Outcome LocalQueue::work() {
   DeviceWaits* const waits = local_.waits.get();
-  if (auto due = waits != nullptr ? waits->take_due(Clock::now()) : std::nullopt) {
+  if (auto due = waits != nullptr ? waits->take_due_message(Clock::now()) : std::nullopt) {
     if (due->kind == DeviceWaits::Message::Kind::answer) return std::move(due->answer);
     if (due->kind == DeviceWaits::Message::Kind::gives_up) return Dropped{due->client, due->round};
     return Ready{due->client};

@@ -9,7 +9,7 @@
 
 namespace gossamer {
 
-std::unique_ptr<MaskSelector> make_mask_choice(const Options& options, const ParameterLayout& layout) {
+std::unique_ptr<MaskSelector> make_mask_selector(const Options& options, const ParameterLayout& layout) {
   return pruning_plan(options).method == PruningMethod::filters ? make_filter_selector(options, layout)
                                                                 : make_magnitude_selector(options, layout);
 }

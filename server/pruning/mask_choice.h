@@ -19,7 +19,7 @@ class MaskSelector {
 };
 
 // Requires PruningPlan::prunes(). All three throw ConfigError if the model has nothing to prune.
-std::unique_ptr<MaskSelector> make_mask_choice(const Options& options, const ParameterLayout& layout);
+std::unique_ptr<MaskSelector> make_mask_selector(const Options& options, const ParameterLayout& layout);
 std::unique_ptr<MaskSelector> make_magnitude_selector(const Options& options, const ParameterLayout& layout);
 std::unique_ptr<MaskSelector> make_filter_selector(const Options& options, const ParameterLayout& layout);
 

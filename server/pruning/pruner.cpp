@@ -33,7 +33,7 @@ class Pruner final : public RoundTerms {
       : options_(std::move(options)),
         plan_(pruning_plan(options_)),
         server_(server),
-        choice_(make_mask_choice(options_, *server.model()->layout)) {
+        choice_(make_mask_selector(options_, *server.model()->layout)) {
     if (plan_.end_round == 0) prune_to(plan_.sparsity);
   }
 

@@ -143,7 +143,7 @@ Result<secure_sum::Context> SecureSums::context_for(std::vector<ClientId> cohort
     return series_.next_sum_terms(std::move(cohort), SummedAnswers(WorkTerms::kTrial, gradient_).shape());
   const secure_sum::Settings& settings = series_.settings();
   const auto size = static_cast<std::uint32_t>(cohort.size());
-  sum_ = {round, size, settings.colluding_of(size), settings.lost_of(size), bounds_};
+  sum_ = {round, size, settings.most_colluding_among(size), settings.most_lost_among(size), bounds_};
   sum_.lost = encoding_->tolerated_losses(sum_);
   secure_sum::Shape shape = encoding_->shape(bounds_);
   shape.totals += static_cast<std::uint32_t>(notes_.size(with_names_));

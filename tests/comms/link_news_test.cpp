@@ -36,12 +36,12 @@ TEST_F(LinkNews, PatienceCountsFromTheProgressOfAPayloadEitherWay) {
     if (!is_upload) {
       const auto hello = next_item(*server_);
       ASSERT_TRUE(hello.ok());
-      EXPECT_FALSE(shows_progress(client->receive(in(0ms))));
+      EXPECT_FALSE(shows_payload_progress(client->receive(in(0ms))));
       expect_sent(*server_, hello.value().from, long_frame_);
     }
     const auto start = in(0ms);
     Handshake handshake({1}, 10s, start);
-    handshake.hear(first_with(*client, shows_progress), start + 9s);
+    handshake.hear(first_with(*client, shows_payload_progress), start + 9s);
     EXPECT_FALSE(handshake.is_out_of_patience(start + 18s, {}));
     EXPECT_TRUE(handshake.is_out_of_patience(start + 20s, {}));
   }

@@ -71,7 +71,7 @@ TEST(WebRelay, CarriesLongFrames) {
   auto server =
       make_zmq_server({.listen = "ws://127.0.0.1:*", .insecure = true, .limits = limits, .tls = TlsFiles{}});
   const ZmqClientSettings settings{.connect = server->endpoint(), .limits = limits, .tls = TlsFiles{}};
-  EXPECT_FALSE(try_link(settings));
+  EXPECT_FALSE(find_link_failure(settings));
   const auto client = make_zmq_client(settings);
   const Frame sent =
       make_frame({.type = FrameType::update}, SharedBytes::of(ByteBuffer(3'000'001, std::byte{7})));
@@ -81,7 +81,7 @@ TEST(WebRelay, CarriesLongFrames) {
   ASSERT_TRUE(server->send(received.from, encode_finish(0, 0, "rounds", true)));
   EXPECT_EQ(decode_text(next(*client).frame).value(), "rounds");
   server.reset();
-  EXPECT_EQ(try_link(settings).value_or(LinkFailure{LinkStep::name, ""}).step, LinkStep::connection);
+  EXPECT_EQ(find_link_failure(settings).value_or(LinkFailure{LinkStep::name, ""}).step, LinkStep::connection);
 }
 
 // With plain sockets, since libzmq may drop a message that arrives together with the end of its connection.

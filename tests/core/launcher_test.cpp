@@ -11,7 +11,7 @@ namespace {
 
 int copies_with(const std::map<std::string, std::string>& variables) {
   for (const auto& [name, value] : variables) setenv(name.c_str(), value.c_str(), 1);
-  const int copies = copies_on_this_host();
+  const int copies = processes_on_this_host();
   for (const auto& variable : variables) unsetenv(variable.first.c_str());
   return copies;
 }

@@ -37,11 +37,12 @@ TEST(NamedMetrics, TravelBesideOtherNotes) {
 TEST(NamedMetrics, RefuseInvalidNames) {
   NamedMetrics too_many = longest_metrics('a');
   too_many["b"] = {1, 1};
-  EXPECT_THAT(refusal_of_names(too_many), ::testing::Optional(::testing::HasSubstr("at most 32")));
+  EXPECT_THAT(error_in_metric_names(too_many), ::testing::Optional(::testing::HasSubstr("at most 32")));
   for (const std::string& name :
        std::vector<std::string>{"", "a\nb", "\x1B[2J", "\xFF", std::string(65, 'a')}) {
     const NamedMetrics metrics{{name, {1, 1}}};
-    EXPECT_THAT(refusal_of_names(metrics), ::testing::Optional(::testing::Not(::testing::HasSubstr("\n"))));
+    EXPECT_THAT(error_in_metric_names(metrics),
+                ::testing::Optional(::testing::Not(::testing::HasSubstr("\n"))));
     Notes notes;
     EXPECT_THROW(set_named_metrics(notes, metrics), std::invalid_argument);
   }

@@ -95,7 +95,8 @@ void hold_range(const Options& options, Bytes script) {
       const FrameHeader header{.type = FrameType::update, .round = 1, .client = client, .elements = kFloats};
       const Frame part = frame_of(header, script.subspan(2, kind > 240 ? 7 : 8));
       const std::uint64_t serving = position - 1 - kind / 4 % 4;
-      for (HeldRange* range : {kept.get(), replaced.get()}) range->add_update_part(as_part(part, 1, serving));
+      for (HeldRange* range : {kept.get(), replaced.get()})
+        range->add_update_part(as_update_part(part, 1, serving));
     } else if (kind % 4 == 2 && std::exchange(is_well[client], false)) {
       order({Do::add_stale, client, 1, 1});
       order({Do::commit});

@@ -84,7 +84,7 @@ void adopt(std::span<const std::uint8_t> bytes, bool is_local) {
   FloatBuffer state(bytes.size() / sizeof(float));
   if (!state.empty()) std::memcpy(state.data(), bytes.data(), state.size() * sizeof(float));
   try {
-    const auto of_loop = replica.loop_bytes_in(state);
+    const auto of_loop = replica.loop_bytes_in_state(state);
     replica.adopt(state, model.data());
     require(replica.pack(model.data(), of_loop).size() == state.size());
   } catch (const RunError&) {

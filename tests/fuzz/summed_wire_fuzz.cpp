@@ -37,7 +37,7 @@ void read_names(std::span<const std::byte> input) {
   std::vector<std::uint64_t> honest;
   append_named_metrics({{"auc", {0.5, 1}}, {"größe", {-3, 2}}}, honest);
   const NamedMetrics named = summed_named_metrics(spoiled(honest, input));
-  require(!refusal_of_names(named));
+  require(!error_in_metric_names(named));
   for (const auto& [name, metric] : named) require(std::isfinite(metric.mean()));
 }
 

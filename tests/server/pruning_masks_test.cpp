@@ -29,7 +29,7 @@ std::shared_ptr<const Parameters> lenet_for_mnist() {
 Mask::Flags cut_flags(const PruningKeys& keys, const Parameters& model, double sparsity,
                       Mask::Flags flags = {}) {
   flags.resize(model.values.size(), 1);
-  make_mask_choice(pruning_options(keys), *model.layout)->prune_to_sparsity(model.values, sparsity, flags);
+  make_mask_selector(pruning_options(keys), *model.layout)->prune_to_sparsity(model.values, sparsity, flags);
   return flags;
 }
 

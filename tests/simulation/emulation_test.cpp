@@ -37,7 +37,7 @@ class FakeProcess {
   std::optional<DeviceWaits::Message> next() {
     if (waits->next_due(DeviceWaits::Time::max()) == DeviceWaits::Time::max()) return std::nullopt;
     now = std::max(now, waits->next_due(DeviceWaits::Time::max()));
-    return waits->take_due(now);
+    return waits->take_due_message(now);
   }
   Seconds seconds() const { return std::chrono::duration<double>(now - kStart).count(); }
 
@@ -72,7 +72,7 @@ TEST(Emulation, EndsEachRoundWhenTheSimulatorDoes) {
   std::int64_t all_dropped = 0;
   for (const RoundMetrics& round : simulate_in(folder, keys, 1).rounds) {
     for (ClientId client = 0; client < 4; ++client) process.work(client, round.round, round.bytes_down / 4);
-    EXPECT_FALSE(process.waits->take_due(process.now));
+    EXPECT_FALSE(process.waits->take_due_message(process.now));
     std::int64_t dropped = 0;
     while (const auto message = process.next()) dropped += message->kind == HeldKind::gives_up ? 1 : 0;
     EXPECT_NEAR(process.seconds(), round.time_s, 1e-6) << "round " << round.round;
@@ -102,7 +102,8 @@ TEST(Emulation, AnAnswerHasTheDevicesTimesAndTheMachinesLag) {
   answer.first.header.notes.set(TimeNote{0.01, 0.5, 0});
   answer.first.header.notes.set(TauReport{});
   process.waits->hold(answer);
-  const Notes notes = process.waits->take_due(process.now + std::chrono::seconds(7))->answer.header().notes;
+  const Notes notes =
+      process.waits->take_due_message(process.now + std::chrono::seconds(7))->answer.header().notes;
   EXPECT_NEAR(notes.get<TimeNote>()->train_s, 2, 1e-6) << "two steps of ten examples";
   EXPECT_NEAR(notes.get<TauReport>()->step_s, 1, 1e-6);
   EXPECT_NEAR(notes.get<EmulationNote>()->device_s, 5, 1e-6);

@@ -111,7 +111,7 @@ std::shared_ptr<const ExampleSet> read_test_pictures(PictureFolders& folders, co
 std::int64_t cache_bytes(const Options& options) {
   if (const double megabytes = options.real("data.pictures.cache_mb"); megabytes >= 0)
     return std::llround(megabytes * 1e6);
-  return static_cast<std::int64_t>(memory_room().free / 4) / copies_on_this_host();
+  return static_cast<std::int64_t>(memory_room().free / 4) / processes_on_this_host();
 }
 
 PictureReadOptions reading_options(const Options& options) {

@@ -104,7 +104,7 @@ std::optional<std::string> UsersModule::failure_of_pass(bool training, bool with
     NamedMetrics named;
     traits_.metrics.clear();
     for (const auto& metric : metrics(labels)) named[traits_.metrics.emplace_back(metric.first)] = {};
-    if (const auto refusal = refusal_of_names(named)) return refusal;
+    if (const auto refusal = error_in_metric_names(named)) return refusal;
     if (named.contains("loss")) return "has a metric with the name loss; give it another";
     step = "loss()";
     if (loss_ || !traits_.has_loss) return std::nullopt;

@@ -185,7 +185,7 @@ TEST(LoopBuckets, ResidualsPauseForANewOrCompleteOverflowButNotForALastingOne) {
 TEST(LoopBuckets, ANewcomerGetsAllTensorsAndTheLoopsBytes) {
   BucketedPeer giver(2), newcomer(0);
   const FloatBuffer state = giver.buckets.pack(giver.tensors.data(), std::as_bytes(std::span("four")));
-  const auto bytes = newcomer.buckets.loop_bytes_in(state);
+  const auto bytes = newcomer.buckets.loop_bytes_in_state(state);
   EXPECT_TRUE(std::ranges::equal(bytes, std::as_bytes(std::span("four"))));
   newcomer.buckets.add(0, nullptr, newcomer.tensors.data(), {});
   newcomer.buckets.adopt(state, newcomer.tensors.data());
@@ -200,14 +200,14 @@ TEST(LoopBuckets, AStateOfAnyOtherLengthIsRefused) {
     if (floats == state.size()) continue;
     FloatBuffer other = state;
     other.resize(floats, 0.0F);
-    EXPECT_THROW(peer.buckets.loop_bytes_in(other), RunError) << floats;
+    EXPECT_THROW(peer.buckets.loop_bytes_in_state(other), RunError) << floats;
   }
   // Each part begins with three lengths of 64 bits. The first has 4 more floats.
   for (const std::size_t part : {0U, 10U}) {
     for (std::size_t i = part; i < part + 6; ++i) {
       FloatBuffer other = state;
       other[i] = std::bit_cast<float>(~0U);
-      EXPECT_THROW(peer.buckets.loop_bytes_in(other), RunError) << i;
+      EXPECT_THROW(peer.buckets.loop_bytes_in_state(other), RunError) << i;
     }
   }
 }

@@ -84,9 +84,9 @@ TEST(Plan, AgainstALyingServerIsTheFullGraphWithAThresholdAboveHalfOfAllAndTheCo
 }
 
 TEST(Plan, RoundsSharesDown) {
-  EXPECT_EQ(count_of_share(0.29, 100), 29U);
-  EXPECT_EQ(count_of_share(0.1, 19), 1U);
-  EXPECT_THROW(count_of_share(NAN, 10), ConfigError);
+  EXPECT_EQ(clients_in_fraction(0.29, 100), 29U);
+  EXPECT_EQ(clients_in_fraction(0.1, 19), 1U);
+  EXPECT_THROW(clients_in_fraction(NAN, 10), ConfigError);
 }
 
 TEST(Context, TheRingIsSymmetricAndChangesWithTheRound) {

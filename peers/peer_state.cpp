@@ -83,7 +83,7 @@ std::size_t most_peer_floats(const Options& options, const ParameterLayout& layo
   return layout.size() + most_exchange_floats(options, layout) + optimizer_floats(options, layout);
 }
 
-bool has_extra_peer_state(const Options& options) {
+bool peers_show_more(const Options& options) {
   if (keeps_momentum(options) || has_line_search(options)) return true;
   if (peers_are_centres(options)) return in_lockstep(options);
   return topologies().make(options)->kind() == TopologyKind::gossip ? sends_differences(options)

@@ -27,7 +27,7 @@ std::size_t count_peers_with_saved_state(const Options& options) {
 
 PeerCheckpoints::PeerCheckpoints(const Options& options, std::shared_ptr<const Parameters> initial)
     : share_model_(topologies().make(options)->kind() != TopologyKind::gossip),
-      has_own_state_(has_extra_peer_state(options)),
+      has_own_state_(peers_show_more(options)),
       codistils_(!share_model_ && options.text("topology.gossip.method") == "codistillation"),
       has_search_(has_line_search(options)),
       eval_every_(options.integer("run.eval_every")),

@@ -68,7 +68,7 @@ class SecureSumBench {
 
   nlohmann::ordered_json run() {
     const Residues sum = run_sum();
-    // The server's own work is short, so it is repeated on the recorded answers.
+    // The server's work is too short to time once, so replay it on the recorded answers and take the median.
     std::vector<std::pair<double, double>> times;
     const int repeats = survivors_ == context_.size() || context_.size() <= 100 ? kServerRepeats : 1;
     times.reserve(repeats);

@@ -9,8 +9,8 @@
 
 namespace gossamer {
 
-// When a method is wrapped with a residual or a velocity: only if the configuration asks, unless the
-// configuration declines, always, or never because the method has its own.
+// When a method gets a residual or a velocity: if the configuration asks (on_demand), unless it declines
+// (by_default), always (required), or never, since the method keeps one itself (own).
 enum class Memory { on_demand, by_default, required, own };
 
 // One method of compression.up and compression.down.

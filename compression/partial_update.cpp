@@ -1,5 +1,6 @@
-// The payload has the sent values, a byte per tensor that is 0 if none of its values is sent, and an encoded
-// mask in which such tensors count as whole.
+// The payload has three parts: the sent values; a byte per tensor, 0 if none of its values is sent; and the
+// encoded mask. The mask marks an unsent tensor as all kept, since encode_mask() needs a value of each
+// tensor.
 #include "compression/partial_update.h"
 
 #include <algorithm>

@@ -44,7 +44,8 @@ class ScheduledQsgd final : public Compressor {
       std::unique_ptr<Compressor> fixed = make(options);
       if (by_length_.empty()) traits_ = fixed->traits();  // the narrowest has the weakest traits
       length = fixed->payload_bytes().value();
-      // A few floats may take the same length in two widths. Then the wider one serves for both.
+      // For a tiny model, two bit widths may give the same payload length. The wider then replaces the
+      // narrower.
       by_length_[length] = std::move(fixed);
     }
     for (const auto& [round, bits] : stages) by_round_[round] = by_length_[lengths[bits]].get();

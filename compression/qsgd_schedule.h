@@ -18,9 +18,9 @@ int fewest_qsgd_bits(const Options& options);
 // Rescales the schedule for a sender that counts `rounds` rounds of its own per round of the run.
 void stretch_qsgd_schedule(Options& options, double rounds);
 
+using MakeFixedQsgd = std::function<std::unique_ptr<Compressor>(const Options&)>;
 // Returns QSGD that follows the schedule; `make` returns the compressor for one compression.qsgd.bits. Each
 // message is exactly that of its round's width, and all widths share one state.
-using MakeFixedQsgd = std::function<std::unique_ptr<Compressor>(const Options&)>;
 std::unique_ptr<Compressor> make_scheduled_qsgd(const Options& options, const MakeFixedQsgd& make);
 
 }  // namespace gossamer

@@ -8,8 +8,8 @@
 
 namespace gossamer {
 
-// Converts the stored states of several compressors, one after another, from the older format in which a
-// piece of a tensor below compression.min_size was sent uncompressed and had no residual.
+// Converts stored compressor states, concatenated in the order of add(), from an older format. In that
+// format, a tensor's piece below compression.min_size was sent uncompressed and had no residual.
 class StateMigration {
  public:
   StateMigration() = default;

@@ -12,7 +12,8 @@
 
 namespace gossamer {
 
-// Masks that keep the same number of each weight's values, and all other floats. Immutable.
+// Draws random masks that keep a fixed number of each prunable weight's values, and all other floats.
+// Immutable.
 class RandomMasks {
  public:
   // Throws ConfigError like prunable_weights().

@@ -30,7 +30,7 @@ class UncompressedSummedForm final : public SummedForm {
 
 struct SummedTensor {
   TensorSpec whole;
-  std::unique_ptr<Method> method;  // with its residual and momentum
+  std::unique_ptr<Method> method;  // the compressor, including residual and momentum
   std::size_t packed;              // the number of packed floats
 };
 

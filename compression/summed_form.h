@@ -34,7 +34,8 @@ class SummedForm {
 // Returns why compression.up fails under secure aggregation and which methods work; nothing if it works.
 std::optional<std::string> why_not_summable(const Options& options);
 
-// Throws ConfigError for why_not_summable(). With compression.up = none, pack() and unpack() copy nothing.
+// Returns the form for compression.up. Throws ConfigError with the reason from why_not_summable(). With
+// compression.up = none, pack() and unpack() copy nothing.
 std::unique_ptr<SummedForm> make_summed_form(const Options& options, const ParameterLayout& layout);
 
 }  // namespace gossamer

@@ -125,7 +125,7 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
     keeper.evaluate_initial(subject);
     stopped_by = driving.drive(keeper);
   } catch (const RunError& error) {
-    // The model so far is kept, and the reason goes into the summary too.
+    // Defer the failure, so that the model so far is saved and the summary has the reason.
     failure = std::current_exception();
     stopped_by = error.what();
   } catch (const DataError& error) {
@@ -140,7 +140,8 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
     if (!failure) throw;  // otherwise the first failure is more informative
   }
   if (failure) std::rethrow_exception(failure);
-  // Early stopping and peers end a run even if no client has trained. A private run hides its samples.
+  // Fail a loop's run in which no client has trained, which early stopping and peers would end normally. A
+  // private run hides its number of samples, so it cannot be checked this way.
   const bool is_complete = stopped_by == RunKeeper::kOutOfPatience || stopped_by == "rounds";
   if (is_complete && summary.rounds > 0 && summary.samples_per_s == 0 &&
       options.flag("server.tensors_only") && !is_private_run(options))

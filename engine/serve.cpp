@@ -48,12 +48,13 @@ std::uint64_t journal_digest(const Options& options) {
            is_shrunk_for_feedback(method, options);
   };
   const bool is_newer = has_secure_aggregation(options) || is_shrunk("terngrad") || is_shrunk("qsgd");
-  // With another number of sites, the same events would give other cohorts.
+  // Add the number of sites if it has changed, since the journal's events would then replay with other
+  // cohorts.
   const std::int64_t sites = options.integer("data.first_clients") > 0 ? options.integer("data.clients") : 0;
   return (is_newer ? ~options.digest() : options.digest()) + static_cast<std::uint64_t>(sites);
 }
 
-constexpr std::chrono::seconds kShutdownWait{20};  // wait at the end for hung clients; others leave at once
+constexpr std::chrono::seconds kShutdownWait{20};  // how long the run's end waits for clients that hang
 // How long other shards wait after a stop. By then shard 0 has saved its copy of their ranges.
 constexpr std::chrono::seconds kShardGrace{kShutdownWait + std::chrono::seconds{10}};
 
@@ -193,7 +194,7 @@ RunResult serve_as_rendezvous(RunSetup& setup, Transport& transport, RunFolder f
 // Returns the root's view of replicated shards, or null without server.replicas.
 std::shared_ptr<ReplicatedShards> replicated_shards(const RunSetup& setup, Transport& transport) {
   if (setup.options.integer("server.replicas") == 0) return nullptr;
-  // Add reconnect_max, since a shard that has waited for long retries less often.
+  // Wait longer for late shards by reconnect_max, their longest pause between two attempts to connect.
   const auto latecomers =
       patience(setup.options, "server.client_timeout_s") + ZmqClientSettings{}.reconnect_max;
   return std::make_shared<ReplicatedShards>(setup.options, *setup.initial->layout, transport,

@@ -143,7 +143,7 @@ std::uint64_t max_pipeline_payload(const Options& options, const ModelOutline& m
       static_cast<std::size_t>(PipelinePlan(options).schedule == Schedule::pipedream
                                    ? std::max(kLargestMicroBatch, options.integer("client.batch_size"))
                                    : kLargestMicroBatch);
-  // Tokens and labels have 8 bytes.
+  // Allow 8 bytes per value, the size of a token or label.
   return 8 * std::max(rows * widest, ParameterLayout(model.tensors(model.whole())).size()) + kSlack;
 }
 

@@ -10,7 +10,7 @@ namespace gossamer {
 
 ShardGroup::ShardGroup(StageGroup& group, std::span<const BlockRange> stages, const Parameters& initial)
     : group_(group), plan_(group.plan()) {
-  // Stages and shards work out their pieces from the outline alone.
+  // Stages and shards derive their pieces from the outline alone, so it must have the model's tensor order.
   if (!std::ranges::equal(group.model().tensors(group.model().whole()), initial.layout->tensors(), {},
                           &TensorSpec::name, &TensorSpec::name))
     throw std::logic_error("pipelines: the outline and the model order their tensors differently");

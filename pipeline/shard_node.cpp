@@ -67,7 +67,8 @@ void ShardNode::receive_update(const StageMessage& message) {
   work.notice.samples += static_cast<std::int64_t>(message.traffic_bytes());
   work.notice.sent = std::max(work.notice.sent, message.arrives);
   if (!work.awaited.empty()) return;
-  // The shard drops abandoned work, and throws if it is told to add an update that it has not kept.
+  // Ignore the result of take(): the shard drops abandoned work, and throws later if it must add an update
+  // that it lacks.
   shard_->take(range_->join({pipeline, message.round}, std::exchange(work.updates, {})));
   send(plan_.leader(), work.notice);
 }

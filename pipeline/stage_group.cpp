@@ -104,7 +104,8 @@ std::uint64_t StageGroup::train(ClientId pipeline, Round round, const WorkTerms&
   return bytes;
 }
 
-// Returns the leader's next message. In virtual time all work is done first, since any may end earliest.
+// Returns the leader's earliest message. In virtual time all nodes finish their work first, since the message
+// of any may have the earliest arrival time.
 std::optional<StageMessage> StageGroup::next_round_result(const std::function<bool()>& gives_up) {
   std::deque<StageMessage>& messages = router_.leader_inbox();
   while (router_.is_virtual() || messages.empty()) {

@@ -99,7 +99,7 @@ StageRound::Progress StageRound::run_step(const StageStep& step) {
   using Kind = StageStep::Kind;
   const PipelinePlan& plan = inbox_.plan;
   const MicroBatchInfo& work = micro_batch_info(step.micro_batch);
-  // Labels need no check, since they are sent before their activation.
+  // Wait for the step's input. Labels need no wait of their own, since they arrive before their activation.
   if (step.kind == Kind::forward && !plan.is_first(inbox_.self) && !inbox_.has(Subject::activation))
     return Progress::waits;
   if (step.kind == Kind::backward && !plan.is_last(inbox_.self) && !inbox_.has(Subject::gradient))

@@ -43,7 +43,7 @@ Seconds StageTimeModel::example_seconds(Node node, BlockRange blocks, Round roun
 Seconds StageTimeModel::message_arrival_time(const StageMessage& message, Node to) {
   if (!has_transfer_time(message)) return message.sent;
   const std::size_t bytes = message.traffic_bytes();
-  // A stage has one link to all shards.
+  // A stage's traffic with all shards shares one link, so shard ids are mapped to the leader's.
   Seconds& busy_until = busy_until_[{std::min(message.from, plan_.leader()), std::min(to, plan_.leader())}];
   if (!plan_.is_stage(message.from) || !plan_.is_stage(to)) {
     const auto seconds = [&](std::size_t size) {

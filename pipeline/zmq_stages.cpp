@@ -35,7 +35,9 @@ class LeaderLinks final : public StageNetwork {
         connections_(agreed_, layout, listener,
                      {.population = plan_.followers().back() + 1,
                       .answers = {FrameType::stage, FrameType::pipeline}}) {
-    agreed_.set("server.shards", "1");  // as in a peer's hello; followers check the roster's length
+    // Expect the shard count that a follower's hello has, as a peer's does. Followers check the real count by
+    // the roster's length.
+    agreed_.set("server.shards", "1");
   }
 
   // Waits for the followers to register. Returns whether all have.
@@ -67,10 +69,12 @@ class LeaderLinks final : public StageNetwork {
 
   void send(Node to, const Frame& frame) override {
     if (const auto rank = connections_.rank_of(to); rank && plan_.is_non_leader_shard(to)) {
-      connections_.ask(to, std::ssize(frame.payload.bytes));  // a safe bound on the answers to expect
+      // Allow the shard one answer per byte of the frame, which is more than it needs.
+      connections_.ask(to, std::ssize(frame.payload.bytes));
       return send_between_shards(listener_, *rank, frame);
     }
-    // Expect two answers to a round, and one from the last stage to a prediction.
+    // Allow the answers that this frame causes: two for a round's command, and the last stage's for a
+    // prediction.
     if (frame.header.type == FrameType::pipeline) connections_.ask(to, 2);
     if (frame.header.type == FrameType::stage && to == 0) connections_.ask(plan_.stages - 1, 1);
     connections_.send(to, frame);
@@ -188,12 +192,13 @@ class StageLinks final : public StageNetwork {
     if (fault.kind == FaultKind::timeout || fault.peer < 0) return;
     if (fault.peer == 0) throw RunError("the server is lost (" + fault.reason + ")");
     const auto place = static_cast<std::size_t>(fault.peer - 1);
-    if (place >= neighbours_.size() && !senders_.contains(fault.peer)) return;  // not a stage
+    if (place >= neighbours_.size() && !senders_.contains(fault.peer)) return;  // no known node
     const Node node = place < neighbours_.size() ? neighbours_[place] : senders_[fault.peer];
     report_fault(plan_.name_of(node) + " is lost (" + fault.reason + ")");
   }
 
-  // Reports a lost neighbour to the leader, which decides: it may just have seen the run's end first.
+  // Reports a lost neighbour to the leader instead of failing, since the neighbour may only have seen the
+  // run's end first.
   void report_fault(const std::string& reason) {
     if (std::exchange(has_reported_fault_, true)) return;
     static_cast<void>(hub_->send(0, encode_text(FrameType::leave, run_id_, self_, reason)));

@@ -16,7 +16,7 @@ The libraries in gossamer.libs/ differ from conda-forge's only in their names an
 
 
 def main(wheel: Path, licences: Path) -> None:
-    # auditwheel adds a hash to each name.
+    # Strip the hash that auditwheel adds to each library's name.
     bundled = {"lib/" + re.sub(r"-[0-9a-f]{8}\.", ".", file.name) for file in (wheel / "gossamer.libs").iterdir()}
     lines = [HEADING]
     for record in sorted(Path(sys.prefix, "conda-meta").glob("*.json")):

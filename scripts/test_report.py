@@ -80,7 +80,7 @@ def failure_excerpt(output: str, case: str) -> list[str]:
 def read_report(suite: Suite, whole: Test, report: Path, output: str) -> None:
     """Adds a report's tests to the suite, and `whole` too if the report is empty or does not explain its result."""
     lines = report.read_text(encoding="utf-8", errors="replace").splitlines() if report.exists() else []
-    # Each failed subtest has a line.
+    # Merge the lines of one case, since the report has a line for each failed subtest.
     cases = {(words[0], words[3]): (float(words[1]), float(words[2])) for words in map(str.split, lines)}
     tests = [Test(result, seconds, f"{whole.name}:{case}", cpu_seconds=cpu_seconds)
              for (result, case), (seconds, cpu_seconds) in cases.items()]
@@ -98,7 +98,7 @@ def read_ctest_results(suite: Suite, build: Path, status: int) -> None:
     junit = REPORTS / f"{suite.name}.xml"
     for case in ElementTree.parse(junit).iter("testcase") if junit.exists() else []:
         name, skipped = case.attrib["name"], case.find("skipped")
-        # ctest also calls a test skipped if its program or its fixture is missing.
+        # Count only explicit skips. ctest also says "skipped" if a program or fixture is missing, which is a failure.
         if skipped is not None and skipped.get("message", "").startswith("SKIP_"):
             result = "skipped"
         else:
@@ -138,7 +138,7 @@ def retry_failed_tests(suite: Suite, build: Path) -> None:
         file = test.name.partition(":")[0]
         if file not in commands:
             return
-        # If cases share a process, one's failure may have kept others from running.
+        # Rerun the whole file if its cases share a process, since one failure may have kept other cases from running.
         failed.setdefault(test.name if "--each_apart" in commands[file] else file, []).append(test)
     for name, tests in failed.items():
         for _ in range(2):
@@ -189,7 +189,7 @@ def summarise(arguments: argparse.Namespace) -> int:
     for suite, test in tests:
         if test.flaky:
             print(f"\nFLAKY {test.name} failed, and then passed twice. Its first output:", *test.output, sep="\n  ")
-    # The cases of a Python file share their output.
+    # Print each distinct output once, since the cases of a Python file share theirs.
     outputs = {tuple(test.output): f"{suite.name}: {test.name}" for suite, test in failed if test.output}
     for output, name in list(outputs.items())[:10]:
         print(f"\n== From the output of {name}", *output, sep="\n")

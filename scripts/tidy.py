@@ -28,7 +28,7 @@ REMEMBERED = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / 
 REMEMBERED_SECONDS = 60 * 24 * 3600
 # Checks that only --all runs: they take a quarter of the time, and find rare faults.
 SLOW_CHECKS = ["bugprone-reserved-identifier", "bugprone-stringview-nullptr", "bugprone-undelegated-constructor"]
-# Clang cannot read this header of libtorch 1.13 after ATen/core/Tensor.h.
+# Include this header first: with libtorch 1.13, Clang cannot compile it after ATen/core/Tensor.h.
 TORCH_FIRST = ("-include", "ATen/core/ivalue.h")
 
 
@@ -52,7 +52,7 @@ def read_builds(folder: Path) -> dict[str, CompileSettings]:
         if target and path.is_relative_to(folder):
             text = path.read_text()
             for file in re.findall(r'^#include "(.+)"', text, re.M):
-                # Highway would repeat only the first file of a plain group for each CPU target.
+                # Check each Highway source alone: in a group, only the first would be repeated per CPU target.
                 builds.setdefault(file, CompileSettings(file if "HWY_TARGET_INCLUDE" in text else target[1], flags))
         else:
             builds.setdefault(os.path.relpath(path, ROOT), CompileSettings(str(path), flags))

@@ -16,8 +16,8 @@ namespace gossamer {
 class Work;
 }
 
-// Type erasure of the user's modules, data sets and loops, so that all other code is compiled into the
-// library.
+// Type-erased wrappers of the user's modules, data sets and loops, so that the code that uses them need not
+// be templates.
 namespace gossamer::detail {
 
 struct AnyDataset {

@@ -38,7 +38,7 @@ SharedDatasetState& shared_dataset_state() {
 
 class DatasetExamples final : public ExampleSet {
  public:
-  // `training` is null, unless these are test examples.
+  // Wraps `data`. For test examples, `training` is the training set, whose shape they take; else it is null.
   DatasetExamples(const Options& options, detail::AnyDataset data, const DatasetExamples* training)
       : place_("data.dataset = " + options.text("data.dataset") +
                (training == nullptr ? ": example " : ": test example ")),
@@ -239,7 +239,8 @@ std::unique_ptr<FederatedData> partition_added_dataset(const Options& options, b
   const auto training = open(nullptr, 1);
   auto test = has_test ? open(training.get(), 2) : nullptr;
   if (test && overlaps_training_set(*test, *training, /*is_thorough=*/has_drawn)) {
-    // Retry with the training set's seed: a random split needs equal seeds, generated data different ones.
+    // Make the test set again with the training set's seed. If the constructor splits at random, the two sets
+    // are disjoint only with equal seeds; if it generates data, only with different ones.
     const auto alike = has_drawn ? open(training.get(), 1) : nullptr;
     if (alike && !overlaps_training_set(*alike, *training, /*is_thorough=*/true)) {
       test = alike;
@@ -256,7 +257,8 @@ std::unique_ptr<FederatedData> partition_added_dataset(const Options& options, b
     shared_dataset_state().samples[name] = sample;
   }
   LabelledExamples labelled{training, {}};
-  // A private run reads all examples now, since no later failure may depend on an example.
+  // Read all examples now if the partition needs their labels, or if the run is private: a failure to read
+  // one later would reveal something about that example.
   if (options.text("data.partition") != "iid" || is_private_run(options))
     labelled.labels = training->read_scalar_labels();
   return divide_labelled(options, name, std::move(labelled), test);

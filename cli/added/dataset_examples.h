@@ -7,7 +7,8 @@
 
 namespace gossamer {
 
-// A few examples of an added data set, for trial passes. Undefined until this process has read that set.
+// A few examples of an added data set, for trial passes. The tensors are undefined until that set has been
+// read.
 struct DataSample {
   at::Tensor features, labels;      // as a model gets them, with a row per example
   std::vector<at::Tensor> targets;  // the targets of one example, for their shapes and types

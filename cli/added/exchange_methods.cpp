@@ -15,7 +15,8 @@ const Options& default_settings() {
   return defaults;
 }
 
-// Makes a user's method, which may read any setting. A registry passes only a few, so defaults replace them.
+// Makes a user's method, which may read any setting. If `options` has only some settings, as when a registry
+// passes it, the method gets the defaults of all settings instead.
 auto make_added_method(const std::string& chosen, const auto& make, const Options& options) {
   const bool has_all = options.schema().find("data.clients") != nullptr;
   return run_users_code<ConfigError>(chosen, [&] { return make(has_all ? options : default_settings()); });
@@ -27,7 +28,8 @@ SyncKind kind_of_policy(const SyncPolicy& policy) {
   return policy.applies_single_updates() ? SyncKind::single_updates : SyncKind::buffered;
 }
 
-// Returns whether the policy would end a round without the last client. It is pure, so it can be asked now.
+// Returns whether the policy would end a round without the last client. ready() has no side effects, so it
+// can be tried before the run.
 bool skips_last_client(const SyncPolicy& policy, const Options& options) {
   constexpr Round kMostRounds = 10'000;
   for (Round round = 1; round <= std::min(options.integer("run.rounds"), kMostRounds); ++round) {

@@ -32,7 +32,8 @@ class LoopTrainer final : public LocalTrainer {
         loop_(std::move(loop)) {
     if (privacy_plan(options).placement == Placement::example)
       throw std::logic_error("an added loop adds no noise to its steps");
-    // Only the trainer's thread may check for cancellation. With loader workers, it does so in backward().
+    // Only the trainer's thread may check for cancellation. If a data loader's workers read the batches, this
+    // hook makes the check during backward().
     for (const at::Tensor& parameter : model_.parameters()) {
       parameter.register_hook([this](const at::Tensor&) {
         if (worker_has_read_.exchange(false)) stop_if_called_off();

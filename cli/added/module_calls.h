@@ -73,7 +73,8 @@ BatchFunction<Result> bind_module(const std::shared_ptr<Net>& net,
   };
 }
 
-// True if Call takes the module. Uses its declared arguments: a trial call would compile a generic lambda.
+// True if Call's first argument is the module. Inspects the declared signature, since a trial call would
+// instantiate a generic lambda's body.
 template <class Call, class Net>
 concept TakesModule = requires(std::shared_ptr<Net> net, Call call) {
   bind_module(net, std::function(call));

@@ -18,7 +18,7 @@
 namespace gossamer {
 namespace {
 
-constexpr const char* kClaimed = "gossamer";  // autograd's name for the tensors of a replica
+constexpr const char* kClaimed = "gossamer";  // the tensor name that marks a tensor as part of a replica
 
 // Returns the tensors that get a gradient from `output`, but belong to no replica.
 std::vector<at::Tensor> leaves_of_no_replica(const at::Tensor& output) {
@@ -160,7 +160,8 @@ void ModuleModel::check_training(const Options& options) {
     return try_output(kTrialBatch).clone();
   };
   const at::Tensor untrained = pass(false).detach(), first = pass(true), second = pass(true);
-  // A leaf of only one pass is a temporary, such as an input by which forward() differentiates.
+  // Refuse an unregistered tensor only if both passes use it. Any other is a temporary, such as an input with
+  // respect to which forward() differentiates.
   for (const at::Tensor& leaf : leaves_of_no_replica(first)) {
     if (std::ranges::any_of(leaves_of_no_replica(second),
                             [&](const auto& other) { return other.is_same(leaf); }))
@@ -184,8 +185,8 @@ void ModuleModel::check_augmentation(const Options& options) {
              " would not move a mask that is one of several targets; leave it out, and augment in your loss "
              "or loop");
   }
-  // Assume that a user's loop ignores the label -100, unless it has one logit or float targets: it cannot be
-  // tried.
+  // A random crop pads labels with -100. A user's loop cannot be tried out, so assume that it ignores this
+  // label, unless the model has one logit or float targets.
   if (!loss_ || !has_own_loop(options) || !shape_.may_ignore_labels() ||
       options.integer("client.random_crop") == 0 || options.chosen("data.ignore_index"))
     return;
@@ -252,7 +253,7 @@ std::vector<at::Tensor> ModuleModel::to_user_targets(const at::Tensor& labels) c
   std::vector<std::int64_t> extents = predicted_;
   extents[0] = extents[0] * examples / kTrialBatch;
   const at::Tensor whole = outputs_.target(at::empty({}).expand(extents), labels);
-  // Commands that open a model file read their data later, so the sample may only exist by now.
+  // Look the sample up if the constructor had none: commands that open a model file read their data later.
   std::vector<at::Tensor> targets =
       sample_.labels.defined() ? sample_.targets : added_dataset_sample(dataset_).targets;
   std::int64_t offset = 0;
@@ -267,8 +268,8 @@ std::vector<at::Tensor> ModuleModel::to_user_targets(const at::Tensor& labels) c
   return targets;
 }
 
-// Returns features for trial passes. With several inputs, one may be a sequence length, which cannot be
-// random or 0: so this uses real examples, or all 1s without any.
+// Returns features for trial passes. Of several inputs, one may be a sequence length, which must be neither
+// random nor 0. Such a model gets real examples, or all 1s if none have been read.
 at::Tensor ModuleModel::trial_features(std::int64_t examples) const {
   if (dataset_.empty() || shape_.arrays.size() < 2) return UsersModule::trial_features(examples);
   return sample_.features.defined() ? first_rows(sample_.features, examples) : inputs_->zeros(examples) + 1;

@@ -32,7 +32,8 @@ NamedTensors tensors_in_file(const std::string& path) {
   return found;
 }
 
-// Checks a run's model.safetensors against its hash, and warns of local tensors, which such a file lacks.
+// Checks a run's model.safetensors against its hash. Warns if the module has `local` tensors (those that are
+// never sent), since such a file lacks them.
 void check_described_weights(const std::string& file, const std::string& hash, const NamedTensors& local) {
   const auto lacking =
       std::ranges::find_if_not(local, [](const auto& entry) { return is_batch_counter(entry.first); });

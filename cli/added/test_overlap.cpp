@@ -28,7 +28,8 @@ bool overlaps_training_set(const ExampleSet& test, const ExampleSet& training, b
   const std::multiset<std::uint64_t> known(trained.begin(), trained.end());
   const auto found =
       static_cast<double>(std::ranges::count_if(tested, [&](auto one) { return known.contains(one); }));
-  // With few distinct rows, such as ids, test examples match by chance as often as training examples repeat.
+  // Count the duplicates within the training set, which tell how often a test example would match by chance.
+  // They are common in data with few distinct rows, such as ids.
   const auto twins = static_cast<double>(std::ranges::count_if(trained, [&](auto one) {
     const auto next = std::next(known.lower_bound(one));
     return next != known.end() && *next == one;

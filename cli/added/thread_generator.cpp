@@ -9,8 +9,9 @@
 namespace gossamer {
 namespace {
 
-// The dispatch key to hook. Every call passes it, after autograd. Only factories such as rand() have a kernel
-// there already, and they draw through operators such as uniform_().
+// The dispatch key at which random operators are intercepted. Every call passes it, after autograd. Factories
+// such as rand() have their own kernel there and are skipped, but they draw through operators such as
+// uniform_(), which are intercepted.
 constexpr auto kBeforeBackend = c10::DispatchKey::BackendSelect;
 
 thread_local at::Generator generator_of_thread;

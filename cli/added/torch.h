@@ -108,7 +108,8 @@ class Work : public torch::data::datasets::BatchDataset<Work, torch::data::Examp
       : options(settings), examples_(examples), read_(std::move(read)), read_all_(std::move(read_all)) {}
 
   torch::optional<std::size_t> size() const override { return examples_; }
-  // Throws if the server has cancelled the round; with a loader's workers, backward() does. Do not catch it.
+  // Throws if the server has cancelled the round. With a data loader's workers, backward() throws instead. Do
+  // not catch the exception.
   torch::data::Example<> get_batch(at::ArrayRef<std::size_t> indices) override { return read_(indices); }
   // Returns the data set to use in place of this object if an example has several inputs or targets.
   WorkBatches batches() const { return {examples_, read_all_}; }

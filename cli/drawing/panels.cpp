@@ -136,9 +136,9 @@ void set_y_range(Panel& panel, PlotUnit unit) {
   if (unit == PlotUnit::percent) {
     panel.y_range = percent_axis_range(panel.curves, low, high);
   } else if (unit == PlotUnit::score) {
-    // The R^2 of the first rounds may be far below zero.
+    // Cut the axis off at -1, since the R^2 of the first rounds may be far below zero.
     if (low < -1 && high > 0) panel.y_range = {-1, 1};
-    // A narrower range would magnify noise, and its long ticks would cover the axis label.
+    // Show a range of 0.01 or more. Less would magnify noise, and its long ticks would cover the axis label.
     if (low >= -1 && high - low < 0.01) {
       const double bottom = std::min(std::floor(100 * low), 99.0);
       panel.y_range = {bottom / 100, std::max(std::ceil(100 * high), bottom + 1) / 100};

@@ -31,7 +31,7 @@ PlotField::Values values_per_round(const PlottedRun& run, const RoundValueGetter
   return values;
 }
 
-// Returns cumulative sums over the rounds. They are not set from the first round without a value on.
+// Returns cumulative sums over the rounds. Once a round has no value, its sum and all later ones are not set.
 PlotField::Values running_sums(const PlottedRun& run, const RoundValueGetter& value) {
   std::optional<double> sum = 0.0;
   return values_per_round(run, [&](const RoundMetrics& round) {
@@ -67,7 +67,7 @@ std::optional<double> round_joules(const RoundMetrics& round) {
 // Returns the cumulative bytes. Among peers only sent bytes count, since the received ones are the same.
 PlotField::Values cumulative_traffic(const PlottedRun& run) {
   const std::string topology = run.setting("topology.name");
-  // An unknown topology is an all-reduce that another executable has added.
+  // Count an unknown topology as peers: it must be an all-reduce that a user's executable has added.
   const bool peers = !topology.empty() && (std::ranges::count(topologies().names(), topology) == 0 ||
                                            kind_of_topology(topology) != TopologyKind::server);
   return running_sums(run, [peers](const RoundMetrics& round) {

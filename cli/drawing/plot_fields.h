@@ -39,7 +39,8 @@ struct PlotField {
   std::string label;   // the axis label, without the unit
   PlotUnit unit;
   std::function<Values(const PlottedRun&)> values;  // one per round, finite or not set
-  std::string needs{};                              // if set, a run without values is refused as lacking this
+  // What the field requires, for the error about a run without values; empty if such a run is accepted.
+  std::string needs{};
 
   bool has_values(const PlottedRun& run) const;
 };

@@ -125,7 +125,7 @@ ReportTable differing_settings_table(const Figure& figure) {
   for (const Provenance& source : figure.sources) {
     for (const auto& [key, values] : source.values) seen[key].insert(values.begin(), values.end());
   }
-  // A method's settings appear only in the config.ini of runs that use the method.
+  // A setting that some runs lack also differs: config.ini has a method's settings only if the run uses it.
   const auto is_everywhere = [&](const std::string& key) {
     return std::ranges::all_of(figure.sources, [&](const Provenance& source) {
       return source.values.empty() || source.values.contains(key);

@@ -44,7 +44,8 @@ class ConfigurationChecker {
     double examples = 0;
   };
 
-  // Returns whether the settings resolve without loading. False is not final: the data may settle others.
+  // Returns whether the settings are valid with the facts of data that was loaded earlier. After false they
+  // may still be valid, since loading the data for these settings may determine other values.
   bool resolves_without_loading(const Keys& keys, const LoadedDataFacts& loaded) const {
     try {
       Options options = store_.options_of(keys);

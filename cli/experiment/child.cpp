@@ -58,7 +58,7 @@ std::optional<int> ChildProcess::exit_code() {
   int status = 0;
   const pid_t ended = ::waitpid(process_, &status, WNOHANG);
   if (ended == process_) exit_code_ = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-  // The system keeps no status if SIGCHLD is ignored.
+  // Assume success if the child is gone without a status, which happens if SIGCHLD is ignored.
   if (ended < 0 && errno == ECHILD) exit_code_ = 0;
   return exit_code_;
 }

@@ -13,7 +13,7 @@
 namespace gossamer::experiment {
 namespace {
 
-constexpr double kRounding = 1e-12;  // 97% - 0.3% is not 96.7% in binary
+constexpr double kRounding = 1e-12;  // margin for rounding errors: 97% - 0.3% != 96.7% in binary
 constexpr std::size_t kMostComparisons = 10'000;
 
 struct RelationSign {

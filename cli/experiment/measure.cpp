@@ -129,7 +129,8 @@ double measure_value(const Measure& measure, const History& history) {
   }
   if (values.empty()) return measure.worst();
   if (measure.kind == Measure::Kind::last) {
-    // A loss that is not finite is recorded as null, so its column ends before that of the accuracy.
+    // A loss that has diverged counts as the worst value. It is recorded as null, so its column ends before
+    // that of the accuracy.
     const bool ends_early =
         measure.clock.empty() && column.size() < history_column(history, "test_accuracy").size();
     return ends_early ? measure.worst() : values.back();

@@ -82,7 +82,7 @@ std::optional<Figure> curves_figure(const Plan& plan, const PictureSpec& drawing
   std::vector<RunSeries> series;
   for (const CellGroup& group : drawing.selection.groups) {
     auto folders = finished_run_folders(*group.cells.front(), store);
-    // A run can diverge before its first round is over.
+    // Leave out runs without metrics, which have diverged in their first round.
     std::erase_if(folders,
                   [](const auto& folder) { return read_metrics(RunFolder(folder).metrics()).empty(); });
     if (folders.empty()) continue;

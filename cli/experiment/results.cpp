@@ -76,7 +76,7 @@ std::string format_sample(const SeedValues& sample, const Measure& measure, cons
 std::optional<std::size_t> winning_trial(const Cell& cell, RunStore& store) {
   if (!cell.search) return 0;
   const SettingSearch& search = *cell.search;
-  // If no trial reaches a target, the accuracy decides.
+  // The best accuracy breaks the tie between trials that never reach the measure's target.
   const Measure accuracy{"best test_accuracy", Measure::Kind::best};
   std::vector<std::pair<double, double>> scores;
   for (const Keys& trial : search.trials) {

@@ -69,7 +69,7 @@ class Scheduler {
     if (std::ranges::any_of(running_,
                             [&](const RunningJob& one) { return store_.folder_of(one.job.keys) == folder; }))
       return;
-    // Lock the folder of the run's log, since the run itself locks its own folder.
+    // Claim the run against other processes by locking its log folder. The run itself locks the run folder.
     const std::filesystem::path claim = store_.root() / "logs" / folder.filename();
     make_folder(claim);
     auto lock = lock_folder(claim, std::chrono::milliseconds(0));
@@ -103,7 +103,8 @@ class Scheduler {
     throw RunError(message);
   }
 
-  // Waits before it stops the runs: a terminal has signalled them, and a second signal costs checkpoints.
+  // Stops all runs, and returns false. It first gives them time to end: Ctrl-C has already signalled them,
+  // and a second signal would end them without a checkpoint.
   bool stop_all_runs() {
     clear_progress_line();
     for (const auto end = Clock::now() + kTimeToStop; !running_.empty() && Clock::now() < end;) {

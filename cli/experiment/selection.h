@@ -24,10 +24,12 @@ struct CellSelection {
   std::vector<CellGroup> groups{};  // empty if flags have taken these cells out of the plan
 };
 
-// Parses a selection. Throws ConfigError with the setting's place; without flags also if no cell matches.
+// Parses a selection. Throws ConfigError with the setting's place if it is invalid, or if it matches no cell
+// although no flag has removed any.
 CellSelection select_cells(const Plan& plan, const Setting& setting, std::string_view text);
 
-// Returns a label such as "EAMSGD, tau = 4": a value with a section by its label, others with their axis.
+// Returns a label such as "EAMSGD, tau = 4". A value with its own section shows as that section's label, any
+// other as "axis = value".
 std::string coordinates_label(const std::vector<Coordinate>& coordinates, const Experiment& experiment);
 
 }  // namespace gossamer::experiment

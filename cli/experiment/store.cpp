@@ -127,7 +127,7 @@ std::optional<RunOutcome> RunStore::outcome_of(const Keys& keys) {
     if (std::error_code ignored; !fs::exists(folder.summary(), ignored)) return std::nullopt;
     summary = summary_from_json(read_text(folder.summary()));
   } catch (const FileError&) {
-    return std::nullopt;  // resuming the run writes the file again
+    return std::nullopt;  // the run counts as unfinished; resuming it rewrites the summary
   }
   constexpr auto kEnds = std::to_array<std::string_view>(
       {"rounds", "target_accuracy", "target_metric", "patience", "target_epsilon", "budget", "energy_budget",
@@ -156,7 +156,7 @@ double RunStore::value_of(const Keys& keys, const Measure& measure) {
   return values_[asked] = measure_value(measure, history);
 }
 
-// Checkpoints lack the models of clients that pull the central model in the middle of their training.
+// With sync.pull = on_request, resuming would change the result: checkpoints lack the clients' own models.
 bool RunStore::must_start_over(const Keys& keys) {
   return resolved_setting(keys, "sync.pull") == "on_request";
 }

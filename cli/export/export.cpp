@@ -78,7 +78,7 @@ TestSets optional_test_sets(const CommandLine& line, const SavedModel& saved) {
       !line.options.text("data.test_path").empty())
     return test_sets_for(line, saved);
   const auto dataset = saved.description.keys.find("data.dataset");
-  // The held-out part of a user's own data depends on the run's configuration.
+  // Only a published data set has a known test set. A user's data is split by the run's configuration.
   const bool is_published = dataset != saved.description.keys.end() && dataset->second != "csv" &&
                             dataset->second != "npy" && dataset->second != "pictures" &&
                             dataset->second != "leaf";
@@ -105,7 +105,7 @@ NamedRanges calibration_ranges(const CommandLine& line, const SavedModel& saved,
         "--int8: " + saved.file +
         " is of a private run, and epsilon would not cover ranges from its training examples; give "
         "--calibration FILE with public examples");
-  // With --input, the configuration's data has not been read yet.
+  // With --input, `tests` lacks the training data, so load the configuration's data for the calibration.
   CommandLine configured = line;
   configured.all_extra.erase("input");
   const bool reads_data = configured.extra.erase("input") > 0 && file == line.extra.end();
@@ -204,7 +204,7 @@ DataDescription exported_data_description(const ModelDescription& description,
     TargetScale& target = data.preparation.target;
     target = {static_cast<float>(first.in_units(target.mean)), first.deviation * target.deviation};
   }
-  // A server without data cannot tell that its sites' pictures are bytes.
+  // Mark pictures as pixels here, since a server without data has not recorded that they are bytes.
   const auto dataset = description.keys.find("data.dataset");
   if (dataset != description.keys.end() && dataset->second == "pictures")
     data.shape.kind = FeatureKind::pixels;

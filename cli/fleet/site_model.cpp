@@ -93,7 +93,7 @@ void keep_final_model(const Federation& federation, Model& model, const ModelInb
   try {
     if (!is_asked_for) path = default_site_file(options, client);
     save_client_model(federation, model, received.value(), client, personal, path);
-    // Keep a numbered copy, since the next run replaces that file.
+    // With site.stay, keep a numbered copy too, since the next run's model would overwrite `path`.
     if (options.flag("site.stay") && (is_asked_for || options.changed("run.out"))) {
       path = next_numbered_file(path);
       save_client_model(federation, model, received.value(), client, personal, path);

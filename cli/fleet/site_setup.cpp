@@ -67,8 +67,9 @@ std::unique_ptr<Federation> set_up_with_run_settings(CommandLine line, const Run
   return federation;
 }
 
-// Returns the adopted setting that names a column which this site's table lacks, if `error` says so. Other
-// errors say nothing of the layout: without data.label, another column might pass for the label.
+// If `error` says that this site's table lacks the column which a setting of the server names, returns that
+// setting. The caller may then drop it. Other errors do not justify that: without data.label, another column
+// might pass for the label.
 std::optional<std::string> setting_of_missing_column(const Error& error, const RunDescription& run,
                                                      const Options& given) {
   const std::string_view line = error.what();
@@ -82,7 +83,7 @@ UsedColumns columns_read_by(const Federation& site) {
   if (!site.options.changed("site.policy") && !site.options.changed("site.record")) return std::nullopt;
   if (site.options.text("data.dataset") != "csv") return std::nullopt;
   const DataDescription table = describe_data(site.options, *site.data);
-  // Without a header, the server could give any column any name.
+  // A table without a header has no names that the policy could check: the server could assign any.
   if (!table.form.has_header) return std::nullopt;
   std::vector<std::string> names = table.shape.names;
   for (std::string& name : names) name = parse_column(name).name;
@@ -122,7 +123,8 @@ std::unique_ptr<Federation> set_up_site(const CommandLine& line, const std::opti
     throw ConfigError("server.connect = " + line.options.text("server.connect") +
                       ": that server knows only the tensors of its model, so a client needs a training loop "
                       "of its own (gossamer.h)");
-  // A site's table may have the run's features and classes under another layout than the server's.
+  // Drop each of the server's settings that names a column which this site lacks, and try again. The table
+  // may have the same features and classes in another layout.
   std::unique_ptr<Federation> site;
   std::string missing_label;
   for (RunDescription fitting = *run; !site;) {

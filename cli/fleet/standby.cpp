@@ -99,7 +99,7 @@ Wakeup wait_for_work(const StandbyOrder& order) {
 void enter_standby(const StandbyOrder& order, char** argv) {
   const ByteBuffer bytes = encode_standby_order(order);
   const Descriptor file(memfd_create("standby", 0));
-  std::error_code ignored;  // execv() reports it
+  std::error_code ignored;  // if readlink fails, execv() fails too and is reported
   // Execute the program by its real name, which ps and pkill show.
   const std::filesystem::path program = std::filesystem::read_symlink("/proc/self/exe", ignored);
   if (file.get() >= 0 && write(file.get(), bytes.data(), bytes.size()) == std::ssize(bytes) &&

@@ -35,7 +35,7 @@ struct Wakeup {
   std::string description{};      // from StandbyOrder::description
 };
 
-// The state that the small executable passes to the program that it loads.
+// The state that the launcher executable passes to the program library that it loads.
 struct Standby {
   char** argv = nullptr;
   std::optional<Wakeup> wakeup;  // set after the wait; its transport is taken once

@@ -65,8 +65,8 @@ bool has_other_fill_values(const Federation& site, const RunDescription& run) {
   return fill_of(of_run, "data.fill", *rows) != fill_of(site.options, "data.fill", *rows);
 }
 
-// Returns the columns that lie far off data.mean and data.deviation, which map a public range to four
-// deviations. With a shared scale the server compares the sites instead.
+// Returns the columns whose values lie far off the given data.mean and data.deviation, which assume that a
+// column spans about four deviations. With a shared scale, the server compares the sites instead.
 std::vector<std::string> columns_off_the_scale(const Federation& site) {
   const auto width = static_cast<std::size_t>(site.data->shape().feature_count());
   const auto is_per_feature = [&](const char* key) {

@@ -259,7 +259,7 @@ class RoleFinder {
     const Names plain{"label", "labels", "target", "outcome"};
     const Names usual{"diagnosis", "survived", "churn",     "churned", "exited", "attrition",
                       "fraud",     "response", "mortality", "died",    "death",  "readmitted"};
-    // Beside an x, y is a coordinate, unless it ends the table.
+    // A column "y" is the label if it is last, or if no column "x" suggests that it is a coordinate.
     const bool y_is_label = has_heading_among(column(candidates.back()), {"y"}) ||
                             !last_with([](const auto& c) { return has_heading_among(c, {"x"}); });
     if (const auto i = last_with([&](const auto& c) { return has_heading_among(c, plain); })) return i;
@@ -284,7 +284,7 @@ class RoleFinder {
       return std::count_if(candidates.begin() + 1, candidates.end(),
                            [&](std::size_t i) { return fits(column(i)); });
     };
-    // If only the last of the other columns has integers, it is more likely the target.
+    // If the last column is the only other one with integers, that column is more likely the label.
     if (last.are_whole && others([](const auto& c) { return c.are_whole; }) == 1) return false;
     return others(would_hold_classes) == 0 ||
            (!table_.has_header && first.is_text() && last.values.size() > 2 &&
@@ -292,11 +292,12 @@ class RoleFinder {
   }
 
   std::size_t guess_label() {
-    // A column that is called label is the label, even with a single value or very many.
+    // `varying` gets the usable columns with several values. `named` gets all that may be chosen by name,
+    // since a column called "label" is the label even with a single value or very many.
     std::vector<std::size_t> named, varying;
     for (std::size_t i = 0; i < table_.columns.size(); ++i) {
       if (found_.roles[i] == Role::site || found_.reasons[i] == "data.drop") continue;
-      // A column of unreadable numbers still competes, or another column would become the label.
+      // A column of unreadable numbers stays a candidate, or a wrong column would become the label.
       const bool competes =
           is_feature(i) || (has_unparsable_numbers(column(i)) && found_.reasons[i] != "an identifier");
       if (competes || (is_named_like_label(column(i)) && column(i).present() > 0)) named.push_back(i);
@@ -329,7 +330,7 @@ class RoleFinder {
 
 bool has_unreadable_numbers(const ColumnProfile& column) {
   if (column.words == 0 || has_dates(column)) return false;
-  // Nearly all measurements with a unit begin with a digit, and only some names do.
+  // Tell measurements such as "12 kg" from names: nearly all of the former begin with a digit.
   const auto with_digit = std::ranges::count_if(column.values, [](const auto& value) {
     return std::isdigit(static_cast<unsigned char>(value.first[0])) != 0;
   });

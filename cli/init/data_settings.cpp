@@ -66,7 +66,7 @@ std::optional<std::string> published_dataset_at(const fs::path& place) {
        {"data_batch_1.bin", "cifar-10-batches-bin", "data_batch_1", "cifar-10-batches-py"}) {
     if (has_file(place, name)) return "cifar10";
   }
-  // nanoGPT leaves the text beside its tokens.
+  // Prefer token files if there are any, since nanoGPT leaves its input.txt beside them.
   if (has_file(place, "input.txt") && !has_token_files(place)) return "shakespeare";
   return std::nullopt;
 }
@@ -143,7 +143,8 @@ std::string kind_of_targets(const Draft& draft, std::vector<float> values,
     return "number";
   if (extents.size() == 2 && std::ranges::all_of(values, [](float value) { return value <= 1; }))
     return "multi_label";
-  // Only a user's module predicts a class per pixel or token.
+  // Integer vectors mean a class per pixel or token only with a user's module; no built-in model predicts
+  // that.
   return extents.size() > 2 || has_users_module(draft.given()) ? "classes" : "number";
 }
 
@@ -291,13 +292,13 @@ void choose_picture_settings(Draft& draft, const fs::path& place) {
     for (ClassFolder& folder : folders.test) std::ranges::move(folder.pictures, std::back_inserter(files));
     for (std::size_t i = 1; i < files.size() && sample.longest <= kLargestPicture; ++i) sample.add(files[i]);
   }
-  // Oblong pictures of one size keep their shape.
+  // Scale to a square, unless all pictures are small and have the same non-square size.
   const int longest = sample.longest;
   if (!has_size &&
       (sample.sizes.size() > 1 || longest > kLargestPicture || sample.sizes.contains({longest, longest})))
     draft.guess("data.pictures.size", std::to_string(std::min(longest, kLargestPicture)),
                 "All images are scaled to so many pixels each way.");
-  // Scans of 16 bits use a small part of their range.
+  // Standardize 16-bit scans, since they use only a small part of their range.
   if (sample.is_deep) choose_shared_scale(draft);
   draft.note("data", "images in a folder per class");
   if (!folders.test_place.empty() && !draft.given().given("data.test_path"))

@@ -35,7 +35,8 @@ std::optional<std::string> outdated_guesses(const std::string& file, const Optio
   const std::string &optimizer = options.text("client.optimizer"),
                     &algorithm = options.text("algorithm.name");
   const std::string& rate = options.raw("client.lr");
-  // The optimizer may have been edited in the file.
+  // Test whether the rate was guessed for another optimizer. If the optimizer was edited in the file, the
+  // only sign is a rate that is typical of SGD.
   const bool is_of_other = (optimizer == "sgd") != (of_file.text("client.optimizer") == "sgd") ||
                            (optimizer != "sgd" && is_one_of(kRatesOfSgd, rate));
   std::vector<std::string> findings;

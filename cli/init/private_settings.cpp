@@ -36,7 +36,7 @@ void require_csv_with_classes(const Options& options) {
   }
 }
 
-// Refuses the settings with which the stated guarantee would be false, or that of another run.
+// Refuses settings with which the guarantee that --private states would be false, or describe another run.
 void check_guarantee_holds(const Options& given) {
   const auto refuse_if = [&](bool applies, const std::string& key) {
     if (applies)
@@ -50,7 +50,7 @@ void check_guarantee_holds(const Options& given) {
   constexpr std::array kFixed{std::pair{"privacy.mechanism", "gaussian"},
                               std::pair{"privacy.placement", "example"}, std::pair{"data.own", "true"}};
   for (const auto& [key, value] : kFixed) refuse_if(given.given(key) && given.raw(key) != value, key);
-  // At 0, a run would derive these settings from the number of rows.
+  // Refuse 0, with which a run would derive these settings from the private number of rows.
   for (const char* key : {"privacy.sampling_rate", "privacy.lot_size"})
     refuse_if(given.given(key) && given.real(key) == 0, key);
   refuse_if(given.text("data.split") == "position", "data.split");

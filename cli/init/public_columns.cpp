@@ -48,7 +48,8 @@ PublicColumns parse_public_columns(const std::string& text) {
     FeatureColumn column = parse_column(entry);
     if (column.name.empty())
       throw ConfigError("data.columns = " + text + ": a column has no name; expected its name or number");
-    // A table without a header is read in its own order, so the ranges would scale other columns.
+    // Column numbers must rise: a table without a header is read in file order, so the ranges would otherwise
+    // scale the wrong columns.
     if (const std::optional<double> number = finite_number(column.name)) {
       if (*number <= last_number)
         throw ConfigError("data.columns: " + entry + ": expected numbered columns in rising order");

@@ -32,7 +32,7 @@ void choose_training_settings(Draft& draft, const Options& loaded, const Federat
 // choose_training_settings(). `rows` is per site, and 0 if not given. Throws one ConfigError that lists all
 // missing settings.
 void choose_dp_sgd_settings(Draft& draft, double epsilon, std::int64_t rows);
-// Fits client.lr to the noise. `resolved` is the draft's configuration after resolve(), which finds that.
+// Fits client.lr to the noise. `resolved` is the draft's configuration after resolve(), which sets the noise.
 void choose_dp_learning_rate(Draft& draft, const Options& resolved);
 void note_privacy_guarantee(Draft& draft, const Options& resolved);
 

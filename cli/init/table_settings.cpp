@@ -65,7 +65,7 @@ void suggest_merging_classes(Draft& draft, const std::vector<std::string>& class
 }
 
 void choose_classes(Draft& draft, const ColumnProfile& label, bool has_all_sites) {
-  if (!label.knows_all_distinct_values()) return;  // too many; the reader lists the classes
+  if (!label.knows_all_distinct_values()) return;  // too many to list; the reader finds them
   const std::vector<std::string> classes = label.sorted_distinct_values();
   const auto with_comma =
       std::ranges::find_if(classes, [](const auto& name) { return name.find(',') != name.npos; });

@@ -194,7 +194,7 @@ Recipe choose_vector_training(Draft& draft, const ExampleShape& shape, const Fed
 
 Recipe choose_picture_training(Draft& draft, const ExampleShape& shape, const FederationSizes& sizes,
                                const ModuleTraits& module) {
-  // On pixels from 0 to 1 the first rounds learn next to nothing.
+  // Centre the pixels, since on values from 0 to 1 the first rounds learn next to nothing.
   if (shape.kind == FeatureKind::pixels && !draft.options().given("data.standardize")) {
     draft.guess("data.mean", "0.5", "Centres the pixels.");
     draft.guess("data.deviation", "0.25");
@@ -211,7 +211,8 @@ Recipe choose_picture_training(Draft& draft, const ExampleShape& shape, const Fe
   draft.guess_with_fallback(
       "run.rounds", rounds_for_example_budget(
                         sizes, 600'000, module.is_trained ? 20 : std::max<std::int64_t>(50, for_steps)));
-  // Narrow layers have large weights, and Adam's steps do not grow with them.
+  // A tiny module gets a higher rate: narrow layers have large weights, but Adam's steps do not grow with
+  // them.
   const char* const adam_rate = module.is_tiny                           ? "0.01"
                                 : is_built_in || module.is_convolutional ? "0.003"
                                                                          : "0.001";
@@ -242,7 +243,7 @@ Recipe choose_text_training(Draft& draft) {
   draft.guess_with_fallback("run.rounds", "100");
   draft.guess_with_fallback("run.eval_every", "10");
   const bool is_corpus = draft.options().text("data.dataset") == "tokens";
-  const std::int64_t most_steps = is_corpus ? 100 : 0;  // an epoch may take days
+  const std::int64_t most_steps = is_corpus ? 100 : 0;  // limited, since an epoch over a corpus may take days
   if (is_corpus && has_users_module(draft.given()))
     return {10, "adamw", "0.02", "0.9", "0.001", "", "cosine", "1", most_steps};
   return {10, "", "1", "", "0.003", "", "", "5", most_steps};

@@ -26,7 +26,7 @@ bool ArrayPredictions::add(std::span<const float> outputs) {
   const std::size_t before = values_.size();
   for (; !outputs.empty(); outputs = outputs.subspan(width)) {
     const std::span<const float> row = outputs.first(width);
-    // The logarithm of a probability may be -inf.
+    // Reject NaN and an infinite maximum, but accept -inf elsewhere: it is the logarithm of probability 0.
     if (!std::isfinite(std::ranges::max(row)) ||
         std::ranges::any_of(row, [](float x) { return std::isnan(x); })) {
       values_.resize(before);

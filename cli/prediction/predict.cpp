@@ -46,7 +46,7 @@ class PredictionTable {
 
   // Adds an example's line. If the outputs are not finite, the line has no class and it returns false.
   bool add(std::span<const float> outputs) {
-    // The logarithm of a probability may be -inf.
+    // Reject NaN and an infinite maximum, but accept -inf elsewhere: it is the logarithm of probability 0.
     const auto best = std::ranges::max_element(outputs);
     if (!std::isfinite(*best) || std::ranges::any_of(outputs, [](float x) { return std::isnan(x); })) {
       add_missing_prediction();

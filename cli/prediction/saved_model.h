@@ -13,7 +13,7 @@ struct SavedModel {
   std::string file;
   ModelDescription description;  // has all that preprocessing needs, unless it `lacks_fill`
   std::unique_ptr<Model> model;
-  bool is_described = false;  // a file had the description; else it is from the configuration and its data
+  bool is_described = false;  // false if the description was derived from the configuration and its data
   bool is_safetensors = false;
   // The configuration with its data, if the scale or the fill values had to be taken from there.
   std::unique_ptr<Federation> federation{};

@@ -22,7 +22,7 @@ namespace {
 
 constexpr std::int64_t kMostListedSites = 10'000;
 
-// Warns if the test split differs from that in the config.ini beside the model, its only record.
+// Warns if the test split differs from the run's, which is recorded only in the config.ini beside the model.
 void warn_of_another_split(Options given, const SavedModel& saved, const FederatedData& data) {
   const std::string config = RunFolder(std::filesystem::path(saved.file).parent_path()).config().string();
   std::vector<IniEntry> entries;

@@ -121,7 +121,7 @@ void take_keys_of_initial_model(Options& options, DataUser user) {
     if (!lacks_data) return;
     adopt_described_settings(*description, "data.", options);
     adopt_described_scale(*description, options);
-    // The other data sets are found by their names.
+    // Only a user's own files need this description. A published data set is known by its name.
     if (const std::string& kind = options.text("data.dataset");
         kind == "csv" || kind == "npy" || kind == "pictures")
       adopt_described_data(description->data, options);

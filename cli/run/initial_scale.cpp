@@ -86,7 +86,7 @@ InitialScale InitialScale::of(const Options& options) {
   if (!std::filesystem::is_regular_file(file, ignored)) return found;  // the model's loader reports the error
   found.setting_ = key + " = " + file + ": ";
   found.description_ = inspect_model_file(file).description;
-  // The state_dict of a run has its description beside it.
+  // A run's model.pt has no description, so take that of the .safetensors file beside it.
   const std::filesystem::path beside = RunFolder::described(file);
   if (!found.description_ && key == "model.initial" && std::filesystem::is_regular_file(beside, ignored))
     found.description_ = inspect_model_file(beside.string()).description;

@@ -34,8 +34,8 @@ void save_client_model(const Federation& federation, Model& model, const FinalMo
 
 // Returns whether a simulation or MPI job writes a model per client. May log why not, if `tells_why_not`.
 bool writes_client_models(const Federation& federation, const ParameterLayout& layout, bool tells_why_not);
-// Writes the models of `clients` into the run's folder, or into client.state_dir. Throws RunError.
 using PersonalLayersOfClient = std::function<std::optional<FloatBuffer>(ClientId)>;
+// Writes the models of `clients` into the run's folder, or into client.state_dir. Throws RunError.
 void save_client_models(const Federation& federation, Model& model, const RunResult& result,
                         std::span<const ClientId> clients, const PersonalLayersOfClient& personal_of);
 

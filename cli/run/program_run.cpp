@@ -107,7 +107,8 @@ void ProgramRun::start_status_page(const RunFolder& folder) {
     throw ConfigError("server.status_listen: not in a build without ZeroMQ");
 #endif
   } catch (const ConfigError& error) {
-    // Only a server fails: its configuration may also be simulated on another machine, or beside that server.
+    // Only `gossamer server` fails without its page. A simulation of the same configuration goes on, since
+    // the address may belong to another machine, or be in use by that server.
     if (command_ == "server") throw;
     log_warning(std::string(error.what()) + "; the run goes on without its page");
   }

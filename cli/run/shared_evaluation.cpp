@@ -92,7 +92,8 @@ int SharedEvaluation::send_requests(std::span<const float> values, Clock::durati
                                     .sequence = static_cast<std::uint64_t>(ranks)},
                                    SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end())));
   for (Rank rank = 1; rank < ranks; ++rank) static_cast<void>(transport_->send(rank, request));
-  static_cast<void>(transport_->flush(Clock::now() + alone / 4));  // MPI sends nothing between its calls
+  // Flush before this rank evaluates its own batches, since MPI makes progress only inside its calls.
+  static_cast<void>(transport_->flush(Clock::now() + alone / 4));
   return ranks;
 }
 
@@ -125,7 +126,7 @@ void SharedEvaluation::help() {
 }
 
 void SharedEvaluation::answer_request(const Frame& request) {
-  // MPI's payloads are aligned.
+  // The cast is safe, since the MPI transport aligns its payloads.
   const std::span values(reinterpret_cast<const float*>(request.payload.bytes.data()),
                          request.payload.size() / sizeof(float));
   evaluator_.with_values(values, [&](const Evaluator::Measure& measure) {

@@ -19,7 +19,8 @@ class SharedEvaluation {
 
   // Evaluates a model with the help of other ranks. Call it on rank 0.
   Evaluation evaluate(std::span<const float> values);
-  // Answers rank 0's request, if any. Other ranks call it often, and need a replica that does not train.
+  // Answers rank 0's request, if any. Other ranks call it often; their evaluator must not use a replica that
+  // is training.
   void help();
 
  private:

@@ -56,7 +56,7 @@ void warn_of_lost_start(Options options, const std::shared_ptr<const ExampleSet>
   } catch (const Error& error) {
     return log_debug(std::string("the initial weights are not tested: ") + error.what());
   }
-  // Random weights may hit the commonest class, but not with a lower loss.
+  // Warn only if the loss has risen too: random weights may score well by predicting the commonest class.
   if (!first.loss || last.loss.value_or(0) <= *first.loss) return;
   for (const std::string name : {"accuracy", "r2", "iou", "auc"}) {
     const Metric& metric = *find_metric(name);

@@ -59,7 +59,7 @@ int edge_command(const CommandLine& line) {
            " for devices with split.cut = " + options.text("split.cut"));
   while (!stop.requested()) {
     const Result<Message> received = transport->receive(Transport::Clock::now() + kPollInterval);
-    // A device that has lost its connection asks again.
+    // Ignore a failed send, since a device that has lost its connection asks again.
     if (received && crosses_cut(received.value().frame.header.type))
       static_cast<void>(transport->send(received.value().from, edge.answer(received.value().frame)));
   }

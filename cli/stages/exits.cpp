@@ -119,7 +119,7 @@ int exits_command(const CommandLine& line) {
     run_exit_trials(device, *set.examples, is_real ? nullptr : &link, trials);
   if (trials.size() < 2) throw FileError(tests.sets.front().name + ": expected at least two test examples");
 
-  // Hold out a random one of each pair, since files may alternate their classes.
+  // Hold out a random example of each pair, not every second one, since files may alternate their classes.
   std::vector<ExitTrial> held_out;
   Rng coins(0, Purpose::partition);
   for (std::size_t i = 0, heads = 0; i < trials.size(); ++i) {

@@ -47,7 +47,7 @@ void run_edge_rank(Federation& federation, std::unique_ptr<Transport> ranks, std
 
 void train_split(Federation& federation, MpiSession& session) {
   constexpr std::chrono::hours kForever{24 * 365};  // no timeout: mpirun watches over the ranks
-  constexpr std::chrono::seconds kForRankZero{5};   // after a signal, rank 0 ends the run for all
+  constexpr std::chrono::seconds kForRankZero{5};   // time for rank 0 to end the run after a signal
   std::vector<ClientId> clients = devices_on_rank(federation.options, session);
   auto transport =
       at_a_distance(federation.options, make_mpi_transport(session, max_payload_bytes(federation)));

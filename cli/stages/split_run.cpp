@@ -42,7 +42,7 @@ std::unique_ptr<ModelStage> make_split_stage(const Federation& federation, Block
   options.set("model.initial", "");
   const ExampleShape& shape = federation.data->shape();
   std::unique_ptr<ModelStage> stage = make_stage(options, shape, blocks);
-  if (!options.text("client.class_weights").empty())  // a fixed list, so any examples will do
+  if (!options.text("client.class_weights").empty())  // the weights are listed, so the examples do not matter
     stage->set_class_weights(ClassWeights(options, shape).of(0, *federation.data->test()));
   return stage;
 }
@@ -117,7 +117,7 @@ void set_up_split(Federation& federation) {
   if (batch == 1 && smallest_micro_batch(outline_model(options, plan.shape)) > 1)
     throw ConfigError(
         "client.batch_size = 1: the model has batch norm; expected 0 (all examples), or 2 or more");
-  // A last batch of one example may join the one before it.
+  // Allow for one more example per frame, since a last batch of one example joins the batch before it.
   federation.least_payload_bytes = plan.most_payload_bytes(
       batch == 0 || batch >= SplitPlan::kMostExamples ? SplitPlan::kMostExamples : batch + 1);
 }
@@ -154,7 +154,7 @@ std::unique_ptr<SplitDevice> make_split_device(const Federation& federation) {
   if (plan.exit) stages.exit = make_exit_stage(federation.options, plan);
   const std::int64_t smallest = smallest_micro_batch(outline_model(federation.options, plan.shape));
   const auto make_source = [&federation, smallest](ClientId client) {
-    if (at::get_num_threads() != 1) at::set_num_threads(1);  // libtorch keeps this per thread
+    if (at::get_num_threads() != 1) at::set_num_threads(1);  // libtorch's count is per thread
     auto source = make_batch_source(federation.options, *federation.data, client, smallest);
     if (source->examples() == 1 && smallest > 1)
       throw RunError("it has one example, and the model's batch norm needs 2 or more to train on");

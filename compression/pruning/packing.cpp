@@ -33,7 +33,8 @@ std::shared_ptr<const ParameterLayout> layout_of_kept(const ParameterLayout& who
                                                  FloatBuffer(whole.frozen().begin(), whole.frozen().end()));
 }
 
-// Tags updates with the mask's id: after a server's rollback, a client may repeat one under another mask.
+// Tags each update with its mask's id, so that an update under another mask is refused. A client may resend
+// such an update after the server has rolled back.
 class FixedMaskCompressor final : public PackedCompressor {
  public:
   FixedMaskCompressor(const Options& options, const Packing& packing)

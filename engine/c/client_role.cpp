@@ -62,8 +62,9 @@ void warn_of_unchecked_frozen_tensors(const Options& options, RunTensors run, Lo
 
 ZmqClientSettings link_settings(const Options& options, const RunDescription& run, ClientHost& host) {
   ZmqClientSettings settings = client_settings(options, zmq_limits(options, run.max_payload));
-  // One buffer holds the model, then the update, and then the next model. It is not reused with shards or
-  // secure aggregation, which may still ask for an update after a later frame has begun.
+  // Let one buffer hold the model, then the update, and then the next model. With shards or secure
+  // aggregation it is not reused, since the server may still ask for the update after a later frame has
+  // begun.
   if (host.journey().shards().shards() == 1) {
     settings.place = [&answers = host.answers(),
                       has_sums = host.journey().sums() != nullptr](const FrameHeader& header) {
@@ -97,7 +98,9 @@ struct ConnectedSession {
         session(host, inbox,
                 session_settings(options, connection, site, static_cast<std::int64_t>(examples))) {
     if (!keeps_state(options)) host.states().expect_no_state();
-    if (journey.sums() == nullptr) reuse.emplace();  // a cached update would stay beside its masked copy
+    // Keep no freed buffer under secure aggregation: a freed update would stay in memory beside its masked
+    // copy.
+    if (journey.sums() == nullptr) reuse.emplace();
   }
 
   std::optional<BlockReuse> reuse;

@@ -18,7 +18,8 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-// Sets *json to the result of `make`. Each `make` has its own type, and so its own thread-local text.
+// Sets *json to the text of make(). The text is thread-local per instantiation, so calls of different C
+// functions do not overwrite each other's results.
 template <class Make>
 gossamer_status return_json(const char** json, Make make) noexcept {
   return catch_as_status([&] {

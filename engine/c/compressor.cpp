@@ -46,7 +46,7 @@ class StandaloneCompressor {
   }
 
   void decode(std::span<const std::byte> bytes, LoopTensors tensors) const {
-    // The copy is aligned like a frame's payload.
+    // Copy the bytes, since decompress() expects them aligned like a frame's payload.
     const Compressed content{layout_.size(), SharedBytes::of(ByteBuffer(bytes.begin(), bytes.end()))};
     FloatBuffer values(layout_.size());
     if (const auto read = method_->decompress(content, values); !read)

@@ -133,7 +133,7 @@ void LoopHandle::load(std::uint64_t id, LoopTensors tensors) {
                                 ? " has no model to load; a server sends it after a whole run, by its "
                                   "model.send"
                                 : " has no model to load");
-  // The run has taken back the model that it lent to a cancelled request.
+  // A cancelled request that only borrowed its model must not be loaded: the run may have freed that memory.
   if (is_stopped_ && !request.model.owner && !request.narrow.owner && called_off(id))
     throw request_error(id, " is cancelled, and has no model to load");
   load_model_of_request(role_->tensors(), request, tensors);
@@ -160,7 +160,8 @@ void LoopHandle::answer(std::uint64_t id, const gossamer_result* given) {
     LoopAnswer answer = answer_from_result(*role_, held.request, result);
     if (const auto* update = std::get_if<Update>(&answer.content); update != nullptr && held.request.lots)
       check_noise_covers_update(made, role_->tensors(), update->values);
-    // Zero updates can be right: EASGD's first update is zero, and in FedProto only the extras count.
+    // Do not warn of all-zero updates that may be right: EASGD's first, or any of FedProto, which sends only
+    // extras.
     const bool may_be_zero =
         (held.request.round == 1 && strategy_has(role_->options(), "update")) || views_.empty();
     if (std::holds_alternative<Update>(answer.content) && !may_be_zero) {

@@ -54,7 +54,7 @@ class LoopHandle {
   std::unique_ptr<LoopRole> role_;
   // The unanswered requests by id, plus the last request if it needs no answer.
   std::map<std::uint64_t, HeldRequest> held_;
-  gossamer_request shown_{};  // the last request; it points into the members of the next three lines
+  gossamer_request shown_{};  // the last request; it points into the views, strings and mask below
   std::vector<gossamer_tensor> views_, views_with_extras_;
   std::string text_, state_, folder_, work_settings_;
   std::shared_ptr<const Mask> mask_;

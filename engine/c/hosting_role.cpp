@@ -69,7 +69,8 @@ class HostingRole final : public LoopRole {
     is_stopping_ = true;
     if (!layout_) {
       queue_.push_notice({.task = GOSSAMER_FINISHED, .text = "signal"});
-    } else if (hosted_.stop_calls_off && !strategy_) {  // a checkpoint needs the strategy's answers
+    } else if (hosted_.stop_calls_off && !strategy_) {
+      // With a strategy nothing is cancelled, since the last checkpoint needs the strategy's answers.
       queue_.call_off();
     } else {
       queue_.wake();
@@ -93,7 +94,7 @@ class HostingRole final : public LoopRole {
   RunTensors tensors() const override { return layout_ ? RunTensors(layout_->tensors()) : RunTensors(); }
 
  private:
-  // Lends the model to the loop, and waits for its evaluation. This and run() use the run's thread.
+  // Lends the model to the loop, and waits for its evaluation. Called on the run's thread, like run().
   Evaluation evaluate_in_loop(const Parameters& model) {
     LoopAnswer answer =
         queue_.wait(queue_.ask({.task = GOSSAMER_EVALUATE, .model = {nullptr, model.values}}));

@@ -33,7 +33,8 @@ LoopClients::LoopClients(const RunSetup& setup, LoopWork& loop, ClientStates sta
   share_sums_and_masks_with(setup.options, journey_);
 }
 
-// Skips pass_through(): the model has not left this thread, and its checksum would be computed per client.
+// Asks the loop for this work. The model skips the checks of pass_through(): it has not left this thread, and
+// its checksum would be computed once per client.
 void LoopClients::begin(Work work, const Parcel& model) {
   StartedWork& begun =
       begun_.insert_or_assign(work, StartedWork{journey_.open(model, nullptr)}).first->second;
@@ -85,8 +86,8 @@ void LoopClients::go_on(Work, const FrameHeader&) {
   throw std::logic_error("simulation: a foreign loop is asked to train between exchanges");
 }
 
-// Repeats the open requests of a client whose state has changed. A straggler may have begun another round,
-// whose state must not depend on ahead().
+// Reissues a client's open requests with its new state. A straggler's next round may have been requested
+// early, and its result must not depend on how early.
 void LoopClients::changed(ClientId client) {
   for (auto& [work, begun] : begun_) {
     const Assignment* const assignment = begun.assignment();

@@ -34,7 +34,8 @@ LoopWork::LoopWork(const Options& options, RequestQueue& queue, std::span<const 
 }
 
 RequestQueue::Ticket LoopWork::ask(Assignment work, const ClientStates& states) {
-  // Under DP-SGD, only the noise of its empty lots hides that a client has no examples.
+  // A client without examples is not asked to train, except under DP-SGD: there it must send noise like any
+  // other client, or it would reveal that it has no examples.
   if (work.terms.task == WorkTerms::kTrain && examples_[static_cast<std::size_t>(work.client)] == 0 &&
       !has_example_noise(options_))
     return kNoExamples;

@@ -111,7 +111,7 @@ void check_all_lots_done(const gossamer_lots& granted, const gossamer_lots& made
   const std::string chosen = "privacy.placement = example: ";
   if (terms(granted) != terms(made))
     throw ConfigError(chosen + "the lots were changed, or are another request's, so the update is not sent");
-  // A loop could choose fewer steps by its number of examples, which the update's noise would then reveal.
+  // Require all steps. If a loop chose their number by its data, the update's noise would reveal that choice.
   if (made.steps_done != granted.steps)
     throw ConfigError(chosen + "the loop has added noise in " + std::to_string(made.steps_done) + " of " +
                       std::to_string(granted.steps) +

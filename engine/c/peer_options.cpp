@@ -44,8 +44,9 @@ HostAndPort host_and_port(const std::string& address) {
   return valid ? *parts : HostAndPort{};
 }
 
-// Makes the address in `key` numeric, and returns local_address_for_target() it. libzmq cannot bind to host
-// names, and ipc:// is refused because a second process that binds it takes the path from the first.
+// Makes the address in `key` numeric, since libzmq cannot bind to host names. Returns the address of the
+// local interface that reaches it. Refuses ipc://, since a second process could bind the same path and take
+// it over.
 std::string resolve_address(Options& options, const std::string& key) {
   const std::string chosen = key + " = " + options.text(key) + ": ";
   const auto [name, port, has_brackets] = host_and_port(options.text(key));

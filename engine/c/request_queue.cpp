@@ -33,7 +33,7 @@ void RequestQueue::attach_run_folder(std::string folder) {
 
 RequestQueue::Ticket RequestQueue::ask(LoopRequest request) {
   if (batching_ && request.client >= 0)
-    request.model_checksum = checksum_of(std::as_bytes(request.model.values)) | 1U;  // 0 means none
+    request.model_checksum = checksum_of(std::as_bytes(request.model.values)) | 1U;  // never 0 (none)
   std::unique_lock lock(mutex_);
   const Ticket ticket = request.ticket = ++tickets_;
   if (is_called_off_) return ticket;

@@ -61,7 +61,7 @@ class RequestQueue {
 
   void release_batch_of(Ticket ticket);
   bool has_request_or_failure() const { return !notices_.empty() || !questions_.empty() || failure_; }
-  // These take over a held lock of mutex_.
+  // These three are given the held lock of mutex_, and release it.
   void release_batch(Batches::iterator batch, std::unique_lock<std::mutex> lock);
   void signal_readiness(std::unique_lock<std::mutex> lock);
   void withdraw(Ticket ticket, std::unique_lock<std::mutex> lock);

@@ -40,7 +40,7 @@ NamedMetrics metrics_of(const Options& options, const gossamer_result& result, d
 
 Evaluation evaluation_of(const Options& options, const LoopRequest& request, const gossamer_result& result) {
   Evaluation evaluation;
-  // A client's metrics are weighted by its examples, so 0 voids them. The server's need no weight.
+  // A client's evaluation of 0 examples has no weight, and is left empty. The server may omit the count.
   if (result.examples == 0 && request.client >= 0) return evaluation;
   evaluation.has_count = result.examples > 0;
   evaluation.has_loss = (result.missing & GOSSAMER_NO_LOSS) == 0;
@@ -57,7 +57,7 @@ Evaluation evaluation_of(const Options& options, const LoopRequest& request, con
 
 double training_loss_of(const Options& options, const gossamer_result& result) {
   if ((result.missing & GOSSAMER_NO_LOSS) == 0) {
-    if (std::isfinite(result.loss)) return result.loss == 0 ? 0.0 : result.loss;  // -0.0 is kNoLoss
+    if (std::isfinite(result.loss)) return result.loss == 0 ? 0.0 : result.loss;  // -0.0 means no loss
     throw CallError(GOSSAMER_ERROR_VALUE, "loss = " + shortest(result.loss) + "; expected a finite number");
   }
   const auto needed_by = [&](const std::string& key) {
@@ -126,7 +126,8 @@ LoopAnswer answer_from_result(const LoopRole& role, LoopRequest& request, const 
   try {
     set_update(role, request, result, is_private, answer);
   } catch (const CallError& error) {
-    // In a private run, a loop that ended on this error would reveal that its data has made it diverge.
+    // In a private run, turn an invalid value into a failed update. If the loop ended on the error, the
+    // server would learn that its data made it diverge.
     if (error.status() != GOSSAMER_ERROR_VALUE || !is_private) throw;
     return {Fault{FaultKind::failed, error.what()}};
   }

@@ -23,7 +23,8 @@ LoopRequest make_loop_request(const Options& options, const Assignment& work) {
   request.lots = planned_lots(options, work);
   if (request.lots) {
     request.steps = request.lots->steps;
-    // Use a secret seed: dropout masks follow an example's place in the lot, which other examples shift.
+    // Under DP-SGD the loop gets a secret seed. An example's dropout mask depends on its place in the lot,
+    // which other examples shift, so known masks could reveal those examples.
     request.seed = request.lots->id;
   }
   return request;

@@ -113,7 +113,7 @@ class LoopRole {
   virtual RunTensors tensors() const = 0;
 };
 
-// These throw ConfigError and FileError for errors that are known before the run.
+// These make the three roles. They throw ConfigError and FileError for errors that are known before the run.
 std::unique_ptr<LoopRole> make_client_role(const Options& given, bool evaluates);
 std::unique_ptr<LoopRole> make_server_role(Options given, bool evaluates);
 std::unique_ptr<LoopRole> make_simulation_role(Options given, bool evaluates,

@@ -80,7 +80,8 @@ RunResult simulate_with_loop(RunSetup& setup, RequestQueue& queue, std::span<con
   queue.attach_run_folder(folder.path().string());
   LoopWork loop(setup.options, queue, examples);
   states = client_states_in(folder, setup.options);
-  // A private run's server cannot tell noise from training, but a simulation knows whether a client trained.
+  // Fail if no client has trained. A private run's server cannot tell that, since the noise changes the
+  // model.
   const auto if_trained = [&](RunResult result) {
     if (loop.has_nobody_trained() && result.summary.epsilon && result.summary.stopped_by != "signal")
       throw RunError("no client has trained, so the model has only noise");

@@ -16,7 +16,7 @@
 namespace gossamer {
 namespace {
 
-// Types and roles are converted by their numbers.
+// The C enums are cast to TensorType and TensorRole, so their numbers must agree.
 static_assert(GOSSAMER_BOOL + 1 == kTensorTypes && GOSSAMER_BF16 == static_cast<int>(TensorType::bf16) &&
               GOSSAMER_F16 == static_cast<int>(TensorType::f16) &&
               GOSSAMER_F64 == static_cast<int>(TensorType::f64) &&
@@ -108,7 +108,8 @@ std::vector<std::span<std::byte>> match_loop_tensors(RunTensors run, LoopTensors
   return bytes;
 }
 
-// Throws CallError for NaN or, with `advice`, an infinity. `first` is the values' offset in their tensor.
+// Throws CallError if a value is not finite. `advice` is appended to the message for an infinity. `first` is
+// the values' offset in their tensor.
 void require_finite(const TensorSpec& tensor, std::span<const float> values, std::size_t first,
                     const char* advice = "") {
   if (all_finite(std::as_bytes(values))) return;

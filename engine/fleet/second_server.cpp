@@ -1,5 +1,5 @@
-// A question travels as an update of client 0 and its answer as a model; a refusal is `rejected`, and
-// `ready` says that the work has begun. All carry the question's number in `round`.
+// Frame types between the two servers: a question is an `update` of client 0, its answer a `model`, and a
+// refusal `rejected`. `ready` says that the work has begun. All carry the question's number in `round`.
 #include "engine/fleet/second_server.h"
 
 #include <zmq.h>
@@ -30,7 +30,8 @@ constexpr std::chrono::milliseconds kSecondPoll{50};  // interval of polls for a
 constexpr std::chrono::seconds kSecondGrace{2};       // wait after a stop, so that the open round can finish
 constexpr int kSecondAttempts = 3;  // limited, since a question may crash the second server each time
 
-// Returns the second server's X25519 key as Z85. Sealed seeds and the connection share it; nonces differ.
+// Returns the second server's X25519 key as Z85 text, for the connection. Clients seal their seeds with the
+// same key, under different nonces.
 std::string curve_key_text(const secure_sum::PublicKey& key) {
   std::string text(kCurveKeyCharacters + 1, '\0');
   return zmq_z85_encode(text.data(), key.data(), key.size());

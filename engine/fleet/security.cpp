@@ -39,7 +39,7 @@ bool has_key_folder(const Options& options) {
 
 std::string public_key_of_server(const Options& options) {
   const std::string& given = options.text("security.server_key");
-  // A mistyped path must not pass for a key.
+  // Read a name that ends in .pub as a file even if it is missing, so that a typo does not pass for a key.
   return is_literal_key(given) && !given.ends_with(".pub") ? given : read_public_key(given);
 }
 

@@ -25,8 +25,8 @@ void set_pipeline_defaults(Options& options) {
   const bool is_alone =
       options.integer("data.clients") == 1 && options.integer("server.shards") == 1 && averages;
   options.set_default("topology.name", is_alone ? "ring" : "parameter_server");
-  // Keep the momentum, since a round is only an epoch here. set_default() would change the digest of stored
-  // runs that give this setting.
+  // Keep the momentum across rounds, which are only epochs here. Use set(), since set_default() would change
+  // the digest of stored runs that give this setting.
   if (averages && in_lockstep(options) && has_momentum(options) && !options.given("client.optimizer_state"))
     options.set("client.optimizer_state", "keep");
 }
@@ -71,7 +71,8 @@ void apply_split_defaults(Options& options) {
   options.set("server.journal", "false");
   options.set("model.send", "none");
   if (!is_private_run(options)) return;
-  // Override split.frozen: the config.ini of a run without privacy has false without the user asking for it.
+  // Privacy needs frozen device layers. Override even a given false, which the config.ini of a run without
+  // privacy has by default.
   options.set("split.frozen", "true");
   // Each epoch releases the noisy activations of each example once, as a step of DP-SGD with all examples
   // would.
@@ -79,7 +80,8 @@ void apply_split_defaults(Options& options) {
     if (options.real(key) == 0) options.set(key, "1");
     options.preset(key, "1", "private split learning");
   }
-  set_not_covered(options, "split", false);  // neighbouring data sets have equal sizes
+  // Omit the leak of the test split: the guarantee here is for data sets of equal size.
+  set_not_covered(options, "split", false);
   set_not_covered(options, "labels");
 }
 

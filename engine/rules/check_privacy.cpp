@@ -21,7 +21,8 @@ void check_synchronous_tree(const Options& options, const TreePlan& tree) {
                   " the rounds of a client below it are counted, which needs topology.tree.sync = bsp");
 }
 
-// Keeps protected test examples from deciding which model is the last.
+// If the test examples are held out of the protected data, refuses extra metrics on them, and early stopping
+// by them.
 void check_protected_test_examples(Options& options) {
   if (never_evaluates(options)) set_not_covered(options, "test_rows", false);
   if (!is_not_covered(options, "test_rows")) return;
@@ -53,7 +54,7 @@ void list_uncovered_leaks(Options& options) {
                       options.integer("sync.backup_workers") > 0 ||
                       compresses_with(options, UpdateMethod::automatic));
   set_not_covered(options, "repeats", options.integer("privacy.repeats") > 1);
-  // A user's loop always gives the initial model, which is mostly random, so it is not listed.
+  // List model.initial as a leak, except with a user's loop, whose initial model is usually random.
   set_not_covered(options, "initial",
                   !options.text("model.initial").empty() && !options.flag("server.tensors_only"));
   set_not_covered(options, "records");
@@ -68,7 +69,8 @@ bool checkpoints_hold_client_states(const Options& options) {
 }  // namespace
 
 void check_noiseless_client_states(Options& options, RunsIn place) {
-  // With placement = example all states come from noisy gradients; with placement = client, residuals do.
+  // In a private run, client states can lack noise only with placement = client or noisy sums. Under DP-SGD
+  // all states come from noisy gradients, and with placement = client the residuals do.
   const Placement placement = privacy_plan(options).placement;
   if (placement != Placement::client && !has_noisy_sums(placement)) return;
   const bool without_noise =

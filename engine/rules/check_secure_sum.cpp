@@ -86,7 +86,7 @@ void check_secure_sum_cohorts(Options& options, const SumSettings& settings, con
     }
     return std::nullopt;
   };
-  // The default cohort.fraction is meant for hundreds of clients.
+  // If the default cohort.fraction, meant for hundreds of clients, gives an unfit cohort, take all clients.
   if (options.integer("cohort.size") == 0 && options.integer("data.clients") <= secure_sum::kMostClients &&
       first_fault())
     options.set_default("cohort.fraction", "1");
@@ -95,7 +95,7 @@ void check_secure_sum_cohorts(Options& options, const SumSettings& settings, con
         setting_with_value(options, options.integer("cohort.size") > 0 ? "cohort.size" : "cohort.fraction") +
         ": with " + setting_with_value(options, kSumScheme) + " a cohort has " + fault->reason +
         "; change its size, privacy.lost, privacy.colluding or privacy.least_cohort");
-  // With fewer clients every round would be aborted.
+  // Require least_cohort clients by default, since with fewer every round's secure sum would be aborted.
   options.set_default("cohort.min_size", std::to_string(settings.least_cohort));
   const std::int64_t first = options.integer("server.start_clients");
   if (first > 0 && first < settings.least_cohort)

@@ -12,7 +12,7 @@ bool stand_in_for_sites(Options& options, RunsIn place) {
   if (!options.flag("data.own") || can_ask_clients(options) || options.flag("server.tensors_only") ||
       is_private_run(options) || is_pipelined(options) || is_split_learning(options))
     return false;
-  // These settings need each client's own evaluation, and are refused later.
+  // These settings need each client's own evaluation. With them keep server.evaluate, which is refused later.
   const bool is_per_client = options.changed("model.personal") || options.changed("data.client_test") ||
                              options.changed("server.evaluate_fraction");
   const bool asks_for_metrics = evaluates_at_clients(options);

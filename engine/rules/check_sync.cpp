@@ -53,7 +53,7 @@ void resolve_sync_mode(Options& options, const AlgorithmTraits& algorithm, const
   const auto policy = sync_policies().make(options);
   const std::string chosen = "sync.mode = " + mode;
   if (options.text("sync.local_steps") == "adaptive" && !options.given("client.lr")) {
-    // The schema's defaults suit linear models at low rates; a network would make only a few steps per round.
+    // Allow more local steps than the schema's defaults, which suit linear models at low learning rates.
     options.set_default("sync.phi", "5e-5");
     options.set_default("sync.budget_s", "30");
   }

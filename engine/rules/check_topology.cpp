@@ -45,7 +45,8 @@ void check_min_peers(Options& options, const AlgorithmTraits& algorithm, RunsIn 
             "expected at most " + setting_with_value(options, "data.clients"));
   refuse_if(place == RunsIn::simulation || place == RunsIn::mpi, options, key,
             "only the peers of gossamer client can be lost and join again; leave it out");
-  // The number of peers may change, and it decides which layers are sent as factors and who has momentum.
+  // Send no layer as factors, since that choice, and with it who keeps the momentum, depends on the changing
+  // number of peers.
   if (algorithm.exchanges_gradients)
     options.preset("algorithm.sync_sgd.factors", "never", setting_with_value(options, key));
   refuse_if(options.integer("cohort.min_size") > least, options, "cohort.min_size",

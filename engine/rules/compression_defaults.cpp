@@ -1,5 +1,5 @@
-// Fits a compressor's settings to the run. The schema's defaults are the papers' rules, which a stored run
-// has in its config.ini and keeps.
+// Fits a compressor's settings to the run. The schema's defaults follow the papers. A resumed run keeps the
+// values in its config.ini.
 #include <algorithm>
 #include <cmath>
 
@@ -26,7 +26,8 @@ bool is_unset(Options& options, const char* key) {
   return !options.given(key);
 }
 
-// Sets `rule` unless the setting has a value. Unlike a default, it enters the digest as if from config.ini.
+// If `applies`, sets `key` to `rule` unless it has a value. It counts as given, so the digest is the same
+// when the run is resumed from its config.ini.
 void set_rule_unless_chosen(Options& options, const char* key, const char* rule, bool applies) {
   if (is_unset(options, key) && applies) options.set(key, rule);
 }
@@ -36,7 +37,8 @@ double messages_per_sender(const Options& options, const Topology& topology) {
   const auto rounds = static_cast<double>(options.integer("run.rounds"));
   const std::int64_t clients = options.integer("data.clients");
   if (topology.kind() == TopologyKind::gossip && !in_lockstep(options)) {
-    // Each edge of the graph has its own reference model, and either end may start an exchange.
+    // Count the messages per edge of the graph, since each edge has its own reference model. Either end may
+    // start an exchange, hence the 2.
     const std::size_t degree = topology.gossip_plan(static_cast<int>(clients))->graph().largest_degree();
     return 2 * rounds * options.real("topology.gossip.probability") /
            std::max(1.0, static_cast<double>(degree));
@@ -69,7 +71,8 @@ bool set_dgc_density(Options& options, const Topology& topology, bool has_known_
   const char *const density = "compression.dgc.density", *const warmup = "compression.dgc.warmup_rounds";
   if (!compresses_with(options, UpdateMethod::dgc) && options.text("compression.down") != "dgc") return false;
   const bool has_gradients = compresses_gradients(options);
-  // Gradients tolerate less delay than updates, and the messages of gossip carry the mixing too.
+  // `turns` is how often each value should be sent during the run. Gradients tolerate less delay than
+  // updates, and gossip needs its messages for mixing too.
   const double turns = has_gradients ? 30 : topology.kind() == TopologyKind::gossip ? 10 : 5;
   const double messages = std::max(
       1.0, has_gradients ? steps_of_run(options, examples_a_client) : messages_per_sender(options, topology));
@@ -132,10 +135,11 @@ void set_consensus_step(Options& options) {
   if (!sends_differences(options)) return;
   const bool has_no_step = is_unset(options, key);
   set_rule_unless_chosen(options, "topology.gossip.trains_from", "shared", has_no_step);
-  // The share that threshold and bounded_error carry depends on the magnitude of the model's values.
+  // Keep the default step for threshold and bounded_error, whose share depends on the size of the model's
+  // values.
   const std::string& method = options.text("compression.down");
   if (!has_consensus_step(options) || method == "threshold" || method == "bounded_error") return;
-  // Most values of a sparsifier wait for many rounds, in which their steps add up.
+  // Sparsifiers get a smaller step: most of their values wait for many rounds, in which the steps add up.
   const double margin = method == "dgc" || method == "top_k" ? 0.85 : 1.12;
   const double most = margin * try_compressor(options, down_compressors(), kAfterWarmUp).energy;
   double chosen = 0.02;

@@ -35,7 +35,8 @@ std::vector<std::string> with_similar_added_modes(std::vector<std::string> modes
 
 // Returns "NAME = VALUE" of the setting that makes clients keep a state from round to round.
 std::string setting_causing_client_state(const Options& options);
-// Returns whether client states need every update to count, in its own round. Momentum does not need that.
+// Returns whether the clients' states stay correct only if each update is aggregated in its own round. False
+// for mere momentum.
 bool states_need_every_update(const Options& options);
 
 // Resolves the settings of data-parallel peers, except their addresses. Call it instead of resolve().

@@ -10,7 +10,8 @@
 namespace gossamer {
 namespace {
 
-// Returns whether the algorithm rules out the accepted values, so that advising them would lead in a circle.
+// Returns whether the algorithm rules out all accepted values of `key`, so that advice to use one would only
+// lead to another refusal.
 bool is_fixed_by_algorithm(const Options& options, const std::string& key,
                            const std::vector<std::string>& accepted) {
   const AlgorithmRules& algorithm = rules_of_algorithm(options);
@@ -59,7 +60,7 @@ void check_requirements(const Options& options, const Feature& feature) {
   }
 }
 
-// Returns whether a value turns nothing on, and so is true of any run.
+// Returns whether a setting's value is a neutral one that turns no feature on.
 bool is_off_value(const std::string& value) {
   constexpr auto kNeutral = std::to_array<std::string_view>({"", "0", "1", "-1", "false", "none", "auto"});
   return std::ranges::count(kNeutral, value) > 0;

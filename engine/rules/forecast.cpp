@@ -50,7 +50,8 @@ CompressionTrial effect_of_compression(const Options& options, const PrivacyPlan
   if (!traits.linear && !traits.unbiased) return {};
   CompressionTrial trial = try_compressor(options, up_compressors(), options.integer("run.rounds"));
   if (traits.unbiased) {
-    // A sparse trial's gain is 1 only on average, and its squared norm is off by the same factor.
+    // An unbiased compressor has gain 1. One trial of a sparse one misses that by chance, and its squared
+    // norm is off by the same factor, so correct both.
     trial.norm /= std::sqrt(trial.gain);
     trial.gain = 1;
   }
@@ -79,7 +80,8 @@ double signal_per_step(const Options& options, const PrivacyPlan& plan, double w
   return std::sqrt(weights) / std::max(1.0, options.real("privacy.selective.fraction") * weights);
 }
 
-// Returns how far one clip norm moves a classifier, if the settings tell. A regression has no known scale.
+// Returns how far a step of one clip norm moves a classifier's weights, or nothing if the settings do not
+// tell. Regressions get nothing, since the scale of their weights is unknown.
 std::optional<double> known_step_length(const Options& options, const PrivacyPlan& plan,
                                         std::size_t weights) {
   const auto is = [&](const char* key, auto... values) { return ((options.raw(key) == values) || ...); };

@@ -15,7 +15,8 @@ namespace gossamer {
 struct NoiseForecast {
   double noise = 0;
   double first_weights = 0;  // assumes random weights; 0 if the step length is unknown
-  double rate_factor = 1;  // if DP-SGD's steps are too short: the factor by which their noise lets them grow
+  // If DP-SGD's steps are too short, the factor by which they could grow at this noise; else 1.
+  double rate_factor = 1;
 };
 
 // Returns the product of learning rate and clip norm that suits the noise of a resolved run with DP-SGD.

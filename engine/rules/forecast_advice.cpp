@@ -57,7 +57,8 @@ std::vector<ForecastAdvice> candidate_setting_changes(const Options& options, co
   add_gaussian({}, epsilon);
   if (plan.placement == Placement::client)
     add_gaussian({{"privacy.placement", "central"}}, "trusts the server");
-  // DP-SGD's trainer refuses batch norm and balanced class weights, but only after resolve().
+  // Do not advise DP-SGD with batch norm or balanced class weights. resolve() would accept that advice, but
+  // the trainer refuses it.
   const bool mixes_examples =
       has_running_statistics(layout) || options.text("client.class_weights") == "balanced";
   if (plan.placement != Placement::example && !mixes_examples) {
@@ -74,14 +75,15 @@ std::vector<ForecastAdvice> candidate_setting_changes(const Options& options, co
   const char* const key = has_multiplier ? "privacy.noise_multiplier" : "privacy.target_epsilon";
   for (const double factor : {2, 4, 10}) {
     const auto value = static_cast<float>(options.real(key) * (has_multiplier ? 1 / factor : factor));
-    // Beyond these bounds, the privacy guarantee would mean little.
+    // Advise no multiplier below 0.5 and no epsilon above 16, where the guarantee would mean little.
     if (has_multiplier ? value >= 0.5 : value <= 16)
       changes.push_back({{{key, shortest_float(value)}}, "protects less"});
   }
   return changes;
 }
 
-// Adds the best step length to the advice, if it needs another. No rule or accountant depends on that length.
+// Adds a privacy.clip_norm or client.lr to the advice if that clearly lowers its noise ratio. No rule or
+// accountant depends on these two, so the options need not be resolved again.
 void tune_step_length(ForecastAdvice& advice, const Options& options, std::size_t weights) {
   const ForecastAdvice alone = advice;
   const auto consider = [&](const char* key, const char* value) {
@@ -135,7 +137,8 @@ std::string ratio_text(double ratio) {
   return shortest(std::ceil(ratio * 10) / 10);
 }
 
-// Returns whether the lot size is unknown, since its default says nothing about a given sampling rate.
+// Returns whether a sampling rate is given without a lot size. The default lot size is then no estimate of
+// the real one.
 bool is_lot_size_unknown(const Options& given) {
   return given.real("privacy.sampling_rate") > 0 && given.real("privacy.lot_size") == 0 &&
          given.integer("client.batch_size") > 0;

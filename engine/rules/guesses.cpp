@@ -29,7 +29,8 @@ Options with_algorithm_preset(Options options) {
   return options;
 }
 
-// Returns whether the setting is given, or another one that answers the same question.
+// Returns whether the setting is given, or its alternative, such as client.local_steps for
+// client.local_epochs.
 bool is_given_or_implied(const Options& options, const std::string& key) {
   constexpr std::array kAlternatives{std::pair{"client.local_epochs", "client.local_steps"},
                                      std::pair{"cohort.fraction", "cohort.size"}};
@@ -45,7 +46,8 @@ bool is_chosen_by_algorithm(Options options, const Guess& guess) {
   if (guess.key == "client.lr" && rules_of_algorithm(options).traits.adds_up) return true;
   options.set_default(guess.key, guess.value);
   options = with_algorithm_preset(std::move(options));
-  // A server's clients would forget their momentum after each step.
+  // Skip these guesses if a server's clients make one step per round, since they reset their momentum each
+  // round.
   if ((guess.key == "client.momentum" || guess.key == "client.optimizer") && is_update_one_step(options) &&
       !options.given("client.optimizer_state") && !are_peers(options))
     return true;
@@ -62,7 +64,7 @@ std::string lr_adjusted_to_momentum(const Options& options, const std::vector<Gu
   if (momentum == planned) return options.raw("client.lr");
   std::ostringstream rate;
   rate.precision(3);
-  constexpr double kMostFactor = 5;  // momentum also smooths the steps
+  constexpr double kMostFactor = 5;  // caps the rise, since momentum also smooths the steps
   rate << options.real("client.lr") * std::min(kMostFactor, (1 - momentum) / (1 - planned));
   return rate.str();
 }
@@ -74,7 +76,8 @@ void apply_guesses(Options& options, const std::vector<Guess>& guesses,
     for (const Guess& guess : guesses) {
       if (guess.condition != condition || (!only.empty() && guess.key != only)) continue;
       if (withdrawn.contains(guess.key) || is_given_or_implied(options, guess.key)) continue;
-      taken.push_back(guess.key);  // before the algorithm may refuse it
+      // Record the guess first, so that it is withdrawn if is_chosen_by_algorithm() throws for it.
+      taken.push_back(guess.key);
       if (is_chosen_by_algorithm(options, guess)) {
         taken.pop_back();
       } else {

@@ -148,7 +148,8 @@ std::optional<std::string> excessive_loss(const Options& options, const Measures
 
 std::string percent_text(double share) { return shortest(std::round(share * 1000) / 10) + '%'; }
 
-// Warns if resetting optimizers each round, which suits rare turns of many steps, loses this run's momentum.
+// Warns if the run loses its momentum because optimizers are reset each round. That default suits only
+// clients that train rarely and for many steps.
 void warn_of_optimizer_resets(const Options& options) {
   if (options.given("client.optimizer_state") || !has_momentum(options) || keeps_momentum(options)) return;
   if (is_added(options, "algorithm.name")) return;

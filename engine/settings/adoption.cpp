@@ -37,7 +37,8 @@ bool is_left_to_server(const Options& given, const OptionSpec& spec, const std::
        "quantization.warmup_rounds"});
   if (!given.given(spec.key) || spec.key == kModuleChecksumKey || spec.key == "distillation.teacher_checksum")
     return true;
-  if (spec.key == "server.evaluate" && has_pooled_data(given)) return true;  // the server may evaluate
+  // A site that has all the data lets the server decide who evaluates.
+  if (spec.key == "server.evaluate" && has_pooled_data(given)) return true;
   if (spec.key == "split.cut" || spec.key == "split.objective")
     return given.raw("split.cut") == "auto" && !theirs.empty();
   return given.raw(spec.key) == spec.default_value &&

@@ -62,7 +62,8 @@ void check_numbers_of_clients(const Options& options, const TreePlan* tree) {
 }
 
 void check_optimizers(const Options& options) {
-  // Making the optimizer validates its settings, also in a server, which would wait for failed clients.
+  // Make the optimizer only to validate its settings. A server does so too, or it would wait for clients that
+  // have failed on them.
   static_cast<void>(client_optimizers().make(options, 1));
   const std::string prefix = "server." + options.text("server.optimizer");
   const std::string beta1 = prefix + ".beta1", correction = prefix + ".bias_correction";
@@ -93,13 +94,13 @@ void keep_peer_optimizer_state(Options& options) {
   const char* const key = "client.optimizer_state";
   if (!is_update_one_step(options) || !has_momentum(options) || keeps_momentum(options)) return;
   keep_stored_value(options, key);
-  // Two momenta on top of each other diverge.
+  // Keep no state beside momentum correction, since two momenta on top of each other diverge.
   if (options.text("client.optimizer") == "sgd" && asks_for_momentum_correction(options)) return;
   const bool may_keep = kind_of_topology(options.text("topology.name")) != TopologyKind::server &&
                         !is_momentum_secret(options) && !options.flag("server.tensors_only") &&
                         !is_added(options, "algorithm.name") && !is_pipelined(options) &&
                         options.text("sync.late") != "finish";
-  // set_default() would change the digest of stored runs that give this setting.
+  // Use set(), since set_default() would change the digest of stored runs that give this setting.
   if (may_keep && !options.given(key)) options.set(key, "keep");
 }
 
@@ -115,7 +116,8 @@ void shrink_cohort_for_backups(Options& options) {
 
 // Checks the user's own settings. Call it before presets, which count as given.
 void check_given_settings(const Options& options, RunsIn place) {
-  // The config.ini of an algorithm that trains all clients may have both cohort.size and cohort.fraction.
+  // Accept both cohort.size and cohort.fraction if both mean all clients, as a stored config.ini may have
+  // them.
   const std::int64_t others = options.integer("data.clients") - options.integer("cohort.size");
   const bool both_are_all = options.real("cohort.fraction") == 1 &&
                             (others == 0 || others == options.integer("sync.backup_workers"));
@@ -167,7 +169,7 @@ void check_all_settings(Options& options, const AlgorithmTraits& traits, RunsIn 
   options.check_methods();
   check_added_loop(options);
   if (is_pipelined(options))
-    check_feature(options, "pipeline");  // before advice that pipelines cannot follow
+    check_feature(options, "pipeline");  // first, since later advice may not fit pipelines
   check_training(options, rules_of_algorithm(options).traits);
   check_optimizers(options);
   if (!has_parameter_server(options) && !in_lockstep(options)) {
@@ -199,7 +201,8 @@ void check_all_settings(Options& options, const AlgorithmTraits& traits, RunsIn 
   settle_learning_rate(options);  // needs run.rounds, which the sync mode has settled
   check_compression(options, *topology, /*has_known_length=*/true, examples_a_client);
   check_shards(options);
-  // A site does not know yet whether it has a user's loop; the CLI checks again once it has the data.
+  // Accept a loop's metric names over ZeroMQ, since a site does not know yet whether it has a user's loop.
+  // The CLI checks again once it has the data.
   check_metric_settings(options, has_own_loop(options) || (place == RunsIn::zmq && !is_pipelined(options)));
   check_evaluation(options);
   if (!has_scale) check_scaling(options);

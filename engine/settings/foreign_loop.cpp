@@ -31,7 +31,7 @@ void check_foreign_loop(const Options& options, ForeignLoop loop) {
   const bool simulates = loop.side == ForeignLoop::Side::simulation;
   check_feature(options, "foreign_loop");
   if (has_example_noise(options)) check_feature(options, "foreign_loop_with_dp_sgd");
-  if (!simulates) check_feature(options, "foreign_loop_in_fleet");  // a simulation's peers do use the loop
+  if (!simulates) check_feature(options, "foreign_loop_in_fleet");  // refuses peers outside a simulation
   if (kind_of_topology(options.text("topology.name")) != TopologyKind::server)
     check_feature(options, "foreign_loop_among_peers");
   const std::string side = at_server ? "foreign_loop_server" : "foreign_loop_client";
@@ -60,7 +60,7 @@ void resolve_for_loop(Options& options, RunsIn place, bool evaluates) {
           "privacy.sampling_rate = 0.04 and privacy.lot_size = 200, their product");
   }
   resolve(options, place);
-  check_foreign_loop(options, loop);  // presets count too
+  check_foreign_loop(options, loop);  // again, for the values that presets have set
   list_loop_privacy_assumptions(options);
 }
 

@@ -64,7 +64,8 @@ ZmqLimits zmq_limits(const Options& options, std::uint64_t max_payload) {
   limits.heartbeat_timeout = timeout;
   limits.heartbeat_interval = std::min<milliseconds>(timeout / 4, std::chrono::seconds(1));
   limits.crawl_timeout = std::chrono::ceil<milliseconds>(patience(options, "server.crawl_timeout_s"));
-  // A killed process looks like a broken connection, so it counts as lost only after this time.
+  // How long a broken connection may take to resume. A killed process looks the same, and counts as lost only
+  // then.
   limits.resume_timeout = std::min<milliseconds>(timeout / 4, std::chrono::seconds(10));
   // Elastic peers wait less, since all stall for a missing peer, which can join again anyway.
   if (membership::min_peers(options) > 0)
@@ -72,7 +73,8 @@ ZmqLimits zmq_limits(const Options& options, std::uint64_t max_payload) {
   return limits;
 }
 
-// Adds the processes whose loss ends the run. A server's clients can re-register, so SiteWait handles them.
+// Also sets `needed`, the processes whose loss ends the run. A server's clients are not among them, since
+// they can register again (SiteWait).
 ZmqLimits zmq_limits(const RunSetup& setup) {
   const Options& options = setup.options;
   ZmqLimits limits = zmq_limits(options, max_payload_bytes(setup));

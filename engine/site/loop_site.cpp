@@ -30,7 +30,7 @@ Options resolve_joining_options(Options options, const RunDescription& run, bool
         "privacy.placement = example: this server's guarantee is for Gossamer's own training loop; other "
         "loops need gossamer.serve(), gossamer_serve() or server.tensors_only = true");
   resolve(options, RunsIn::zmq);
-  check_joining_options(options, evaluates);  // presets count too
+  check_joining_options(options, evaluates);  // again, for the values that presets have set
   check_site_matches_server(options, ParameterLayout(run.tensors), run);
   list_loop_privacy_assumptions(options);
   return options;

@@ -82,7 +82,8 @@ class SiteNoticeListener final : public ForwardingTransport {
   }
 
   void handle_site_frame(const Message& message) {
-    // One notice may precede each other frame, which has its own rate limit. Limit any further notices.
+    // A site may send one notice before each other frame, and those frames are rate-limited elsewhere. Apply
+    // the rate limit here only to further notices in a row.
     if (!unpaired_.insert(message.from).second) enforce_rate_limit(message);
     const Frame& frame = message.frame;
     const ClientId client = frame.header.client;
@@ -117,7 +118,7 @@ class SiteNoticeListener final : public ForwardingTransport {
   void save_run_id() {
     if (models_) return;
     models_.emplace(folder_ / kSentModelsFile, AppendFile::Start::at_end);
-    // An earlier process may have been killed within a line.
+    // Begin on a new line, since an earlier process may have been killed in the middle of one.
     const bool is_new = std::filesystem::file_size(folder_ / kSentModelsFile) == 0;
     models_->append((is_new ? "" : "\n") + RecordLine{{"run", run_id_}}.dump() + '\n');
     models_->sync();

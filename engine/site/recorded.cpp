@@ -79,7 +79,7 @@ class Site::Recorded final : public ForwardingTransport {
     const FrameHeader& header = frame.header;
     if (header.type == FrameType::model) {
       const std::int64_t task = header.notes.get_or_default<WorkTerms>().task;
-      // A site reads ahead while it works, so the last request need not be the one that it answers.
+      // Keep several requests: a site receives while it works, so an answer may belong to an earlier one.
       requests_.push_front({header.round, task, sha256_of(frame.payload),
                             task == WorkTerms::kQuestion ? first_string_in(frame.payload) : ""});
       if (requests_.size() > kKeptRequests) requests_.pop_back();
@@ -104,7 +104,7 @@ class Site::Recorded final : public ForwardingTransport {
   Result<std::monostate> send_frame(Rank to, const Frame& frame) override {
     const FrameHeader& header = frame.header;
     const std::string kind = frame_kind_name(header);
-    // An empty question only tests the link, and so does its answer.
+    // Do not record an empty answer, which only replies to a test of the link.
     if (kind == "answer" && frame.payload.size() == 0) return forward(to, frame);
     const HeaderBytes head = encode_header(header);
     const std::pair sent{header.round, sha256_of(concatenated({{nullptr, head}, frame.payload}))};
@@ -123,11 +123,12 @@ class Site::Recorded final : public ForwardingTransport {
       if (kind == "update" && site_.trained_.first == header.round) line["model"] = site_.trained_.second;
       if (kind == "update") require_privacy_budget();
       if (kind == "update") last_update_ = sent;
-      // A private run sends no answers but its updates. An infinite epsilon becomes null.
+      // Record the epsilon spent with each update. Other answers get it only in a run without noise, since a
+      // private run sends none. An infinite epsilon becomes null.
       if (kind == "update" || (kind != "sum step" && site_.noise_.is_null()))
         line["epsilon"] = site_.spent_.epsilon(site_.delta_, site_.noise_, 1);
     }
-    // A hello is repeated each second while the server is away.
+    // Record a repeated hello only once, since it is resent each second while the server is away.
     if (kind != "hello" || header != last_header_) append(header, line);
     last_header_ = header;
     send_record_end();
@@ -149,7 +150,8 @@ class Site::Recorded final : public ForwardingTransport {
     static_cast<void>(forward(0, make_frame(header, SharedBytes::of(std::move(payload)))));
   }
 
-  // Leaves the run if one more update would exceed the policy's epsilon. A server may exceed its plan.
+  // Leaves the run if one more update would exceed the policy's epsilon, since a server may ask for more
+  // updates than it has announced.
   void require_privacy_budget() {
     if (!site_.policy_.epsilon ||
         site_.spent_.epsilon(site_.delta_, site_.noise_, 1) <= *site_.policy_.epsilon)

@@ -167,13 +167,14 @@ void Site::admit(Options& options, const RunDescription& run, const SiteData& da
 void Site::choose_state_folder(Options& options, const RunDescription& run) {
   const std::filesystem::path top = options.text("client.state_dir");
   if (top.empty() || (!record_ && !stays())) return;
-  // An aggregator does not know the run's id.
+  // Name the folder by the run's id. Below an aggregator, which does not know the id, use the settings'
+  // digest.
   const std::filesystem::path by_settings = top / std::to_string(run.digest);
   options.set("client.state_dir", (id_.empty() ? by_settings : top / id_).string());
   if (record_ || id_.empty()) return;
   send_notice(kKeepRunId, "");
   std::error_code ignored;
-  std::filesystem::rename(by_settings, top / id_, ignored);  // moves a folder with version 0.2.0's name
+  std::filesystem::rename(by_settings, top / id_, ignored);  // adopts the states that version 0.2.0 stored
 }
 
 void Site::record_joining(const Options& options, const RunDescription& run, const UsedColumns& columns) {
@@ -193,7 +194,7 @@ void Site::record_joining(const Options& options, const RunDescription& run, con
                    {"privacy", accepted_guarantee(options)},
                    {"noise", noise_},
                    {"delta", delta_},
-                   {"salt", random_id()}});  // so that a hash tells this server nothing of earlier runs
+                   {"salt", random_id()}});  // keeps line hashes from revealing earlier runs to this server
 }
 
 void Site::report_doubts(const std::vector<TableDoubt>& doubts, bool tells_server) {

@@ -112,7 +112,7 @@ void check_site_privacy(const Options& given, const Options& adopted) {
   needs_consent("privacy.delta", adopted.real("privacy.delta") > given.real("privacy.delta"), weakens);
   needs_consent("split.cut", is_split_learning(adopted), "labels would leave this site without noise");
   if (is_split_learning(adopted)) return;  // its privacy analysis needs data.split = position
-  // Text data has no other split than position.
+  // A split by position needs the site's consent, except for Shakespeare, which has no other split.
   needs_consent("data.split",
                 adopted.text("data.split") == "position" && adopted.text("data.dataset") != "shakespeare",
                 weakens);

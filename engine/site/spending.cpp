@@ -12,7 +12,7 @@ namespace gossamer {
 RecordLine site_noise_record(const Options& options) {
   const PrivacyPlan plan = privacy_plan(options);
   const bool is_added_here = plan.placement == Placement::example || plan.placement == Placement::client;
-  // With data.split = position, adding one example moves others between the training and test sets.
+  // data.split = position voids the guarantee: one added example moves others between training and test set.
   const bool moves_examples =
       plan.placement == Placement::example && options.text("data.split") == "position";
   if (!is_added_here || moves_examples || plan.noise_multiplier == 0 || plan.insecure_seed ||

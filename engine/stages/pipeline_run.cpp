@@ -108,7 +108,7 @@ class PipelineLeader {
     };
     setup_.save_model = [&](const Parameters&, const std::filesystem::path& path, SpentEpsilons) {
       sha256.clear();
-      if (model.can_save())  // if not, the summary still reports the failure
+      if (model.can_save())  // else write no model, but still the summary
         sha256 = host_.save([&](const StageGroup::WeightSink& sink) { group_.gather_weights(sink); }, path);
     };
     driving_.services.remote_sha256 = [&] { return sha256; };
@@ -193,7 +193,7 @@ std::optional<RunResult> train_pipelines(RunSetup& setup, PipelineHost& host, Tr
   StageRouter::Parts parts{plan.followers(), transport.self() == 0, network.get()};
   std::erase_if(parts.nodes, [&](Node node) { return rank_of_node(plan, node) != transport.self(); });
   if (parts.has_leader) return lead_pipelines(setup, host, RunFolder::create(setup.options), parts);
-  // mpirun passes a signal on to every rank, and rank 0 ends the run for all.
+  // Followers ignore stop requests: mpirun signals every rank, and rank 0 ends the run for all.
   StageRouter(setup.options, host, parts).follow([] { return false; });
   return std::nullopt;
 }

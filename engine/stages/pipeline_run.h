@@ -20,11 +20,11 @@ class PipelineHost : public StageHost {
  public:
   // Measures CutCosts::block_seconds on this machine. The result is empty if the host cannot measure.
   virtual std::vector<double> measure(std::int64_t /*examples*/) { return {}; }
-  // `predict` returns the logits of at most kLargestMicroBatch examples.
   using Predict = std::function<FloatBuffer(const StageInput&)>;
+  // Evaluates the model through `predict`, which returns the logits of at most kLargestMicroBatch examples.
   virtual Evaluation evaluate(const Predict& predict) = 0;
-  // save() is like RunSetup::save_model for the weights that `gather` yields, and returns their SHA-256.
   using GatherWeights = std::function<void(const StageGroup::WeightSink&)>;
+  // Saves the weights that `gather` yields, like RunSetup::save_model, and returns their SHA-256.
   virtual std::string save(const GatherWeights& gather, const std::filesystem::path& path) = 0;
   // Draws the timeline at the end of a run that has trained at least one round.
   virtual void draw(const Timeline& /*timeline*/, const RunFolder& /*folder*/) {}

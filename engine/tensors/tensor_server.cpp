@@ -80,7 +80,7 @@ std::shared_ptr<const Parameters> with_extra_tensors(const Parameters& model,
 std::vector<std::pair<TensorRole, std::size_t>> roles_and_sizes(const ParameterLayout& layout) {
   std::vector<std::pair<TensorRole, std::size_t>> all;
   for (const TensorSpec& tensor : layout.tensors()) all.emplace_back(tensor.role, tensor.size);
-  std::ranges::sort(all);  // ignores the order, which a file takes from its model.initial
+  std::ranges::sort(all);  // a saved file has the order of its model.initial
   return all;
 }
 
@@ -107,7 +107,8 @@ void set_up_tensor_server(RunSetup& setup, RunsIn place) {
   reconcile_frozen_checksum(options, form);
   announce_privacy(options, *setup.initial->layout);
   announce_forecast({given, options, *setup.initial->layout, settle});
-  // List client states after announce_privacy(): the warning waits until the loop returns its first state.
+  // List the leak of client states only after announce_privacy(), so that it is not warned of now. The
+  // warning comes when the loop returns its first state.
   if (place == RunsIn::simulation && privacy_plan(options).is_private() &&
       CheckpointSchedule(options).enabled())
     set_not_covered(options, "states");
@@ -124,7 +125,8 @@ void record_or_check_layout(const Options& options, const RunFolder& folder, con
   const std::string checksum = std::to_string(layout.fingerprint()) + '\n';
   if (options.flag("run.resume") &&
       (latest_checkpoint(folder.checkpoint_dir()).value_or(0) > 0 || fs::exists(folder.journal()))) {
-    // Older folders have no note, and may have other names for the same tensors.
+    // A folder of an older version has no checksum and may name tensors differently, so compare roles and
+    // sizes.
     const bool differs =
         fs::exists(note)
             ? read_text(note) != checksum

@@ -136,7 +136,7 @@ def time_trainers_on_rank(args: argparse.Namespace) -> None:
             return steps < args.steps
         return steps < 2 * args.steps and min(subject.losses) > subjects[SUBJECTS[part][0]].losses[-1]
 
-    # Shift the steps so that no all-reduce is in flight between two blocks, where its time would not count.
+    # Make OVERLAP untimed steps first, so that no all-reduce is in flight during the untimed pause between blocks.
     for subject in subjects.values() if part == "diloco" else ():
         for _ in range(OVERLAP):
             subject.step(text)
@@ -242,7 +242,7 @@ def print_one_turn(args: argparse.Namespace) -> list[tuple[str, float, float]]:
     print(f"{part}, to a loss of {goal:.3f}:")
     for name, (seconds, losses) in results.items():
         steps, times[name] = steps_and_time_to_goal(seconds, losses, goal + 1e-4)
-        # With local steps only a few steps wait, which the median would miss.
+        # Use the mean for DiLoCo, since only a few of its steps wait for an all-reduce and the median would miss them.
         step[name] = (statistics.mean if part == "diloco" else statistics.median)(seconds[BLOCK:])
         print(f"  {name:22} {1000 * step[name]:6.1f} ms per step {steps:5.0f} steps {times[name]:6.1f} s   losses",
               *(f"{loss:.3f}" for loss in losses))

@@ -64,7 +64,8 @@ def write_pictures(photos: list[Path], count: int, classes: int = 1000) -> str:
 
 def write_tokens(count: int) -> str:
     os.mkdir(name := f"{count}_tokens")
-    text = np.arange(5000, dtype=np.uint16) % 256  # the logits of a large vocabulary would hide the data's memory
+    # Use few token ids, since the logits of a large vocabulary would dwarf the data's memory.
+    text = np.arange(5000, dtype=np.uint16) % 256
     np.lib.format.open_memmap(f"{name}/train.npy", "w+", np.uint16, (count,))[:len(text)] = text
     np.save(f"{name}/val.npy", text)
     return name

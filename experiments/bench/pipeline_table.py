@@ -25,7 +25,8 @@ ALLOCATOR = {"MALLOC_MMAP_THRESHOLD_": str(1 << 30), "MALLOC_TRIM_THRESHOLD_": s
 
 
 def hidden_widths(width: int) -> list[int]:
-    """Returns the layers' widths. The last is wider, since the first layer needs no gradient of its input."""
+    """Returns the layers' widths. The last is wider to balance the two stages, since the first layer computes no
+    gradient of its input."""
     return [width] * 6 + [width * 3 // 2]
 
 

@@ -152,5 +152,6 @@ def legacy_client() -> None:
 
 if __name__ == "__main__":
     require_loopback_only()
-    # Ray pickles the apps for each message. Functions of an imported module go by name, and keep their caches.
+    # Call the function through the imported module. Ray pickles the apps for each message, and only an imported
+    # module's functions are pickled by name and so keep their caches.
     getattr(__import__("python_flower"), sys.argv[1])()

@@ -13,7 +13,8 @@ from nvflare.recipe import SimEnv
 from python_task import TurnTimer, case, large_model, require_loopback_only, shift
 
 ENDLESS = 1_000_000
-POLL_S = 0.01  # no setting shortens a simulated client's 0.5 s without a task, or the 0.2 s of the server's monitor
+# The polling period. No setting shortens a simulated client's 0.5 s wait without a task, or the server monitor's 0.2 s.
+POLL_S = 0.01
 
 
 class Client(Executor):
@@ -50,4 +51,4 @@ def main() -> None:
 
 if __name__ == "__main__":
     require_loopback_only()
-    __import__("python_nvflare").main()  # a job names its classes by their module
+    __import__("python_nvflare").main()  # imported, since a job refers to its classes by module name

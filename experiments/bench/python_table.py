@@ -34,7 +34,7 @@ class LaunchPlan(NamedTuple):
 
 
 def plans_for_rounds(case: Case) -> list[LaunchPlan]:
-    # Flower's rounds of the small model take much longer than the others.
+    # Give Flower a tenth of the rounds, since with the small model they take much longer than other systems'.
     few = case._replace(rounds=max(1, case.rounds // 10))
     plans = [LaunchPlan("bare loop", case, ["subjects bare 0", "subjects bare 1"], 2),
              LaunchPlan("Gossamer", case, ["subjects simulate"]),
@@ -194,7 +194,7 @@ class TimedProcesses:
 
     def time_one_turn(self) -> None:
         self._signal(signal.SIGCONT)
-        time.sleep(0.5)  # the last subject's threads fall asleep, and this one's overdue timers run
+        time.sleep(0.5)  # let the previous subject go idle, and this one run its overdue timers
         before = self._processor_s()
         for timer in self._timers:
             timer.send(b"g")

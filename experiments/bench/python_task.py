@@ -1,4 +1,4 @@
-"""The work that every subject of python_table.py does, and its side of the turns."""
+"""The task that each system in python_table.py runs, and the timer through which it waits for its turn."""
 
 import functools
 import gzip

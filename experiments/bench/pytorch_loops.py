@@ -85,7 +85,7 @@ def operations_per_sample(row: Row) -> float:
     """Returns the floating-point operations per sample of the products and convolutions in a plain step."""
     x, y = (tensor[:2] for tensor in row.data())
     counter = FlopCounterMode(display=False)
-    # The counter knows neither oneDNN's LSTM nor the CPU's fused attention.
+    # Turn off oneDNN's LSTM and the CPU's fused attention, whose operations the counter would miss.
     with torch.backends.mkldnn.flags(enabled=False), sdpa_kernel(SDPBackend.MATH), counter:
         flat_cross_entropy(row.module()(x), y).backward()
     return counter.get_total_flops() / len(x)

@@ -89,7 +89,7 @@ def measure_training(gossamer: str) -> list[Value]:
     with tempfile.TemporaryDirectory() as folder:
         path = os.path.join(folder, "mobile_net.pt")
         try:
-            # The peak memory of a child includes its parent's, so torch stays out of this process.
+            # Import torch only in a helper process, since the peak memory measured for a child includes its parent's.
             with ProcessPoolExecutor(1) as pool:
                 pool.submit(write_mobile_net, path).result()
         except Skipped as reason:

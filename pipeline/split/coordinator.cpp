@@ -87,7 +87,7 @@ class SplitCoordinator final : public WrappingCoordinator {
   const ModelPartMap map_;
   const std::unique_ptr<Compressor> from_device_, to_whole_;
   const bool is_private_;
-  std::uint64_t bytes_up_ = 0, bytes_down_ = 0;  // across the cut, since the last commit
+  std::uint64_t bytes_up_ = 0, bytes_down_ = 0;  // bytes across the cut since the last committed round
 };
 
 }  // namespace

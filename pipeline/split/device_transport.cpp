@@ -19,7 +19,7 @@ class EdgeTransport final : public ForwardingTransport {
     for (;;) {
       Result<Message> received = ForwardingTransport::receive(deadline);
       if (!received || !is_from_device(received.value())) return received;
-      // A failure is reported by the next receive().
+      // Ignore a failed send, which the next receive() reports.
       static_cast<void>(forward(received.value().from, edge_->answer(received.value().frame)));
       if (Clock::now() >= deadline) return Fault{FaultKind::timeout, "nothing but activations"};
     }
@@ -42,7 +42,8 @@ class EdgeTransport final : public ForwardingTransport {
 };
 
 bool ends_wait_for_answer(const Result<Message>& received, const FrameHeader& question) {
-  // A frame that was dropped may have been the answer, but then the connection is ended too.
+  // Of all faults only a disconnection ends the wait. If the answer itself is dropped, the connection is
+  // closed too.
   if (!received) return received.fault().kind == FaultKind::disconnected;
   const FrameHeader& header = received.value().frame.header;
   return header.type == FrameType::finish || header.type == FrameType::refuse ||
@@ -62,7 +63,7 @@ DeviceTransport::DeviceTransport(Transport& transport, std::chrono::seconds pati
     : ForwardingTransport(transport), patience_(patience), stop_requested_(std::move(stop_requested)) {}
 
 std::optional<Frame> DeviceTransport::ask(const Frame& question) {
-  // Kept messages came after the model, during an earlier wait, and may already end this one.
+  // Send no question if a message that was kept during an earlier ask() has already ended the work.
   if (std::ranges::any_of(kept_,
                           [&](const auto& kept) { return ends_wait_for_answer(kept, question.header); }) ||
       !forward(0, question))

@@ -45,7 +45,8 @@ double device_time_share(const SplitPlan& plan, ModelOutline model) {
   const std::size_t blocks = model.blocks.size();
   if (plan.exit) {
     BlockOutline exit = outline_of(*plan.exit, "the exit").blocks.front();
-    if (plan.edge_multiplications == 0) exit.multiplications = 0;  // count weights, as for the model
+    // Without the model's multiplications, estimate the exit's cost by its weights too.
+    if (plan.edge_multiplications == 0) exit.multiplications = 0;
     model.blocks.push_back(std::move(exit));
   }
   const std::vector<double> shares = forward_cost_shares(model);

@@ -93,7 +93,8 @@ FloatBuffer DevicePredictor::predict(const StageInput& input, double threshold) 
   const auto width = static_cast<std::size_t>(element_count(plan_.logits));
   const auto examples = static_cast<std::size_t>(input.examples);
   const std::span<const float> cut = cut_activations(input);
-  // An example with missing values has no result, as in one process, and must not stop the others.
+  // An example with missing values keeps NaN as its logits. It is not sent, since it would fail the whole
+  // frame.
   FloatBuffer logits(examples * width, std::numeric_limits<float>::quiet_NaN());
   const std::span<const float> early =
       stages_.exit ? exit_logits({input.examples, cut}) : std::span<const float>();

@@ -50,7 +50,7 @@ def site_path(path: str) -> str | None:
         return MOVED[path]
     if path.startswith("docs/"):
         return path.removeprefix("docs/")
-    # MkDocs skips hidden files.
+    # Drop leading dots from the path, since MkDocs skips hidden files.
     return OUTSIDE + path.replace("/.", "/").lstrip(".") + (".md" if Path(path).suffix in LANGUAGES else "")
 
 

@@ -34,7 +34,7 @@ def public_names(package: str) -> list[str]:
 
 
 def find_definition(name: str, file: Path) -> ast.stmt | None:
-    for node in reversed(ast.parse(file.read_bytes()).body):  # overloads come before their function
+    for node in reversed(ast.parse(file.read_bytes()).body):  # the last definition follows its overloads
         if isinstance(node, (ast.FunctionDef, ast.ClassDef)) and node.name == name:
             return node
         if isinstance(node, ast.ImportFrom) and node.level and any(alias.name == name for alias in node.names):

@@ -16,7 +16,7 @@ void add_split_features(FeatureList& t) {
   t.require_default("split.density", "only used with split.compression = top_k");
 
   t.feature("split_learning", split, {{"split.cut", "conv2"}});
-  // Check this first, or the refusal would blame the defaults of pipelines.
+  // Refuse pipelines first, or a later rule would blame a setting that pipelines have only defaulted.
   t.require_default("pipeline.stages pipeline.cuts", "with {} the model is cut between device and edge");
   t.require("algorithm.name", "fedavg fedsgd local_sgd", "with {} both sides make plain local steps");
   t.require("server.optimizer", kPlainServerOptimizers, "with {} no device can compute a gradient alone");

@@ -2,13 +2,15 @@
 
 namespace gossamer::table {
 
-// The engine sees only the model that a loop returns, so a promise about the local steps would be false.
+// Adds the restrictions on a user's loop. The engine sees only the model that the loop returns, so it refuses
+// settings that promise something about the local steps.
 void add_loop_features(FeatureList& t) {
   const std::string own = ", which only Gossamer's own training loop supports";
   t.topic = "Your own loop";
   t.feature("foreign_loop", condition_checked_by_caller("a loop in Python or C trains"),
             {{"server.tensors_only", "true"}});
-  // The algorithm comes first: its presets explain several of the others.
+  // Check the algorithm first, since its presets would otherwise trip the rules below with a less clear
+  // message.
   for (const std::string name : {"fedprox", "easgd", "scaffold"}) {
     t.exclude("algorithm.name", name,
               "changes the local steps, so write it into your loop, as in examples/python/" + name + ".py");

@@ -105,7 +105,7 @@ void add_training_features(FeatureList& t) {
   t.require("run.precision", "float32", "has an effect only if run.device names a GPU");
 
   t.topic = "Distillation";
-  // With a checksum but no file, the code that loads the teacher reports the missing file.
+  // A checksum without a file counts as a teacher, so that the loader reports the missing file.
   t.feature("no_teacher", !is_set(teacher) && !is_set("distillation.teacher_checksum"));
   t.require_default("distillation.", "has no effect unless you give distillation.teacher");
 
@@ -132,7 +132,7 @@ void add_training_features(FeatureList& t) {
   t.require("privacy.secure_aggregation", "none", "the ranges of {} are not sums", afterwards);
   t.require_default("model.file", "{} is for built-in models", "PyTorch to quantize the module");
 
-  // Clients read the quantization grid from the model with which their steps begin.
+  // Clients derive the quantization grid from the model that they start from, so it must be the server's.
   t.feature("rounded_steps", setting_is(method, "aware"));
   t.require("algorithm.name", "fedavg fedsgd local_sgd diloco fedprox fednova scaffold feddyn",
             "{} needs plain steps from the server's model", calibrate);

@@ -18,10 +18,10 @@ PeerPace::PeerPace(const Options& options)
                      : 0),
       backups_(options.integer("sync.backup_workers")) {}
 
-// Private asynchronous peers may make a quarter more rounds than the mean, and two for the recorder's delay.
-// More would cost noise, and less would let slow peers set the pace.
+// In a private asynchronous run, a peer may get a quarter more rounds than the mean, plus two for the
+// recorder's delay. A larger lead would need more noise; a smaller one would let slow peers set the pace.
 Round PeerPace::last_round_granted_after(Round version) const noexcept {
-  // With backup workers all begin together, or a peer that evaluates for the recorder would always be late.
+  // Grant one round at a time with backup workers, or a peer that also evaluates would always be late.
   const Round ahead = exchanges_together_ && backups_ == 0 ? kRoundsAhead : 1;
   if (has_common_rounds_) return std::min(version + staleness_ + ahead, rounds_);
   return is_private_ ? version + 2 + (version + 5) / 4 : version + 1;

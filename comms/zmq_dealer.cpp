@@ -135,7 +135,7 @@ class DealerWire final : public Wire {
             ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL | ZMQ_EVENT_CONNECT_RETRIED,
         sockets_++);
     apply_limits(socket_, settings_.limits, false, settings_.keys.has_value());
-    // With a single peer, a longer queue costs 4 MiB, and libzmq's thread does not stop after each chunk.
+    // A longer queue, so that libzmq does not stall after each chunk. With a single peer it costs only 4 MiB.
     constexpr int kQueuedMessages = 16;
     socket_.set(zmq::sockopt::rcvhwm, kQueuedMessages);
     if (settings_.keys) use_keys(socket_, *settings_.keys);
@@ -151,12 +151,12 @@ class DealerWire final : public Wire {
     const std::optional<ZmqAddress> address = route_.next_address();
     if (route_has_failed() && !address) return back_off();
     address_ = address.value_or(address_);
-    if (!route_.has_relay()) last_failure_.clear();  // the name is known now
+    if (!route_.has_relay()) last_failure_.clear();  // the host name has been resolved
     is_connecting_ = true;
     next_attempt_ = Clock::now() + settings_.reconnect_min;
     try {
       socket_.set(zmq::sockopt::ipv6, address_.ipv6);
-      // A silent address must not keep the others from being tried.
+      // Time out, so that an address that never answers does not block the host name's other addresses.
       if (route_.has_host_name()) socket_.set(zmq::sockopt::connect_timeout, 5'000);
       socket_.connect(address_.text);
     } catch (const zmq::error_t& error) {
@@ -168,7 +168,7 @@ class DealerWire final : public Wire {
   void back_off() {
     next_attempt_ = Clock::now();
     if (route_.has_untried_address()) return;
-    // While the server may still keep the session, a long pause would miss the link's return.
+    // Retry often while the server still keeps the session, so as to resume it before it expires.
     const auto kept = settings_.limits.heartbeat_timeout;
     const bool is_urgent = was_ever_greeted_ && next_attempt_ - down_since_ < kept;
     next_attempt_ += is_urgent ? std::min(back_off_, kept / 10) : back_off_;
@@ -207,8 +207,8 @@ class DealerWire final : public Wire {
     return true;
   }
 
-  // Returns whether the server has keys; nothing if no server answers, or it was asked lately. A single
-  // mismatch of mechanisms may be a flipped bit.
+  // Asks the server whether it uses keys, since libzmq's report of a mismatch may come from a flipped bit.
+  // Returns nothing if no server answers, or if it was asked lately.
   std::optional<bool> probe_server_keys(const ZmqEvent& event) {
     constexpr std::chrono::seconds kPause{1};
     const auto now = Clock::now();

@@ -9,8 +9,8 @@
 namespace gossamer {
 
 // Returns whether the server at `address` asks for keys, or nothing if its greeting does not tell within
-// `patience`. libzmq cannot be relied on for this: a server that has read another mechanism closes the
-// connection, often before it has sent its own.
+// `patience`. libzmq does not report this reliably: on a mismatch the server often closes the connection
+// before it has sent its own mechanism.
 std::optional<bool> server_has_keys(zmq::context_t& context, const ZmqAddress& address,
                                     std::chrono::milliseconds patience);
 

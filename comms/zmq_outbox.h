@@ -17,9 +17,9 @@ class ZmqOutbox {
   // Queues a frame of the transport itself, which may go between the parts of a long payload.
   void add_between(Outgoing outgoing) { queues_[outgoing.to].between.push_back(std::move(outgoing)); }
 
+  using Told = std::function<void(Rank peer, std::size_t frames, bool gone)>;
   // Writes all frames that can be sent. `told` learns how many frames of add() left a peer's queue, and
   // whether the peer is gone. Returns false if a peer's socket had no room, so that writing must be retried.
-  using Told = std::function<void(Rank peer, std::size_t frames, bool gone)>;
   bool write(Wire& wire, const Told& told);
 
   // Takes a peer's request for more of the long payload that it is being sent. Returns false if invalid.

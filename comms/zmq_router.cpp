@@ -155,7 +155,8 @@ class RouterWire final : public Wire {
     }
     const Rank rank = known == ranks_.end() ? -1 : known->second;
     if (!frame && rank < 0 && settings_.limits.resume_timeout.count() > 0) {
-      // The lost frame may have opened a session, so later ones must not pass for a peer without one.
+      // The invalid frame may have been a session's `open`. End the connection, or the later frames would
+      // look like those of a peer without a session.
       watch_.end(fd);
       retire_routing_id(name);
     }
@@ -186,7 +187,7 @@ class RouterWire final : public Wire {
         lost_.insert(holder.mapped());
         if (watch_.has_timed_out(event->fd)) timed_out_.insert(holder.mapped());
       } else if (refused_ > 0) {
-        --refused_;  // zap_ has said why
+        --refused_;  // zap_ has already logged this refusal
       } else if (zap_) {
         ended_unread_.insert(event->fd);
       }

@@ -27,7 +27,7 @@ Frame encode_session_control(SessionControl word, std::uint64_t session) {
 
 void Session::attach(Rank connection) {
   connection_ = connection;
-  // With nothing to repeat, the first messages need not wait for the other end's `open`.
+  // If nothing was sent before, nothing needs resending, so do not wait for the other end's `open`.
   may_send_ = written_ == 0;
 }
 
@@ -90,7 +90,7 @@ Result<bool> Session::handle_frame(const Frame& frame) {
   if (stamp_) return handle_stamped_frame(frame);
   position_ += length_on_wire(frame);
   const FrameHeader& header = frame.header;
-  // A refusal has no number if it comes from the wire itself, or from a release without sessions.
+  // Accept a refusal without a message number: the wire itself, and releases without sessions, send those.
   if (header.type == FrameType::refuse) return true;
   if (header.type != FrameType::heartbeat) return malformed("a message without its number");
   const SessionControl word = session_control_of(header);
@@ -98,7 +98,7 @@ Result<bool> Session::handle_frame(const Frame& frame) {
   if (word == SessionControl::open) return handle_open_frame(header);
   if (!is_open_) return malformed("the session was not opened");
   if (word == SessionControl::none) {
-    breaks_ = 0;  // a heartbeat follows all repeated messages
+    breaks_ = 0;  // the connection works: heartbeats come only after all resent messages
     return true;
   }
   if (static_cast<std::uint64_t>(header.round) > next_ || !drop_confirmed(header.round))
@@ -142,7 +142,8 @@ bool Session::drop_confirmed(Round received) {
   return true;
 }
 
-// A flipped bit in a ZMTP length makes libzmq wait for up to 256 KiB, which heartbeats take an hour to fill.
+// A flipped bit in a ZMTP length makes libzmq wait for up to 256 KiB more. Heartbeats alone would take an
+// hour to supply them, so this has to be detected.
 bool Session::is_read_stuck(std::uint64_t bytes_read) {
   const std::uint64_t handshake = has_keys_ ? kCurveHandshake : kPlainHandshake;
   const bool is_beyond =

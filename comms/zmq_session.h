@@ -11,8 +11,8 @@
 // bits change or connections break (docs/internals/wire_format.md).
 namespace gossamer {
 
-// A session's control words, sent in a heartbeat's `samples`. Its `round` counts the messages that the sender
-// has received.
+// A session's control words, sent in a heartbeat's `samples`. That frame's `round` counts the messages that
+// its sender has received.
 enum class SessionControl : std::uint8_t {
   none = 0,
   open = 1,     // first on each connection; `run_id`: the session; `sequence` 1: the server has known it
@@ -72,8 +72,8 @@ class Session {
   int breaks_ = 0;
   std::uint64_t own_bytes_ = 0;
 
-  // The unconfirmed messages, and message numbers. Outgoing: first_ <= next_ <= written_. Incoming:
-  // heartbeat_ack_ and acknowledged_ <= received_.
+  // The unconfirmed messages, and counts of messages. Outgoing: confirmed (first_) <= next to send <= ever
+  // written. Incoming: received, and confirmed so far by any frame or along with a heartbeat.
   std::deque<Outgoing> kept_;
   std::uint64_t first_ = 0, next_ = 0, written_ = 0;
   std::uint64_t received_ = 0, acknowledged_ = 0, heartbeat_ack_ = 0;

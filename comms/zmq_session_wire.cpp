@@ -66,7 +66,7 @@ class SessionWire final : public Wire {
     if (const auto plain = sessionless_.find(outgoing.to); plain != sessionless_.end())
       return wire_->write({plain->second, outgoing.frame, outgoing.departure});
     const auto found = peers_.find(outgoing.to);
-    // A client gets a new session only once the loss of the last one is reported.
+    // No session: a server's peer is gone; a client opens a new one after reporting the last one's loss.
     if (found == peers_.end()) return is_server_ ? Sent::gone : Sent::blocked;
     Session& session = found->second.session;
     if (outgoing.frame.header.type == FrameType::heartbeat) {
@@ -238,7 +238,7 @@ class SessionWire final : public Wire {
       peers_.emplace(last_rank_, Peer{{header.run_id, has_keys_}});
     }
     const Rank rank = session->second;
-    // The client may know of a break before this end does.
+    // Drop the session's old connection: the client may have noticed its break before the server has.
     if (const auto old = peers_.at(rank).session.connection()) {
       abandon_connection(*old);
       if (!await_reconnection(rank, sink)) return abandon_connection(connection);
@@ -327,7 +327,7 @@ class SessionWire final : public Wire {
   bool has_keys_, is_server_;
   Rank last_rank_ = 0;
   std::unordered_map<Rank, Peer> peers_;
-  std::unordered_map<Rank, Rank> sessionless_;     // peers without a session, and their connections
+  std::unordered_map<Rank, Rank> sessionless_;     // the connection of each peer without a session
   std::unordered_map<Rank, Rank> connections_;     // the peer behind each of the wire's ranks
   std::unordered_map<std::uint64_t, Rank> ranks_;  // a server's sessions, by id
   std::map<Rank, Clock::time_point> broken_;       // each detached session's deadline to reconnect

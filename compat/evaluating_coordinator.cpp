@@ -25,7 +25,7 @@ Actions EvaluatingCoordinator::handle(Event event, Seconds now) {
     return phase_.is_over() ? end_evaluation() : again;
   }
   const auto* arrived = std::get_if<Arrived>(&event);
-  if (arrived != nullptr && arrived->update.info.notes.get<AnswerNote>()) return {};  // a late answer
+  if (arrived != nullptr && arrived->update.info.notes.get<AnswerNote>()) return {};  // drop a late answer
   const bool goes_on = std::holds_alternative<Committed>(event);
   Actions actions = hold_commit(trains_->handle(std::move(event), now), now);
   if (goes_on) {

@@ -23,9 +23,10 @@ Actions ScalingCoordinator::handle(Event event, Seconds now) {
   if (const auto* arrived = std::get_if<Arrived>(&event)) {
     const auto answer = arrived->update.info.notes.get<AnswerNote>();
     if (answer && (answer->task == WorkTerms::kMeasure || answer->task == WorkTerms::kScale))
-      return {};  // a late answer
+      return {};  // drop a late answer
   }
-  // The wrapped coordinator's held events pass through handle() one by one, as they do in a roll call.
+  // Take over the events that the wrapped coordinator held back, so that each passes through this handle(),
+  // as it does when roll_call() is replayed.
   std::vector<Event> held;
   if (std::holds_alternative<Committed>(event)) held = trains_->take_held_events();
   Actions actions = hold_unscaled_work(trains_->handle(std::move(event), now), now);
@@ -36,7 +37,7 @@ Actions ScalingCoordinator::handle(Event event, Seconds now) {
 std::vector<Event> ScalingCoordinator::roll_call() const {
   std::vector<Event> roll = trains_->roll_call();
   for (Event& event : roll) {
-    if (std::holds_alternative<Begin>(event)) break;  // held events follow
+    if (std::holds_alternative<Begin>(event)) break;  // after Begin come only held events
     if (auto* joined = std::get_if<Joined>(&event))
       joined->has_scale = clients_with_scale_.contains(joined->client);
   }

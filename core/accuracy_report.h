@@ -14,7 +14,7 @@ struct AccuracyReport {
 
   double correct = 0;   // correct predictions, from 0 to `count`
   double count = 0;     // test examples; a whole number
-  double loss_sum = 0;  // any number: a model that diverged is not its client's fault
+  double loss_sum = 0;  // may be infinite or NaN, if the model has diverged
 
   static AccuracyReport of(const Evaluation& evaluation) {
     // R^2 is negative if the model is worse than the mean; such a client counts as 0.

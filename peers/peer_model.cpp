@@ -115,13 +115,14 @@ Result<std::monostate> PeerModel::absorb(const Compressed& theirs, double weight
   const auto share = static_cast<float>(weight / total);
   const std::span<float> values = writable_values();
   for (std::size_t i = 0; i < values.size(); ++i) values[i] += share * (model[i] - values[i]);
-  weight_ = std::min(total, 1.0);  // or a lying neighbour could get this peer refused by the others
+  // Cap the weight: a lying neighbour could inflate it until other peers refuse this peer's messages.
+  weight_ = std::min(total, 1.0);
   return std::monostate{};
 }
 
 FloatBuffer& PeerModel::writable_values() {
-  // Copying the pointer, unlike use_count() alone, synchronises with an earlier holder's reads on another
-  // thread.
+  // Copy on write. Copying the pointer, unlike use_count() alone, synchronises with an earlier holder's reads
+  // on another thread.
   const std::shared_ptr<FloatBuffer> ours = values_;
   if (ours.use_count() > 2) values_ = std::make_shared<FloatBuffer>(*ours);
   return *values_;

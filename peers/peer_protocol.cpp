@@ -165,7 +165,7 @@ PeerProtocol::Actions PeerProtocol::trained(ClientId client, PrivateUpdate updat
   peer.training.staleness = overlaps_ ? 1 : is_private_ ? 0 : peer.mixes;
   if (pace_.backups() > 0) {
     actions_.emplace_back(Tell{encode_signal(FrameType::ready, run_id_, client, peer.completed + 1)});
-    // A peer that took no step would only shrink the mean. A private peer must not reveal that.
+    // Leave out a peer that took no step, as it would shrink the mean. A private peer must not reveal this.
     if (!is_private_ && peer.info.samples == 0) peer.info.weight = 0;
   }
   run_or_remove_peer(client, [&] {
@@ -225,7 +225,7 @@ void PeerProtocol::continue_search(ClientId client, ExchangeBytes exchanged) {
     return;
   }
   peer.model.set_last(search_->point().values);
-  // The recorder could not know that this round is the last.
+  // The search has ended the run, which the recorder could not foresee, so send the state without a request.
   if (has_ended_search() && client <= PeerSearch::peer_that_reports_state(population_))
     peer.shown.insert(peer.completed + 1);
   complete_round(client);

@@ -54,7 +54,8 @@ class PeerProtocol {
     ClientId client;
     std::span<float> vector;
     CompressedMean* mean;  // exchanges the messages of compressed updates; null if floats are summed
-    // The weight if repeatable_mean() replaces `mean`. `vector` has the update and 1, and gets the mean.
+    // The update's weight, for a driver that uses repeatable_mean(). `vector` then holds the update and a 1,
+    // and receives the mean.
     float weight = 0;
     MessageContext context{};
   };
@@ -115,10 +116,11 @@ class PeerProtocol {
     std::unique_ptr<RepeatableMean> repeatable_mean;  // replaces `mean` if the group can change
     std::optional<GaiaCentre> centre;
     std::optional<StaleRounds> stale;  // set if the peer trains ahead of its all-reduces
-    // With `stale`: the trainer's state after each round that is not yet summed, and last its working state.
+    // With `stale`: the trainer's state after each round that is not yet summed, followed by its current
+    // state.
     std::deque<std::vector<FloatBuffer>> later_states;
     std::optional<EdgeReferences> references;  // set for asynchronous gossip of differences
-    Compressed asked;                          // with `references`: the message sent to waits_for
+    Compressed asked;                          // with `references`: the message that awaits its answer
     // The peer's private model minus the shared model, if it trains from the shared one. Otherwise empty.
     FloatBuffer residual;
     FloatBuffer sums;
@@ -138,8 +140,8 @@ class PeerProtocol {
     std::map<Round, std::map<ClientId, Compressed>> arrived;
     std::optional<ClientId> waits_for;        // asynchronous pairwise gossip: the peer whose answer is due
     std::map<ClientId, Compressed> teachers;  // asynchronous codistillation: the newest models
-    // Asynchronous gossip: the batch-norm statistics that the pending update or answer is a difference to.
-    // Adding it to newer statistics, mixed with the neighbours', could make a variance negative.
+    // Asynchronous gossip: the batch-norm statistics from which the pending update or answer was computed.
+    // Adding that difference to newer, already mixed statistics could make a variance negative.
     FloatBuffer statistics;
     std::uint32_t mixes = 0;  // asynchronous gossip: messages mixed in since training began
     PeerNote training;        // staleness and skipped steps, for the next report
@@ -204,8 +206,9 @@ class PeerProtocol {
   bool has_references_ = false;         // gossip sends differences asynchronously
   std::shared_ptr<PeerSearch> search_;  // the line search of lbfgs and conjugate_gradient
   std::map<ClientId, Peer> peers_;
-  std::vector<std::map<ClientId, Peer>::node_type> removed_peers_;  // their vectors may be in use
-  std::set<ClientId> ready_;                                        // peers that are ready to begin a round
+  // Peers that have left, kept alive because the driver may still use their vectors.
+  std::vector<std::map<ClientId, Peer>::node_type> removed_peers_;
+  std::set<ClientId> ready_;  // peers that are ready to begin a round
   std::set<ClientId> lost_;
   std::deque<std::pair<FrameType, PeerShare>> early_messages_;  // for peers that have no model yet
   bool is_done_ = false;

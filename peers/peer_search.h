@@ -34,7 +34,7 @@ class PeerSearch {
   // Appends the search's state to a model, as checkpoint bytes that need not be finite floats.
   void append_state(FloatBuffer& model) const;
   Result<std::monostate> restore(std::span<const float> state);
-  // Returns the one peer that reports the search's large, shared state: one that evaluations do not ask.
+  // Returns the one peer that reports the search's large, shared state: not peer 0, which serves evaluations.
   static ClientId peer_that_reports_state(std::int64_t population) noexcept { return population > 1 ? 1 : 0; }
 
  private:

@@ -59,7 +59,8 @@ FloatBuffer residual_for_new_peer_count(const Options& options, const ParameterL
   if (const auto fits = from->restore(residual); !fits) throw FileError("checkpoint: " + fits.fault().reason);
   FloatBuffer moved =
       StateMigration(from->pieces(), to->pieces(), to->left_out().size()).convert(from->left_out());
-  // The residual at the k-th of p hops counts k / p, so a longer ring would send it several times.
+  // In a ring of p peers, the residual at hop k enters the mean with weight k / p. Scale the residual down
+  // for a longer ring, which would otherwise apply too much of it.
   const auto times = [&](int peers) {
     const bool hops = form_of_compressed_mean(options, layout, *topology, peers) == MeanForm::reduce_scatter;
     return hops ? static_cast<float>(peers + 1) / 2 : 1;
@@ -73,7 +74,7 @@ FloatBuffer residual_for_new_peer_count(const Options& options, const ParameterL
 
 std::size_t optimizer_floats(const Options& options, const ParameterLayout& layout) {
   if (!keeps_momentum(options)) return 0;
-  // A foreign loop keeps its optimizer in a state of its own.
+  // A user's own training loop stores its optimizer itself.
   if (options.schema().find("server.tensors_only") != nullptr && options.flag("server.tensors_only"))
     return 0;
   return client_optimizers().make(options, 1)->moments().size() * layout.parameter_count() + 1;
@@ -98,8 +99,7 @@ std::size_t most_peer_floats(const Options& options, std::size_t floats) {
 FloatBuffer state_for_new_peer_count(const Options& options, const ParameterLayout& layout,
                                      const std::vector<std::span<const float>>& states) {
   FloatBuffer state(states.back().begin(), states.back().end());
-  if (has_line_search(options))
-    return state;  // the last saved state is that of the peer that keeps the search
+  if (has_line_search(options)) return state;  // only the last peer's state has the line search
   const std::size_t optimizer = optimizer_floats(options, layout);
   if (state.size() < layout.size() + optimizer ||
       std::ranges::any_of(states, [&](const auto& one) { return one.size() != state.size(); }))
@@ -107,8 +107,9 @@ FloatBuffer state_for_new_peer_count(const Options& options, const ParameterLayo
   const std::size_t moments = state.size() - optimizer;
   const auto before = static_cast<int>(states.size()),
              now = static_cast<int>(options.integer("data.clients"));
-  // Peers with synchronous steps add up shares of one gradient, and have one optimizer. Each of its values is
-  // equal at all peers, or 0 at all but one, or under momentum correction each peer's estimate.
+  // Merge the states. Peers that exchange gradients share one optimizer, each value of which is equal at all
+  // peers, 0 at all but one, or (momentum correction) a per-peer estimate; so average its non-zero copies.
+  // Their residuals are parts of one sum, which is divided among the new peers.
   const bool together = rules_of_algorithm(options).traits.exchanges_gradients;
   for (std::size_t i = layout.size(); i < state.size(); ++i) {
     if (state[i] == kMigratedMark) continue;

@@ -17,15 +17,14 @@ std::size_t optimizer_floats(const Options& options, const ParameterLayout& layo
 // Returns the length of the longest valid state.
 std::size_t most_peer_floats(const Options& options, const ParameterLayout& layout);
 
-// The next two functions are released, through the installed peer_coordinator.h.
 // Returns whether a peer's state has more than its model: momentum, residuals, or in gossip of differences
-// its neighbours' copy of its model.
+// its neighbours' copy of its model. This and the next function are public API, through peer_coordinator.h.
 bool peers_show_more(const Options& options);
 // Returns the largest number of floats in the state of a peer whose model is one tensor of `floats`.
 std::size_t most_peer_floats(const Options& options, std::size_t floats);
 
-// Returns the state with which each of data.clients peers resumes a run whose other number of peers had
-// `states`. Throws FileError if they do not fit.
+// Merges the `states` of a checkpoint with another number of peers into the state with which each of
+// data.clients peers resumes. Throws FileError if they do not fit.
 FloatBuffer state_for_new_peer_count(const Options& options, const ParameterLayout& layout,
                                      const std::vector<std::span<const float>>& states);
 

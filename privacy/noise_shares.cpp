@@ -92,7 +92,7 @@ NoiseShares noise_shares(const Options& options) {
         " has fewer than two honest clients with privacy.colluding = " + options.raw("privacy.colluding") +
         " and privacy.lost = " + options.raw("privacy.lost") +
         "; expected smaller shares or a larger cohort");
-  // Another client knows its own share, even if none colludes with the server.
+  // Count at most survivors - 1 shares as secret: even without collusion, a client knows its own share.
   honest = std::min(honest, survivors - 1);
   return {range.most, static_cast<std::uint32_t>(survivors), static_cast<std::uint32_t>(honest), varies};
 }
@@ -101,7 +101,8 @@ MakeAccountant counting_failed_sums(MakeAccountant make) {
   return [make = std::move(make)] { return std::make_unique<FailedSumAccountant>(make); };
 }
 
-// Sampling does not count if the run ends at a client's budget or drops late clients: both depend on cohorts.
+// Sampling amplifies privacy only if cohorts stay secret. Ending the run at a client's budget, or dropping
+// late clients, depends on the cohorts and so rules it out.
 bool accounts_for_client_sampling(const Options& options) {
   return noise_shares(options).hides_cohorts && !privacy_plan(options).target_epsilon &&
          options.real("cohort.deadline_s") == 0;

@@ -40,7 +40,7 @@ Result<SumRequest> SumRequest::decode(const SharedBytes& payload) {
 
 secure_sum::Digest request_digest(std::uint64_t run, const WorkTerms& terms, secure_sum::ByteSpan content,
                                   secure_sum::ByteSpan encoding) {
-  // Outside training `steps` is the number of the poll, which changes no answer.
+  // Hash `steps` only for training. For other tasks it numbers the poll, which does not affect the answer.
   const std::int64_t steps = terms.task == WorkTerms::kTrain ? terms.steps : 0;
   secure_sum::Bytes settings;
   secure_sum::put(settings, run, steps, std::uint64_t{terms.method},

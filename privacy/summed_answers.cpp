@@ -123,7 +123,7 @@ Result<CompressedUpdate> pooled_evaluation(PooledTotals totals, std::size_t clas
   all.loss_sum = take_maybe_nonfinite(totals);
   const auto [mean, squares] = take_mean_and_squares(count, totals);
   const NumberSums numbers{count, mean, squares, take_maybe_nonfinite(totals), take_maybe_nonfinite(totals)};
-  // A user's own loop reports neither regression sums nor class counts.
+  // Keep the regression sums only if they cover all examples: a user's own loop reports none.
   if (examples() == all.count) all.numbers = numbers;
   all.metrics = summed_named_metrics(totals.first(kNamedMetricTotals));
   totals = totals.subspan(kNamedMetricTotals);

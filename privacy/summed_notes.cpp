@@ -19,7 +19,8 @@ namespace gossamer {
 namespace {
 
 constexpr WideTotals kNoteNumber{};
-// The table's size. Two of 32 names share all their cells in 5 of a million sets; other failures are rarer.
+// The table's size. With 32 names, decoding fails about 5 times in a million, mostly as two names share all
+// their cells.
 constexpr std::size_t kNameRows = 7, kNameColumns = 14;
 // A cell: the number of reports, the name's words and checksum, the metric's sum and weight.
 constexpr std::size_t kNameWordBytes = 6;

@@ -121,7 +121,7 @@ class ServerCoordinator : public Coordinator {
   bool counted_ = false;  // whether any update has counted so far
   Round lost_sums_ = 0;   // rounds whose secure sum was given up
   std::string last_refusal_;
-  const bool has_secret_cohorts_;  // it must not show whether any client was drawn
+  const bool has_secret_cohorts_;  // the outcome must not reveal whether any client was sampled
   const std::string why_clients_decline_;
   std::int64_t declined_ = 0, missed_ = 0;  // requests that clients gave up; all requests without an update
 };

@@ -39,7 +39,8 @@ Seconds EnergyMeter::TimeSpan::before(Seconds end) const {
   return end >= begin + seconds ? seconds : std::max(0.0, end - begin);
 }
 
-// Shifts the radios' tails: a resumed clock omits the time that clients took to evaluate the last model.
+// Shifts the times until which the radios stay powered after a transfer: a resumed clock omits the time that
+// clients took to evaluate the last model.
 void EnergyMeter::start_at(Seconds now) {
   for (auto& [client, account] : accounts_) account.radio_until += now - round_end_;
   round_end_ = now;
@@ -158,7 +159,8 @@ void EnergyMeter::charge(ClientId client, double Energy::*part, double joules) {
   if (!was_empty && is_empty(account)) ++empty_devices_;
 }
 
-// A transfer pays for its whole tail at once, less the part of the last tail that it cuts off.
+// Charges a transfer, and at once its tail: the time for which the radio stays powered afterwards. Refunds
+// the part of the previous tail that this transfer cuts short.
 void EnergyMeter::charge_transfer(ClientId client, TimeSpan span, bool up, Seconds end) {
   const Seconds seconds = span.before(end);
   if (seconds <= 0) return;

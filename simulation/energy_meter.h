@@ -44,7 +44,8 @@ class EnergyMeter {
   double spent_j(ClientId client) const;
   bool is_empty(ClientId client) const;
   std::int64_t empty_devices() const noexcept { return empty_devices_; }
-  // Notes that an empty device was removed. After close_round(), `with_round` counts that in the last round.
+  // Notes that a device with an empty battery was removed. With `with_round`, a checkpoint of the round just
+  // closed includes that.
   void retire(ClientId client, bool with_round);
   bool is_retired(ClientId client) const { return account_of(client).retired != 0; }
 
@@ -56,7 +57,7 @@ class EnergyMeter {
   struct Account {
     ClientId client = 0;
     double spent_j = 0;
-    Seconds radio_until = 0;  // the end of the radio's tail that is already charged
+    Seconds radio_until = 0;  // when the radio powers down; its energy until then is charged
     std::int64_t retired = 0;
   };
   struct TimeSpan {
@@ -86,7 +87,8 @@ class EnergyMeter {
   std::map<ClientId, int> at_work_;      // open rounds per client; a late client may have two
   std::map<ClientId, Seconds> waiting_;  // since when each client waits for the round's end or new work
   std::map<ClientId, Account> accounts_;
-  std::map<ClientId, Account> at_round_end_;  // earlier values of the accounts that have changed since
+  // The last round's final values of accounts that have changed since.
+  std::map<ClientId, Account> at_round_end_;
   Seconds round_end_ = 0;
   Energy round_;
   std::int64_t empty_devices_ = 0;

@@ -23,8 +23,8 @@ inline constexpr double kLargestEnergyConstant = 1e15;  // keeps products of con
 
 EnergyProfile energy_profile(const Options& options);
 
-// energy_constant() returns the field of that name, with or without the prefix "energy."; null if unknown.
 using EnergyConstant = double EnergyProfile::*;
+// Returns the field of that name, with or without the prefix "energy."; null if unknown.
 EnergyConstant energy_constant(std::string_view name);
 std::string energy_constant_names();
 

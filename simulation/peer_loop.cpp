@@ -95,7 +95,8 @@ void PeerLoop::perform(const PeerProtocol::Train& work) {
 Seconds PeerLoop::start_time_of(const PeerProtocol::Train& work) {
   if (!lockstep_) return now_;
   const auto i = static_cast<std::size_t>(work.client);
-  // A trial of a line search follows an all-reduce of its own round.
+  // Find the all-reduce that the work waits for: an earlier round's, or for a line search's trial this
+  // round's.
   const Round needed = summed_.contains(work.round) ? work.round : work.round - 1 - pace_.max_rounds_ahead();
   summed_.erase(summed_.begin(), summed_.lower_bound(needed));
   const Seconds has_model = summed_.contains(needed) ? summed_.at(needed)[i] : 0;

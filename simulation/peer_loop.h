@@ -69,7 +69,7 @@ class PeerLoop {
   // By client: its round, when that round began, and when its work so far ends.
   std::vector<Round> round_;
   std::vector<Seconds> began_, ready_;
-  // The all-reduces' own clocks, since training may be ahead of them: by client, now and after each round.
+  // Each client's virtual time in the all-reduces, which may lag behind training: now, and after each round.
   std::vector<Seconds> summing_;
   std::map<Round, std::vector<Seconds>> summed_;
   std::map<Round, Seconds> granted_;

@@ -42,7 +42,7 @@ void PooledClients::begin(Work work, const Parcel& model) {
 
 Result<Parcel> PooledClients::outcome(Work work) {
   TrainedWork trained = training_[work].get();
-  // Copy a grown state into this thread's heap: each thread's heap keeps the memory that is freed in it.
+  // Copy a grown state into this thread's heap, or each worker's heap would keep growing with freed states.
   if (trained.grown) *trained.state = ClientState(*trained.state);
   keep(work, trained.client, std::move(trained.state));
   return std::move(trained.update);

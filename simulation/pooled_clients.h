@@ -35,7 +35,7 @@ class PooledClients final : public SimulatedClients {
   struct TrainedWork {
     ClientId client;
     std::optional<ClientState> state;  // the client's state after the work
-    bool grown;                        // the state was resized, in the worker thread's heap
+    bool grown;                        // the worker thread has reallocated the state
     Result<Parcel> update;
   };
   struct BorrowedState {

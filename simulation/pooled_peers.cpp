@@ -44,7 +44,7 @@ PooledPeers::PooledPeers(const Options& options, const FederatedData& data, Trai
   }
 }
 
-// A run that fails may leave work under way, which uses this object.
+// Waits for any training that a failed run has left running, since it uses this object.
 PooledPeers::~PooledPeers() {
   is_ending_ = broken_ = true;
   for (const Training& training : training_) {
@@ -79,7 +79,7 @@ Result<PrivateUpdate> PooledPeers::outcome(ClientId client) {
   return update;
 }
 
-// Peers that exchange gradients use objects of this thread until the last one is done.
+// Waits for all peers, since until the last gradient exchange ends they use objects that this thread owns.
 VirtualPeers::StepExchange PooledPeers::wait_for_all() {
   for (const auto& training : training_) training.update.wait();
   if (first_failure_) std::rethrow_exception(first_failure_);  // the others were only cancelled

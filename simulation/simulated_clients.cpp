@@ -50,7 +50,7 @@ std::size_t SimulatedClients::answer_bytes(const Parcel& model) const {
 }
 
 void SimulatedClients::keep(Work work, ClientId client, std::optional<ClientState> state) {
-  under_way_.erase(work);  // left by cancelled earlier work with the same id
+  under_way_.erase(work);  // cancelled earlier work with the same id may have left an entry
   if (state) under_way_.try_emplace(work, client, *std::move(state));
   if (!saves_under_way_) arrived(work);
 }
@@ -67,7 +67,7 @@ EventLoop::Lengths update_lengths(const Options& options, const ShardPlan& plan)
   // With phases or pruning, answers vary in length.
   if (has_round_phases(options) || pruning_plan(options).method != PruningMethod::none) return {};
   if (is_split_learning(options)) return {};  // an update leaves after exchanges of unknown length
-  if (has_narrow_updates(options, plan.layout(0).tensors())) return {};  // 16 or 32 bits
+  if (has_narrow_updates(options, plan.layout(0).tensors())) return {};  // values take 16 or 32 bits
   EventLoop::Lengths lengths;
   for (const auto& up : one_a_shard(up_compressors(), options, plan)) {
     const auto payload = up->payload_bytes();

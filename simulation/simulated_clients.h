@@ -20,8 +20,8 @@ class SiteSums;
 // Thrown by a wait for work that the host has interrupted. The run ends as after a signal.
 struct SimulationStopped {};
 
-// Virtual clients with their lasting states, whoever trains them. Work is done on a copy of a state, so work
-// that is cancelled, or under way when the run is saved, has changed nothing.
+// Virtual clients with their persistent states; subclasses do the training. Work is done on a copy of a
+// state, so work that is cancelled, or under way when the run is saved, has changed nothing.
 class SimulatedClients : public VirtualClients {
  public:
   SimulatedClients(const Options& options, ClientStates states);

@@ -12,7 +12,7 @@
 namespace gossamer {
 namespace {
 
-// Memory that shrinks would end its other user with SIGBUS.
+// Seals that fix the memory's size: if one process shrank it, the other would die of SIGBUS.
 constexpr int kLaneSeals = F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL;
 
 std::string lane_name(std::uint64_t nonce) { return "gossamer-" + std::to_string(nonce); }
@@ -22,7 +22,7 @@ std::byte* map_lane(int fd, std::size_t bytes) {
   return memory == MAP_FAILED ? nullptr : static_cast<std::byte*>(memory);
 }
 
-// A peer names the descriptor, so the file is identified before it is opened. Returns -1 for any other.
+// Opens the memory that a peer offers. The offer is untrusted, so returns -1 unless the file is that lane's.
 int open_offered_memory(MemoryOffer offer, std::size_t bytes) {
   const std::string theirs =
       "/proc/" + std::to_string(offer.process) + "/fd/" + std::to_string(offer.descriptor);

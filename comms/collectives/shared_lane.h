@@ -14,7 +14,7 @@ namespace gossamer {
 // ends with them, however they end. The reader creates it.
 class SharedLane {
  public:
-  // Both return null if the system does not allow it. The offer is not trusted.
+  // Create a lane, or open a peer's untrusted offer of one. Both return null if the system does not allow it.
   static std::unique_ptr<SharedLane> create(const LinkSettings& settings);
   static std::unique_ptr<SharedLane> open(MemoryOffer offer, const LinkSettings& settings);
   ~SharedLane();
@@ -22,7 +22,7 @@ class SharedLane {
   SharedLane& operator=(const SharedLane&) = delete;
 
   MemoryOffer offer() const noexcept;
-  // These forward to SegmentWriter and SegmentReader. The writer states the size of front(), so check it.
+  // These forward to SegmentWriter and SegmentReader. Validate front()'s size, which the other process sets.
   bool push(std::span<const std::byte> segment) noexcept { return writer_.push(segment); }
   std::span<const std::byte> front() noexcept { return reader_.front(); }
   void pop() noexcept { reader_.pop(); }
@@ -30,7 +30,7 @@ class SharedLane {
   // Counts a push or a pop. Returns whether the other end sleeps, and must be woken.
   bool count_move() noexcept;
   std::uint64_t moves_of_other() const noexcept { return other_.moves; }
-  // An end that sets this, and then finds no new move, is woken by the next.
+  // Announces that this end sleeps. If it then finds no new push or pop, the other end's next one wakes it.
   void set_sleeping(bool sleeps) noexcept { own_.sleeps = sleeps ? 1 : 0; }
 
  private:

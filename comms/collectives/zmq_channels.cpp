@@ -7,7 +7,7 @@
 namespace gossamer {
 namespace {
 
-// A connection that damages more segments in a row is given up. This is twice the segments under way.
+// The most damaged segments in a row before a connection is given up: twice the segments in flight.
 constexpr int kMostDamages = 32;
 
 // Sending from the caller's memory costs a callback from libzmq, so smaller segments are copied.
@@ -24,7 +24,7 @@ ZmqChannel::Sent SocketChannel::send(std::span<const std::byte> segment, bool st
   if (is_tcp_ && !signal({.kind = SegmentKind::credit, .sequence = sent_ + 1})) return Sent::no_room;
   const SegmentHeader header{.kind = SegmentKind::data, .sequence = sent_, .checksum = checksum(segment)};
   if (!send_header(header, zmq::send_flags::sndmore)) return Sent::no_room;
-  // The header has reserved room for the payload. libzmq takes a mutable pointer, but does not write to it.
+  // The header was accepted, so the payload's send cannot block. libzmq only reads the const_cast memory.
   const bool resends = context_.settings.resends && !context_.is_intact;
   const bool copies = resends || !stays || segment.size() < kWorthNotCopying;
   zmq::message_t payload = copies ? zmq::message_t(segment.data(), segment.size())

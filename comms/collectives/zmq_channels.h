@@ -63,7 +63,7 @@ class SocketChannel final : public ZmqChannel {
   bool take_released() { return settled_ < released_.load() && ++settled_ > 0; }
   void close() { socket_.close(); }
 
-  // Since when an announced segment is awaited, and how many bytes its connection had brought by then.
+  // Set while an announced segment is awaited: since when, and the connection's received bytes at that time.
   std::optional<std::pair<Link::Clock::time_point, std::uint64_t>> expected;
 
  private:
@@ -80,7 +80,7 @@ class SocketChannel final : public ZmqChannel {
   bool is_tcp_;
   std::deque<zmq::message_t> arrived_;     // an empty message stands for a damaged segment
   std::deque<zmq::message_t> kept_;        // with settings.resends: sent segments that are not yet consumed
-  int damages_ = 0;                        // damaged segments since arrived_ was last whole
+  int damages_ = 0;                        // damaged segments since arrived_ last had none
   std::uint64_t sent_ = 0, consumed_ = 0;  // outgoing segments, and those that the peer popped
   std::uint64_t received_ = 0, read_ = 0, announced_ = 0;  // incoming segments: all, popped, and reported
   std::atomic<std::uint64_t> released_{0};                 // counted on libzmq's I/O thread

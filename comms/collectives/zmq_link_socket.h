@@ -28,7 +28,7 @@ struct ZmqEndpoint::Socket {
                         ": listening beyond loopback needs security.key_file and security.clients (gossamer "
                         "keygen makes them) or security.insecure = true");
     }
-    in.set(zmq::sockopt::rcvhwm, 0);  // credits bound what a peer may send
+    in.set(zmq::sockopt::rcvhwm, 0);  // no queue limit: credits already bound what a peer sends
     in.set(zmq::sockopt::maxmsgsize, message_limit(settings.link.segment_bytes, zap != nullptr));
     if (settings.keys) use_keys(in, *settings.keys);
     in.set(zmq::sockopt::ipv6, parsed.ipv6);
@@ -47,7 +47,7 @@ struct ZmqEndpoint::Socket {
   // its heartbeats just keep bytes coming while the caller trains, and `watch` counts the bytes.
   void configure(zmq::socket_t& socket, const ZmqAddress& at) const {
     socket.set(zmq::sockopt::linger, zmq_milliseconds(settings.linger));
-    // One thread decrypts while the other encrypts.
+    // Use separate I/O threads for the two directions, so that decryption and encryption run in parallel.
     if (settings.keys) socket.set(zmq::sockopt::affinity, std::uint64_t{&socket == &in ? 1U : 2U});
     if (&socket == &in && is_tcp(at)) return;
     socket.set(zmq::sockopt::heartbeat_ivl, zmq_milliseconds(settings.heartbeat_interval));
@@ -60,7 +60,7 @@ struct ZmqEndpoint::Socket {
   }
 
   ZmqLinkSettings settings;
-  std::vector<ClientId> clients;  // by rank; empty: the ranks themselves
+  std::vector<ClientId> clients;  // the client id of each rank; empty if ids equal ranks
   zmq::context_t context;
   std::unique_ptr<ZapHandler> zap;  // null without keys; outlives the socket
   zmq::socket_t in;

@@ -13,7 +13,7 @@ class ZmqLinkSource final : public LinkSource {
   ZmqLinkSource(ZmqLinkSettings settings, WrapLink wrap)
       : settings_(std::move(settings)), wrap_(std::move(wrap)) {
     settings_.resends = true;
-    settings_.linger = {};  // a link is dropped when its membership is over
+    settings_.linger = {};  // discard unsent data: a link closes only when its group is over
     settings_.while_meeting = [this] {
       if (!is_wanted_()) throw ConnectCancelled{};
     };

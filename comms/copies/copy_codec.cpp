@@ -42,7 +42,7 @@ Frame encode_copy_message(std::uint64_t run_id, const CopyMessage& message, Clie
 }
 
 Result<CopyMessage> decode_copy_message(const Frame& frame) {
-  constexpr std::size_t kMostBytes = 1U << 16U;  // every connection accepts this much
+  constexpr std::size_t kMostBytes = 1U << 16U;  // a payload size that every connection accepts
   auto message = decode_control<CopyMessage>(frame, FrameType::copies, kMostBytes);
   if (!message) return message;
   if (const auto* const roster = std::get_if<CopyRoster>(&message.value())) {

@@ -51,7 +51,7 @@ class CopyPlan {
 // A shard's answer to the welcome of shard 0. Without replicas it is sent as an `address` frame.
 struct CopyRegistration {
   std::string address;         // the shard's address for clients
-  std::uint64_t position = 0;  // the number of its next order; 0: it has no ranges
+  std::uint64_t position = 0;  // the number of the next order that it expects; 0: it holds no ranges
 };
 
 // The shards' addresses, which shard 0 sends to a client. Empty for shard 0 and for a lost shard.
@@ -63,7 +63,7 @@ struct CopyRoster {
 struct CopyCommand {
   enum class Kind : std::uint8_t {  // numbered without gaps, up to kLast
     carry_out = 1,                  // apply the orders to both ranges
-    show,                           // answer these unnumbered orders for the served ranges, then CopyDone
+    show,                           // answer these read-only orders for the served ranges, then send CopyDone
     reset,                          // forget both ranges; sections or pieces of snapshots follow
     start,                          // the ranges are complete at `position`; answer with CopyDone
     snapshot,                       // send `range` in pieces, then CopyDone
@@ -120,8 +120,8 @@ inline Frame with_serve_order(Frame model, std::uint64_t serving) {
   return model;
 }
 
-// Returns the range of an update's part for another shard. Such a header has the range in `samples` and the
-// serving that it answers in `sequence`; only shard 0's part has the update's own values there.
+// Returns the range that an update's part belongs to. Parts for shards other than 0 reuse header fields:
+// `samples` has the range, and `sequence` the number of the `serve` order that they answer.
 inline std::size_t range_of_part(const FrameHeader& part) noexcept {
   return static_cast<std::size_t>(part.samples);
 }

@@ -47,7 +47,7 @@ class DescribingTransport final : public ForwardingTransport {
       disconnect(question.from);
       return;
     }
-    // A client that started before its server has queued a question per second.
+    // Skip repeats in quick succession: a client that started before its server has queued one per second.
     const Clock::time_point now = Clock::now();
     const auto [last, is_first] = answered_.try_emplace(question.from, now);
     if (!is_first && now - last->second < std::chrono::milliseconds(Handshake::kHelloInterval) / 2) return;

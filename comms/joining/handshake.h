@@ -41,7 +41,7 @@ class Handshake {
     lost,     // the connection to a rank of the server was lost
   };
 
-  // A single kUnassignedClient takes the id of its first welcome. Patience counts from `now`.
+  // If `clients` is just kUnassignedClient, the first welcome assigns the id. `patience` counts from `now`.
   Handshake(std::vector<ClientId> clients, std::chrono::duration<double> patience, Clock::time_point now,
             std::uint64_t attempt = first_attempt());
 
@@ -51,8 +51,8 @@ class Handshake {
   // a rank is that of rank 0. After a loss the clients register with that rank again, in a new attempt.
   News hear(const Result<Message>& received, Clock::time_point now);
 
-  // Returns whether the server was silent for too long. `last_bytes` is Transport::last_heard(); such parts
-  // of a slow frame count only after a welcome from rank 0.
+  // Returns whether the server was silent for too long. `last_bytes` is Transport::last_heard(): after a
+  // welcome from rank 0, the bytes of a partly received frame also end a silence.
   bool is_out_of_patience(Clock::time_point now, Clock::time_point last_bytes);
   // Restarts the patience, after this process was busy and did not listen.
   void renew_patience(Clock::time_point now) noexcept { last_heard_ = now; }

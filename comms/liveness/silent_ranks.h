@@ -14,7 +14,8 @@ class SilentRanks {
  public:
   static constexpr Seconds kPatience = 20;
   static constexpr Seconds kRepeat = 600;
-  static constexpr int kPromptWarnings = 3;  // per rank, so that long rounds do not fill the log
+  // Per rank; further warnings wait kRepeat, or long rounds fill the log.
+  static constexpr int kPromptWarnings = 3;
 
   // Notes a heartbeat, and watches the rank from now on.
   void record_heartbeat(Rank rank, std::string host) {

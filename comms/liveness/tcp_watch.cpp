@@ -12,7 +12,8 @@
 namespace gossamer {
 namespace {
 
-// The limit for undelivered bytes: over twice the whole messages that libzmq holds (zmq_frames.cpp).
+// The most bytes that libzmq may read without delivering a message, before the connection is ended. This is
+// over twice the whole messages that libzmq queues (zmq_frames.cpp).
 constexpr std::uint64_t kMostUndelivered = std::uint64_t{4} << 20U;
 
 // Returns the kernel's count of received bytes; 0 if the socket is not TCP, or the kernel does not count.
@@ -80,7 +81,7 @@ void TcpWatch::look(bool reading) {
       connection.bytes = bytes;
       connection.heard = last_heard_ = now;
       if (checks_length_) check_length(fd, connection);
-      // Silence before the message began is judged by patience_.
+      // End a message that trickles in too slowly. patience_ is added for the silence before it began.
       if (reading && per_message_.count() > 0 && now - connection.last_message > patience_ + per_message_)
         time_out(fd, connection);
     }
@@ -90,7 +91,7 @@ void TcpWatch::look(bool reading) {
 }
 
 void TcpWatch::check_length(int fd, Connection& connection) {
-  // Bytes may arrive between the two system calls. Their order makes each error favour the peer.
+  // Bytes may arrive between the two system calls. In this order, that never counts against the peer.
   int waiting = 0;
   if (ioctl(fd, FIONREAD, &waiting) != 0) return;
   const auto unread = static_cast<std::uint64_t>(waiting);

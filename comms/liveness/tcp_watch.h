@@ -44,7 +44,7 @@ class TcpWatch {
     std::uint64_t bytes = 0;
     Clock::time_point heard, last_message;
     bool has_message = false;   // a message has arrived since the last look()
-    std::uint64_t settled = 0;  // bytes that libzmq had read at the first look after its last message
+    std::uint64_t settled = 0;  // the bytes read as of the first look() after the last whole message
     bool timed_out = false;
   };
 

@@ -92,7 +92,7 @@ bool is_first_layers(const FrameHeader& header) noexcept {
 
 Result<Message> ForwardingTransport::receive(Clock::time_point deadline) {
   Result<Message> message = inner_.receive(deadline);
-  // Both transports count every frame, so any excess is the inner transport's own traffic.
+  // Count the inner transport's own traffic too: the control bytes that it has counted beyond ours.
   const std::uint64_t sent = inner_.traffic().control_bytes, counted = traffic().control_bytes;
   if (sent > counted) count_control(sent - counted);
   return message;

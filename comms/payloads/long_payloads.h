@@ -56,7 +56,9 @@ class OutgoingPayload {
   SharedBytes part(std::uint64_t offset, std::uint64_t length) const;
 
   Frame frame_;
-  std::shared_ptr<const void> group_, own_ = std::make_shared<char>();  // each chunk in memory holds both
+  // Counters of the chunks in memory, for the group and for this payload: each chunk holds a reference to
+  // both.
+  std::shared_ptr<const void> group_, own_ = std::make_shared<char>();
   std::uint64_t next_ = 0;
   std::uint64_t until_ = 0;
   bool begun_ = false;

@@ -26,7 +26,7 @@ std::int64_t to_nanoseconds(const timespec& time) {
 // Parses the client id in a file's name without its extension.
 std::optional<ClientId> parse_client_id(const std::string& name) {
   const ClientId client = parse_number<ClientId>(name).value_or(-1);
-  if (client < 0 || std::to_string(client) != name) return std::nullopt;  // 03 would be a second 3
+  if (client < 0 || std::to_string(client) != name) return std::nullopt;  // 03 would duplicate the id 3
   return client;
 }
 

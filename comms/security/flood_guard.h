@@ -18,8 +18,8 @@ class FloodGuard {
   static constexpr const char* kReason = "it sends far more than it is asked for";
   // Unrequested answers that are tolerated, such as those to an earlier server process.
   static constexpr std::int64_t kSpareAnswers = 4;
-  // A token bucket's size and rate. A client that starts before its server queues a hello per second, up to
-  // two full queues.
+  // The size and rate of each connection's token bucket. The size allows for a client that started before its
+  // server, and has filled two queues with hellos.
   static constexpr double kBurstFrames = 4096, kFramesPerSecond = 10;
   // A frame costs one more token per this many bytes, but never more than a quarter of the burst.
   static constexpr double kBytesPerFrame = 256;

@@ -10,7 +10,7 @@
 namespace gossamer {
 namespace {
 
-// A topology that has just one of another's collectives, for vectors of any length.
+// A topology made of one collective's routes, with their limit on the vector's length removed.
 struct SingleCollectiveTopology final : Topology {
   std::vector<Routes> all_reduce_routes(Rank self, int) const override {
     Routes routes = of_ranks[self];

@@ -216,7 +216,7 @@ std::optional<LinkFailure> find_connection_failure(const WebAddress& server, con
   Route route(server, tls);
   std::optional<LinkFailure> outcome;
   asio::io_context io(1);
-  // The dialer goes on only while the local side is open.
+  // Give the tunnel an open dummy as its local socket, since the dialer stops if that socket is closed.
   dial(route, std::make_shared<Tunnel>(Tcp::socket(io), Tcp::socket(io, Tcp::v4())),
        [&](std::optional<LinkFailure> failure) { outcome = std::move(failure); });
   thread_without_signals([&] { io.run(); }).join();

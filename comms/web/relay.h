@@ -29,11 +29,11 @@ class Relay {
   // Returns the address on which the relay listens, with the port that it has bound.
   virtual std::string endpoint() const = 0;
   virtual int listening_descriptor() const = 0;
-  // Returns, once, why a client's last connection did not reach the server. Set before that one is closed.
+  // Returns, once, why a client's last connection did not reach the server. Set before the connection closes.
   virtual std::optional<LinkFailure> take_failure() = 0;
 };
 
-// All three throw ConfigError for an invalid proxy, and FileError for an invalid file.
+// The three functions below throw ConfigError for an invalid proxy, and FileError for an invalid file.
 
 // Creates a relay that listens on loopback, and carries each connection to the server.
 std::unique_ptr<Relay> make_client_relay(const WebAddress& server, const TlsFiles& tls);

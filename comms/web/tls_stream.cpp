@@ -23,7 +23,7 @@ TlsContext make_tls_context(const SSL_METHOD* method) {
   SSL_CTX_set_session_cache_mode(context.get(), SSL_SESS_CACHE_OFF);
   SSL_CTX_set_read_ahead(context.get(), 1);
   SSL_CTX_set_default_read_buffer_len(context.get(), 1 << 16);
-  // OpenSSL would ask the terminal for a key's password.
+  // Supply no password, so that an encrypted key fails to load instead of prompting on the terminal.
   SSL_CTX_set_default_passwd_cb(context.get(), [](char*, int, int, void*) { return 0; });
   return context;
 }
@@ -154,7 +154,7 @@ void TlsStream::retry_until_done(SslCall call, Done done) {
   ERR_clear_error();
   std::size_t bytes = 0;
   int status = SSL_ERROR_SYSCALL;
-  // The descriptor of a closed socket may have been reused.
+  // Do not call OpenSSL on a closed socket: its descriptor may belong to another file by now.
   if (socket_.is_open()) {
     const int result = call(bytes);
     status = result == 1 ? SSL_ERROR_NONE : SSL_get_error(ssl_.get(), result);

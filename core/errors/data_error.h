@@ -4,7 +4,7 @@
 
 namespace gossamer {
 
-// An example that is read on demand is damaged or gone. The run's own state is sound, and worth saving.
+// The error if an example that is read on demand is damaged or gone. The run's state is still worth saving.
 class DataError final : public FileError {
  public:
   using FileError::FileError;

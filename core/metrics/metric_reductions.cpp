@@ -82,7 +82,7 @@ bool MetricReductions::is_summable(const std::string& name) const {
 void MetricReductions::add(NamedMetrics& total, const NamedMetrics& more) const {
   for (const auto& [name, term] : more) {
     const Reduction how = of(name);
-    // The weight of a secure sum is its number of clients.
+    // Do not divide a summed metric by its weight, which after a secure sum is the number of clients.
     const double value = how == Reduction::sum ? term.sum : term.mean();
     const auto found = total.find(name);
     if (how == Reduction::mean) {

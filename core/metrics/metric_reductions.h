@@ -39,7 +39,8 @@ class MetricReductions {
 
  private:
   std::map<std::string, Reduction> given_;
-  bool is_of_loop_ = false, keeps_losses_ = false;  // the losses of many sites would swell the records
+  // Whether a user's loop trains, and whether each site's loss is recorded (only for up to 100 sites).
+  bool is_of_loop_ = false, keeps_losses_ = false;
 };
 
 // Stores a site's metrics `own` in `sites`, over its earlier values of those names. Keeps only names in

@@ -97,7 +97,7 @@ void read_number_sums(ReportReader& reader, Evaluation& evaluation) {
   NumberSums& sums = evaluation.numbers;
   sums = {static_cast<double>(evaluation.count), reader.read_double(), reader.read_double(),
           reader.read_double(), reader.read_double()};
-  // Errors that are not finite come from a model that diverged, which is not its client's fault.
+  // Accept infinite or NaN errors: they come from a diverged model, which is not the client's fault.
   reader.require(std::isfinite(sums.mean) && std::isfinite(sums.squares) && sums.squares >= 0 &&
                  !(sums.squared_errors < 0) && !(sums.absolute_errors < 0));
 }

@@ -19,7 +19,7 @@ Activity Stopwatch::switch_to(Activity activity) {
 void Stopwatch::add_time_note(Notes& notes) {
   switch_to(activity_);
   const TimeSpent spent = std::exchange(spent_, {});
-  // Without a compressor, encoding is part of the exchange.
+  // Without a compressor, report no compression time: the encoding then counts as exchange time.
   if (reports_) notes.set(TimeNote{spent.train_s, compresses_ ? spent.compress_s : 0, spent.evaluate_s});
 }
 

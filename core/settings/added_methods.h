@@ -17,7 +17,7 @@ struct AddedMethod {
   MethodInfo info;
   std::any make;                                 // the Factory of its registry
   std::map<std::string, std::string> implied{};  // settings that apply unless the user gives them
-  // The traits of a sync mode, for the layers below its policy.
+  // For a sync mode only: its traits, for code that cannot use its SyncPolicy.
   std::function<SyncKind()> kind{};
   std::function<bool(const Options&)> ends_rounds_early{};
 };

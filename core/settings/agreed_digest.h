@@ -16,7 +16,7 @@ inline std::uint64_t agreed_digest(const Options& options) {
   const bool has_module = is_set("model.file_checksum");
   const bool has_graph =
       is_set("topology.graph") && is_file_path_value("topology.graph", options.text("topology.graph"));
-  // Only the leader of pipelines knows whether there are test examples.
+  // Ignore server.evaluate with pipeline stages: only their leader knows whether there are test examples.
   const bool has_stages =
       options.schema().find("pipeline.stages") != nullptr && options.integer("pipeline.stages") > 1;
   if (!has_module && !has_graph && !has_stages && !is_set("devices.trace")) return options.digest();

@@ -6,11 +6,11 @@
 
 #include "core/options.h"
 
-// The questions that many folders ask about a run's settings. scripts/check_settings.py refuses other
-// comparisons of these settings with a literal.
+// Shared predicates on a run's settings. scripts/check_settings.py refuses other comparisons of these
+// settings with a literal.
 namespace gossamer {
 
-// Returns the setting's text, or `absent` if the schema lacks it, as that of a single library does.
+// Returns the setting's text, or `absent` if the schema lacks it, as in a program with only some libraries.
 inline std::string_view setting_text_or(const Options& options, std::string_view setting,
                                         std::string_view absent) {
   return options.schema().find(setting) == nullptr ? absent : options.text(setting);

@@ -14,7 +14,8 @@ namespace gossamer {
 
 inline constexpr const char* kStrategyKey = "server.strategy";
 
-// Returns whether the strategy has plan, aggregate, update, plan_evaluation, extra or (always) after_round.
+// Returns whether the strategy defines `part`: plan, aggregate, update, plan_evaluation, extra, or
+// after_round, which every strategy has.
 inline bool strategy_has(const Options& options, std::string_view part) {
   return options.schema().find(kStrategyKey) != nullptr &&
          std::ranges::count(split(options.text(kStrategyKey)), part) > 0;

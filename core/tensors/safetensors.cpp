@@ -57,7 +57,7 @@ StoredTensor stored_tensor(const std::string& file, const std::string& name, con
 }  // namespace
 
 bool begins_like_safetensors(std::string_view bytes) noexcept {
-  // A header length of 4 GB or more suggests a text file.
+  // Expect a 64-bit header length below 4 GB, which text files lack, and then '{'. Exclude zip archives.
   return bytes.size() > kHeaderLengthBytes && bytes.substr(4, 5) == std::string_view("\0\0\0\0{", 5) &&
          !bytes.starts_with("PK\x03\x04");
 }

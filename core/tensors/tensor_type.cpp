@@ -76,7 +76,7 @@ struct F16Elements {
   [[gnu::always_inline]] static Element nearest(float value) {
     constexpr std::int32_t kLargest = 0x477FE000, kLeastNormal = 0x38800000, kHalf = 0x3F000000;
     const auto all = __builtin_bit_cast(std::int32_t, value), magnitude = all & 0x7FFFFFFF;
-    // Floats from 0.5 on have steps of 2^-24, like the subnormal numbers.
+    // Adding 0.5 rounds to a multiple of 2^-24, which is the step of float16's subnormal numbers.
     const std::int32_t subnormal =
         __builtin_bit_cast(std::int32_t, __builtin_bit_cast(float, magnitude) + 0.5F) - kHalf;
     std::int32_t bits = (magnitude < kLargest ? magnitude : kLargest) - kRebias;

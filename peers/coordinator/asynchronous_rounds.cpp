@@ -22,7 +22,7 @@ RoundStep AsynchronousRounds::advance(PeerProgress& progress, PeerCheckpoints& c
   const Round round = progress.next_round();
   const std::int64_t present = progress.members.present();
   if (!closing_) {
-    // After the loss of slow peers, the others may lack the grants for a whole round.
+    // Close the round with too few reports if no peer may train further, as after the loss of slow peers.
     const bool all_wait = has_used_all_grants(progress);
     if (std::ssize(reports_) < present && !all_wait) return {};
     closing_.emplace();
@@ -38,7 +38,7 @@ RoundStep AsynchronousRounds::advance(PeerProgress& progress, PeerCheckpoints& c
   std::vector<ClientId> missing = checkpoints.state_senders(round, progress);
   std::erase_if(missing, [&](ClientId client) { return closing_->states.contains(client); });
   if (!missing.empty()) {
-    // An extra checkpoint does not hold up the round that follows.
+    // Wait for the missing states, but cancel an optional checkpoint once the next round's reports are in.
     if (checkpoints.requires_states(round, progress) || std::ssize(reports_) < present) return {};
     checkpoints.cancel_extra_checkpoints(missing);
   }

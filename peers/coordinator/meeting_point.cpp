@@ -35,9 +35,9 @@ std::string MeetingPoint::run(PeerCoordinator& coordinator, RunKeeper& keeper,
   coordinator_ = &coordinator;
   run_keeper_ = &keeper;
   std::vector<FrameType> answers{FrameType::state, FrameType::ready};
-  if (min_peers_ > 0) answers.push_back(FrameType::membership);  // at most one per order
-  // A peer reports each round once, and is ready once per grant. It shows its model at most once per round
-  // and per request.
+  if (min_peers_ > 0) answers.push_back(FrameType::membership);  // at most one per leader's order
+  // Limits for the flood guard: a peer sends one report per round, one `ready` per grant, and its model at
+  // most once per round and per request.
   connections_.emplace(options_, *coordinator.model()->layout, transport_,
                        Connections::Rules{.population = coordinator.population(),
                                           .answers = std::move(answers),
@@ -166,7 +166,8 @@ bool MeetingPoint::can_peers_continue() const {
          });
 }
 
-// Returns whether to resume without all peers. Survivors reconnect at once; others have to be started.
+// Returns whether to resume without all peers. Waits less if surviving peers, which reconnect at once, can
+// continue the run; other peers first have to be started.
 bool MeetingPoint::may_resume_with_fewer() {
   if (min_peers_ == 0 || !options_.flag("run.resume")) return false;
   const bool has_enough = std::ssize(addresses_) >= min_peers_;
@@ -218,8 +219,8 @@ void MeetingPoint::forget(ClientId client, const std::string& reason, bool /*is_
   newcomers_.erase(client);
 }
 
-// A sum counts only once the round before it is recorded. Until then every member can show that round's
-// model.
+// Lets all-reduces count only up to the round after the last recorded one, so that every member can still
+// send the model of the round being recorded. Also dismisses expelled peers.
 void MeetingPoint::sync_with_recorder() {
   for (const ClientId client : std::set(entered_)) {
     if (!coordinator_->is_present(client)) memberships_->dismiss(client, "expelled");

@@ -60,7 +60,8 @@ class MeetingPoint : private MembershipHost::Owner {
   PeerCoordinator* coordinator_ = nullptr;
   std::optional<Connections> connections_;
   std::optional<PeerRecorder> recorder_;
-  std::map<ClientId, std::string> addresses_;  // of the connected peers that have sent an address
+  // The listening address of each connected peer that has sent one.
+  std::map<ClientId, std::string> addresses_;
   bool introduced_ = false;
   Clock::time_point last_ping_{};
   RunKeeper* run_keeper_ = nullptr;

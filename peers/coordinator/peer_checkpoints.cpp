@@ -124,7 +124,8 @@ void PeerCheckpoints::restore(const CheckpointReader& reader, const Options& opt
   model->values = floats("model");
   model_ = std::move(model);
   states_.clear();
-  // The digest has let another number of peers pass only for an all-reduce, whose checkpoint has all states.
+  // Count the stored states, to detect a changed number of peers. The settings' digest allows that change
+  // only for an all-reduce, whose checkpoint has every peer's state.
   std::size_t stored = 0;
   while (share_model_ && membership::min_peers(options) == 0 &&
          reader.has(state_section_name(static_cast<ClientId>(stored))))

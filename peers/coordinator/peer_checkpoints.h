@@ -13,8 +13,8 @@ namespace gossamer {
 // the run's model from them, and saves and restores them.
 class PeerCheckpoints {
  public:
-  // Which rounds end with all states, for a checkpoint beside the schedule. `once` plans no round while
-  // another such round is open.
+  // How often all peers' states are gathered for an unscheduled checkpoint. With `once`, at most one open
+  // round does so.
   enum class Extra { none, once, each_round };
 
   PeerCheckpoints(const Options& options, std::shared_ptr<const Parameters> initial);
@@ -62,12 +62,12 @@ class PeerCheckpoints {
   std::optional<double> derive_model_from_states();
 
   const bool share_model_;    // an all-reduce leaves all peers with the same model
-  const bool has_own_state_;  // peers_show_more()
+  const bool has_own_state_;  // a peer's state has more than its model
   const bool codistils_;      // peers learn from each other's outputs, and never mix their models
   const bool has_search_;
   const Round eval_every_;
   const CheckpointSchedule schedule_;
-  const std::size_t most_floats_;  // in one state
+  const std::size_t most_floats_;  // the most floats in one peer's state
   const std::size_t savers_;       // a checkpoint has the states of this many peers, from peer 0 on
   std::shared_ptr<const Parameters> model_;
   PeerStates states_;  // from the end of states_round_

@@ -92,7 +92,8 @@ PeerActions PeerCoordinator::reported(const PeerReport& report, Seconds now) {
   if (finished_ || !running_) return {};
   if (auto reason = refusal_of_claims(report.info)) return {Expel{report.info.client, std::move(*reason)}};
   if (goal_ && !report.search) return {Expel{report.info.client, "its report lacks the line search"}};
-  const int is_fault = min_peers_ == 0 ? 1 : 0;  // a peer that connects anew may report late, or twice
+  // With topology.min_peers a reconnected peer may report late or twice, which does not count as a fault.
+  const int is_fault = min_peers_ == 0 ? 1 : 0;
   if (synchronous() != nullptr && !progress_.is_open(report.info.round)) {
     rejected_ += is_fault;
     return {};
@@ -134,7 +135,7 @@ PeerActions PeerCoordinator::committed(std::optional<double> accuracy, Seconds n
   if (auto reason = reason_to_end()) return finish(true, std::move(*reason));
   if (progress_.is_stopping && version() >= progress_.stop_round.value_or(0)) return finish(true, "signal");
   if (asks_late()) checkpoints_.plan_extra_checkpoint(progress_.next_round(), progress_);
-  // Peers that need no grants learn the run's round from them.
+  // Peers with a learning rate schedule get grants even if they need none, to learn the run's round.
   const bool grants = (pace_.obeys_grants() || has_rate_schedule(options_)) && !progress_.is_stopping;
   PeerActions actions = grants ? grant_rounds() : PeerActions{};
   for (PeerAction& action : advance(now)) actions.push_back(std::move(action));
@@ -149,7 +150,7 @@ PeerActions PeerCoordinator::stop(Seconds) {
   progress_.is_stopping = true;
   if (synchronous() != nullptr) progress_.stop_round = round;
   if (synchronous() == nullptr || asks_late()) return {};
-  // The grant may have asked for one peer's model, and the checkpoint needs every peer's state.
+  // The final checkpoint needs every peer's state, so ask the peers that the last grant has not asked.
   std::vector<ClientId> others = checkpoints_.state_senders(round, progress_);
   others.erase(others.begin(), others.begin() + asked);
   if (others.empty()) return {};

@@ -63,8 +63,8 @@ class PeerCoordinator final : public VersionedModel {
   PeerActions begin(const std::vector<ClientId>& peers, Round version);
   // Lets an absent peer take part from round `first` on. Needs topology.min_peers.
   PeerActions rejoined(ClientId client, Round first);
-  // With topology.min_peers: if all participants of this open round are lost, hands it to the present peers,
-  // which must report it, and returns true. A report without examples and bytes counts for no client.
+  // With topology.min_peers: if all participants of this open round are lost, makes the present peers report
+  // it instead, and returns true. A report without examples and bytes is left out of the client count.
   bool take_over(Round round);
   PeerActions left(ClientId client, const std::string& reason, Seconds now);
   PeerActions reported(const PeerReport& report, Seconds now);
@@ -83,9 +83,9 @@ class PeerCoordinator final : public VersionedModel {
   // Ends the run at a round that everybody can complete.
   PeerActions stop(Seconds now);
 
+  using Extra = PeerCheckpoints::Extra;
   // Plans extra checkpoints for the rounds that follow. Call it before work starts and before each
   // committed().
-  using Extra = PeerCheckpoints::Extra;
   void gather_states(Extra extra) noexcept { checkpoints_.set_extra_mode(extra); }
   // Returns how long the last round has waited for states.
   Seconds gathering_s() const noexcept { return gathering_s_; }
@@ -132,7 +132,7 @@ class PeerCoordinator final : public VersionedModel {
   bool running_ = false, finished_ = false;
   bool committing_ = false;                  // from a Commit until the driver calls committed()
   std::int64_t dropped_ = 0, rejected_ = 0;  // lost peers and rejected reports since the last commit
-  SearchEnd search_end_ = SearchEnd::none;   // whether the last commit has ended the line search
+  SearchEnd search_end_ = SearchEnd::none;   // why the last commit has ended the line search, if it has
   Seconds gathering_s_ = 0;
 };
 

@@ -30,10 +30,11 @@ PeerRecorder::PeerRecorder(const Options& options, PeerCoordinator& coordinator,
       send_(std::move(send)),
       now_(std::move(now)),
       run_id_(options.digest()) {
-  // A peer's report may come before the last round is closed.
+  // Time the rounds as overlapping: a peer's report may arrive before the previous round is closed.
   keeper_.times()->set_pace({.lockstep = false});
   coordinator_.limit_grants(keeper_.grants_left());
-  // The first rounds are granted before their length is known.
+  // Gather states in each round at first: it is not known yet how long rounds take, or when a checkpoint is
+  // due.
   if (keeper_.extra_checkpoints() != nullptr) coordinator_.gather_states(PeerCoordinator::Extra::each_round);
 }
 

@@ -7,7 +7,8 @@ namespace gossamer {
 
 bool SynchronousRounds::add_state(const FrameHeader& header, std::shared_ptr<FloatBuffer> state,
                                   const PeerProgress& progress, PeerCheckpoints&) {
-  // A peer that gossips at its own pace sends its current model, which may be of a later round.
+  // A peer that gossips at its own pace sends its current model, perhaps of a later round. Accept that model
+  // only if it was requested, and count it for the round that closes next.
   if (!pace_.exchanges_together() && !asked_.contains(header.client)) return false;
   const Round round = pace_.exchanges_together() ? header.round : progress.next_round();
   if (!progress.is_open(round)) return false;
@@ -30,8 +31,8 @@ RoundStep SynchronousRounds::advance(PeerProgress& progress, PeerCheckpoints& ch
     asked_.clear();
     return {{}, std::move(open_.extract(found).mapped())};
   }
-  // With topology.min_peers any survivor can send the model, since the next all-reduce does not count before
-  // this round is closed.
+  // Request the missing states now. With topology.min_peers any survivor still has this round's model, since
+  // the next all-reduce does not count before this round is closed.
   RoundStep step;
   for (const ClientId client : missing) {
     if (asks_late_ && asked_.insert(client).second) step.to_ask.push_back(client);

@@ -12,7 +12,8 @@ namespace {
 
 // The share of its own values that a fragment keeps if training continued during its all-reduce.
 constexpr float kOwnShare = 0.5F;
-// Positions of two flags that end a step's last input, after a float per rank and one per declared tensor.
+// Positions, from the end of a step's last input, of two flags: `void` discards the step, and `veto` leaves
+// the residuals unchanged. Before them are a float per rank and one per declared tensor.
 constexpr std::size_t kVoidFromEnd = 2, kVetoFromEnd = 1;
 
 // Returns each tensor's bucket, filled from the last tensor as in a backward pass. Tiny tensors, such as
@@ -186,7 +187,7 @@ void LoopBuckets::apply(Sums sums, Data model, Data gradients) {
   added_.clear();
 }
 
-// Packs each replica's state behind its length. The last replica's state has the loop's bytes.
+// Packs each replica's state, preceded by its length. The training loop's own bytes go into the last one.
 FloatBuffer LoopBuckets::pack(Data model, std::span<const std::byte> of_loop) const {
   FloatBuffer state;
   for (const LoopReplica& replica : replicas_) {
@@ -237,7 +238,7 @@ FloatBuffer LoopBuckets::moments() const {
   return all;
 }
 
-// Fragments take turns, so only the last ones may have no moments yet.
+// Splits the moments among the replicas. Fragments are updated in turn, so only the last ones may lack any.
 void LoopBuckets::restore(std::span<const float> moments) {
   for (LoopReplica& replica : replicas_) {
     const std::size_t most = &replica == &replicas_.back() ? moments.size() : replica.moment_floats();

@@ -16,7 +16,7 @@ class LoopBuckets {
   using Input = ElasticAllReduce::Input;
   using Sums = std::span<const std::span<const float>>;  // one sum per input of a step
 
-  // This peer's weight and other values for a step, equal for all its buckets.
+  // This peer's contribution to a step: values that are equal for all its buckets.
   struct Share {
     float weight = 1;
     float scale = 1;  // the loss scale, by which each gradient was multiplied
@@ -25,7 +25,7 @@ class LoopBuckets {
   };
   struct Summary {
     std::vector<std::uint8_t> has_gradient;  // per declared tensor
-    std::vector<std::uint8_t> ranks;         // 0: absent, 1: with the weight 0, 2: with more
+    std::vector<std::uint8_t> ranks;         // per rank: 0 if absent, 1 if its weight is 0, otherwise 2
     std::span<const std::byte> bytes;        // the bytes that the lowest member passed to end()
     bool is_void = false;
   };
@@ -46,7 +46,8 @@ class LoopBuckets {
 
   // Returns a bucket's all-reduce input. Unless is_whole(), it reads the gradients later, on any thread.
   Input add(std::size_t bucket, Data model, Data gradients, const Share& share);
-  // Returns the step's last inputs. If any peer marks the step void, all residuals stay unchanged.
+  // Returns the step's last inputs. Any peer's `is_void` discards the step, and leaves all residuals
+  // unchanged.
   std::vector<Input> end(std::span<const std::byte> bytes, bool is_void);
   Summary summary(Sums sums) const;
   // Applies the sums to the model or the gradients, and ends the step. A void step changes nothing.
@@ -69,7 +70,8 @@ class LoopBuckets {
   std::deque<LoopReplica> replicas_;
   std::vector<std::size_t> added_;  // the buckets added in this step
   Share share_;
-  // Whether this step has a finite gradient. Within a step, only the inputs use this and the next two.
+  // Whether this step has a finite gradient. During a step, only the inputs' read() callbacks, maybe on
+  // another thread, access this flag and the overflow flags.
   bool has_finite_ = false;
   // Overflow flags per declared tensor: at this peer in this step; at any peer since the last clean step.
   std::vector<float> overflows_, known_overflows_;

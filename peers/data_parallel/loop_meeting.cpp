@@ -164,7 +164,7 @@ void LoopMeeting::forget(ClientId client, const std::string& reason, bool is_los
   if (peers_.erase(client) == 0) return;
   const std::string name = "peer " + std::to_string(client);
   is_loss ? log_warning(name + " is out: " + reason) : log_info(name + " has left: " + reason);
-  // Before its first membership the leader may have started only because this peer was here.
+  // Also stop a leader that has formed no group yet: without this peer, too few may be here to start.
   if (peers_.empty() || group_.members.empty()) host_.stop_leader();
 }
 
@@ -268,7 +268,7 @@ void LoopMeeting::enter(const membership::Membership& formed) {
   }
 }
 
-// The group is gone, so treat the connected peers as a new rendezvous would.
+// The group's model is lost, so stop the leader and let the connected peers wait as if they had just arrived.
 void LoopMeeting::lose_state() {
   log_warning("no peer that is here holds the group's newest model; those that are left may start again");
   host_.stop_leader();

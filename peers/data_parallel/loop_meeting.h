@@ -9,7 +9,8 @@
 
 namespace gossamer {
 
-// Returns a loop peer's Hello. `plain` has default options; peers compare terms, which can name a difference.
+// Returns a loop peer's Hello. `plain` has default options: peers compare their settings as text later, so
+// that an error can name the one that differs.
 Hello loop_hello(const Options& plain);
 
 // The rendezvous of peers with their own training loops (docs/internals/memberships.md). It admits peers with

@@ -21,7 +21,8 @@ void MeetingThread::serve(const std::stop_token& stop, const Settings& settings)
       is_needed_ = meeting.is_needed();
     };
     while (!stop.stop_requested()) look();
-    // Serve a little longer: if the host's own peer has just left, the others need that news for a majority.
+    // Serve a little longer: the other peers must hear that the hosting peer has left, or may lack a
+    // majority.
     const auto end = Transport::Clock::now() + kLastLooks;
     while (is_needed_ && Transport::Clock::now() < end) look();
   } catch (const std::exception& error) {

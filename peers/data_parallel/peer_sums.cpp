@@ -112,7 +112,7 @@ void PeerSums::set_loop_blocked(bool waits) noexcept {
 }
 
 void PeerSums::report_loop_blocked() {
-  const bool waits = waits_since_.load() < Clock::now() - 1s;  // so a fast step costs no frame
+  const bool waits = waits_since_.load() < Clock::now() - 1s;  // report only waits over 1 s
   if (std::exchange(is_known_to_wait_, waits) != waits) send_answer(membership::LoopBlocked{self_, waits});
 }
 
@@ -137,7 +137,8 @@ void PeerSums::handle_arrived_frames(Clock::time_point deadline) {
     if (news == Handshake::News::welcome) send_answer(introduction_);
     if (received) handle_frame(received.value().frame);
     if (!received && received.fault().kind == FaultKind::timeout) break;
-    if (!received && received.fault().kind == FaultKind::malformed)  // it may have been a verdict
+    // The lost frame may have been the leader's verdict on a step, so this peer cannot go on.
+    if (!received && received.fault().kind == FaultKind::malformed)
       throw RunError("an invalid frame from the rendezvous: " + received.fault().reason);
   }
   if (handshake_.is_out_of_patience(Clock::now(), transport_->last_heard()))
@@ -157,7 +158,7 @@ void PeerSums::try_to_host_meeting() {
     host_.emplace(settings_.meeting);
     log_info("peer " + std::to_string(self_) + " hosts the rendezvous at " + options_.text("server.connect"));
   } catch (const TransportError&) {
-    // The address belongs to another machine, or another process has bound it.
+    // This peer cannot host: the address belongs to another machine, or another process has bound it.
   }
 }
 
@@ -177,7 +178,7 @@ void PeerSums::handle_frame(const Frame& frame) {
   const membership::Order order = membership::decode_order(frame).value();
   if (const auto* warning = std::get_if<membership::Warning>(&order))
     return log_warning(name + printable(warning->text));
-  // Any other order comes after the copying.
+  // Any order but ShrunkQuorum shows that the other members have finished copying the state.
   others_copy_state_ &= std::holds_alternative<membership::ShrunkQuorum>(order);
 }
 

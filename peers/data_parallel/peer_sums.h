@@ -29,7 +29,7 @@ class PeerSums {
     bool may_host = true;
     std::optional<ZmqClientKeys> client_keys{};
     std::optional<ZmqServerKeys> link_keys{};
-    Round first_step = 0;  // a new group takes the state with the highest
+    Round first_step = 0;  // this peer's step; a new group adopts the state with the highest one
     bool needs_majority = false;
   };
   struct Callbacks {

@@ -75,7 +75,7 @@ void PeerThread::run() noexcept {
   try {
     sums_.leave(reason);
   } catch (const std::exception&) {
-    // Ignore the error: the closed connection also tells the rendezvous.
+    // Ignore the error: the rendezvous also learns of the departure from the closed connection.
   }
   std::unique_lock lock(mutex_);
   error_ = error;

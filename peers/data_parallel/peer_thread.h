@@ -27,7 +27,8 @@ class PeerThread {
 
   // Waits for the next event. The first call starts joining. Rethrows the thread's exception on every call.
   News next(PeerSums::Clock::time_point deadline);
-  // Queues an input. If next() has yet to return an Adopted, the rest of the step is dropped.
+  // Queues an input. The step's inputs are dropped if an Adopted state, not yet returned by next(), outdates
+  // them.
   void add(PeerSums::Input input);
   void end_step(std::string terms);
   void drop_state();

@@ -40,7 +40,7 @@ class ElasticAllReduce {
     MessageContext context{};
     std::size_t mean = 0;       // an index into Callbacks::means; a step uses each mean once
     bool is_broadcast = false;  // the result is the vector of the member with the lowest id
-    bool has_veto = false;      // unless the result ends with 0, the step leaves all residuals unchanged
+    bool has_veto = false;      // the result's last float, if not 0, keeps the step from changing residuals
 
     // Returns an input that reads `values`, which must stay valid until an outcome.
     static Input of(std::span<const float> values, std::optional<float> weight = {},
@@ -125,7 +125,8 @@ class ElasticAllReduce {
   membership::Member member_;
   std::vector<Input> inputs_;
   bool has_all_inputs_ = false;
-  // Progress through the inputs in one attempt. all_reduce_ no longer counts inputs before `counted_from`.
+  // Progress through the inputs in one attempt. all_reduce_'s count of finished sums starts at
+  // `counted_from`.
   struct Attempt {
     std::size_t begun = 0, complete = 0, counted_from = 0;
     CompressedMean* mean = nullptr;  // the running mean, which has the link to itself

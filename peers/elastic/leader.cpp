@@ -47,7 +47,7 @@ Leader::Actions Leader::allow_steps_to(Round step) {
   return take_actions();
 }
 
-// A newcomer waits for the next verdict, so that it breaks no sum.
+// A member's Ready ends the membership. A newcomer's does not, so as not to break the running all-reduce.
 void Leader::process_answer(const Ready& ready) {
   if (!ready_.try_emplace(ready.from, ready).second) return;
   awaited_.erase(ready.from);
@@ -68,7 +68,7 @@ void Leader::remove_peer(ClientId client) {
   connected_.erase(client);
   ready_.erase(client);
   const bool was_member = members_.erase(client) > 0;
-  if (awaited_.erase(client) > 0 || was_member) {  // the loss explains the earlier failures
+  if (awaited_.erase(client) > 0 || was_member) {  // blame the earlier failures on this loss
     failures_ = 0;
     blamed_.clear();
   }
@@ -120,7 +120,7 @@ void Leader::form_membership() {
   if (ready_.size() < min_members_) return;
   const Ready* const founder = has_state_ ? nullptr : newest_ready();
   const std::optional<StateId> state = has_state_ ? state_ : state_to_continue_from(founder);
-  // A member that has missed the last verdict still has the sum, and applies it.
+  // A member that missed the last verdict (`in_doubt`) has the state too: it kept the sum, and will apply it.
   const auto has_it = [&](const auto& entry) {
     return state && (entry.second.state == state || entry.second.in_doubt == state);
   };
@@ -150,8 +150,8 @@ void Leader::form_membership() {
   for (const ClientId member : members_) actions_.emplace_back(Send{member, formed});
 }
 
-// A restarted peer cannot tell a new leader of later memberships, in which an absent peer may have finished.
-// So it helps to found a group only if no member is absent.
+// A restarted peer has forgotten its memberships, in which an absent peer may have finished the run. So under
+// a new leader it has no vote, and helps to form a group only if no member is absent.
 bool Leader::has_majority(const Quorum& quorum) {
   if (has_state_ && majority_ != MajorityRule::always) return true;
   Quorum::Ids voters, present;
@@ -187,8 +187,9 @@ void Leader::expel_most_blamed() {
                                          " times in a row; can the peers reach each other's client.listen?"});
 }
 
-// Returns the Ready with the newest state. Steps count first, since memberships without a verdict may have
-// higher numbers than a later leader's. Only the server's peers may have gone back to a checkpoint.
+// Returns the Ready with the newest state. Compares steps first, since failed memberships may have higher
+// numbers than a later leader's. A server's peers may have gone back to a checkpoint, so for them the
+// membership's number comes first.
 const Ready* Leader::newest_ready() const {
   const Ready* found = nullptr;
   const auto age = [this](const Ready& ready) {
@@ -202,8 +203,9 @@ const Ready* Leader::newest_ready() const {
   return found;
 }
 
-// Returns the state to continue from. An earlier leader's verdict may have reached only absent members, so a
-// sum counts if all present members are in doubt about it. If one is not, there was no verdict.
+// Returns the state to continue from. An earlier leader's verdict may have reached only absent members, so
+// the last sum counts if all present members voted for it and heard no verdict (`in_doubt`). If any did not
+// vote, there cannot have been a verdict.
 std::optional<StateId> Leader::state_to_continue_from(const Ready* newest) const {
   if (newest == nullptr) return std::nullopt;
   const auto agrees = [&](const auto& entry) {

@@ -10,7 +10,8 @@
 
 namespace gossamer::membership {
 
-// Which memberships need a Quorum. A group is founded again by the first membership of a new leader.
+// When a membership needs a majority of the earlier members (Quorum): never, only if it is a new leader's
+// first, or always.
 enum class MajorityRule : std::uint8_t { never, to_found, always };
 
 // The rendezvous's side of an elastic all-reduce: it numbers memberships, and decides whether a sum counts.

@@ -15,7 +15,7 @@ void Member::handle_order(const Order& order) {
   if (const auto* formed = std::get_if<Membership>(&order)) {
     const auto& members = formed->group.members;
     if (phase_ != Phase::ready || std::ranges::find(members, self_) == members.end()) return;
-    if (voted_for_ == formed->state) {  // the verdict was lost with a connection
+    if (voted_for_ == formed->state) {  // our last sum counted, but its verdict was lost
       state_ = voted_for_;
       has_verdict_ = true;
     }
@@ -37,7 +37,7 @@ void Member::handle_order(const Order& order) {
   } else if (const auto* shrunk = std::get_if<ShrunkQuorum>(&order)) {
     if (state_ == shrunk->state) quorum_ = shrunk->quorum;
   } else if (std::holds_alternative<CallForReady>(order) &&
-             phase_ != Phase::ready) {  // else it crossed our Ready
+             phase_ != Phase::ready) {  // a Ready already sent answers this call
     phase_ = Phase::called;
   }
 }

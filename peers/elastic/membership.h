@@ -44,7 +44,7 @@ struct Ready {
   std::uint64_t number = 0;           // the number of the last membership that had this state
   std::optional<ClientId> suspect{};  // the peer that it blames, if its link broke
   std::optional<StateId> in_doubt{};  // the next state, if its connection broke between vote and verdict
-  Quorum quorum{};                    // the quorum that applied with `state`
+  Quorum quorum{};                    // the Quorum that the peer had together with `state`
 
   void serialize(auto& archive) { archive(address, state, number, suspect, in_doubt, quorum); }
 };
@@ -81,7 +81,7 @@ struct LoopBlocked {
 
   void serialize(auto& archive) { archive(waits); }
 };
-// Ends a state transfer: a member's own part if sent to a LoopMeeting, or all members' if sent by it.
+// Reports the end of a state transfer: from a member, of its own part; from a LoopMeeting, of all members'.
 struct StateCopied {
   ClientId from = 0;
   std::uint64_t number = 0;
@@ -113,7 +113,8 @@ struct Verdict {
 
   void serialize(auto& archive) { archive(number, state, is_last); }
 };
-// The quorum after a member has left. Only peers with `state` take it, so an older state wins no majority.
+// The new Quorum after a member has left. Only peers with `state` adopt it, so that outdated peers cannot
+// form a majority.
 struct ShrunkQuorum {
   StateId state;
   Quorum quorum;

@@ -10,7 +10,7 @@ namespace gossamer {
 bool MembershipHost::admit(const Connections::Applicant& applicant) {
   if (connections_.seat(applicant) != Connections::Seat::fresh) return false;
   dismiss(applicant.client, "it has reconnected");
-  connections_.seat(applicant);  // the owner may have removed it
+  connections_.seat(applicant);  // seat it again: dismiss() may have removed it
   connections_.send(applicant.client, encode_text(FrameType::welcome, run_id_, applicant.client, ""));
   return true;
 }

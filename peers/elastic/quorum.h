@@ -6,8 +6,8 @@
 
 namespace gossamer::membership {
 
-// Earlier memberships, of each of which the next needs a majority: more than half of the ids, or half with
-// the lowest id. Two majorities always share a peer. Without memberships any peers suffice.
+// The earlier memberships. The next one needs a majority of each: more than half of its ids, or half
+// including the lowest id. Two majorities always share a peer. Without memberships any peers suffice.
 struct Quorum {
   using Ids = std::set<ClientId>;
 

@@ -45,7 +45,7 @@ class RepeatableMean {
   const ParameterLayout& layout_;
   const Topology& topology_;
   const GroupPosition full_place_;
-  GroupPosition place_, residual_place_;  // the places that mean_ and residual_ belong to
+  GroupPosition place_, residual_place_;  // the group positions for which mean_ and residual_ were made
   std::unique_ptr<CompressedMean> mean_;
   bool has_uncommitted_residual_ = false;  // mean_'s residual differs from residual_
   FloatBuffer residual_;

@@ -47,8 +47,8 @@ bool is_form_possible(MeanForm form, const Options& options, const Topology& top
   }
 }
 
-// Without a residual, each hop adds its error to that of the hops before. Coarse methods that favour large
-// values withstand that, unless noise makes all values large.
+// Returns whether compression errors pile up along a ring, as they do without a residual. Coarse methods that
+// favour large values withstand that, unless privacy noise makes all values large.
 bool error_grows_by_hop(const Options& options) {
   if (keeps_state(options)) return false;
   if (compresses_with(options, UpdateMethod::random_k, UpdateMethod::random_mask, UpdateMethod::low_rank))
@@ -158,7 +158,7 @@ CompressedMeanCost cost_of_compressed_mean(const Options& options, const Paramet
 
 std::size_t expected_bytes_of_mean(const Options& options, const ParameterLayout& layout,
                                    const Topology& topology, int world_size, MeanForm form) {
-  constexpr double kHeaderFloats = 4;  // a length, a count, and the one value that always travels
+  constexpr double kHeaderFloats = 4;  // per tensor: a length, a count, and at least one value
   const CompressedMeanCost most = cost_of_form(form, options, layout, topology, world_size);
   if (most.known) return most.bytes;
   const double share = try_compressor(options, up_compressors(), kAfterWarmUp).bytes;

@@ -22,7 +22,8 @@ bool uses_momentum_factor_masking(const Options& options) {
          (choice == "auto" && options.real("compression.dgc.density") < kLeastUnmaskedDensity);
 }
 
-// Residuals are stored as one compressor for the whole model would keep them.
+// Compressed means of gradients, one per bucket. Their residuals are stored in the layout that a single
+// compressor for the whole model would use.
 class BucketMeans final : public GradientMeans {
  public:
   BucketMeans(const Options& options, const ParameterLayout& layout, std::vector<GradientBucket> buckets,

@@ -78,7 +78,8 @@ PayloadMean::PayloadMean(const Options& options, const ParameterLayout& layout, 
   routes_ = form == MeanForm::stripes ? routes_of_stripes(layout, chunks_.size(), self, world_size)
                                       : routes_of_compressed_mean(topology, self, world_size, form);
   if (form != MeanForm::gather) reducing_stages_ = routes_.stages.size() / 2;
-  // A stored run may have gathered because of uncompressed chunks. An extra float marks our residual format.
+  // If older checkpoints need conversion, an extra float tells our residuals from theirs. Their runs may have
+  // used the gather form because of uncompressed chunks.
   keep_leftovers(state_floats + (migration_->is_needed() ? 1 : 0));
 }
 
@@ -177,7 +178,7 @@ Result<std::monostate> PayloadMean::finish() {
 
 SharedBytes PayloadMean::encode(Chunk& chunk) {
   std::span<float> state = leftovers().subspan(chunk.state, chunk.compressor->state_floats());
-  // A message without weight counts for nothing, so the residual waits for the next one.
+  // Receivers ignore a message of weight 0, so compress it with a dummy residual and keep the real one.
   FloatBuffer unused(chunk.weight > 0 ? 0 : state.size(), 0.0F);
   if (!unused.empty()) state = unused;
   if (std::exchange(chunk.was_gathered, false) && chunk.weight > 0) {

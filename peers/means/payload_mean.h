@@ -57,7 +57,8 @@ class PayloadMean final : public CompressedMean {
   std::vector<Chunk> chunks_;  // a single chunk if the form is gather
   Routes routes_;
   std::size_t reducing_stages_ = 0;  // the first stages, in which chunks are partial means
-  // The factor that sends a complete stripe as a sum, so that its owner's residual counts like the others'.
+  // The factor by which a stripe's mean is scaled up to a sum before compression, so that its owner's
+  // residual has the same scale as the other residuals.
   float summands_ = 1;
   std::size_t most_bytes_ = 0;
   std::shared_ptr<StateMigration> migration_;
@@ -66,7 +67,7 @@ class PayloadMean final : public CompressedMean {
   float own_weight_ = 0;
   MessageContext context_;
   std::optional<Rng> rng_;
-  std::vector<SharedBytes> messages_;  // gather: by rank; reduce_scatter: of complete chunks
+  std::vector<SharedBytes> messages_;  // gather: one per rank; reduce_scatter: one per complete chunk
 };
 
 // Returns whether partial means may be recompressed, and the layout can be cut into `chunks` chunks.

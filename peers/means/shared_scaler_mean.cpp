@@ -186,7 +186,7 @@ SharedScalerMean::Chunk SharedScalerMean::chunk(int number) noexcept {
           std::span(floats_).subspan(floats.begin, floats.size)};
 }
 
-// All ranks come to the same units, since they add and compare in the order of the ranks.
+// Every rank computes the same units_ (each tensor's scale), since all add and compare in rank order.
 void SharedScalerMean::draw_ternary_values() {
   has_drawn_ = true;
   float total = 0;
@@ -203,7 +203,7 @@ void SharedScalerMean::draw_ternary_values() {
   std::span<std::int16_t> numbers = numbers_;
   for (std::size_t t = 0; t < ternary_.size(); ++t) {
     const TensorSpec& tensor = ternary_[t];
-    // A tensor with so tiny a unit counts as zeros.
+    // Send zeros if the tensor's scale is too small to divide by.
     const float share = units_[t] > 0x1p-100F ? share_of(own) / units_[t] : 0;
     draw_ternary(vector_.subspan(tensor.offset, tensor.size), own[1 + t], share, key_ + t,
                  numbers.first(tensor.size));

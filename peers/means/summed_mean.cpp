@@ -186,7 +186,8 @@ class SummedMean final : public CompressedMean {
     return std::span(sum).subspan(range.begin, range.size);
   }
 
-  // Subtracts this rank's own projection from each residual, which so holds nothing that others must cancel.
+  // Begins the sum of the Q factors. Each residual loses this rank's own projection, not the mean's, so that
+  // it holds nothing that other ranks' residuals must cancel.
   void begin_second_sum() {
     if (std::exchange(is_in_second_sum_, true)) return;
     for (Matrix& matrix : matrices_) {

@@ -79,8 +79,8 @@ std::string PeerProcess::run(PeerPlace place) {
   return *end_;
 }
 
-// Returns whether the round may begin. A recorder in this process pauses during training, and would record an
-// open round late. After short training, that matters less than the wait for all reports.
+// Returns whether the round may begin. A recorder in this process pauses during training, so let it record
+// the earlier rounds first, unless training is so short that waiting for all reports would cost more.
 bool PeerProcess::may_begin(Round round) const {
   constexpr std::chrono::milliseconds kShortTraining{50};
   return !lockstep_ || !place_.recorded_round || last_training_ < kShortTraining ||
@@ -272,7 +272,7 @@ ExchangeBytes PeerProcess::end_collective(const PeerProtocol::Sum& sum) {
 }
 
 void PeerProcess::handle_broken_collective(const Fault& fault) {
-  if (fault.kind == FaultKind::malformed) {  // only this peer knows of the fault
+  if (fault.kind == FaultKind::malformed) {  // only this peer saw the invalid data, so it reports it
     return perform(PeerProtocol::Leave{
         place_.clients.front(),
         "invalid data from client " + std::to_string(fault.peer) + " (" + fault.reason + ")"});
@@ -338,7 +338,7 @@ void PeerProcess::handle_frame(const Frame& frame) {
         perform(protocol_->arrived(frame.header.type, std::move(share).value()));
       }
       return;
-    case FrameType::ready:  // urgent, and triggers no evaluation
+    case FrameType::ready:  // urgent, and safe during training: it triggers no evaluation
       if (place_.record) place_.record(frame);
       return;
     case FrameType::report:
@@ -374,7 +374,7 @@ void PeerProcess::handle_loss(const Fault& fault) {
     if (sums_ && place_.register_again) return register_again(fault);
     throw RunError("the server is lost: " + fault.reason);
   }
-  // After the last round a neighbour may hear of the end first.
+  // Do not warn after the last round: a neighbour that hears of the end first disconnects normally.
   if (!end_ && !protocol_->has_completed_run() && !protocol_->is_lost(fault.peer))
     log_warning("client " + std::to_string(fault.peer) + " is lost: " + fault.reason);
   perform(protocol_->lost(fault.peer));

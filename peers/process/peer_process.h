@@ -117,10 +117,10 @@ class PeerProcess {
   const bool lockstep_, exchanges_gradients_;
   Client client_;
   std::unique_ptr<Topology> topology_;
-  std::optional<PrivacyLedger> ledger_;  // spent since this process began, with privacy.target_epsilon
+  std::optional<PrivacyLedger> ledger_;  // with privacy.target_epsilon: the budget spent by this process
   Stopwatch stopwatch_{options_};
 
-  // Declared before the collective, which may read their vectors until it is destroyed.
+  // These two are declared before place_, whose collective may read their vectors until it is destroyed.
   std::optional<PeerProtocol> protocol_;
   std::optional<GradientExchange> exchange_;
   PeerPlace place_;

@@ -34,7 +34,8 @@ class DivergenceBound {
     return std::min(order * slope_ + offset_, order * slope_without_offset_);
   }
 
-  // Returns Zhu and Wang's bound. Summing less 1 keeps all terms positive, so a small rate loses no digits.
+  // Returns Zhu and Wang's bound on the Renyi divergence under sampling. Computes their sum minus 1, whose
+  // terms are all positive, so that a small rate loses no digits.
   double sampled_at_order(int order, double rate) const {
     if (rate == 1) return at_order(order);
     std::vector<double> log_terms;

@@ -9,7 +9,7 @@
 
 namespace gossamer {
 
-inline constexpr double kLeastSigma = 0.5;  // the paper's bound on sums needs it
+inline constexpr double kLeastSigma = 0.5;  // the least sigma for which the paper's bound holds
 inline constexpr double kMostAccountedUnits = 1e15;
 inline constexpr std::uint64_t kMostHonestClients = 1'000'000;
 

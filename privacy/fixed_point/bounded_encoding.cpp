@@ -24,8 +24,8 @@ VectorStatistics gather_statistics(const float* values, std::size_t count) {
   return {std::bit_cast<float>(peak), std::uint64_t{sum} << 32U | parity};
 }
 
-// Rounds at random: adding 1.5 * 2^52 rounds to an integer, whose residue is then in the low bits. The dither
-// stays 2^-17 inside +-1/2, so integers stay, and the error of the product cannot pass the last unit.
+// Rounds stochastically: adding 1.5 * 2^52 rounds to an integer and leaves it in the low bits. The dither
+// stays 2^-17 inside +-1/2, so integers are unchanged and the product's error cannot exceed the bound.
 GOSSAMER_MULTIVERSION
 void round_with_dither(const float* __restrict values, std::size_t count, double factor, std::uint64_t key,
                        std::uint32_t mask, std::uint32_t* __restrict residues) {

@@ -22,7 +22,8 @@
 namespace gossamer {
 namespace {
 
-constexpr std::uint64_t kLeastUnits = 8;  // per client; rounding then adds about a third to the variance
+// The fewest integer steps in a client's range. Rounding then adds about a third to the variance.
+constexpr std::uint64_t kLeastUnits = 8;
 constexpr std::uint64_t kUnrotatedUnits = 1 << 16;  // this many units hold an unrotated update's peaks
 constexpr double kWideningError = 0.001;
 
@@ -135,8 +136,8 @@ class BoundedRound final : public RoundEncoding {
       update.totals[kWithoutLossTotal] = 1;
     }
     const double weight = uniform_ ? 1 : weights.decode(update.totals[kWeightTotal]);
-    // Seed the draws with all values, so that a run is repeatable and the server still cannot know them. A
-    // private update already has its noise, and no peak of a single tensor.
+    // Seed the rounding with a hash of the update, so that a run is repeatable but the server cannot predict
+    // the draws. A private update needs no such secret: it has its noise, and reveals no tensor's peak.
     Rng draws(is_private_ ? seed_ : seed_ ^ statistics_of_vector(values).mark, Purpose::compression,
               static_cast<std::uint64_t>(info.client), static_cast<std::uint64_t>(sum.round));
     std::vector<float> room;
@@ -204,8 +205,8 @@ class BoundedRound final : public RoundEncoding {
     return {parts_[part].floats.size(), bound, bits_, sum.clients};
   }
 
-  // Returns the next bound. It falls slowly, since large clients may be in only some cohorts, but at once if
-  // it costs too much precision. More bits go to precision and to headroom in equal parts.
+  // Returns the bound for the part's next sum. It falls slowly, since large clients may be in only some
+  // cohorts, but at once if it costs too much precision. Extra bits go half to precision, half to headroom.
   SumBound bound_for_next_sum(std::size_t part, const SumRound& sum, const ScaledPart::Sum& read) const {
     const SumBound last = bound_of(part, sum.bounds);
     if (read.peaks == 0) return last;

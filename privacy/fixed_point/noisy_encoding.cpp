@@ -15,7 +15,8 @@ namespace {
 
 static_assert(DiscreteGaussian::kLeast == kLeastSigma);
 
-constexpr unsigned kAmpleBits = 24;         // from this width on, eight deviations of a sum fit, not four
+// With at least this many bits, a sum's range covers eight standard deviations instead of four.
+constexpr unsigned kAmpleBits = 24;
 constexpr double kMostScaledNorm = 0x1p31;  // squared norms then fit 64 bits
 
 std::uint64_t honest_survivors(const NoisySettings& settings) {

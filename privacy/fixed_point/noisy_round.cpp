@@ -17,8 +17,8 @@ namespace gossamer {
 namespace {
 
 constexpr double kMostRaise = 1.5;  // the largest factor by which the noise makes up for rounding
-// The sigma from which a sum of any number of shares differs from one discrete Gaussian by less than
-// kRaiseMargin covers. The epsilon against outsiders counts more shares than the encoding does.
+// The least sigma of a noise share. From here on, kRaiseMargin covers the gap between one discrete Gaussian
+// and a sum of any number of shares (the epsilon against outsiders counts more than the encoding does).
 constexpr double kLeastShareSigma = 2;
 constexpr double kRaiseMargin = 1e-6;
 

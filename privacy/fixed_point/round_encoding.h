@@ -67,7 +67,8 @@ struct MeanUpdate {
   } worst{};
   SumBounds next{};
 };
-// The error from which the server warns. It is an estimate, so this is far from both 0.1% and 1%.
+// The estimated relative error of a secure mean from which the server warns. It is far from both 0.1% and 1%,
+// so that the estimate's own error does not matter at either.
 inline constexpr double kNotedError = 0.003;
 
 // Encodes updates for a secure sum, and decodes their mean. Immutable, so one instance serves all threads.

@@ -18,8 +18,9 @@ class ScaledPart {
  public:
   // The most totals in a sketch. A tensor of up to this many values has one total per value.
   static constexpr std::size_t kSketchSize = 16;
-  // The mean of the secret factor, from 1 to 2, by which each largest magnitude is raised. With exact ones,
-  // the two sums of a single value would reveal its positive and its negative summands separately.
+  // The mean of the secret factor, from 1 to 2, by which a client multiplies its largest magnitude.
+  // Otherwise, for a single value, the sum of magnitudes would reveal the positive and negative summands
+  // separately.
   static constexpr double kMeanBlur = 1.5;
 
   // `bits` is the width of a value, unless bound.is_wide. Requires bound.most > 0.

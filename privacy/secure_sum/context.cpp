@@ -13,7 +13,7 @@ Context::Context(Terms terms, Plan plan) : terms_(std::move(terms)), plan_(plan)
   start_crypto();
   digest_ = hash("context", encoded(), plan_);
   if (plan_.neighbours + 1 == size()) return;
-  // The ring follows from the terms: it needs no message, and the server no randomness.
+  // Shuffle the ring with the terms' digest as the seed, so that all parties derive it without a message.
   std::vector<std::uint64_t> draws(size());
   randombytes_buf_deterministic(draws.data(), draws.size() * sizeof draws[0], hash("ring", digest_).data());
   ring_.resize(size());

@@ -70,7 +70,7 @@ struct SiteRules {
   std::uint32_t least_cohort = 3;  // the fewest vectors in any sum that is unmasked
   double colluding = 0;            // the terms must withstand at least this share of colluders
   double lost = 1;                 // the terms may tolerate at most this share of lost clients
-  // The fewest colluders to withstand: a lying server can put all its accomplices into a small cohort.
+  // The least number of colluders to withstand, since a lying server can put them all into one small cohort.
   std::uint32_t least_colluding = 0;
 };
 

@@ -30,7 +30,7 @@ struct Contribution {
   void put_masked(Bytes& out, std::span<const Mask> masks) const;
 };
 
-// The end of the refusal of a sum whose id is not later than the party's latest.
+// The text appended to a refusal if a sum's id is not later than the last one that the party answered.
 inline constexpr const char* kAnsweredBefore = "; a run that begins anew needs another run.seed";
 
 // The latest models whose sums a party has helped to unmask. A second sum over one of them, with one client

@@ -9,7 +9,7 @@
 namespace gossamer::secure_sum {
 namespace {
 
-// The bytes that all masks pass over at a time, so that they stay in the L1 cache.
+// The size of the blocks to which all masks are applied in turn, so that a block stays in the L1 cache.
 constexpr std::size_t kStretchBytes = 8192;
 constexpr std::size_t kCipherBlockBytes = 64;
 alignas(64) constexpr std::array<unsigned char, kStretchBytes> kZeros{};

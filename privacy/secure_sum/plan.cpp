@@ -12,7 +12,9 @@
 namespace gossamer::secure_sum {
 namespace {
 
-constexpr double kPrivacyFailure = 0x1p-41;  // once for a cut ring, once for too many colluding neighbours
+// The probability allowed for each of two privacy failures: a disconnected ring, or too many colluding
+// neighbours.
+constexpr double kPrivacyFailure = 0x1p-41;
 constexpr double kSumFailure = 0x1p-20;
 constexpr std::uint32_t kMostRingNeighbours = 2048;
 
@@ -76,7 +78,7 @@ Result<Plan> choose_plan(std::uint32_t clients, std::uint32_t colluding, std::ui
   Result<Plan> full = full_graph_plan(clients, colluding, lost);
   if (!full) return full;
   if (threat == Threat::lying) {
-    // Otherwise two lists of survivors could each get a threshold of signatures.
+    // Beyond this limit, a lying server could get enough signatures for two different lists of survivors.
     if (colluding + 2 * lost < clients) return full;
     return malformed(cohort_in_words(clients, colluding, lost) +
                      ": with a roster, expected colluding + 2 * lost < clients");

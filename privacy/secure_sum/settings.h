@@ -20,7 +20,7 @@ struct Settings {
   double colluding = 0;             // share of a cohort
   std::uint32_t least_colluding = 0;
   double lost = 0;                 // share of a cohort, in all steps together
-  std::uint32_t least_cohort = 3;  // this process's own demand
+  std::uint32_t least_cohort = 3;  // the smallest sum that this process accepts
   std::uint32_t bits = 32;
 
   std::uint32_t most_colluding_among(std::size_t clients) const;

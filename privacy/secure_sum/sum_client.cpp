@@ -235,7 +235,7 @@ Result<Bytes> SumClient::confirm_survivors(const Members& survivors, Cursor in) 
 
 Result<Bytes> SumClient::unmask(const Members& listed, Cursor in) {
   const Context& context = sum_->context;
-  // In a signed sum the question lists the signers, and the survivors are those that this client signed.
+  // In a signed sum `listed` has the signers; the survivors are then the list that this client has signed.
   const Members& survivors = identity_ ? sum_->members : listed;
   if (!in.has_exactly_left(identity_ ? listed.count() * sizeof(Signature) : 0))
     return wrong_length(Step::unmask);
@@ -278,7 +278,7 @@ void SumClient::restore(ByteSpan state) {
   if (!in.has_exactly_left(0)) {
     Result<Context> context = Context::read(in);
     require_valid_state(context.ok(), kClientState);
-    // A site that has tightened its rules leaves the open sum, and keeps its memory of earlier ones.
+    // If the site's rules now forbid the stored open sum, drop that sum, but still restore the earlier ones.
     if (Result<OpenSum> admitted = prepare_sum(std::move(context))) {
       OpenSum& sum = open.emplace(std::move(admitted).value());
       sum.next = in.get<Step>();
@@ -290,7 +290,8 @@ void SumClient::restore(ByteSpan state) {
         step.question = in.get<Digest>();
         in.get(step.answer, in.get<std::uint64_t>());
       }
-      // Earlier versions had rings in small cohorts too. Such an open sum is abandoned.
+      // Bytes may be left only for a small cohort, stored by a version that used a ring for it. Drop that
+      // sum.
       require_valid_state(in.has_exactly_left(0) || sum.context.size() < kLeastRingClients, kClientState);
       if (!in.has_exactly_left(0)) open.reset();
     }

@@ -87,7 +87,7 @@ std::optional<Fault> SumServer::check_body(Position position, Cursor in) const {
       while (!in.has_exactly_left(0))
         if (!is_in_field(in.get<Share>())) return malformed("a share outside the field");
       return std::nullopt;
-    default:  // `mask` keeps no body
+    default:  // answers to the `mask` step are not checked here
       break;
   }
   return wrong_length(step_);

@@ -18,7 +18,8 @@ struct TwoServerLimits {
 };
 TwoServerLimits two_server_limits(std::size_t clients, const Shape& shape) noexcept;
 
-// A client's side, without state: every answer has a new seed, and the second server counts one per client.
+// A client's side. It needs no state: each answer has a new seed, and the second server accepts one per
+// client.
 struct TwoServerClient {
   ClientId self;
   SiteRules rules;
@@ -58,9 +59,9 @@ class FirstServer {
   MaskedSum masked_;
 };
 
-// The second server's side of a run's sums. It answers one question per sum, also if repeated, and only for
-// at least the terms' least survivors, which each client has checked against its own rules. The caller must
-// store save() durably before it sends an answer, and take questions from the first server alone.
+// The second server's side of a run's sums. It answers only one question per sum (and repeats of it), and
+// only if it lists the terms' least survivors, which each client has checked against its own rules. The
+// caller must store save() durably before it sends an answer, and take questions from the first server alone.
 class SecondServer {
  public:
   // `most_bytes` limits Shape::bytes().

@@ -6,9 +6,9 @@
 
 namespace gossamer {
 
+using SortedRows = std::span<const std::span<const float>>;
 // Sorts the updates' values per coordinate, a block of consecutive coordinates at a time, and passes each
 // block to `use`. The block starts at `begin`; rows[k] has the k-th smallest value of each coordinate.
-using SortedRows = std::span<const std::span<const float>>;
 void for_sorted_values(RoundUpdates updates,
                        const std::function<void(std::size_t begin, SortedRows rows)>& use);
 

@@ -1,6 +1,6 @@
 // Participation in a fixed order, as in Kairouz, McMahan, Song, Thakkar, Thakurta, Xu: "Practical and private
 // (deep) learning without sampling or shuffling", ICML 2021, but with independent noise. If cohorts are
-// public, the busiest client sets epsilon, and no list has a less busy one.
+// public, the most often chosen client sets epsilon, and taking turns minimises that count.
 #include <optional>
 
 #include "core/cohort/turn_list.h"

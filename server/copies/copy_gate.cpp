@@ -84,7 +84,8 @@ std::optional<Message> CopyGate::next_released_message(ShardSet holders) {
 
 CopyGate::PartsStatus CopyGate::status_of_parts(const FrameHeader& update, ShardSet holders) const {
   const auto work = work_.find(update.client);
-  // The coordinator does not add an update that nobody waits for, but it ends a late client's work.
+  // Let an update that nobody awaits pass: the coordinator will not add it, but learns that the client is
+  // done.
   if (work == work_.end() || work->second.round != update.round) return PartsStatus::valid;
   const auto& notices = work->second.notices;
   bool is_valid = true;

@@ -44,7 +44,8 @@ class HeldRange {
   // Serialises the range with its pending parts of updates. Has the requirements of Shard::save().
   ByteBuffer snapshot();
 
-  // Takes this range's part of an update. Keeps the first part per serving, so that its notice stays true.
+  // Takes this range's part of an update. Ignores a second part for the same model, so the sent notice stays
+  // true.
   void add_update_part(const Frame& part);
   // Resend the model to one client or to all, if their parts of an update are still missing.
   void resend_model(ClientId client);

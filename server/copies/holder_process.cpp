@@ -12,7 +12,7 @@ HolderProcess::HolderProcess(const Options& options, const Parameters& initial, 
                              Transport& transport)
     : ShardRole(options, *initial.layout, shard, transport),
       plan_(static_cast<std::size_t>(options.integer("server.shards"))),
-      // Every connection accepts frames as long as a whole model, and at least 64 KiB.
+      // A snapshot's pieces must fit a frame: every connection accepts a whole model, and at least 64 KiB.
       piece_bytes_(std::max<std::size_t>(initial.values.size() * sizeof(float), 1U << 16U)) {
   const ShardPlan ranges(*initial.layout, options.integer("server.shards"));
   const HeldRange::Callbacks answers{[this](const Frame& model, bool again) { send_model(model, again); },

@@ -90,8 +90,8 @@ OrderLog::Key OrderLog::key_of(const ShardOrder& order) {
   return {is_difference ? ShardOrder::Kind::serve : order.kind, order.client, order.round};
 }
 
-// Drops the orders that the replay has repeated. If the run resumes with a later end, the replay has given
-// out more work, whose orders stay. With an earlier end, other ranges may be newer than range 0.
+// Drops the orders that the replay has repeated, since the shards have them. New orders stay, as after a
+// run.rounds that was raised. Throws if the replay ended early, which leaves other ranges ahead of range 0.
 void OrderLog::drop_replayed_orders() {
   using Kind = ShardOrder::Kind;
   std::multiset<Key> recorded = std::exchange(recorded_, {});

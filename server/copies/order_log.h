@@ -55,7 +55,7 @@ class OrderLog {
 
   Journal* journal_ = nullptr;
   bool has_records_ = false;
-  // events_ and covered_ are as in Journal::Orders; replayed_ counts the events replayed so far.
+  // Counts of the journal's events: all, those before its last record of orders, and those replayed so far.
   std::int64_t events_ = 0, covered_ = 0, replayed_ = 0;
   std::uint64_t first_ = 0;  // the number of the first unsent order
   std::vector<ShardOrder> unsent_;

@@ -66,7 +66,7 @@ bool ReplicatedShards::wait_for_shards(Journal& journal, const std::function<boo
     if (deferred_.size() > before && deferred_.back() &&
         registry_.refuse_if_config_differs(deferred_.back().value()))
       deferred_.pop_back();
-    // Nobody is admitted yet, and clients repeat their hellos.
+    // Bound the queue. Dropping it is safe: nobody is admitted yet, and clients repeat their hellos.
     constexpr std::size_t kMostEarlyHellos = 4096;
     if (deferred_.size() > kMostEarlyHellos) deferred_.clear();
   }

@@ -35,7 +35,8 @@ void ReplicatedShards::tell(const std::vector<ShardOrder>& orders) {
     const bool adds = order.kind == Kind::add || order.kind == Kind::add_stale;
     const bool commits = order.kind == Kind::commit || order.kind == Kind::commit_over;
     is_urgent_ = is_urgent_ || !adds;
-    // A snapshot holds neither a partial sum nor, in lockstep, the round's broadcast.
+    // Copy ranges to a new shard only while no partial sum or (in lockstep) broadcast exists: snapshots omit
+    // both.
     can_copy_ = is_lockstep_ ? order.kind == Kind::begin : commits || (can_copy_ && !adds);
   }
 }
@@ -144,7 +145,7 @@ void ReplicatedShards::send_orders() {
   position_ = send_orders_from(holders_, position_, rest);
   if (can_copy_) admit_newcomers();
   if (std::exchange(announced_, holders_) == holders_) return;
-  log_.write(holders_);  // before an update passes that a lost shard lacks
+  log_.write(holders_);  // journal a shard's loss before any update that it lacks
   send_command(holders_, {CopyCommand::Kind::carry_out, position_, holders_});
   for (const auto& [client, rank] : clients_) send_roster(client, rank);
 }

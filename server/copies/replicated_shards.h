@@ -44,7 +44,7 @@ class ReplicatedShards final : public ShardPort, public ForwardingTransport {
   bool take(const CompressedUpdate&) override { return true; }
   std::vector<std::vector<ShardSection>> show(std::vector<ShardOrder> orders) override;
   void restore(std::size_t range, std::vector<ShardSection> sections) override;
-  // Returns whether ranges are unavailable, as during the replay, whose models the shards no longer have.
+  // Returns whether the ranges are unavailable. They are during a replay, since the shards have newer models.
   bool is_broken() const noexcept override { return is_broken_ || holders_ == 0 || log_.is_replaying(); }
   void handled() override { log_.end_event(holders_); }
 
@@ -91,7 +91,7 @@ class ReplicatedShards final : public ShardPort, public ForwardingTransport {
   ShardSet awaited_ = 0;        // the shards that have not answered a command yet
   std::uint64_t position_ = 0;  // the number of the next order to be sent
   bool is_urgent_ = false;      // a client waits for an unsent order
-  bool can_copy_ = true;        // Shard::save() would capture a whole range after the last order
+  bool can_copy_ = true;        // ranges can be copied now: Shard::save() would miss nothing
   bool is_broken_ = false;
   std::map<std::size_t, std::string> losses_;             // why each shard was last lost
   std::map<std::size_t, std::vector<Frame>> checkpoint_;  // sections by range, until wait_for_shards()

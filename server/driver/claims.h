@@ -17,7 +17,7 @@ class Claims {
   };
   enum class Answer {
     takes_over,
-    waits,       // until the holder is heard from or lost; the newcomer repeats its hello meanwhile
+    waits,       // undecided until the holder is heard from or lost; the newcomer keeps asking
     is_refused,  // the holder is alive
   };
 

@@ -26,7 +26,7 @@ class ClientActions {
 
   // Notes that a client's hello says it still has this round's update, so it needs no model again.
   void note_held_update(ClientId client, Round round) { held_[client] = round; }
-  // Switches the counting of sent models. It is off while work is resent that the replay has counted.
+  // Turns the byte count of sent models on or off. It is off for resent work, which the replay has counted.
   void count_models(bool counts) noexcept { counts_models_ = counts; }
   // Frees the model that was sent last.
   void release_model() { encoder_ = ModelEncoder(run_id_); }

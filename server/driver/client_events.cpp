@@ -33,7 +33,7 @@ std::vector<Event> ClientEvents::join(ClientId client) {
 
 std::vector<Event> ClientEvents::take(const Frame& frame) {
   const FrameHeader& header = frame.header;
-  // Both sides send this type, so is_from_member() cannot route by it.
+  // Handle `cancel` first: servers send it too, so is_from_member() does not accept it.
   if (header.type == FrameType::cancel) return take_dropout({header.client, header.round});
   if (!is_from_member(header.type))
     connections_.drop_frame("dropped a frame of type " + std::to_string(static_cast<int>(header.type)) +

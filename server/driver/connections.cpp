@@ -92,7 +92,7 @@ Connections::Seat Connections::seat(const Applicant& applicant, bool contested) 
   const auto [entry, is_first] = seats_.try_emplace(applicant.client, newcomer);
   if (is_first) return Seat::fresh;
   Claims::Holder& holder = entry->second;
-  // A server that was busy finds the hellos of a client that kept asking.
+  // A repeated hello changes nothing. Several queue up if the server was busy while the client kept asking.
   if (holder.rank == newcomer.rank && holder.attempt == newcomer.attempt) return Seat::same;
   if (holder.rank != newcomer.rank && contested) {
     const Claims::Answer answer = claims_.judge(holder, applicant.message);

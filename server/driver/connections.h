@@ -28,10 +28,11 @@ class Connections {
     Children children{};
     std::int64_t population = 0;
     bool assigns_ids = true;
-    bool guards_floods = true;                  // false under mpirun: a rank speaks for many clients
-    std::vector<FrameType> answers{};           // frame types that a client may send only after ask()
-    std::optional<FrameType> once_per_round{};  // a type that needs no ask(), and allows one answer
-    StatusBoard* board = nullptr;               // counts dropped frames
+    bool guards_floods = true;         // false under mpirun: a rank speaks for many clients
+    std::vector<FrameType> answers{};  // frame types that a client may send only after ask()
+    // A type allowed once per round without ask(); each permits one answer.
+    std::optional<FrameType> once_per_round{};
+    StatusBoard* board = nullptr;  // counts dropped frames
   };
 
   // A client that has sent a valid hello. The caller admits it with seat(), or refuses it.

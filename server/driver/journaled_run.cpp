@@ -73,15 +73,17 @@ Actions JournaledRun::ask_second_server(const SendModel& question) {
 
 Actions JournaledRun::record(const Commit& commit) {
   clock_.clear_deadline();
-  // The accuracy of a noisy model is a release, so the noise key has to survive a power failure.
+  // Sync the noise key before evaluating: the accuracy is a private release, so a replay must use the same
+  // noise.
   if (journal_ != nullptr && journal_->ledger_origin()) journal_->sync();
   const auto accuracy = keeper_->commit(commit, coordinator_);
-  // Without an entry, a replay repeats this commit and ends here too.
+  // Do not journal the run's last commit, so that a replay repeats it and ends here too.
   if (keeper_->end() != nullptr) return {Finish{true, keeper_->end()}};
   const Seconds at = now();  // the next round begins after the evaluation
   if (journal_ != nullptr) {
     renew_noise_key(at);
-    // With shards the model has no mark: they would have to send their ranges, and a replay has none.
+    // Journal the model's checksum, except with shards: they would have to send their ranges, which a replay
+    // lacks.
     const std::uint64_t mark = journal_->has_whole_updates() ? mark_of(coordinator_.model()->values) : 0;
     journal_->committed(keeper_->last(), coordinator_.roll_call(), at, mark);
   }

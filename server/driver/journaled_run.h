@@ -33,7 +33,7 @@ class JournaledRun {
   void give_up();
 
   const Coordinator& coordinator() const noexcept { return coordinator_; }
-  // Calls Coordinator::avoid(), and sends the event that must follow it.
+  // Calls Coordinator::avoid(), and then sends a dummy Deadline so that the coordinator acts on it.
   Actions avoid(const std::vector<ClientId>& stalled) {
     coordinator_.avoid(stalled);
     return tell(Deadline{-1});

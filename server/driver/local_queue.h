@@ -52,7 +52,7 @@ class LocalQueue {
   // Returns when an emulated device's next message is due, or `latest` if that is earlier.
   Clock::time_point next_due(Clock::time_point latest) const;
   void set_run_time(Seconds seconds) const;
-  // Does one piece of work: answers before training that nobody waits for. Requires has_work().
+  // Does one piece of work, and prefers answers to the training that follows an answer. Requires has_work().
   Outcome work();
 
  private:
@@ -66,7 +66,7 @@ class LocalQueue {
   LocalClients local_;
   ParcelAssembly ranges_;
   std::deque<Request> models_;
-  std::deque<FrameHeader> answered_;  // answered models, for go_on with sync.pull = on_request
+  std::deque<FrameHeader> answered_;  // answered requests whose training, go_on(), is still to run
 };
 
 }  // namespace gossamer

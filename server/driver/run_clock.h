@@ -39,8 +39,8 @@ class RunClock {
     if (!deadline_ || now() < deadline_->second) return std::nullopt;
     return std::exchange(deadline_, std::nullopt)->first;
   }
-  // Returns the time after `longest`, or the deadline if that is earlier. The deadline alone might overflow
-  // the clock.
+  // Returns when to wake: after `longest`, or at an earlier deadline. `longest` also keeps a distant deadline
+  // from overflowing the clock.
   Clock::time_point wake(std::chrono::duration<double> longest) const {
     if (deadline_) longest = std::min(longest, std::chrono::duration<double>(deadline_->second - now()));
     return Clock::now() + std::chrono::ceil<Clock::duration>(longest);

@@ -41,12 +41,12 @@ class SiteWait {
   std::int64_t connected_count(const Coordinator& coordinator) const;
   std::vector<Event> release_events(std::vector<Event> events, const std::string& remark);
 
-  bool only_for_links_;  // cohort.wait_s is set to 0, as stored configurations have it
+  bool only_for_links_;  // cohort.wait_s = 0, as in older stored runs: wait only for broken links
   Seconds patience_s_;
   std::int64_t min_size_;
   std::string wait_for_;
   Seconds until_ = 0;
-  std::map<ClientId, std::string> missing_;  // with the reasons; the coordinator thinks them present
+  std::map<ClientId, std::string> missing_;  // lost clients and the reasons, not yet told to the coordinator
   std::vector<Event> held_;
 };
 

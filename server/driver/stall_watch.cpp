@@ -11,7 +11,7 @@ namespace gossamer {
 
 bool avoids_stalled_ranks(const Options& options) {
   const bool has_spare_clients = has_unbounded_staleness(options) || ends_rounds_early(options);
-  // Epsilon and the thresholds of secure sums rest on how clients are drawn.
+  // Not in private or secure runs: skipping ranks would change the sampling that their guarantees assume.
   return has_spare_clients && has_parameter_server(options) && !is_private_run(options) &&
          !has_secure_aggregation(options) && !is_split_learning(options);
 }
@@ -41,7 +41,8 @@ StallWatch::Findings StallWatch::look(Seconds now) {
   for (const auto& [rank, silence] : heard_.ranks_silent_for(kQuiet, now)) {
     if (stalled_.contains(rank)) continue;
     const auto [waited, is_new] = waited_.try_emplace(rank, 0);
-    // This process receives nothing while it trains or evaluates, so one long pause proves nothing.
+    // Cap each interval: this process receives nothing while it trains or evaluates, so a pause may be its
+    // own.
     if (is_new) {
       findings.to_probe.push_back(rank);
     } else if ((waited->second += std::min(passed, patience / 4)) > patience) {

@@ -87,7 +87,8 @@ void StatusBoard::called_off(ClientId client, Seconds now) {
   const std::lock_guard lock(mutex_);
   Client& one = status_.clients[client];
   ++one.late;
-  if (now >= one.asked_at) one.state = State::slow;  // otherwise the device is still away
+  // If the work was not due to begin yet, the device is away, not slow.
+  if (now >= one.asked_at) one.state = State::slow;
 }
 
 void StatusBoard::name_straggler(std::string name) {

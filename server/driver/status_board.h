@@ -28,7 +28,7 @@ class StatusBoard {
     std::uint64_t bytes;
     std::int64_t samples;  // 0: no training, or a private run
   };
-  // A connected client's state. slow: its last work was cancelled, or took twice the median or more.
+  // A connected client's state. `slow`: its last work was cancelled, or took at least twice the median time.
   enum class State : std::uint8_t { fine, slow, dropped, away };
   struct Client {
     bool is_here = false;

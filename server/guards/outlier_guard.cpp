@@ -34,7 +34,7 @@ void OutlierGuard::note(double norm, double steps) {
 
 bool OutlierGuard::is_safe(double norm) {
   if (expected_ < kFewest || norm <= factor_ * median_floor_) return true;
-  // Assume that all missing updates have norm 0. In a large round, recompute only now and then.
+  // Bound the median from below by taking missing norms as 0. In a large round, recompute only now and then.
   const std::size_t missing = expected_ - std::min(expected_, norms_.size());
   const std::size_t middle = (expected_ - 1) / 2;
   // Holding half of a large round takes too much memory. There the lower quartile of the norms so far stands

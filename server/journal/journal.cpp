@@ -243,7 +243,8 @@ Journal::Journal(std::filesystem::path path, std::uint64_t run, Round version,
     earlier_file_ = std::make_shared<const InputFile>(path_);
     const auto checkpoint = checkpoint_round_of(*earlier_file_, file_head(run_, shards_));
     const auto origin = ledger_origin_of(*earlier_file_);
-    // A journal of an older checkpoint is left by a process that died right after saving a new one.
+    // Accept a journal of an older checkpoint too: a process that died right after saving a new one leaves
+    // it.
     if (checkpoint && *checkpoint <= version && origin.has_value() == ledger_bytes.has_value()) {
       ledger_origin_ = origin;
       end_ = first_entry();
@@ -351,7 +352,7 @@ void Journal::passed(Round round, std::vector<Event> roll, Seconds now) {
 
 void Journal::rest_on(Round version) {
   saved_ = version;
-  // In the middle of a commit the roll call is still to come.
+  // Start a new journal only once this version's commit, with its list of connected clients, is journaled.
   if (version != version_ && version == committed_ && !ended_) begin(version);
 }
 

@@ -30,7 +30,8 @@ bool is_same_model(const Journal::Entry& entry, const Journal& journal, const Co
   if (entry.model_mark == 0 || entry.model_mark == mark_of(coordinator.model()->values)) return true;
   const std::string reason =
       "gives another model in round " + std::to_string(coordinator.version()) + " than it did before";
-  if (journal.ledger_origin()) refuse_journal(keeper, reason);  // two sums would have the same noise
+  // A private run must not release two sums with the same noise.
+  if (journal.ledger_origin()) refuse_journal(keeper, reason);
   log_warning(keeper.folder().journal().string() + " " + reason + "; the run goes on with the new one");
   return false;
 }
@@ -93,8 +94,8 @@ Replayed replay(Journal& journal, Coordinator& coordinator, RunKeeper& keeper) {
   if (const auto origin = journal.ledger_origin()) {
     const Round paid = keeper.continue_ledger(*origin);
     if (paid > next) refuse_journal(keeper, "ends before the privacy ledger");
-    // With a larger run.rounds the replay begins one more round, which is over at once if its cohort is
-    // empty.
+    // Charge a round that the ledger lacks. After run.rounds was raised, the replay begins one more round,
+    // which ends at once if its cohort is empty.
     if (open && paid < *open && !keeper.open_round(*open))
       refuse_journal(keeper, "goes beyond privacy.target_epsilon");
   }

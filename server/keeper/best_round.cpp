@@ -30,7 +30,7 @@ BestRound::BestRound(const Options& options)
   need("run.target_accuracy");
 }
 
-// Peers have a common model only in the rounds of run.eval_every.
+// Even a training metric counts only in evaluation rounds, since peers have a common model only then.
 bool BestRound::looks_at(const RoundMetrics& metrics) const noexcept {
   if (!metric_.is_of_training) return metrics.is_evaluated();
   return is_evaluation_round(metrics.round);
@@ -66,7 +66,7 @@ bool BestRound::add(const RoundMetrics& metrics) {
     log_warning("run.metric = " + metric_.name + ": has no value in round " + std::to_string(metrics.round) +
                 why_metric_is_missing(metrics) + "; such a round cannot give the best model");
   if (!value || !std::isfinite(*value)) return false;
-  // The target counts in the same rounds as the best model does.
+  // Check the target on a round with absent clients only if no round was complete, as for the best model.
   if (!is_partial || records_.by_all.round == 0) last_ = {metrics.round, *value};
   Record& record = is_partial ? records_.by_some : records_.by_all;
   if (record.round > 0 && !metric_.is_better(*value, record.value)) return false;
@@ -94,7 +94,7 @@ void BestRound::save(CheckpointWriter& writer) const {
 void BestRound::restore(const CheckpointReader& reader, const RunRecorder& history) {
   const bool is_stored = reader.has("best/metric");
   const std::string before(is_stored ? reader.text("best/metric") : all_metrics().front().name);
-  // Earlier releases had one direction per name.
+  // Older checkpoints do not store whether lower is better; the metric's name then decides.
   const Metric* const known = find_metric(before);
   const bool was_lower = reader.has("best/lower") ? reader.pod<std::uint8_t>("best/lower") != 0
                                                   : known != nullptr && known->lower_is_better;

@@ -55,7 +55,8 @@ class BestRound {
   Round first_result_ = 0;  // models before this round are not fully pruned, and do not compete
   Records records_;
   Record last_;
-  // A given setting that needs the accuracy, which a foreign loop may omit. Empty after its warning.
+  // The setting to warn about if a user's loop reports no accuracy. Empty if none needs it, or after the
+  // warning.
   std::string needs_accuracy_;
   bool warned_of_absence_ = false, warned_of_value_ = false;
 };

@@ -33,7 +33,8 @@ std::vector<ChangedKey> keys_changed_since(const Options& options, const std::fi
         continue;
       }
       const OptionSpec& spec = *options.schema().find(entry.key);
-      // A stored file lacks the settings of other methods, and settings that are newer than it.
+      // Skip a setting that is not stored and has its default: the file omits other methods' and newer
+      // settings.
       if (!is_in_digest(spec) || (found == stored.end() && !options.changed(entry.key))) continue;
       earlier.set(entry.key, found == stored.end() ? spec.default_value : found->second);
       if (earlier.raw(entry.key) != entry.value)
@@ -73,7 +74,8 @@ std::string refusal_to_resume(const Options& options, const RunFolder& folder) {
   const bool has_module =
       options.schema().find("model.file") != nullptr && !options.text("model.file").empty();
   const bool only_cosine = changed.size() == 1 && changed[0].key == "client.lr_schedule.cosine.rounds";
-  // A loop's run has no TorchScript file, and a killed one no final model.
+  // Suggest the first model file that exists: a user's loop saves no TorchScript, a killed run no final
+  // model.
   const std::array models{folder.model(), RunFolder::described(folder.model()), folder.best_model(),
                           RunFolder::described(folder.best_model())};
   const auto* const model = std::ranges::find_if(models, [](const auto& file) { return exists(file); });

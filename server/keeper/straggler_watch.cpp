@@ -46,7 +46,8 @@ std::string steady_straggler(const std::vector<ProcessTimes>& all, double run_s)
     const double least =
         std::max(kSteadyShare, 2 * share_of_slow_rounds(slow_rounds - one.slow_rounds, rounds - one.rounds));
     const double work = one.seconds.train_s + one.seconds.compress_s;
-    // Without lockstep, a very slow process has few rounds.
+    // Require enough rounds, or else half the run's time: without lockstep, a very slow process has few
+    // rounds.
     const bool is_long = one.rounds >= kSteadyRounds ||
                          (work > run_s / 2 && rounds - one.rounds >= kSteadyRounds * (std::ssize(all) - 1));
     return is_long && share_of_slow_rounds(one.slow_rounds, one.rounds) >= least

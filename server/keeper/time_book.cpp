@@ -54,7 +54,9 @@ void TimeBook::take_notes(ClientId client, const Notes& notes, std::int64_t samp
     if (sum.is_sane()) emulation_ = sum;
     process.plain_updates = 0;
   } else if (samples > 0 && ++process.plain_updates > 1 && !unemulated_) {
-    unemulated_ = process.times.name;  // a single update may have been repeated after a lost connection
+    // The process does not emulate devices. One update without the note proves nothing: it may be a resent
+    // one.
+    unemulated_ = process.times.name;
   }
 }
 

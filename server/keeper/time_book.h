@@ -20,7 +20,7 @@ namespace gossamer {
 class TimeBook {
  public:
   struct Pace {
-    std::int64_t at_work = std::numeric_limits<std::int64_t>::max();  // the most clients at a time
+    std::int64_t at_work = std::numeric_limits<std::int64_t>::max();  // the most clients that train at a time
     bool lockstep = true;  // a round waits for all updates of a process
   };
   void set_pace(Pace pace) noexcept { pace_ = pace; }
@@ -52,7 +52,7 @@ class TimeBook {
 
  private:
   struct Process {
-    ProcessTimes times;  // without the time that the process waited
+    ProcessTimes times;  // working time only, without waiting
     std::int64_t clients = 0;
     std::int64_t plain_updates = 0;  // consecutive updates without an EmulationNote
   };

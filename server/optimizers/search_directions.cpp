@@ -45,7 +45,8 @@ SearchLine SearchDirections::next_line(std::span<const double> gradient) const {
     apply_inverse_hessian(line.direction);
   }
   line.slope = inner_product(gradient, line.direction);
-  // A conjugate direction has no scale of its own: expect the gain of the last step.
+  // A conjugate direction has no natural length, so first try the step that promises the last step's
+  // decrease.
   if (conjugate_) line.first_step = last.curvature / -line.slope;
   const bool descends = line.slope < 0 && std::isfinite(line.slope) && std::isfinite(line.first_step);
   return descends ? line : steepest;

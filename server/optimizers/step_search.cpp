@@ -46,7 +46,8 @@ StepSearch::Outcome StepSearch::report_trial(double loss, double slope) {
     step_ = high_ ? step_in_bracket() : longer_step(before);
     return Outcome::try_again;
   }
-  // At a kink, such as ReLU's, no slope is flat.
+  // Out of trials, as at a kink (ReLU) where the slope never flattens. Take the best step if it lowers the
+  // loss.
   step_ = low_.step;
   return low_.loss < origin_.loss - rounding_ ? Outcome::try_again : Outcome::failed;
 }

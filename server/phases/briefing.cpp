@@ -83,7 +83,7 @@ Actions Briefing::pass(Actions actions, Seconds now) {
   }
   Actions out;
   for (Action& action : actions) {
-    // Actions before the first SendModel pass at once; a later Abandon must not cancel the brief.
+    // Hold all actions from the first SendModel on, so that no later Abandon cancels the brief.
     (held_.empty() && !std::holds_alternative<SendModel>(action) ? out : held_).push_back(std::move(action));
   }
   waiting_.insert(asked.begin(), asked.end());
@@ -117,7 +117,8 @@ void Briefing::set_state(ClientId child, State state) {
   if (is_briefed(child)) ++briefed_;
 }
 
-// A simulated client's dropout counts too: it shares its server's brief. An emulated one always answers.
+// Returns whether the event confirms the brief. A simulated client's dropout does too, since that client
+// reads the server's own brief. An emulated client always answers.
 bool Briefing::is_acknowledgement(const Event& event) const {
   if (const auto* dropped = std::get_if<Dropped>(&event))
     return dropped->round == round_ && waiting_.contains(dropped->client);

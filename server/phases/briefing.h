@@ -55,9 +55,10 @@ class Briefing {
 
   Actions held_;
   Seconds held_since_ = 0;
-  Round round_ = 0;                                           // the held actions' round
-  std::set<ClientId> waiting_;                                // children yet to acknowledge the brief
-  std::optional<std::pair<Round, Seconds>> unsent_deadline_;  // goes with the next model of its round
+  Round round_ = 0;             // the held actions' round
+  std::set<ClientId> waiting_;  // children yet to acknowledge the brief
+  // The deadline of a dropped send, for its round's next one.
+  std::optional<std::pair<Round, Seconds>> unsent_deadline_;
 };
 
 }  // namespace gossamer

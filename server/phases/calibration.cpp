@@ -58,7 +58,7 @@ class CalibrationPhase final : public RoundPhase {
 
   Moment moment() const override { return Moment::review; }
   Poll ask(RoundView& view) override {
-    // Quantization-aware training adapts to its ranges, so they stay. Other ranges hold for one model only.
+    // Reset the ranges, which fit one model only. Quantization-aware training adapts to them, so keeps them.
     if (!is_aware_) std::ranges::fill(ranges_, 0.0F);
     write_into_model(view.server);
     if (!is_due(view)) return {};

@@ -16,7 +16,8 @@ struct ColumnSpread {
   double mean, deviation;
 };
 
-// Pounds beside kilograms barely overlap, and milligrams beside grams have another spread.
+// Returns whether two sites' values suggest different units: they barely overlap (pounds and kilograms), or
+// their spreads differ greatly (milligrams and grams).
 bool look_like_other_units(const ColumnSpread& a, const ColumnSpread& b) {
   const auto [narrow, wide] = std::minmax(a.deviation, b.deviation);
   return std::abs(a.mean - b.mean) > 1.5 * (narrow + wide) || (narrow > 0 && wide > 6 * narrow);
@@ -36,7 +37,7 @@ NumericColumns numeric_columns(const Options& options, std::size_t features) {
   if (options.schema().find("data.columns") == nullptr || !options.flag("data.own") ||
       options.text("data.dataset") != "csv")
     return columns;
-  // Other partitions make the clients differ on purpose.
+  // Skip artificial non-IID partitions, in which the clients' columns differ on purpose.
   if (const std::string& partition = options.text("data.partition");
       partition != "iid" && partition != "natural")
     return columns;

@@ -98,7 +98,8 @@ class EvaluationPhase final : public RoundPhase {
     record_evaluations({{sum.clients.front(), sum.pooled}}, clients_, metrics, view.actions, reductions_);
     metrics.bytes_control -= sum.pooled.content.payload.size();  // the pooled answer was never sent
     metrics.absent_clients = clients_ - std::ssize(sum.clients);
-    // Only the metric's weight shows whether any client had no value of run.metric.
+    // A secure sum hides who had no value of run.metric. If its weight falls short, count one client as
+    // absent.
     if (const auto* const own = followed_.named_in(metrics)) {
       const Notes& notes = sum.pooled.info.notes;
       auto whole = static_cast<double>(sum.clients.size());

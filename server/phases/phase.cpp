@@ -54,14 +54,16 @@ bool Phase::hear(const Event& event, Seconds now) {
     const bool is_current = number_ == 0 || info.sequence == static_cast<std::uint64_t>(number_);
     if (answer->task == task_ && info.round == round_ && is_current && waiting_.erase(info.client) > 0)
       answers_.emplace(info.client, arrived->update);
-    return true;  // a second or late answer changes nothing
+    return true;  // consumed, even if it was a repeated or late answer
   }
   if (const auto* dropped = std::get_if<Dropped>(&event))
     return dropped->round == round_ && waiting_.erase(dropped->client) > 0;
   if (const auto* left = std::get_if<Left>(&event)) waiting_.erase(left->client);
   const auto* deadline = std::get_if<Deadline>(&event);
   if (deadline != nullptr && deadline->token == round_ && std::isfinite(until_)) {
-    late_ = late_ || now >= until_;  // this may be an earlier phase's deadline in the same round
+    // All phases of a round use the same token, so check the clock: the event may be an earlier phase's
+    // deadline.
+    late_ = late_ || now >= until_;
     return true;
   }
   return false;

@@ -30,13 +30,14 @@ Actions PhaseRunner::pass(Actions actions, Seconds now) {
 }
 
 std::optional<Actions> PhaseRunner::intercept(const Event& event, Seconds now) {
-  if (std::holds_alternative<Keyed>(event)) return std::nullopt;  // the key serves the next event
+  // Never hold back a noise key: the coordinator needs it for the next event.
+  if (std::holds_alternative<Keyed>(event)) return std::nullopt;
   if (poll_.is_open()) {
     Actions again = poll_.ask_again(event, now);
     if (!poll_.hear(event, now)) held_.push_back(event);
     return again;
   }
-  if (is_answer(event)) return Actions{};  // a late answer
+  if (is_answer(event)) return Actions{};  // drop a late answer
   // Between a Commit and its Committed, a client's Joined and Left events must stay in order.
   const auto is_earlier = [&](const Event& held) {
     return is_join_or_leave(held) && client_of(held) == client_of(event);

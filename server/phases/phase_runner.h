@@ -21,7 +21,8 @@ class PhaseRunner {
 
   bool empty() const noexcept { return phases_.empty(); }
 
-  // The coordinator's event loop. See hear(), next() and pass() of Briefing.
+  // Queue an event, take the next one, and filter the resulting actions, as Briefing's hear(), next() and
+  // pass().
   Actions queue(Event event, Seconds now) { return briefing_.hear(std::move(event), now); }
   std::optional<Event> next() { return briefing_.next(); }
   Actions pass(Actions actions, Seconds now);
@@ -40,7 +41,7 @@ class PhaseRunner {
   std::optional<Verdict> advance(const Members& members, Seconds now, Actions& actions);
   std::optional<std::string> ends_run() const;
 
-  // Adds to a roll call the held events, and which clients have the brief.
+  // Completes a Coordinator::roll_call(): adds the held events, and marks the clients that have the brief.
   void complete(std::vector<Event>& roll_call) const;
   std::vector<Event> take_held_events() { return std::exchange(held_, {}); }
   // Takes only the held Joined and Left events, and only if a phase needs_current_members().

@@ -16,7 +16,7 @@ class QuestionRelay {
     Round round;  // the parent's round
     WorkTerms terms;
     Compressed content;
-    Round round_below;  // the same round in the children's numbering
+    Round round_below;  // the same round as the aggregator's children number it
   };
 
   explicit QuestionRelay(ClientId self) : self_(self) {}

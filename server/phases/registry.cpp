@@ -24,7 +24,7 @@ std::string obstacle_in_modes(const Options& options, const std::string& key) {
   if (std::ranges::all_of(split(modes),
                           [](const std::string& mode) { return kind_of_sync(mode) == SyncKind::lockstep; }))
     return {};
-  // An algorithm's preset counts as given, but not as changed.
+  // A sync.mode that is given() but not changed() comes from the algorithm's preset, so blame the algorithm.
   if (key == "sync.mode" && options.given(key) && !options.changed(key))
     return "with algorithm.name = " + options.text("algorithm.name") +
            " no round begins and ends for all; use algorithm.name = fedavg";

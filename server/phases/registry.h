@@ -12,7 +12,7 @@ namespace gossamer {
 
 // Facts about a run's data that its options do not hold.
 struct PhaseInputs {
-  std::size_t features = 0;    // how many share a scale; 0: the caller handles data.standardize = shared
+  std::size_t features = 0;    // the features to standardize; 0: the caller does that itself
   std::vector<float> scale{};  // data.shared_scale
   std::int64_t classes = 0;    // how many classes a secure sum of evaluations counts
 };
@@ -25,8 +25,8 @@ bool has_round_phases(const Options& options);
 std::uint64_t most_answer_bytes(const Options& options, std::size_t features, std::int64_t classes);
 // Returns whether the task is a Brief, which an aggregator keeps for children that join later.
 constexpr bool is_brief(std::int64_t task) noexcept { return task == WorkTerms::kScale; }
-// Returns whether the task comes before training. An aggregator relays it in its first round, others in its
-// last.
+// Returns whether the task comes before training. An aggregator with several rounds per parent's round relays
+// such a task in the first of them, and other tasks in the last.
 constexpr bool precedes_training(std::int64_t task) noexcept { return task == WorkTerms::kMeasure; }
 // Returns whether the run's rounds can have phases.
 bool can_ask_clients(const Options& options);

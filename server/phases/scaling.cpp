@@ -35,7 +35,7 @@ class ScalingPhase final : public RoundPhase {
   Verdict close_sum(const AnswerSum& sum, RoundView& view) override {
     return close({{sum.clients.front(), sum.pooled}}, view);
   }
-  // No round can begin without a scale.
+  // Retries a failed sum a few times, and then fails the run, since no round can begin without a scale.
   Verdict handle_failed_sum(bool is_spent, RoundView& view) override {
     constexpr int kMostTries = 3;
     if (!is_spent && ++misses_ < kMostTries) return Verdict::again;

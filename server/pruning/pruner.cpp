@@ -85,7 +85,8 @@ class Pruner final : public RoundTerms {
     const std::vector<ClientId> clients = std::exchange(send.clients, {});
     SendModel first_time = send;
     first_time.model = with_mask;
-    // Keep the other clients' order, whichever has lost the mask: on a shared link it decides the times.
+    // Keep these clients in order even if some need the mask again: on a shared link, order decides the
+    // timing.
     std::vector<SendModel> others;
     for (const ClientId client : clients) {
       if (!had_mask_.contains(client)) {

@@ -94,7 +94,7 @@ ShardRegistry::News ShardRegistry::admit(std::size_t shard, const Message& hello
 ShardRegistry::News ShardRegistry::handle_registration(std::size_t shard,
                                                        const CopyRegistration& registration,
                                                        bool has_copies) {
-  // A rank of mpirun has no address.
+  // Without replicas an empty address is valid, since a shard under mpirun has none.
   const bool is_address = fits_roster(registration.address) && !(has_copies && registration.address.empty());
   if (is_address && has_copies == has_copies_) {
     meet(shard, registration.address, registration.position);

@@ -42,8 +42,8 @@ class ShardRegistry {
 
   // Classifies any result of Transport::receive().
   News take(const Result<Message>& received);
-  // Refuses a hello with another configuration, and returns whether it did. Meant for messages classified as
-  // Other: shard ids start at data.clients, so a shard with another value is not recognised.
+  // Refuses a hello with another configuration, and returns whether it did. Meant for NotFromShard messages:
+  // shard ids start at data.clients, so a shard with another value of that setting is not recognised.
   bool refuse_if_config_differs(const Message& message);
   void meet(std::size_t shard, const std::string& address, std::uint64_t position = 0);
   Lost vacate(std::size_t shard, std::string reason);

@@ -56,7 +56,7 @@ std::vector<Event> ShardRelay::handle_notice(std::size_t shard, const Frame& fra
 }
 
 std::vector<Event> ShardRelay::link(ClientId client) {
-  // With replicas the transport hides the shards, but their clients do not ask for the first model either.
+  // shards_ is also null with replicas, whose clients need join_client() like those of any sharded server.
   if (shards_ == nullptr)
     return options_.integer("server.shards") > 1 ? join_client(client) : std::vector<Event>{Joined{client}};
   if (shards_->are_complete()) send_roster(client);

@@ -21,7 +21,8 @@ ShardRole::ShardRole(const Options& options, const ParameterLayout& layout, std:
       connections_(options, layout, transport,
                    {.population = options.integer("data.clients"),
                     .assigns_ids = false,
-                    .guards_floods = !transport.endpoint().empty(),  // a rank of mpirun has no address
+                    // Off under mpirun, which has no endpoint.
+                    .guards_floods = !transport.endpoint().empty(),
                     .answers = {FrameType::update}}),
       layout_(layout) {}
 
@@ -56,7 +57,7 @@ std::string ShardRole::run(const std::string& address, std::chrono::duration<dou
 
 void ShardRole::handle_received(Result<Message> received) {
   if (received && received.value().from == 0) {
-    // Under mpirun rank 0 also has clients.
+    // Under mpirun rank 0 also runs clients, so tell shard 0's frames from theirs by type.
     const FrameType type = received.value().frame.header.type;
     if (type != FrameType::hello && !is_from_member(type)) return handle_first_shard(received.value().frame);
   }
@@ -84,7 +85,7 @@ void ShardRole::admit(const Connections::Applicant& applicant) {
   const std::optional<Rank> before = connections_.rank_of(applicant.client);
   const Connections::Seat seat = connections_.seat(applicant);
   if (seat == Connections::Seat::none) return;
-  // A late hello of an old connection may displace the new one, whose client has to notice.
+  // Close the displaced connection, so that its client registers again if this hello was a stale one.
   if (before && before != applicant.message.from && !transport_.endpoint().empty())
     transport_.disconnect(*before);
   connections_.send(applicant.client, encode_text(FrameType::welcome, run_id_, applicant.client, ""));

@@ -64,7 +64,7 @@ class ShardRole {
   void handle_lost_clients(const std::vector<ClientId>& clients);
 
   const ParameterLayout& layout_;       // the whole model's layout
-  std::optional<Handshake> handshake_;  // with shard 0; set from the first run() on
+  std::optional<Handshake> handshake_;  // the registration with shard 0; set by the first run()
   std::optional<std::string> end_;
 };
 

@@ -10,7 +10,7 @@ namespace gossamer {
 
 StaleStatistics::StaleStatistics(const Options& options, const ParameterLayout& layout) {
   const std::string& mode = options.text("sync.mode");
-  // With a bound of 0 all updates of a round have one base, and their shares add up to the mean.
+  // ssp with staleness 0 is lockstep too: all updates of a round start from the same model.
   const bool is_lockstep = in_lockstep(options) || (mode == "ssp" && options.integer("sync.staleness") == 0);
   if (is_lockstep || options.text("sync.correction") == "mixing") return;
   for (const TensorSpec& tensor : layout.tensors()) {

@@ -25,7 +25,7 @@ class StaleStatistics {
 
  private:
   std::size_t offset_ = 0, size_ = 0;
-  float of_update_ = 1, of_drift_ = 1;  // the factors of the update and of base - current
+  float of_update_ = 1, of_drift_ = 1;  // move_of()'s factors for the update and for base - current
 };
 
 }  // namespace gossamer

@@ -39,7 +39,7 @@ class PlainSum final : public RoundSum {
       held.norm = view_->server.norm_of(held.update).value_or(0);
       guard_->note(held.norm, local_steps_of(held.update.info));
     }
-    // With backup workers nobody knows yet who will be among the first.
+    // With backup workers, hold all updates until close(): it is not known yet which clients will count.
     while (!has_backups_ && can_add_next_held_update()) add_next_held_update();
     return true;
   }

@@ -20,7 +20,8 @@
 namespace gossamer {
 namespace {
 
-// Older checkpoints have "sum bounds" instead, one for all parameters. Their next sum measures anew.
+// The checkpoint section with each tensor's bound. Older checkpoints have one bound for all parameters in
+// "sum bounds", which is ignored: their next sum measures the bounds anew.
 constexpr const char* kBoundsSection = "tensor bounds";
 
 std::string describe_tensor_error(const MeanUpdate::WorstTensorError& miss, std::uint32_t bits) {
@@ -162,7 +163,7 @@ ModelStream::Broadcast SecureSums::requests(const WorkTerms& terms, std::set<Cli
   ModelStream::Broadcast broadcast;
   int broadcasts = 0;
   const auto encode = [&](const std::shared_ptr<const Parameters>& model) {
-    if (++broadcasts > 1) holders.clear();  // the model stream advances by several steps
+    if (++broadcasts > 1) holders.clear();  // after a second broadcast, no client can use a difference
     broadcast = server.broadcast(model, view_->round);
     return series_.digest_of(terms, broadcast.whole, encoding);
   };
@@ -177,7 +178,7 @@ ModelStream::Broadcast SecureSums::requests(const WorkTerms& terms, std::set<Cli
   return broadcast;
 }
 
-// Sums of integers do not depend on their order.
+// Adds the update at once, since a sum of integers does not depend on the order of arrival.
 bool SecureSums::add(CompressedUpdate update) {
   const auto reason = exchange_->add_masked_vector(update);
   if (reason) listener_->note_refused(update.info, *reason);

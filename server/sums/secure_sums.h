@@ -48,8 +48,8 @@ class SecureSums final : public RoundSum {
   std::unique_ptr<RoundEncoding> encoding_;
   const SummedNotes notes_;
   const bool with_names_;
-  const bool has_noise_;        // each sum has fresh noise, so a digest may repeat
-  const std::size_t gradient_;  // a gradient's floats with a line search; else 0
+  const bool has_noise_;        // each sum has fresh noise, so the same model may be summed again
+  const std::size_t gradient_;  // with a line search, the floats of a gradient; else 0
   const std::int64_t cohort_size_;
   SumBounds bounds_;
   std::optional<NoiseKey> key_;

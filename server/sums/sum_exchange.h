@@ -31,7 +31,8 @@ class SumExchange {
   bool has_poll() const noexcept { return stage_ == Stage::keys || stage_ == Stage::unmasking; }
   // Returns the clients that are still in the sum, ascending; after close_vectors(), the survivors.
   const std::vector<ClientId>& clients() const noexcept { return clients_; }
-  // Returns whether any party may have helped to unmask the sum, and so refuses its digest from now on.
+  // Returns whether any party may have helped to unmask the sum, and so will refuse another sum of this
+  // request.
   bool has_spent_digest() const noexcept { return has_spent_digest_; }
   // Returns why the sum was given up.
   const std::string& failure() const noexcept { return failure_; }

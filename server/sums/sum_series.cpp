@@ -36,7 +36,7 @@ std::unique_ptr<SumExchange> SumSeries::begin_exchange(secure_sum::Context terms
 
 Poll SumSeries::with_number_and_deadline(Poll poll) {
   poll.number = ++polls_;
-  // The link to the second server has a time-out of its own.
+  // A question to the second server gets no deadline, since that link has its own timeout.
   if (poll.task != WorkTerms::kUnmask) poll.patience_s = patience_s_;
   return poll;
 }

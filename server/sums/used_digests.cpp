@@ -8,7 +8,7 @@ namespace gossamer {
 namespace {
 
 constexpr const char* kDigestsSection = "sum digests";
-constexpr std::size_t kKeptDigests = 256;  // clients keep 64
+constexpr std::size_t kKeptDigests = 256;  // more than the 64 that clients remember
 
 // Copies the model, and moves one sent parameter, chosen by `number`, towards zero by 1 to 256 times `units`
 // in its last place.
@@ -56,7 +56,8 @@ secure_sum::Digest UsedDigests::add_unused_digest(
   float units = 1;
   for (std::uint64_t tries = 0; tries < kMostTries && has(digest); ++tries) {
     digest = encode(perturbed_model(*model, salt + tries, units));
-    if (digest == first || tries >= kFinestTries) units *= 4;  // compression.down rounds it away
+    // Perturb more if the change had no effect, as when compression.down rounds it away.
+    if (digest == first || tries >= kFinestTries) units *= 4;
   }
   add(digest);
   return digest;

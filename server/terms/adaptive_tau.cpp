@@ -28,7 +28,7 @@ double distance(const std::array<double, TauReport::kBuckets>& a,
 
 double tau_gap(double tau, double lr, double beta, double delta) {
   if (delta <= 0) return 0;
-  if (beta <= 0) return 0;  // the limit: (1 + lr beta)^tau - 1 is lr beta tau
+  if (beta <= 0) return 0;  // the formula's limit as beta goes to 0
   return delta / beta * std::expm1(tau * std::log1p(lr * beta)) - lr * delta * tau;
 }
 

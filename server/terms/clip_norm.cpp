@@ -1,5 +1,5 @@
-// privacy.clipping = adaptive: the server's private sum moves the norm that updates are clipped to, and keeps
-// it in checkpoints.
+// privacy.clipping = adaptive: gives clients each round's clipping norm, which the server's private sum
+// adapts and keeps in checkpoints.
 #include "server/terms/round_terms.h"
 
 namespace gossamer {

@@ -41,7 +41,7 @@ class MethodTerms final : public RoundTerms {
 
  private:
   MethodChoice choice_;
-  double delivered_ = 0;  // the delivered shares of the round's updates, summed
+  double delivered_ = 0;  // MethodReport::delivered, summed over the round's updates
 };
 
 }  // namespace

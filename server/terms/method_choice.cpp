@@ -10,14 +10,15 @@
 namespace gossamer {
 namespace {
 
-// The floor on a method's delivered share, so that delivering nothing has a high but finite cost.
+// The floor on `delivered` (the share of an update that compression keeps), so that costs stay finite.
 constexpr double kLeastDelivered = 1e-6;
 
-// The most that a method may cost, relative to the best, to be tried again in the second and third lap.
+// The most that a method may cost, relative to the best, to get a second and a third trial.
 constexpr std::array kRetryCostRatios{1.3, 1.15};
 constexpr std::size_t kMostRounds = MethodChoice::kMost * (1 + kRetryCostRatios.size());  // per method
 
-// The factor by which a method must cost more to be dropped, or its slowdown must grow to stay watched.
+// The chosen method is dropped if it costs this factor more than the cheapest. It becomes final once its
+// slowdown grows by less than this factor per window of rounds.
 constexpr double kCostTolerance = 1.02;
 
 struct SavedChoice {
@@ -59,7 +60,7 @@ void MethodChoice::observe(std::optional<double> delivered, Seconds duration) {
   if (std::exchange(first_, false)) return;
   if (watched_) return watch_for_change(delivered);
   rounds_[method_].push_back(duration);
-  // The residual grows from round to round, so the last value is the most telling.
+  // Keep only the trial's last value: the residual grows from round to round, so early ones are too hopeful.
   if (delivered) delivered_ = delivered;
   if (++rounds_done_ == settings_.rounds) end_trial();
 }
@@ -114,8 +115,8 @@ void MethodChoice::watch_for_change(std::optional<double> delivered) {
     ++slowdown_count_;
   }
   if (++rounds_done_ < settings_.rounds) return;
-  // A method's first rounds leave a smaller residual than later ones, even if it was tried before: other
-  // methods have since sent its old residual.
+  // Raise the method's slowdown to this window's mean. Its trial was too hopeful, since a residual takes many
+  // rounds to build up, and starts afresh after other methods have sent it.
   const double now =
       slowdown_count_ > 0 ? slowdown_sum_ / static_cast<double>(slowdown_count_) : here.slowdown;
   here.slowdown = std::max(here.slowdown, now);

@@ -29,7 +29,7 @@ namespace gossamer {
 class MethodChoice {
  public:
   struct Settings {
-    std::size_t methods = 1;  // how many, at most kMost; higher numbers send less
+    std::size_t methods = 1;  // the number of methods, at most kMost; a higher index sends less
     std::int64_t rounds = 5;  // rounds per method in a lap; at most kMost
     double drag = 0.07;
   };
@@ -61,7 +61,8 @@ class MethodChoice {
   void end_trial();
   void end_lap();
   void watch_for_change(std::optional<double> delivered);
-  // Resumes the first lap if the method that cut it short is no longer too slow. Returns whether it did.
+  // Resumes the first pass over the methods if the slow method that cut it short has become competitive, as
+  // the chosen one's cost rose. Returns whether it did.
   bool resume_first_lap() noexcept;
   double slowdown_at(double delivered) const noexcept;
   // Returns the cheapest method tried; at equal cost, the one that compresses less.
@@ -70,17 +71,19 @@ class MethodChoice {
   Settings settings_;
   std::size_t method_;
   std::size_t lap_ = 0;
-  std::int64_t rounds_done_ = 0;  // rounds so far in this trial or window
-  bool watched_ = false;          // the laps are over, and method_ is being watched
+  std::int64_t rounds_done_ = 0;  // rounds so far in the current trial or averaging window
+  bool watched_ = false;          // the trials are over; method_ is in use, but may still be replaced
   bool settled_ = false;
-  bool first_ = true;                         // the run's first round, ignored for its one-time costs
-  std::optional<double> delivered_;           // the latest value in this trial
-  double slowdown_sum_ = 0;                   // the sum of slowdowns in this window of watching
-  std::int64_t slowdown_count_ = 0;           // the number of slowdowns in slowdown_sum_
+  bool first_ = true;                // the next round is the run's first, too slow to be timed
+  std::optional<double> delivered_;  // the last `delivered` observed in this trial
+  // After the trials, method_'s Estimate::slowdown is averaged over windows of Settings::rounds rounds. These
+  // are the sum and the number of values in the current window.
+  double slowdown_sum_ = 0;
+  std::int64_t slowdown_count_ = 0;
   double previous_slowdown_ = 0;              // the previous window's mean slowdown; 0: none
   std::vector<std::vector<Seconds>> rounds_;  // the round times of each method
   std::vector<Estimate> estimates_;
-  std::vector<bool> is_in_lap_;  // whether each method takes part in this lap
+  std::vector<bool> is_in_lap_;  // whether each method is tried in this pass over the methods
 };
 
 }  // namespace gossamer

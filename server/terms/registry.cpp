@@ -9,7 +9,8 @@ std::vector<std::unique_ptr<RoundTerms>> make_round_terms(const Options& options
   if (server.round_clip_norm()) terms.push_back(make_clip_norm_terms(server));
   if (compresses_with(options, UpdateMethod::automatic)) terms.push_back(make_method_terms(options));
   if (options.text("sync.local_steps") == "adaptive") terms.push_back(make_local_steps_terms(options));
-  const bool has_algorithm = options.schema().find("algorithm.name") != nullptr;  // a client setting
+  // A schema without the client's settings has no algorithm.name.
+  const bool has_algorithm = options.schema().find("algorithm.name") != nullptr;
   if (has_algorithm && options.text("algorithm.name") == "fednova")
     terms.push_back(make_effective_steps_terms());
   return terms;

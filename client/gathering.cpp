@@ -114,7 +114,7 @@ template <class Feature>
 void gather_on_cores(const ExampleSet& examples, std::span<const std::int64_t> indices, Feature* features,
                      std::int64_t* labels, int cores) {
   const ExampleShape& shape = examples.shape();
-  // Random crops are decoded each time, also from a small set.
+  // With random crops even a small set reads its files, since each crop is decoded anew.
   const bool reads_files = examples.is_on_demand() || shape.crop > 0;
   if (cores < 2 || indices.size() < 2 || !reads_files || has_repetitions(indices))
     return examples.gather(indices, features, labels);

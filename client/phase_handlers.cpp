@@ -48,7 +48,7 @@ CompressedUpdate report_activation_ranges(Replica& replica, const Assignment& wo
 
 // Answers a line-search trial (lbfgs, conjugate_gradient). Overflow from a long step is not a client fault.
 Result<CompressedUpdate> answer_line_search_trial(Replica& replica, Assignment trial) {
-  trial.terms.steps = 0;  // here `steps` held the poll's number, not a step count
+  trial.terms.steps = 0;  // in a trial `steps` numbers the server's question, and is no step count
   auto update = replica.train(trial);
   if (!update) {
     if (update.fault().code != FailureCode::diverged) return update.fault();

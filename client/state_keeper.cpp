@@ -22,7 +22,7 @@ Round client_rounds_per_version(const Options& options) {
   const TreePlan plan(options.integer("data.clients"), tree_fanout(options));
   Round rounds = 1;
   for (std::int64_t level = 0; level < plan.levels(); ++level) {
-    // No run reaches a round count that overflows.
+    // Saturates on overflow, which is harmless: no run has that many rounds.
     if (__builtin_mul_overflow(rounds, options.integer("topology.tree.rounds"), &rounds))
       return std::numeric_limits<Round>::max();
   }
@@ -95,7 +95,7 @@ void StateKeeper::note_use() {
 
 void StateKeeper::save(Round version, std::span<const ClientId> clients) {
   for (const auto& [client, round] : last_asked_) folder_->keep_for_checkpoint(client, round);
-  // In a tree, several aggregators may ask one rank.
+  // Saves each version only once: in a tree, several aggregators may ask the same rank.
   if (checkpoint_dir_.empty() || clients.empty() || std::exchange(saved_, version) == version) return;
   save_rank_states(checkpoint_dir_, version, clients, states_);
 }
@@ -112,7 +112,7 @@ ClientState* StateKeeper::with_initial_layers(ClientState* state) const {
 void StateKeeper::snapshot_before(Round round) {
   if (trained_ >= round) return;
   std::vector<Round> points = return_points(schedule_, rounds_per_version_, round);
-  // The answer of the round before is repeated from the AnswerBook.
+  // A return to the end of the previous round needs no snapshot: the AnswerBook repeats the cached answer.
   if (rounds_per_version_ == 1) points.erase(points.begin());
   const auto is_needed = [&](Round from, Round until) {
     return std::ranges::any_of(points, [&](Round point) { return from <= point && point < until; });

@@ -40,7 +40,7 @@ class AttackedTrainer final : public LocalTrainer {
     attackers_.estimate(task.round, global, [&](ClientId client) {
       TrainTask other = task;
       other.client = client;
-      other.is_late = {};  // or the estimate would depend on which attacker computes it
+      other.is_late = {};  // no deadline, or the estimate would depend on which attacker computes it
       other.examples = data_.client(client);
       Update update = honest_->train(global, other);
       update.bring_to_host();

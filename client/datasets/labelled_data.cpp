@@ -125,7 +125,7 @@ Division divide_training_examples(const Options& options, const std::string& dat
   if (!train.set->shape().has_numbers()) task.labels = train.labels;
   task.owners = train.owners;
   task.seed = static_cast<std::uint64_t>(options.integer("run.seed"));
-  // A site alone keeps the order of its file, as a natural client does.
+  // With data.split = site, a single client keeps the order of its file, as a natural client does.
   if (splits_by_site(options) && clients == 1 && !partition.one_source())
     return Division(std::vector<std::vector<std::uint32_t>>{all_indices(task.examples)});
   const bool by_content = splits_by_content(options) || splits_by_site(options);
@@ -200,7 +200,7 @@ std::unique_ptr<FederatedData> divide_among_owners(const Options& options, const
   }
 
   if (by_content) number_owners_by_name(train);
-  if (by_site) train.names_decide = false;  // a site's file may have any name
+  if (by_site) train.names_decide = false;  // the split must not depend on the name of a site's file
   // In a split by content all owners count alike, so that no example decides which owners become clients.
   const std::vector<std::int64_t> alike(examples_per_owner(train.owners).size(), 1);
   const bool has_names = !train.owner_names.empty();

@@ -8,7 +8,8 @@
 namespace gossamer {
 namespace {
 
-// Activations that share their channels (first axis). The operations between writers and readers keep 0 at 0.
+// Activations that share their channels (first axis), with the layers that write and read them. A channel of
+// zeros stays zero through the operations in between.
 struct ChannelGroup {
   std::size_t channels = 0;
   bool is_fixed = false;  // cannot shrink: the input, the logits, or channels on another axis

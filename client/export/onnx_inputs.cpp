@@ -116,7 +116,7 @@ std::string add_bytes_to_floats(OnnxGraph& graph, const std::string& bytes) {
   return graph.node("Div", {graph.cast(bytes, OnnxType::float32), graph.scalar("white", 255.0F)});
 }
 
-// Adds one input per column and returns their features. The inputs take their names before other values.
+// Adds one input per column and returns their features. Inputs come first, so they get the columns' names.
 std::vector<std::string> add_column_inputs(OnnxGraph& graph, const std::vector<std::string>& names,
                                            const Spellings& seen) {
   std::vector<std::string> parts;

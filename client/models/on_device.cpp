@@ -73,8 +73,8 @@ bool use_strict_mode(bool is_strict) {
 }
 
 void set_autocast(bool casts) {
-  // TorchScript's own pass would take the place of the operators' casts, and misses optional tensors and
-  // lists.
+  // Turns off TorchScript's own autocast pass, which would replace the operators' casts but misses optional
+  // tensors and lists.
   if (torch::jit::autocastEnabled()) torch::jit::setAutocastMode(false);
 #if TORCH_VERSION_MAJOR * 100 + TORCH_VERSION_MINOR < 204
   at::autocast::set_autocast_gpu_dtype(at::kBFloat16);
@@ -169,7 +169,7 @@ std::vector<at::Tensor> OnDevice::copy_to_host(std::vector<at::Tensor> tensors,
   tensors.push_back(weights_.ne(before).any().to(at::kFloat));
   move_to_host(tensors);
   std::vector<at::Tensor> own(tensors.begin() + static_cast<std::ptrdiff_t>(asked), tensors.end());
-  // A module in C++ may also have replaced a tensor's memory.
+  // Copies all tensors if the weights have changed, or if a module in C++ has replaced a tensor's memory.
   const auto has_moved = [&](const at::Tensor& tensor) { return !tensor.is_alias_of(weights_); };
   if (tensors.back().item<float>() != 0 || std::ranges::any_of(model_.tensors(), has_moved)) {
     own = model_.tensors();

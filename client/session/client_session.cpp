@@ -37,7 +37,7 @@ ClientSession::ClientSession(ClientHost& host, Transport& transport, SessionSett
       reach_(std::move(settings.reach)),
       opened_(std::move(settings.opened)),
       takes_folders_(settings.takes_folders),
-      // Under mpirun there is no address and no waiting to log.
+      // The welcome is not logged under mpirun, which has no address and no waiting to report.
       has_logged_welcome_(!settings.heard.empty() || transport.endpoint().empty()),
       handshake_(std::move(settings.clients), settings.patience, Clock::now(), settings.attempt),
       mailbox_(transport, std::move(settings.heard)),
@@ -45,7 +45,7 @@ ClientSession::ClientSession(ClientHost& host, Transport& transport, SessionSett
       patience_(settings.patience),
       waits_(std::move(settings.waits)) {
   if (waits_) host_.keep_earlier_states();
-  // Under mpirun no client outlives its coordinator.
+  // Not needed under mpirun (no endpoint), since there no client outlives its coordinator.
   if (!transport.endpoint().empty()) host_.prepare_for_restarts();
   // An mpirun job rolls back as a whole, and repeats the sums and turns since its checkpoint: store none.
   if (SiteSums* const sums = host.journey().sums(); sums != nullptr && takes_folders_) sums->store_in({});
@@ -199,7 +199,8 @@ std::optional<Assignment> ClientSession::handle_model(const Parcel& models, Cloc
     return std::move(*work);
   } else {
     deliver(client, std::get<Parcel>(std::move(opened).value()));
-    // On a new connection the repeated update used up the request; on an old one the next is under way.
+    // Asks again if this repeated answer used up the request of a new connection. On an old connection the
+    // next request is already under way.
     if (host_.on_request() && served_.insert(client).second) request_model(client);
   }
   return std::nullopt;

@@ -38,7 +38,7 @@ bool Mailbox::is_cancelled(ClientId client, Round round) {
     }
     if (!message || message.value().frame.header.type != FrameType::cancel) {
       const bool run_is_over = message && message.value().frame.header.type == FrameType::finish;
-      // A checkpoint that was announced still needs this process's states.
+      // Drops the queue, except for announcements of checkpoints, which still need this process's states.
       if (run_is_over) std::erase_if(queued_, [](const auto& waiting) { return !is_show_frame(waiting); });
       queued_.push_back(std::move(message));
       if (run_is_over) return true;

@@ -22,7 +22,7 @@ SiteSums::SiteSums(const Options& options, Clients clients)
   if (roster_ && signing_key_.empty())
     throw ConfigError("security.roster = " + options.text("security.roster") +
                       ": security.signing_key is missing, the file with this client's secret signing key");
-  // A wrong key is reported before the run, if the client is known.
+  // Reads the signing key now, to report a wrong one before the run; from a folder only if client.id is set.
   if (const ClientId own = options.integer("client.id"); own >= 0) {
     signing_key_of(own);
   } else if (roster_ && !std::filesystem::is_directory(signing_key_)) {

@@ -20,7 +20,8 @@ SumFolder::SumFolder(const std::filesystem::path& state_dir, ClientId client, st
   std::filesystem::permissions(folder_, std::filesystem::perms::owner_all, error);
   if (error) throw RunError("cannot keep others out of " + folder_.string() + ": " + error.message());
   sync_folder(state_dir);
-  // Locks the folder: two processes with the same secrets could each reveal one secret of a pair.
+  // Locks the folder: two processes of one client could each reveal one of two secrets that together unmask
+  // an update.
   lock_ = lock_folder(folder_, std::chrono::seconds(5));
   if (!lock_)
     throw RunError("client.state_dir = " + state_dir.string() + ": another process uses it as client " +

@@ -23,7 +23,7 @@ class DeviceGradients final : public Gradients {
 
   float compute(const at::Tensor& features, const at::Tensor& labels, float share, bool add) override {
     const OnDevice there(model_, device_, precision_);
-    // A pass may change more than buffers: an embedding with max_norm scales its weight.
+    // Copies the weights to notice if the pass changes them, as an embedding with max_norm does.
     const at::Tensor before = there.weights().clone();
     const float loss = autograd_->compute(features.to(device_), labels.to(device_), share, false);
     if (!add) std::ranges::fill(gradients_, at::Tensor());
@@ -43,7 +43,7 @@ class DeviceGradients final : public Gradients {
 
   std::span<float> of(std::size_t i) override { return float_span(gradients_[i]); }
 
-  // All peers send factors for the same layers, whatever their devices are.
+  // Sends dense layers as factors from a GPU too, since all peers must use the same form for each layer.
   float compute_through(const at::Tensor& features, const at::Tensor& labels, float share,
                         GradientFlow& flow) override {
     flow.before_use(0, model_.layout()->parameter_count());

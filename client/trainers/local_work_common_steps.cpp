@@ -59,7 +59,8 @@ void LocalWork::common_steps(GradientExchange& exchange, std::span<const float> 
     step_by_clipped(scratch_, std::exchange(summed, {}));
   }
   exchange.close();
-  // Zeroes the moments of other peers' rows, so that a run resumed with other peers can tell who has each.
+  // Zeroes the optimizer's moments for the rows that other peers have stepped, so that a run resumed with
+  // other peers can tell whose moments are valid for each row.
   for (const std::span<float> moment : optimizer_->moments()) {
     for (const auto& [begin, end] : exchange.rows_of_others())
       std::ranges::fill(moment.subspan(begin, end - begin), 0.0F);

@@ -21,7 +21,7 @@ Result<Parcel> encode_answer(const Assignment& work, Result<CompressedUpdate> an
   info.client = work.client;
   info.round = work.round;
   if (work.terms.task != WorkTerms::kTrain) {
-    info.sequence = static_cast<std::uint64_t>(work.terms.steps);  // the number of the phase's poll
+    info.sequence = static_cast<std::uint64_t>(work.terms.steps);  // in a phase, `steps` numbers the question
     info.notes.set(AnswerNote{work.terms.task});
   }
   return encode_update_parcel(work.run_id, answer.value());

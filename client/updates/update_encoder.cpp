@@ -164,7 +164,7 @@ class SecureSumEncoder final : public UpdateEncoder {
       return answer_with_blank_header(question, question.sum ? decline(skipped().reason) : SharedBytes());
     if (!answer) return question.sum ? redact_fault(answer.fault(), question) : answer.fault();
     if (question.sum) return mask_totals(question, answer.value());
-    sums_->accept_scale(question.content);  // the agreed scale: the only question without a sum
+    sums_->accept_scale(question.content);  // the only question without a sum carries the agreed scale
     return answer_with_blank_header(question, {});
   }
 

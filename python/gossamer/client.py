@@ -72,7 +72,7 @@ class Client:
                 for work in works:
                     try:
                         yield work
-                    except GeneratorExit:  # Python does not show an iterator the exception of its loop
+                    except GeneratorExit:  # the loop was left early; Python does not tell an iterator why
                         self._fail_work(work, f"the loop was left{_loop_exit_location()} before work.submit()")
                         raise
             if not self._stay.goes_on:
@@ -104,7 +104,8 @@ class Client:
                         has_submitted = True
                         self._personal = work._personal or self._personal
             self._finish_run(request)
-        if failure and not has_submitted:  # a private client stays after failures, which would hide a broken loop
+        # In a private run a failed round raises nothing, so raise now if all have failed, or nobody would notice.
+        if failure and not has_submitted:
             raise RunError(f"{failure}; this client has failed in each of its rounds")
         if self._finished is not None and self.model is not None:
             self._finished(self.model)
@@ -131,7 +132,8 @@ class Client:
         with contextlib.suppress(Error, SystemExit):  # the server or Python may be ending, and nobody could catch it
             if not work.called_off:
                 logger.error("%s: %s", work, reason)
-                if not self._stay.goes_on:  # the server awaits a persistent site's restart, as after a signal
+                # With site.stay no failure is sent, so that the server awaits the site's restart, as after a signal.
+                if not self._stay.goes_on:
                     work.fail(reason)
 
     def _finish_run(self, request: Request) -> None:

@@ -13,7 +13,7 @@ import numpy as np
 from .errors import ConfigError
 from .library import library
 
-# Type checkers infer a list of files and dicts as a list of objects.
+# Has Sequence[object], since type checkers infer a list of files and dicts as a list of objects.
 Config: TypeAlias = Union[Mapping[str, Any], str, os.PathLike[str], Sequence[object], None]
 """Settings: a dict, the path of a configuration file, or a list of these, in which later entries win."""
 Value = bool | int | float | str

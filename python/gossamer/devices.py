@@ -112,7 +112,7 @@ def reduce_jax_array(value: Any) -> Any:
         return NotImplemented
     if isinstance(value, jax.Device):
         return _jax_device, (value.platform, value.id)
-    # An array of random keys is pickled through an array of integers.
+    # Skips arrays of random keys (extended dtypes): JAX pickles them as arrays of integers, which pass through here.
     if isinstance(value, jax.Array) and not jax.dtypes.issubdtype(value.dtype, jax.dtypes.extended) and value.committed:
         _ShardingPickler(sharding := io.BytesIO(), 5).dump(value.sharding)
         return _jax_array, (*value.__reduce__(), sharding.getvalue())

@@ -32,6 +32,6 @@ def evaluate_at_server(request: Request, handle: Handle, evaluate: EvaluateClien
             error.add_note("gossamer: in the server's evaluation")
             handle.fail(request.id, format_exception(error))
             raise
-        # Ctrl-C also ends the workers of a data loader. The checkpoint matters more than this evaluation.
+        # The error may come from Ctrl-C ending a data loader's workers. Answer without metrics, to get the checkpoint.
         handle.load(request.id, handle.layout.empty())
         handle.answer(request.id, Result())

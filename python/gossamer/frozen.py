@@ -15,7 +15,7 @@ from .layout import Layout
 # About this many evenly spaced values of a large tensor are compared, so that the check is cheap on any device.
 _MOST_VALUES = 4096
 
-# Per run, the checksums of the first model that this process has loaded, so no client's change reaches the next.
+# Per run, the frozen tensors' checksums at this process's first load. Later loads could include a client's change.
 _first: weakref.WeakKeyDictionary[Layout, dict[str, int]] = weakref.WeakKeyDictionary()
 
 

@@ -144,7 +144,7 @@ class Handle:
                 raise TensorError(f"{error}, since it is personal; load the weights of model.initial into the model "
                                   "instead") from None
             raise
-        self.__dict__.pop("config", None)  # a server resolves its settings only now
+        self.__dict__.pop("config", None)  # drops the cached settings, since a server resolves them only now
         if (any(spec.name == "t_" for spec in layout.sent) and is_private_run(self.config)
                 and getattr(model, "learning_rate", None) in ("optimal", "invscaling")):
             log.logger.warning("private clients do not send the estimator's step count t_, so its learning rate "

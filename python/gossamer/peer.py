@@ -27,7 +27,7 @@ ABSENT, WITHOUT_WEIGHT, COUNTED = range(3)
 _LAUNCHERS = (("RANK", "WORLD_SIZE"), ("OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE"), ("PMI_RANK", "PMI_SIZE"),
               ("SLURM_PROCID", "SLURM_STEP_NUM_TASKS"))
 
-Addresses = Sequence[int | None]  # of contiguous host memory, one per entry of Layout.sent
+Addresses = Sequence[int | None]  # addresses of contiguous host memory, one per entry of Layout.sent
 
 
 class News(NamedTuple):
@@ -191,7 +191,8 @@ class Peer:
         """Closes these peers. One that hosts a rendezvous first waits until the others have finished."""
         try:
             usable = [peer for peer in peers if peer.is_usable]
-            for peer in usable:  # all at once: two processes may each host one of two groups
+            # All leave before any waits, or two processes that each host one of two groups would deadlock.
+            for peer in usable:
                 peer._resource.call(peer._c.gossamer_peer_leave)
             for peer in usable:
                 with contextlib.suppress(RunError, UsageError):  # the peer is out of its group already
@@ -208,7 +209,7 @@ class Peer:
 
     @classmethod
     def leave_all(cls) -> None:
-        if not hasattr(sys, "last_value"):  # an unhandled exception sets last_value
+        if not hasattr(sys, "last_value"):  # after an unhandled exception, which sets last_value, do not wait
             cls.leave(*cls._open)
 
 

@@ -77,7 +77,7 @@ def metrics_as_floats(metrics: Mapping[str, Any]) -> dict[str, float]:
             raise UsageError(f"metric {name!r}: expected a text as its name")
         if value is None:
             continue
-        try:  # a device reports earlier errors here, as a RuntimeError
+        try:  # a RuntimeError is not caught: it is a device's report of an earlier error
             if isinstance(value, (str, bytes)) or math.prod(getattr(value, "shape", ())) != 1:
                 raise TypeError
             numbers[name] = float(value.item() if hasattr(value, "item") else value)

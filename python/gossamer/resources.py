@@ -52,7 +52,8 @@ class Resource:
             return
         self._is_closed = True  # set before locking, so that a thread in a wait loop releases the lock
         with self._lock:
-            pointer, self._pointer = self._pointer, ctypes.c_void_p()  # a second thread frees null
+            # A thread that closes at the same time then frees only a null pointer.
+            pointer, self._pointer = self._pointer, ctypes.c_void_p()
             self._free(pointer)
         self._open.discard(self)
         log.forward_lines()

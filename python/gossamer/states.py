@@ -29,7 +29,8 @@ class Pickler(pickle.Pickler):
         if (torch := sys.modules.get("torch")) and isinstance(value, torch.optim.Optimizer):
             self.optimized.update(id(tensor) for group in value.param_groups for tensor in group["params"])
         elif torch and type(value) is torch.Tensor and value.layout is torch.strided and not value.is_nested:
-            if devices.storage_of(value).nbytes() > value.numel() * value.element_size():  # a view pickles its storage
+            # Clones a view of a larger storage, or the pickle would hold all of that storage.
+            if devices.storage_of(value).nbytes() > value.numel() * value.element_size():
                 own = value.detach().clone().requires_grad_(value.requires_grad)
                 vars(own).update(vars(value))
                 return own.__reduce_ex__(5)

@@ -12,14 +12,14 @@ _FIRST_PAUSE_S, _LONGEST_PAUSE_S = 0.2, 30
 
 
 class SiteRunRepeater:
-    """Repeats a persistent site's runs, each with a new handle. The library waits for one that the policy allows."""
+    """Repeats a site's runs under site.stay, each with a new handle, which waits for a run that the policy allows."""
 
     def __init__(self) -> None:
         self.goes_on = False
         self._pause_s, self._failure = _FIRST_PAUSE_S, ""
 
     def read_stay_setting(self, handle: Handle) -> None:
-        """Reads site.stay at DECLARE. Errors before that are the site's own, and end it."""
+        """Reads site.stay at DECLARE. An earlier error is the site's own, so run() raises it instead of retrying."""
         self.goes_on = bool(handle.config.get("site.stay"))
 
     @contextlib.contextmanager

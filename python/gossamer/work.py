@@ -393,7 +393,7 @@ class Work:
         for (spec, first), array in zip(personal, arrays):
             finite = [np.isfinite(bfloat16_to_float32(one) if spec.type == "bfloat16" else one).all()
                       for one in (first, array)]
-            if finite == [True, False]:  # an attention mask has -inf from the start
+            if finite == [True, False]:  # only new infinities count: an attention mask has -inf from the start
                 line = f"tensor {spec.name}: has NaN or an infinity; expected finite numbers"
                 if not is_private_run(self.config):
                     raise NumberError(line)

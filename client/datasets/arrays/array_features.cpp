@@ -42,7 +42,7 @@ InputArray::Type input_type_of(NpyType type) {
   return has_floats(type) ? InputArray::Type::reals : InputArray::Type::integers;
 }
 
-// Describes an array as an input. Only one of several inputs may have a single value per example.
+// Describes an array as an input. It may have a single value per example only if there are other inputs.
 InputArray describe_input(const std::string& file, const NpyArray& x, const std::string& name,
                           bool is_alone) {
   if (x.shape.size() < 2 && is_alone)
@@ -184,7 +184,7 @@ bool have_same_features(const ExampleShape& one, const ExampleShape& other) {
   if (one.features != other.features) return false;
   if (one.arrays.size() < 2 && other.arrays.size() < 2) return true;
   return std::ranges::equal(one.arrays, other.arrays, [](const InputArray& a, const InputArray& b) {
-    // Byte arrays differ from the other types, since they are divided by 255.
+    // Two types match if both or neither are bytes, since only bytes are divided by 255.
     return (a.type == InputArray::Type::bytes) == (b.type == InputArray::Type::bytes) &&
            channels_first_extents(a) == channels_first_extents(b);
   });

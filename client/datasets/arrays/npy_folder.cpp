@@ -140,7 +140,8 @@ void check_splits_match(const std::filesystem::path& place, const std::string& s
                 "targets of another shape than in y_train.npy");
 }
 
-// Returns the test arrays' suffix, such as "_val", or "". Inputs without targets count last, and are refused.
+// Returns the test arrays' suffix, such as "_val", or "". Test inputs without targets are the last choice, so
+// that reading them reports the missing targets.
 std::string test_array_suffix(const Options& options, const ArrayFiles& arrays, const std::string& input) {
   const bool only_test = options.integer("data.reader_version") == 1 || options.changed("data.test_fraction");
   for (const std::string_view name : std::span(kTestNames).first(only_test ? 1 : kTestNames.size())) {

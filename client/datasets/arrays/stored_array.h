@@ -26,10 +26,10 @@ class StoredArray {
   const NpyArray& array() const { return array_; }
   std::uint64_t bytes() const { return file_.size(); }
 
-  // Reads values from index `first` on. `pixels` divides bytes by 255, and `gaps` allows NaN.
   struct ReadOptions {
-    bool pixels = false, gaps = false;
+    bool pixels = false, gaps = false;  // `pixels` divides bytes by 255, and `gaps` allows NaN
   };
+  // Reads values from index `first` on.
   void read(std::int64_t first, std::span<float> values, ReadOptions reading) const;
   // Throws if the file has changed since it was opened. Call it after reading.
   void check_unchanged() const;

@@ -48,7 +48,7 @@ class StoredExamples final : public FileExamples {
     const std::int64_t width = product_of(rows_[i].extents);
     const std::span<float> values(features, static_cast<std::size_t>(width));
     inputs_[i]->read(index * width, values, {.pixels = true, .gaps = may_miss_});
-    // A user-registered data set may declare its channels last; they then stay there.
+    // Moves the channels first, unless a user-registered data set has declared its shape with them last.
     if (has_channels_last(rows_[i]) && rows_[i].extents != shape_.features)
       move_channels_first(values, static_cast<std::size_t>(rows_[i].extents.back()));
     return width;

@@ -92,7 +92,7 @@ bool looks_like_wider_tokens(const StoredArray& file) {
   return largest[1] * 4096 < largest[0];
 }
 
-// Opens a token file. `type` is data.tokens.type; the first file that needs it resolves it.
+// Opens a token file. `type` is data.tokens.type; the first raw file replaces `auto` by its own type.
 std::shared_ptr<const StoredArray> open_token_file(const Options& options, const std::filesystem::path& path,
                                                    std::string& type) {
   if (ending_of(path) != in_lower_case(path.extension().string()))

@@ -65,7 +65,8 @@ std::optional<TokenHeader> read_token_header(const std::filesystem::path& file) 
   return TokenHeader{each == 2 ? "uint16" : "uint32"};
 }
 
-// At the true width, the upper half of a token begins with a smaller byte, on average, than the lower half.
+// Tries each width: at the true one, a token's upper half begins with a smaller byte, on average, than its
+// lower half.
 std::optional<std::string> likely_token_type(const std::filesystem::path& file) {
   if (const auto header = read_token_header(file)) return header->type;
   const InputFile in(file);
@@ -74,7 +75,7 @@ std::optional<std::string> likely_token_type(const std::filesystem::path& file) 
   for (const auto& [half, type] : {std::pair{4U, "int64"}, {2U, "uint32"}, {1U, "uint16"}}) {
     std::array<double, 2> sums{};
     for (std::size_t i = 0; i < bytes.size(); i += half) sums[i / half % 2] += bytes[i];
-    // A vocabulary of 50,000 fills most of the upper byte, which only many tokens show.
+    // A vocabulary of 50,000 fills most of the upper byte, so uint16 gets a looser limit, given many tokens.
     const double most = half == 1 && bytes.size() >= 4096 ? 0.85 : 0.25;
     if (sums[1] < most * sums[0]) return type;
   }

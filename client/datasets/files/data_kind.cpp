@@ -37,7 +37,8 @@ bool has_picture_folders(const std::filesystem::path& folder, int depth) {
   return false;
 }
 
-// Returns the kinds of data set that fit a folder. Tables beside train's class folders describe its images.
+// Returns the kinds of data set that fit a folder. Tables beside train's class folders do not count as csv,
+// since they describe the images.
 std::vector<std::string> dataset_kinds_in_folder(const std::filesystem::path& place) {
   std::vector<std::string> kinds;
   const bool has_tokens = !has_file_ending(place, {".npz"}) && has_token_files(place);
@@ -92,7 +93,7 @@ void settle_dataset(Options& options) {
     return;
   }
   if (path.empty()) {
-    // A server without data, whose sites find the kind by their paths.
+    // A server without data infers csv from data.columns; its sites find the kind by their own paths.
     if (options.flag("data.own") && !options.text("data.columns").empty()) options.set("data.dataset", "csv");
     return;
   }

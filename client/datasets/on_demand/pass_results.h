@@ -35,8 +35,8 @@ class PassResults {
     return values;
   }
 
-  // Forgets the stored results if their run had other examples. Until this call, names must identify the
-  // files.
+  // Forgets the stored results if their run had other examples. A result that is requested before this call
+  // needs a name that identifies its files.
   void check(std::uint64_t checksum);
   // Writes the results that this process has used into a run's folder. Throws RunError.
   void save(const std::filesystem::path& folder) const;

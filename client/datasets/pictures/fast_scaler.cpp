@@ -55,7 +55,7 @@ FilterTaps filter_taps(int from, double start, double length, int to, ScaleFilte
   return taps;
 }
 
-// The vector lanes per pixel: its channels, and following samples whose results are later overwritten.
+// Vector lanes per pixel. Lanes beyond its channels take the next samples; their results are overwritten.
 constexpr std::size_t kPixelLanes = 4;
 using PixelLanes = float __attribute__((vector_size(kPixelLanes * sizeof(float))));
 // Rows blended together: they share each weight, and their sums are independent for the CPU's pipeline.

@@ -16,7 +16,8 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// A candidate table of labels. Unless `is_of_folder`, it may describe other images with the same names.
+// A candidate table of labels. `is_of_folder`: it lies in the pictures' folder or is named after it; any
+// other table may describe other images with the same names.
 struct LabelTable {
   fs::path file;
   bool is_of_folder = false;

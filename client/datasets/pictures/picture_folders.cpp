@@ -75,8 +75,8 @@ PictureList files_below(const std::filesystem::path& folder, std::vector<std::fi
   return list;
 }
 
-// Returns whether a folder is the split `name`, such as train. Under another spelling it may be a class, so
-// it must then hold folders.
+// Returns whether a folder is the split `name`, such as train. "Train" or "testing" may also be a class, so a
+// folder with such a name must have subfolders.
 bool is_split_folder(const std::filesystem::path& folder, std::string_view name) {
   const std::string own = folder.filename().string();
   if (in_lower_case(own) != name || !is_picture_folder(folder)) return false;

@@ -32,7 +32,7 @@ void settle_scaler(Options& options) {
     throw ConfigError("data.pictures.scaler = " + name + ": the run was begun with " + *stored +
                       ", whose pixels differ; leave it out, or begin a new run");
   if (name == "stb")
-    options.set_default(kScalerKey, name);  // a default stays out of the digest, as in stored runs
+    options.set_default(kScalerKey, name);  // keeps it out of the digest, so stored runs still match
   options.set(kScalerKey, name);
 }
 

@@ -94,7 +94,7 @@ DataDescription describe_table(const Options& options, ExampleShape shape, const
   described.crop = options.real("data.pictures.crop");
   described.kind = source.kind.value_or(described.kind);
   if (described.class_names.empty()) described.class_names = chosen_classes(options).names;
-  // Rows of a table can also be given to a model of arrays.
+  // The rest describes a table, whose rows can also be given to a model that was trained on flat arrays.
   if (described.kind == FeatureKind::tokens || described.features.size() != 1) return description;
   if (described.names.empty() && !options.text("data.columns").empty()) {
     for (const std::string& column : split(options.text("data.columns")))
@@ -103,7 +103,7 @@ DataDescription describe_table(const Options& options, ExampleShape shape, const
   description.form = source.form.fields > 0
                          ? source.form
                          : table_form_from_settings(options, feature_column_count(described));
-  // A rare spelling would reveal that its row is in the data.
+  // Drops the categories' spellings, since a rare one would reveal that its row is in the data.
   if (is_private_run(options) || splits_by_content(options)) description.form.spellings.clear();
   description.label = source.label.empty() ? options.text("data.label") : source.label;
   description.client_column = options.text("data.client_column");

@@ -58,7 +58,7 @@ std::shared_ptr<const ExampleSet> read_new_array(const DataDescription& descript
         file.string(), 0,
         "examples of " + said(features.shape) + "; expected " + said(shape) + " as in the training data");
   }
-  // A user-registered data set may declare its channels last; they then stay there.
+  // Rereads the array in its stored order if a user-registered data set has declared its channels last.
   if (InputArray array = features.shape.arrays.front(); has_channels_last(array) &&
                                                         array.extents == shape.features &&
                                                         features.stored.empty() && ending_of(file) == ".npy")

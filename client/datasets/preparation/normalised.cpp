@@ -95,7 +95,7 @@ float Normalisation::zero(std::size_t channel) const noexcept {
   return static_cast<float>(-channel_value(mean, channel) / channel_value(deviation, channel));
 }
 
-// {height, width} has one channel.
+// An image of the shape {height, width} has one channel.
 std::size_t channels_of(const ExampleShape& shape) {
   return shape.features.size() == 2 ? 1 : static_cast<std::size_t>(shape.features.front());
 }

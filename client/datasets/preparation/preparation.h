@@ -42,7 +42,8 @@ struct DataSource {
   std::string label{};  // the name of a table's column of labels; empty without a header
   // Mismatches between a table and data.columns.
   struct ColumnMismatches {
-    std::vector<std::string> unusable, unlisted;  // columns without a usable value; with unlisted categories
+    // Columns without a usable value, and columns with categories that data.columns does not list.
+    std::vector<std::string> unusable, unlisted;
     std::int64_t spare_columns = 0;
     bool has_doubtful_commas = false;
   };

@@ -50,7 +50,8 @@ void set_target_shape_from_settings(const Options& options, const std::string& w
 bool needs_no_data(const Options& options) {
   if (!options.flag("data.own") || has_pooled_data(options)) return false;
   if (!evaluates_at_server(options)) return true;
-  // Personal layers change the default of server.evaluate, but only after the data is read, if there is some.
+  // With personal layers the server does not evaluate by default. That default is set only after the data is
+  // read, so it is anticipated here if there is no data file.
   return options.schema().find("model.personal") != nullptr && !options.text("model.personal").empty() &&
          !options.given("server.evaluate") && options.text("data.path").empty() &&
          !std::filesystem::exists(data_path(options, options.text("data.dataset")));

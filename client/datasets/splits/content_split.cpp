@@ -44,7 +44,7 @@ std::vector<std::uint64_t> example_checksums(const ExampleSet& examples) {
                                                       : example_checksums_as<float>(examples);
 }
 
-// Returns a checksum per example, which must be unprepared. One pass over the files serves all subsets.
+// Returns a checksum per example; requires unprepared examples. One pass over the files serves all subsets.
 std::vector<std::uint64_t> raw_example_checksums(const ExampleSet& examples) {
   if (!examples.is_on_demand()) return example_checksums(examples);
   const FileExamples& files = *examples.origin(0).files;
@@ -81,7 +81,7 @@ void settle_split(Options& options) {
       !resumes_by_position(options)) {
     options.set(kSplitKey, "content");
   } else {
-    options.set_default(kSplitKey, "position");  // a default stays out of the digest, as in stored runs
+    options.set_default(kSplitKey, "position");  // keeps it out of the digest, so stored runs still match
     options.set(kSplitKey, "position");
   }
 }

@@ -52,7 +52,8 @@ class SharedData final : public WrappedData {
  private:
   static std::vector<std::uint32_t> draw_indices(std::uint64_t seed, ClientId client, std::int64_t size,
                                                  std::int64_t count) {
-    Rng rng(seed, Purpose::partition, static_cast<std::uint64_t>(client), 1);  // partitions use round 0
+    // Draws from the stream of round 1, since the partitions use that of round 0.
+    Rng rng(seed, Purpose::partition, static_cast<std::uint64_t>(client), 1);
     std::vector<std::uint32_t> indices(static_cast<std::size_t>(size));
     std::iota(indices.begin(), indices.end(), 0U);
     for (std::size_t i = 0; i < static_cast<std::size_t>(count); ++i)

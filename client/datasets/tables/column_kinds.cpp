@@ -25,7 +25,7 @@ bool is_number_with_symbols(std::string_view field) {
   std::size_t groups = 0;
   for (std::size_t i = 0; i < field.size(); ++i)
     groups += is_digit(field[i]) && (i == 0 || !is_digit(field[i - 1])) ? 1 : 0;
-  // The T of 2024-01-31T12:30 stands between digits.
+  // A T does not count as a letter among four or more groups of digits, as in 2024-01-31T12:30.
   const std::size_t time = field.find('T');
   const bool has_letters =
       std::ranges::any_of(field.substr(0, time), is_letter) || (time != std::string_view::npos && groups < 4);

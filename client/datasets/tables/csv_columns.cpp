@@ -97,7 +97,8 @@ class ColumnPlanner {
       std::fill_n(free_.begin(), std::min(fields, free_.size()), true);
   }
 
-  // Returns whether the file has a client column. A test file may lack it; its number then means another.
+  // Returns whether the file has a client column. A test file may lack it, so in a narrower file the column's
+  // number is ignored: it would point to another column.
   bool has_client_column() const {
     if (wanted_.client.empty() || !wanted_.is_test) return !wanted_.client.empty();
     return find(wanted_.client) &&
@@ -133,7 +134,7 @@ class ColumnPlanner {
                       (!needs_label          ? ", or its " + std::to_string(features) + " features"
                        : width < form.fields ? wanted_.label_hint
                                              : ""));
-    // The training file's features were found by name, so the intended order would be ambiguous.
+    // Refuses an ambiguous column order: the training file's features were found by name, not by position.
     if (form.has_header && (width != features || !std::ranges::is_sorted(form.features)))
       refuse_file(file_, 0,
                   found + " without names; expected a first line with them, as in the training data");

@@ -16,7 +16,7 @@ using Fields = std::vector<std::string_view>;
 
 // Returns whether a row is 0, 1, 2, ..., as pandas names an array's columns after its unnamed index column.
 bool counts_from_zero(const Fields& fields) {
-  constexpr std::size_t kFewest = 4;  // a row 0,1,2 may be an example
+  constexpr std::size_t kFewest = 4;  // a shorter row, such as 0,1,2, may be data
   const std::size_t first = !fields.empty() && fields[0].empty() ? 1 : 0;
   for (std::size_t i = first; i < fields.size(); ++i) {
     if (fields[i] != std::to_string(i - first)) return false;

@@ -26,7 +26,8 @@ namespace {
 
 constexpr std::uint64_t kMostCsvBytes = std::uint64_t{1} << 32U;
 
-// Returns the field with the blanks that TableText has trimmed. One with doubled quotes lies outside `text`.
+// Returns the field with the blanks that TableText has trimmed. A field with doubled quotes is a copy outside
+// `text`, and is returned unchanged.
 std::string_view with_outer_blanks(std::string_view field, std::string_view text, char separator) {
   const std::less<> is_before;
   if (is_before(field.data(), text.data()) || !is_before(field.data(), text.data() + text.size()))

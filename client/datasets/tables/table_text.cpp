@@ -38,8 +38,8 @@ std::size_t count_words(std::string_view line) {
   return words;
 }
 
-// Infers the separator; the first line may be a title without one. Commas in numbers are decimal marks if the
-// line above has as many words, or one less, as R writes headers.
+// Infers the separator; the first line may be a title without one. Blanks win over commas, which are then
+// decimal marks, if the second line has digits and as many words as the first, or one more (R's row names).
 char infer_separator(std::string_view text) {
   constexpr int kLines = 10;
   std::size_t words = 0;  // words in the first line

@@ -167,7 +167,7 @@ void BatchedPass::run_block(torch::jit::Block* block, torch::jit::Stack& stack, 
 void BatchedPass::run_node(torch::jit::Node* node, torch::jit::Stack& stack, BatchedValues& values) {
   const c10::Symbol kind = node->kind();
   if (kind == c10::prim::Constant) {
-    // The names of inlined functions have no value.
+    // A constant that names an inlined function has no value, and becomes None.
     stack.assign(1, torch::jit::toIValue(node->output()).value_or(c10::IValue()));
     values.mark_read_only(stack[0]);
   } else if (kind == c10::prim::GetAttr) {

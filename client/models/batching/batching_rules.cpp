@@ -32,7 +32,8 @@ void conversion_rule(const BatchedCall& call) {
   call.run();
 }
 
-// Aligns the operands to their largest rank, and returns it. Constants stay: they never reach the first axis.
+// Gives the non-constant operands the largest rank among all, and returns that rank. Constants need no
+// change: their broadcast never reaches the examples' axis.
 std::int64_t align_operands(const BatchedCall& call) {
   std::int64_t rank = 0;
   for (const c10::IValue& operand : call.stack) {

@@ -104,7 +104,8 @@ void Archive::check_tensors(const Program& program) const {
       throw Refusal("lacks values of its tensor " + printable_name(tensor.name) +
                     "; export a module with real weights, whose forward() does not use .data");
     if (counted.insert(tensor.record).second) memory += std::min(record->second.size, kBeyondAnyMemory);
-    if (tensor.bytes > tensor.record_bytes) memory += tensor.bytes;  // as after expand()
+    // An expand()ed tensor outgrows its record.
+    if (tensor.bytes > tensor.record_bytes) memory += tensor.bytes;
   }
   require_memory(path_, memory);
 }

@@ -41,7 +41,7 @@ constexpr InfixOperator kInfixes[] = {{"or", 1, apply_functor<std::logical_or<>>
                                       {"/", 5, apply_functor<std::divides<>>},
                                       {"%", 5, [](double a, double b) { return a - b * std::floor(a / b); }}};
 
-// The functions in guards. Each is folded over its arguments, beginning with the first one twice.
+// The functions in guards, each as a binary operation op: f(a, b) is op(op(a, a), b), and f(a) is op(a, a).
 constexpr std::pair<std::string_view, Operation> kGuardFunctions[] = {
     {"(", [](double a, double) { return a; }},
     {"float(", [](double a, double) { return a; }},

@@ -44,7 +44,8 @@ bool is_updated_statistic(const jit::Use& use) {
          find_input_index(use.user, {"running_mean"}) == use.offset;
 }
 
-// Keeps evaluation from changing a stored tensor. ScriptState copies each buffer that forward() assigns.
+// Keeps evaluation from changing a stored tensor. Refuses a changed constant, and assigns a written buffer to
+// itself, since ScriptState gives each pass a copy of an assigned buffer.
 void protect_from_evaluation(jit::Node* source, const Tensor& tensor, bool is_written) {
   if (tensor.role == Tensor::Role::constant &&
       (is_written || std::ranges::any_of(source->output()->uses(), is_updated_statistic)))
@@ -153,7 +154,8 @@ void adapt_exported_graph(torch::jit::Graph& graph, const StoredTensorByValue& s
     } else if (is_single_use_result_of(node->output(), {c10::aten::floor, c10::aten::floor_})) {
       make_floor_follow_mode(node);
     } else if (node->kind() == c10::aten::view && find_input_index(node, {"size"}) && !is_written) {
-      // view() becomes reshape(): the exporter drops a no-op contiguous(), but layouts differ here.
+      // view() becomes reshape(): the exporter drops a contiguous() that was a no-op on its machine, but here
+      // the tensor may have another layout, on which view() fails.
       node->replaceWithNewSymbol(c10::aten::reshape);
       node->destroy();
     }

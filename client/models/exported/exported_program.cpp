@@ -90,7 +90,7 @@ std::int64_t parse_dense_layout(const Json& value) {
 }
 
 std::int64_t parse_memory_format(const Json& value) {
-  // The schema numbers them from 1: contiguous, channels last in 2-D and in 3-D, preserved.
+  // Maps the schema's numbers (1: contiguous, 2 and 3: channels last in 2-D and 3-D, 4: preserve) to ATen's.
   const std::int64_t number = json_integer(value);
   expect(number >= 1 && number <= 4, "a memory format");
   return number == 1 ? 0 : number == 4 ? 1 : number;
@@ -135,7 +135,7 @@ Json tree_keys(const Json& tree) {
   const Json& context = tree.at("context");
   if (!context.is_string() || !json_string(context).starts_with('[')) return Json::array();
   const Json keys = parse_json(json_string(context));
-  return keys.at(0).is_array() ? keys.at(0) : keys;  // a dataclass lists its empty fields apart
+  return keys.at(0).is_array() ? keys.at(0) : keys;  // a dataclass has two lists: set and empty fields
 }
 
 // Returns the prediction's index among the graph's outputs, which are the leaves of forward()'s result.

@@ -291,7 +291,7 @@ std::string to_json(const ModelDescription& description) {
   for (const auto& [key, value] : description.keys) root["keys"][key] = text_json(value);
   root["torchscript"] = description.is_torchscript;
   root["input"] = input_json(data);
-  // A built-in model takes any single array with as many values, so that array is not described.
+  // Omits a built-in model's single input array, since such a model takes any array with as many values.
   const auto model = description.keys.find("model.name");
   const bool is_added_model =
       model != description.keys.end() && find_added(model->first, model->second) != nullptr;

@@ -332,7 +332,7 @@ class Unpickler {
   }
   void set_item(const Value& target, const Value& key, const Value& value) {
     const Dictionary* const dictionary = std::get_if<Dictionary>(&target.content);
-    if (dictionary == nullptr) return;  // the target is a subclass of dict
+    if (dictionary == nullptr) return;  // the target is a placeholder for a dict subclass: drop the item
     const Text* const word = std::get_if<Text>(&key.content);
     DictionaryEntries& entries = dictionaries_[dictionary->index];
     entries.items.emplace_back(word == nullptr ? nullptr : *word, value);

@@ -27,7 +27,7 @@ void remove_name_prefix(WeightNames& names, const std::string& part) {
 }
 
 WeightNames without_known_wrappers(WeightNames names) {
-  // Parts of a module can be compiled too.
+  // Removes torch.compile()'s part anywhere in a name, since submodules can be compiled too.
   constexpr std::string_view kCompiled = "_orig_mod.";
   for (std::string& name : names) {
     for (std::size_t at = name.find(kCompiled); at != std::string::npos; at = name.find(kCompiled, at))

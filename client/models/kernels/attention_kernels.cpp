@@ -106,7 +106,8 @@ HWY_EXPORT(softmax_row_back);
 
 namespace {
 
-// Causal attention takes the keys in bands, and skips the queries before each. Their weights stay unwritten.
+// Keys per band. Causal attention takes the keys in bands, and skips the queries before a band's first key:
+// their attention weights for that band stay unwritten.
 constexpr std::size_t kBandKeys = 64;
 
 struct KeyBand {
@@ -161,7 +162,8 @@ void attend(const AttentionHead& head, MatrixLines<const float> addend, MatrixLi
     float* const row = head.weights + query * head.keys;
     const std::size_t length = banded_key_count(head, query);
     if (head.is_causal) std::fill(row + query + 1, row + length, -std::numeric_limits<float>::infinity());
-    if (head.dropout.probability > 0) std::fill(row + length, row + head.keys, 0.0F);  // dropout reads all
+    // Zeroes the row's unwritten end, since dropout reads the whole row.
+    if (head.dropout.probability > 0) std::fill(row + length, row + head.keys, 0.0F);
     HWY_DYNAMIC_DISPATCH(softmax_row)(row, length, addend.values == nullptr ? nullptr : addend[query]);
   }
   FloatBuffer room;

@@ -19,7 +19,8 @@ namespace gossamer::HWY_NAMESPACE {
 // An image is covered by tiles of 2x2 outputs, each of which needs 4x4 inputs. A transformed tile has 16
 // places, and at each place a convolution is a matrix product over the channels.
 inline constexpr std::size_t kPlaces = 16, kTaps = 9;
-// Tiles transformed at a time: few stay in the L2 cache, and many share one read of large weights.
+// Tiles transformed at a time: few for small weights, to stay in the L2 cache; many for large weights, to
+// share one read of them.
 inline constexpr std::size_t kFewTiles = 36, kManyTiles = 132;
 HWY_INLINE std::size_t tiles_at_once(const ConvolutionShape& shape, std::size_t tiles) {
   return std::min(tiles, shape.in * shape.out <= std::size_t{128} * 128 ? kFewTiles : kManyTiles);
@@ -158,7 +159,8 @@ class TiledImages {
   FloatBuffer nothing_;
 };
 
-// A pass's view of the weights: rows are summed over, columns are its results. `turned`: rotated by 180°.
+// The weights as a matrix for one pass: a row per channel that is summed over, and a column per channel of
+// the result. `turned`: each 3x3 kernel is rotated by 180°.
 struct Weights {
   const float* values;
   std::size_t row_step, column_step;
@@ -272,8 +274,8 @@ void winograd_backward_weight(const ConvolutionShape& shape, const float* x, con
   const std::size_t in_step = padded_row_length(shape.in), out_step = padded_row_length(shape.out);
   const std::size_t panel_size = kPlaces * (shape.out + 1) * width;
   const std::size_t most = tiles_at_once(shape, tiles);
-  // Sizes the blocks so that a panel of sums stays in the cache with few tiles, and a place's deltas with
-  // more.
+  // Input channels per block. With few tiles it is one panel, whose sums then stay in the cache; with more it
+  // is all channels, so that a place's output gradients (`deltas`) stay there.
   const std::size_t columns = tiles <= kFewTiles ? width : shape.in;
   FloatBuffer transformed(kPlaces * most * in_step);
   FloatBuffer deltas(kPlaces * most * out_step);

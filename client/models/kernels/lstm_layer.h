@@ -33,8 +33,8 @@ struct LstmStack {
 
   // Returns whether run() supports these arguments: floats of valid shapes, without projections.
   bool is_supported() const;
-  // Returns the results of at::lstm(). `direction` has the contract of run_lstm_direction().
   using Direction = std::function<LstmStates(const at::Tensor&, const LstmWeights&, const LstmStates&)>;
+  // Returns the results of at::lstm(). `direction` has the contract of run_lstm_direction().
   std::tuple<at::Tensor, at::Tensor, at::Tensor> run(const Direction& direction) const;
 };
 

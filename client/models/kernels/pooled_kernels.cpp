@@ -299,7 +299,8 @@ void weight_gradient_pass(const PooledShape& shape, const float* x, PooledGradie
 
 void input_gradient_pass(const PooledShape& shape, const float* weight, PooledGradient grad_y,
                          float* grad_x) {
-  constexpr std::size_t kPlaces = kNoWinner, kLists = kPlaces + 1;  // lists per window; the last is unused
+  // A window has one list of terms per winning position. The last, for kNoWinner, is never read.
+  constexpr std::size_t kPlaces = kNoWinner, kLists = kPlaces + 1;
   ChannelsLastBuffers last(shape);
   last.for_each_weight([weight](std::size_t index, float& tap) { tap = weight[index]; });
   const std::size_t windows = shape.windows(), room = shape.outputs + 1;  // + 1 avoids cache conflicts

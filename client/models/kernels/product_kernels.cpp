@@ -49,7 +49,7 @@ struct RowStrip {
   std::array<float*, kStripRows> result;
   std::size_t count, step, depth;
   float keep, factor;
-  const float* bias;  // only with keep = 0
+  const float* bias;  // added to the product, or null; requires keep = 0
   PrefetchQueue* prefetches;
 };
 
@@ -228,7 +228,8 @@ struct ProductBlock {
   std::size_t column, columns;
 };
 
-// Transposes the first of `lines` lines into a panel, in squares of cache lines, and prefetches the next.
+// Transposes up to kProductPanel of `lines` lines into a panel, in squares that are at most a cache line
+// wide, and prefetches the lines of the next squares.
 HWY_INLINE void transpose_panel(MatrixLines<const float> from, std::size_t lines, std::size_t depth,
                                 MatrixLines<float> panel) {
   constexpr std::size_t kSide = std::min<std::size_t>(16, kProductPanel);
@@ -364,7 +365,8 @@ void multiply_blocks(const MatrixProduct& product) {
   }
 }
 
-// OpenBLAS has kernels for small matrices with AVX-512, and other CPUs were not measured.
+// With AVX-512 only large products win, as OpenBLAS has kernels for small ones. CPUs with neither
+// AVX2 nor AVX-512 were not measured.
 bool blocks_beat_blas(std::size_t shortest_side) {
   return HWY_TARGET == HWY_AVX2 || (kHasAvx512 && shortest_side >= 2 * kProductPanel);
 }

@@ -95,7 +95,7 @@ std::optional<TapShape> tap_shape(const at::Tensor& x, const at::Tensor& weight,
 bool taps_are_faster(const TapShape& shape) {
   if (shape.out < 32) return false;
   if (is_mostly_padding(shape)) return true;
-  // libtorch is as fast on large maps, and with inputs that are too many for patches and too few for taps.
+  // libtorch is as fast on large maps, and with 16 to 31 channels: too many for patches, too few for taps.
   const bool is_small = shape.height.input == 1 || shape.height.output() * shape.width.output() <= 1024;
   return products_beat_blas(1) && is_small && (shape.in < 16 || shape.in >= 32);
 }

@@ -21,7 +21,7 @@ struct TapShape {
 // Returns whether more than half of all products of a tap and a pixel see padding.
 bool is_mostly_padding(const TapShape& shape);
 
-// arrange_weight() reorders a weight [out, in, height, width] into arranged_weight_size() floats.
+// Return the size of an arranged weight in floats, and reorder a weight [out, in, height, width] into one.
 std::size_t arranged_weight_size(const TapShape& shape);
 void arrange_weight(const TapShape& shape, const float* weight, float* arranged);
 

@@ -7,11 +7,11 @@
 
 namespace gossamer {
 
-// The extents of an image. image_extents() throws ConfigError, naming the model, if the examples are not
-// images of at least `smallest` x `smallest` pixels; {height, width} counts as one channel.
 struct ImageExtents {
   std::int64_t channels, height, width;
 };
+// Returns the images' extents; {height, width} counts as one channel. Throws ConfigError, naming the model,
+// if the examples are not images of at least `smallest` x `smallest` pixels.
 ImageExtents image_extents(const std::string& model, const ExampleShape& shape, std::int64_t smallest);
 // Throws ConfigError, naming the model, for examples of tokens or with several labels.
 void require_one_label(const std::string& model, const ExampleShape& shape);

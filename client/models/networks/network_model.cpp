@@ -218,7 +218,7 @@ at::Tensor NetworkModel::forward_blocks(const at::Tensor& input, BlockRange bloc
   }
   if (is_first && hooks_.output && !network_.reads_tokens) x = hooks_.output(kNetworkInput, x);
   for (std::size_t block = blocks.first; block < blocks.end; ++block) x = run_block(block, std::move(x));
-  // The logits have one row per label.
+  // After the last block, flattens the logits to one row per label.
   return blocks.end == network_.blocks.size() && x.dim() > 2 ? x.reshape({-1, x.size(-1)}) : x;
 }
 

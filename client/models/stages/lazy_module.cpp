@@ -105,7 +105,8 @@ LazyModule::LazyModule(const ModuleFile& file) : path_(file.path_), file_(file.f
   for (const auto& attribute : module_.named_attributes()) {
     if (attribute.value.isModule() || names.contains(attribute.name)) continue;
     for (const at::Tensor& tensor : tensors_in(attribute.value)) {
-      // Recurrent layers have their parameters in a list too.
+      // A weight that another attribute shares is loaded now, unless it is whole and in a list, as recurrent
+      // layers keep their parameters.
       if (!attribute.value.isList() || !tensor.has_storage() || tensor.nbytes() != tensor.storage().nbytes())
         weights.erase(storage_identity(tensor));
     }

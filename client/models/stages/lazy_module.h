@@ -24,7 +24,8 @@ class ModuleFile {
 
   std::string path_;
   std::shared_ptr<const InputFile> file_;
-  std::string archive_;  // the file with large tensors as indices into large_; empty if read whole
+  // The file, with indices into large_ in place of its large tensors; empty if it is read whole.
+  std::string archive_;
   std::vector<FileMapping::Range> large_;
 };
 

@@ -109,7 +109,7 @@ void ScriptSequence::find_links() {
     });
     if (const std::string part = called_submodule(nodes_[i]); !part.empty()) {
       link.calls.push_back(part);
-      // A submodule that is called again names only the block of its first call.
+      // Only a submodule's first call names a block after it, so that the blocks' names are unique.
       link.name = std::ranges::find(links_, part, &Link::name) == links_.end() ? part : link.name;
     }
     if (link.name.empty() || i >= last_call || live.size() != 1 ||

@@ -207,7 +207,8 @@ class ScriptSource final : public BlockSource {
   }
 
  private:
-  // Returns a module of these blocks. Only its tensors hold their mappings, until a model takes the values.
+  // Returns a module of these blocks. Its tensors alone keep their parts of the file mapped, until a model
+  // takes over their values.
   torch::jit::Module module_of_blocks(BlockRange blocks) const {
     const LazyModule lazy(file_);
     const torch::jit::Module& module = lazy.module();
@@ -307,7 +308,7 @@ class ScriptSource final : public BlockSource {
                       earlier_[block + 1] = {.keys = draws.keys_issued()};
                     });
     } catch (const std::exception&) {
-      // The module may need real examples. The later blocks then keep their own seed offsets.
+      // The module may need real examples. The later blocks then keep the seed offsets that were set above.
     }
   }
 

@@ -261,7 +261,7 @@ void supply_operator(const SuppliedOperator& supplied) {
       for (const c10::IValue& element : result.toTupleRef().elements()) stack.push_back(element);
     }
   };
-  // An operator without a result is kept only for its side effects.
+  // An operator without a result is declared to have side effects, or it would be dropped as dead code.
   const auto effects =
       outputs == 0 ? c10::AliasAnalysisKind::CONSERVATIVE : c10::AliasAnalysisKind::FROM_SCHEMA;
   torch::jit::registerOperator(torch::jit::Operator(renamed, torch::jit::Operation(operation), effects));

@@ -23,7 +23,8 @@ std::optional<std::string> first_difference(const TrialResults& expected, const 
                                             const TrialResults* perturbed) {
   constexpr double kShare = 1e-3, kRounding = 1e-4, kPerturbationFactor = 3;
   for (const auto kind : {&TrialResults::others, &TrialResults::gradients}) {
-    // Some results are pure rounding error, such as the gradient of a bias before a batch norm.
+    // The bound includes the norm of all results of this kind, since some are pure rounding error, such as
+    // the gradient of a bias before a batch norm.
     double squares = 0;
     for (const auto& result : expected.*kind) squares += std::pow(finite_norm(result.second), 2);
     for (std::size_t i = 0; i < (expected.*kind).size(); ++i) {

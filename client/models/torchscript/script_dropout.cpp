@@ -76,7 +76,7 @@ std::optional<std::uint64_t> ScriptDraws::next_key() {
 }
 
 at::Tensor script_dropout(const at::Tensor& x, double p, bool train) {
-  // ATen draws nothing for the other probabilities, or refuses them.
+  // Takes a key only if 0 < p < 1: for other probabilities ATen draws nothing, or throws.
   const auto key = train && p > 0 && p < 1 && x.numel() > 0 ? ScriptDraws::next_key() : std::nullopt;
   if (!key) return at::dropout(x, p, train);
   const auto drop = [&](const at::Tensor& values) {

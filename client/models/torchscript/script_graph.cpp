@@ -96,7 +96,8 @@ c10::IValue call_with_hooks(const torch::jit::Module& module, torch::jit::Functi
   // The optimising executor rewrites a graph after its first runs, so that a result would depend on how often
   // this replica ran before. The flag is the calling thread's.
   const torch::jit::GraphOptimizerEnabledGuard plain_execution(false);
-  const at::AutoGradMode restored(at::GradMode::is_enabled());  // also after a throw in no_grad()
+  // Restores the gradient mode, even if the module throws inside no_grad().
+  const at::AutoGradMode restored(at::GradMode::is_enabled());
   const c10::IValue self = module._ivalue();
   const c10::ClassTypePtr type = module.type();
   for (torch::jit::Function* hook : type->getForwardPreHooks()) {

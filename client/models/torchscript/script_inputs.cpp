@@ -166,7 +166,8 @@ at::Tensor ScriptInputs::random(std::int64_t examples, const at::Generator& gene
     offset += width;
     if (form.type == at::kFloat) continue;
     part.round_();
-    if (width > 2) {  // a mask that hides everything gives NaN, whether it hides by 0 or by 1
+    // Puts a 1 and a 0 into each row: a mask may hide by either value, and gives NaN if it hides everything.
+    if (width > 2) {
       part.select(1, 0).fill_(1);
       part.select(1, 1).fill_(0);
     }

@@ -48,7 +48,8 @@ ScriptLoss::ScriptLoss(const torch::jit::Module& module, const ScriptEffects& ef
 }
 
 at::Tensor ScriptLoss::operator()(const c10::IValue& output, const at::Tensor& target) {
-  const torch::jit::GraphOptimizerEnabledGuard plain_execution(false);  // as for forward()
+  // Turns off the optimising executor, or the loss would depend on how often it ran before.
+  const torch::jit::GraphOptimizerEnabledGuard plain_execution(false);
   auto& function = target.is_cpu() ? on_cpu_ : on_gpu_;
   if (!function) function = with_graph(method_, for_device(*method_.graph(), target.device()));
   const c10::IValue result = (*function)({method_.owner()._ivalue(), output, c10::IValue(target)});

@@ -204,7 +204,7 @@ bool guard_fragile_gradients(jit::Graph& graph) {
     const bool is_norm = is_one_of_operators(node, {"aten::batch_norm", "aten::instance_norm"});
     if (!is_norm && !is_one_of_operators(node, {"aten::gelu", "aten::gelu_"})) continue;
     register_script_operators();
-    // The guard's hook stays with the autograd node, whichever node uses the result.
+    // The guard hooks this operator's autograd node, so it acts whichever node uses the result.
     insert_operator_after(node, is_norm ? kScriptSafeNormGradient : kScriptContiguousGradient);
     found = true;
   }

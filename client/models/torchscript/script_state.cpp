@@ -99,7 +99,7 @@ ScriptState::ScriptState(const torch::jit::Module& module, const ScriptEffects& 
 // Appends a Slot per attribute of a module and its submodules, in the order of named_parameters().
 void ScriptState::add_slots(const c10::intrusive_ptr<c10::ivalue::Object>& object, const std::string& prefix,
                             const ScriptEffects& effects, std::vector<Slot>& slots) {
-  // A submodule may have two names.
+  // Skips a submodule that is already listed under another name.
   if (std::ranges::any_of(slots, [&](const Slot& slot) { return slot.object == object; })) return;
   const c10::ClassTypePtr type = object->type();
   for (std::size_t i = 0; i < type->numAttributes(); ++i) {
@@ -120,7 +120,7 @@ void ScriptState::add_slots(const c10::intrusive_ptr<c10::ivalue::Object>& objec
     }
     const bool is_assigned = effects.assigned.contains({type.get(), name});
     slots.push_back({object, i, std::nullopt, prefix + name, role, is_assigned});
-    // Recurrent layers read their parameters from a list.
+    // Tensors in a list get slots too, since recurrent layers read their parameters from a list.
     for (std::size_t element = 0; value.isList() && element < value.toListRef().size(); ++element) {
       if (value.toListRef()[element].isTensor())
         slots.push_back({object, i, element, prefix + name, Role::other, false});
@@ -198,7 +198,8 @@ void ScriptState::list_tensors(const std::vector<Slot>& slots) {
   }
 }
 
-// Deep-copies all but the model's values. IValue::deepcopy() copies those, and merges slices of a storage.
+// Deep-copies `value`, but shares tensors that are the model's values. IValue::deepcopy() would copy those
+// too, and merge slices of a storage.
 c10::IValue ScriptState::copy_of(const c10::IValue& value, Copies& copies) const {
   if (value.isTensor()) {
     const at::Tensor& tensor = value.toTensor();

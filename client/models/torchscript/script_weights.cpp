@@ -17,7 +17,8 @@ void load_module_weights(const std::string& path, const torch::jit::Module& modu
     rules[tensor.unsafeGetTensorImpl()] = name.ends_with("num_batches_tracked") ? Rule::ignored : Rule::fixed;
   for (const auto& entry : tensors.parameters) rules[entry.second.unsafeGetTensorImpl()] = Rule::needed;
   for (const auto& entry : tensors.frozen) rules[entry.second.unsafeGetTensorImpl()] = Rule::frozen;
-  // TorchScript forgets that a buffer is not persistent, and so not in a state_dict.
+  // Buffers other than statistics are optional: a state_dict lacks non-persistent buffers, and TorchScript
+  // forgets which those are.
   for (const auto& [name, tensor] : tensors.buffers) {
     const bool is_statistic = name.ends_with("running_mean") || name.ends_with("running_var");
     rules[tensor.unsafeGetTensorImpl()] = is_statistic ? Rule::needed : Rule::optional;
@@ -27,7 +28,7 @@ void load_module_weights(const std::string& path, const torch::jit::Module& modu
     if (!attribute.value.isTensor()) continue;
     const at::Tensor& tensor = attribute.value.toTensor();
     const auto rule = rules.find(tensor.unsafeGetTensorImpl());
-    // A view, such as a transpose, follows its owner.
+    // A tensor without a rule is a view, such as a transpose: it is ignored, and changes with its owner.
     slots.push_back({attribute.name, tensor, rule == rules.end() ? Rule::ignored : rule->second});
   }
   fill_slots(

@@ -132,7 +132,7 @@ void UsersModule::check_state_changes() {
     try_output(kTrialBatch);
   } catch (const std::exception& error) {
     if (const auto clause = stub_error_clause(error)) refuse(*clause);
-    return;  // the module may need real examples
+    return;  // skips the check, since the module may need real examples
   }
   std::vector<std::string> lost = changed_local();
   std::erase_if(lost, [](const std::string& name) { return name.ends_with("num_batches_tracked"); });
@@ -160,7 +160,8 @@ std::vector<at::Tensor> UsersModule::parameter_gradients(const at::Tensor& outpu
   return gradients;
 }
 
-// Looks for parameters that get no gradient. A plain step skips them; a private one must not reveal which.
+// Warns of parameters that get no gradient. A plain step skips them, but a private step adds noise to them
+// too, since it must not reveal which they are.
 void UsersModule::check_unused_parameters() {
   constexpr std::size_t kMostNamed = 4;
   if (!can_try_loss()) return;
@@ -173,7 +174,7 @@ void UsersModule::check_unused_parameters() {
       if (!gradients[i].defined()) names.push_back(layout()->tensors()[i].name);
     }
   } catch (const std::exception&) {
-    return;  // the module may need real examples
+    return;  // skips the check, since the module may need real examples
   }
   if (names.empty()) return;
   if (const std::size_t all = names.size(); all > kMostNamed) {

@@ -52,7 +52,7 @@ Teacher::Teacher(const Options& options, const ExampleShape& shape) : shape_(sha
     refuse_teacher(options, "is for one class per example; leave it out for numbers and arrays as targets");
   const std::string& file = options.text("distillation.teacher");
   ModelFileFacts facts = inspect_model_file(file);
-  // A run's model.pt has its description beside it.
+  // A run's model.pt has no description, so the error points to the described file beside it.
   const std::filesystem::path beside = RunFolder::described(file);
   if (std::error_code ignored; !facts.description && !facts.is_safetensors && exists(beside, ignored))
     refuse_teacher(options, "has no description; give " + beside.string());
@@ -69,7 +69,7 @@ Teacher::Teacher(const Options& options, const ExampleShape& shape) : shape_(sha
   if (description.is_torchscript && !facts.is_safetensors) module_file_ = file;
   model_ = make_described_model(options, description, file, module_file_);
   model_->set_training(false);
-  // A module may have more outputs than the data has classes.
+  // Checks the width of the logits, since a module may have more outputs than the data has classes.
   if (const at::Tensor features = model_->trial_features(2); features.defined()) {
     if (const std::int64_t outputs = logits(features).size(1); outputs != shape.classes)
       refuse_teacher(options,

@@ -38,7 +38,7 @@ void check_momentum(const Options& options) {
 }
 
 // Checks that messages have a fixed length under compression.all_reduce = auto, since peers all-gather them.
-// The config.ini of a run without compression has that value too.
+// A run without compression is exempt, though its config.ini has that value too.
 void check_step_compression(const Options& options) {
   const char* const key = "compression.all_reduce";
   if (!compresses_gradients(options) || !options.given(key) || options.text(key) != "auto") return;

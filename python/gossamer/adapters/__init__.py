@@ -269,7 +269,8 @@ def rebind_functions(old: Any, copies: dict[int, Any]) -> Any:
         if (new := rebind(*(parts := (old.__defaults__, old.__closure__, old.__kwdefaults__, vars(old))))) or used:
             other = copies[id(old)] = kind(old.__code__, old.__globals__ | used, None, *(new or parts)[:2])
             other.__kwdefaults__, other.__dict__ = (new or parts)[2:]
-    elif kind.__name__ == "ConvertOutputsToFp32" and (new := rebind(old.__wrapped__)):  # Accelerate's mixed precision
+    # Rewraps the forward() that Accelerate's mixed precision has wrapped.
+    elif kind.__name__ == "ConvertOutputsToFp32" and (new := rebind(old.__wrapped__)):
         copies[id(old)] = kind(*new)
     return copies[id(old)]
 

@@ -15,10 +15,10 @@ from . import Entries
 
 _MODULES = ("sklearn.linear_model.", "sklearn.neural_network._multilayer_perceptron")
 _LAYERS = ("coefs_", "intercepts_")
-# Per estimator its run, and its attributes at the first load. fit() replaces the classes by those that it sees.
+# Per estimator, its run's layout and its attributes at the first load, to notice and undo a change of classes_.
 _first: weakref.WeakKeyDictionary[Any, tuple[Layout, dict[str, Any]]] = weakref.WeakKeyDictionary()
 _NOT_LOADED: tuple[Any, dict[str, Any]] = None, {}
-# Per MLP its loss_curve_ at the last load. A fit() that starts anew replaces that list.
+# Per MLP, its loss_curve_ at the last load. Another list there shows that fit() has discarded the loaded weights.
 _curves: weakref.WeakKeyDictionary[Any, list[float]] = weakref.WeakKeyDictionary()
 
 

@@ -19,7 +19,7 @@ def _named_leaves(tree: Any) -> tuple[list[tuple[str, Any]], Any]:
 def entries_of(tree: Any) -> Entries:
     """Returns the arrays by their paths, such as "layers.0.kernel", or nothing if the value is not a model.
 
-    Beside JAX's arrays other leaves are static. Beside NumPy's alone they are a mistake, as they are without JAX.
+    A tree with a JAX array may have leaves that are not arrays, which are static. Any other tree must have only arrays.
     """
     tensors, leaves = {}, _named_leaves(tree)[0]
     for name, leaf in leaves:

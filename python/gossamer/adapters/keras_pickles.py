@@ -27,7 +27,7 @@ _CACHES = ("train_function", "test_function", "predict_function", "_eval_epoch_i
 def _is_keras(value: object) -> bool:
     module = type(value).__module__
     is_own = isinstance(value, _KINDS) or (module.startswith("keras.") and module != _TRACKING)
-    # An enum's members are compared by identity.
+    # Enum members are left out: they are compared by identity, so they must not be rebuilt as copies.
     return is_own and hasattr(value, "__dict__") and not isinstance(value, (tuple, list, dict, set, enum.Enum))
 
 
@@ -54,7 +54,8 @@ class _Pickler(cloudpickle.CloudPickler):
         return self._indices.get(id(value))
 
     def reducer_override(self, value: Any) -> Any:
-        if type(value).__module__ == _TRACKING and isinstance(value, (list, dict, set)):  # append() needs the tracker
+        # Rebuilds Keras's tracked containers whole, since the default would call append() before they have a tracker.
+        if type(value).__module__ == _TRACKING and isinstance(value, (list, dict, set)):
             return type(value), (dict(value) if isinstance(value, dict) else list(value),), vars(value)
         if keras.backend.backend() == "tensorflow" and value is sys.modules["tensorflow"].distribute.get_strategy():
             return sys.modules["tensorflow"].distribute.get_strategy, ()
@@ -103,7 +104,7 @@ def reduced(model: Any) -> tuple[Callable[..., Any], tuple[Any, ...]]:
             addresses[index] = id(part)
             try:
                 pickler.dump({name: None if name in _CACHES else value for name, value in vars(part).items()})
-            except Exception as error:  # such as TensorFlow's lookup tables
+            except Exception as error:  # such as for TensorFlow's lookup tables; Keras's own pickle is tried below
                 failure = error
     code = [type(part) if index in addresses else part for index, part in enumerate(pickler.parts)]
     if failure is None:

@@ -145,7 +145,7 @@ def copied(module: Any) -> Any:
     copies: dict[int, Any] = {}
     try:
         other = copy.deepcopy(module, copies)
-    except RuntimeError:  # a module that keeps a computed tensor, as weight_norm does
+    except RuntimeError:  # deepcopy() refuses a module that keeps a computed tensor, as weight_norm does
         return pickle.loads(cloudpickle.dumps(module))
     for one in other.modules():
         vars(one).update(rebind_functions(vars(one), copies))

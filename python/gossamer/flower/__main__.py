@@ -134,7 +134,8 @@ class Command(contextlib.ExitStack):
             raise errors.UsageError(f"--executor {name}: {error}") from None
         if not callable(make) or not isinstance(executor := make(), Executor):
             raise errors.UsageError(f"--executor {name}: expected a class or function that returns an Executor")
-        self.push(lambda failure, *_: executor.shutdown(wait=failure is None))  # Ctrl-C may have ended its processes
+        # Does not wait after a failure, since Ctrl-C may have ended the executor's processes.
+        self.push(lambda failure, *_: executor.shutdown(wait=failure is None))
         return executor
 
     def _make_nodes(self) -> nodes.Nodes:
@@ -150,7 +151,7 @@ class Command(contextlib.ExitStack):
         simulated = self.enter_context(SimulatedNodes(node, self._project.run_config, self._clients, placement))
 
         def interrupt(*_: object) -> None:
-            simulated.stop()  # Flower's older server would wait for its round
+            simulated.stop()  # fails the open messages, or Flower's older server would wait for its round
             raise KeyboardInterrupt
 
         if signal.getsignal(signal.SIGINT) is signal.default_int_handler:

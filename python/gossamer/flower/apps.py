@@ -20,7 +20,7 @@ from ..private_names import require
 class App(NamedTuple):
     call: Any  # the ClientApp
     is_legacy: bool  # the app has a client_fn, and takes a list of arrays
-    evaluates: bool  # whether the app evaluates; a legacy app only may
+    evaluates: bool  # whether the app may evaluate; always True for a legacy app, which cannot be asked
     run_config: dict[str, Any]
 
 

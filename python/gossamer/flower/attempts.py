@@ -28,7 +28,7 @@ class Attempts:
             raise
         except Exception as error:
             self._failures += 1
-            # `with work:` already keeps a private client in the run.
+            # A private client always raises, since the caller's `with work:` keeps it in the run.
             if is_private_run(work.config) or self._failures >= work.config["cohort.max_failures"]:
                 raise
             logger.error("%s has failed, and is skipped", work, exc_info=error)

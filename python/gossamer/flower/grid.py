@@ -102,7 +102,7 @@ class NodesGrid(Grid):  # type: ignore[misc, unused-ignore]
                 if future.done():
                     self._error = self._error or future.exception()
                     answer = future.result()
-                    if has_waited:  # counts as received on creation, when Flower would have pulled it
+                    if has_waited:  # dates the answer by its creation, when Flower would have pulled it
                         now = min(now, answer.metadata.get("created_at", now))
                 if (reply := _reply_or_timeout(header, answer, now)) is not None:
                     replies.append(reply)
@@ -116,7 +116,7 @@ class NodesGrid(Grid):  # type: ignore[misc, unused-ignore]
         pushed = self._push(messages, timeout, False)
         end = math.inf if timeout is None else time.time() + timeout
         for header, answer in pushed.values():
-            # Real sites' answers arrive as one batch, so a timely one may arrive after its ttl.
+            # No limit for real sites: they answer as one batch, so a timely answer may arrive after its ttl.
             last = math.inf if self._nodes.enforce_timeouts else min(end, _expiry_time(header))
             while not answer.done() and (left := last - time.time()) > 0:
                 wait([answer], min(left, _LONG_WAIT_S))

@@ -115,7 +115,8 @@ def _cast_array(name: str, values: Array, wanted: np.dtype[Any]) -> Array:
         text = f"tensor {name}: the app has returned fractions, and it is {wanted} in the initial model"
         if values.ndim > 0:
             raise TensorError(f"{text}; give floats there")
-        _warn_once(f"{text}; it is rounded like a counter")  # a mod may have scaled batch norm's counter
+        # Only warns of a scalar, since a Flower mod may have scaled batch norm's counter.
+        _warn_once(f"{text}; it is rounded like a counter")
     with np.errstate(invalid="ignore"):
         integers = rounded.astype(wanted)
     return integers if np.array_equal(integers, rounded) else values

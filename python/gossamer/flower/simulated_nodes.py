@@ -119,9 +119,10 @@ class SimulatedNodes(contextlib.ExitStack):
             while self._has_workers or self._new or self._open:
                 self._queue_new_messages()
                 while self._ready and (room := min(self._pool.room(len(self._ready)), len(self._ready))):
-                    room = 1 if self._open[self._ready[0]][0].is_urgent else room  # a list waits for its last answer
+                    # Sends an urgent message alone, since a worker answers a list only when all of it is done.
+                    room = 1 if self._open[self._ready[0]][0].is_urgent else room
                     self._pool.start([self._make_request(self._ready.popleft()) for _ in range(room)])
-                for request, outcome, _ in done:  # after the workers have got new work
+                for request, outcome, _ in done:  # completed only now, so that the workers get new work first
                     self._complete_message(request.client, self._to_answer(outcome, request.client))
                 done = [] if done else self._pool.wait()
         except BaseException as error:

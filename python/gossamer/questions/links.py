@@ -65,7 +65,7 @@ class NetworkLink:
         with self._turn:
             if self._is_closing.is_set():
                 raise RunError("the run of questions has ended")
-            if self._open is None:  # the last call was interrupted
+            if self._open is None:  # the last call was interrupted, so finish its wait first
                 self._wait_for_answers()
             assert self._open is not None
             if not (orders := {client: questions[client] for client in self.present if client in questions}):

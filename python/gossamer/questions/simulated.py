@@ -25,7 +25,7 @@ class SimulatedLink:
                 began = time.monotonic()
                 try:
                     answer = reply_to(question, self._sites[client], client)
-                except SystemExit as end:  # a real site would be lost
+                except SystemExit as end:  # gives no answer, like a real site that exits
                     logger.error("client %d has exited: %s", client, end.code)
                     continue
                 if not timeout_s or time.monotonic() - began <= timeout_s:

@@ -151,7 +151,8 @@ class UserFunctionCaller:
         return [self._results.get(one.id) or Failure(one.client, one.round, reason) for one in requests]
 
     def _train_batch(self, requests: list[Request]) -> None:
-        # With a shared generator, one client's absence changes the others' draws, and the sum by many clip norms.
+        # Refuses draws from a global generator: one client's absence would change the others' draws, and so the sum by
+        # many clip norms.
         is_watched = len(requests) > 1 and is_private_run(self.config)
         before = isolation.generator_states() if is_watched else []
         self._functions.train(Batch([SimulatedWork(request, self) for request in requests]))

@@ -41,7 +41,8 @@ class Dispatcher:
             try:
                 completed = self._pool.wait()
             except WorkerError:
-                self._interruption.raise_if_requested(self._folder)  # the signal has ended an executor too
+                # Reports the signal instead, if there was one: it ends an executor's processes too.
+                self._interruption.raise_if_requested(self._folder)
                 raise
             self._complete_all(completed)
             if finished := self._take_requests():
@@ -69,13 +70,14 @@ class Dispatcher:
             else:
                 self._runner.answer(request)
         if of_server:
-            self._start_waiting_requests()  # only now are all batches complete
+            # Starts the clients before the evaluation, but only now that all batches are complete.
+            self._start_waiting_requests()
             evaluation.evaluate_at_server(of_server, self._handle, self._evaluate, self._interruption)
         log.forward_lines()
         return None
 
     def _new_requests(self) -> Iterator[Request]:
-        # A call of next() that finds nothing sleeps for the system's timer slack, 50 microseconds or more.
+        # Polls first, since a next() that finds nothing sleeps for the system's timer slack, 50 microseconds or more.
         has_news = functools.partial(self._news.poll, 0)
         while has_news():
             try:

@@ -31,7 +31,8 @@ from .process import EXIT_S, Launch
 
 _TASK_S = 0.5  # target length of a task; short calls share one, since a task costs some milliseconds
 _ATTEMPTS = 3
-_SILENCE_S, _SILENT_TASKS = 60, 3  # a warning needs a silence this long, and this many times the longest task
+# A warning comes after this many seconds without an answer, or this many times the longest task if that is more.
+_SILENCE_S, _SILENT_TASKS = 60, 3
 
 
 def _user_folders(path: list[str]) -> list[str]:
@@ -45,7 +46,7 @@ class _TaskSender:
 
     def __init__(self) -> None:
         self.models: set[int] = set()
-        # The number of further tasks that carry the functions, unless `lacking_host` gets them earlier.
+        # How many of the next tasks carry the user's functions; reset to 0 once `lacking_host` has received them.
         self.sends_functions, self.lacking_host = 1, ""
         self.requests: list[Request] = []
         self.began = 0.0

@@ -34,7 +34,7 @@ class WorkerError(RunError):
 
 
 class _FailureStreak:
-    """The clients that have failed at one task since the last round in which one has succeeded."""
+    """The clients that have failed at a task (training or evaluation) since the last round in which any succeeded."""
 
     def __init__(self) -> None:
         self.clients: set[int] = set()

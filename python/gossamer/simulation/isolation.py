@@ -79,7 +79,8 @@ def preserve_generators() -> Iterator[None]:
         if torch := sys.modules.get("torch"):
             restore.callback(torch.set_rng_state, torch.get_rng_state())
         for module in devices.of_torch().values():
-            if not devices.is_device_initialized(module):  # a device that starts later would get the user's last seed
+            # Restores the user's last seed, with which a device that starts later must begin.
+            if not devices.is_device_initialized(module):
                 restore.callback(module.manual_seed_all, sys.modules["torch"].initial_seed())
             elif hasattr(module, "get_rng_state"):
                 for index in range(module.device_count()):
@@ -117,7 +118,8 @@ def warn_of_leaked_attributes(seen: list[tuple[weakref.ref[Any], int, Any]], cli
     for own in map(vars, modules):
         unsaved = {name: own["_buffers"].get(name) for name in own.get("_non_persistent_buffers_set", ())}
         for name, value in (own | unsaved | {"_buffers": None, "_self_unconditional_dependency_names": None}).items():
-            if not any(name + end in own.get("_parameters", ()) for end in ("_v", "_orig")):  # weight_norm, pruning
+            # Skips the weights that weight_norm and pruning recompute in each pass.
+            if not any(name + end in own.get("_parameters", ()) for end in ("_v", "_orig")):
                 now[id(own), name] = repr(value) if type(value) in (int, float) else _checksums(value)
     seen.append((weakref.ref(model), client, {key: marks for key, marks in now.items() if marks}))
     _, first_client, first = next(one for one in seen if one[0]() is model)

@@ -85,7 +85,7 @@ class Placement:
         if self.batch or self._executor:
             slots = slot_count(layout, self.batch)
             batches = max(self.workers + 1, min(_OPEN_BATCHES, _OPEN_BYTES // (slots * slot_size(layout))))
-            # A client without examples counts as open, and joins no batch.
+            # Allows one more open request per client without examples, which counts as open but joins no batch.
             handle.batch(self.batch, batches * slots + examples.count(0))
 
     def pool(self, handle: RequestSource, terms: Terms, shipment: int) -> Pool:

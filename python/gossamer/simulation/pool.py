@@ -16,7 +16,7 @@ from .caller import CALLED_OFF, UserFunctionCaller, Functions, Outcome, Terms, f
 from .failures import WorkerError
 from .process import EXIT_S, Launch, Worker
 
-# Limits on a list of short calls for one worker. Waking a process with cold caches costs a small model's step.
+# Limits on a list of short calls that a worker gets at once, since waking it takes as long as a small model's step.
 _LIST_S, _LIST_BYTES, _LONGEST_LIST = 0.04, 4_000_000, 16
 
 Done: TypeAlias = tuple[Request, Outcome | WorkerError, list[Array]]  # the arrays are those of an update
@@ -111,7 +111,7 @@ class ProcessPool:
                 continue
             self._remove_worker(descriptor)
             worker.end(EXIT_S)
-            if left:  # not on an idle worker, whose slots may hold outcomes
+            if left:  # the rest goes to a new worker: an idle one's slots may still hold outcomes
                 self._start_requests(self._new_worker(), left)
         return done
 

@@ -29,8 +29,10 @@ _DEFAULTS |= {"XLA_PYTHON_CLIENT_PREALLOCATE": "false", "TF_FORCE_GPU_ALLOW_GROW
 # Variables to remove, or a trainer takes a worker for a rank. MPI's and Slurm's local ranks stay, to choose a GPU.
 _OF_RANK = ("(?!OMPI_COMM_WORLD_LOCAL_RANK|MV2_COMM_WORLD_LOCAL_RANK|OMPI_ALLOW)"
             "(OMPI|PMIX?|MV2_COMM_WORLD|TORCHELASTIC)_.*|MPI_LOCALNRANKS|SLURM_(NTASKS.*|NPROCS|PROCID|NODEID)")
-_OF_GROUP = "|(LOCAL_|GROUP_|ROLE_|NODE_)?(RANK|WORLD_SIZE)|MASTER_(ADDR|PORT)"  # a lone script may set these itself
-_OF_DASK = (("PYTHONHASHSEED", "6640"), ("MALLOC_TRIM_THRESHOLD_", "65536"))  # Dask's values would replace _DEFAULTS
+# These are removed only under a launcher's process group, since a lone script may set them itself.
+_OF_GROUP = "|(LOCAL_|GROUP_|ROLE_|NODE_)?(RANK|WORLD_SIZE)|MASTER_(ADDR|PORT)"
+# Dask's values, which are removed, or they would replace _DEFAULTS.
+_OF_DASK = (("PYTHONHASHSEED", "6640"), ("MALLOC_TRIM_THRESHOLD_", "65536"))
 EXIT_S = 5  # time to exit, for the user's atexit functions
 
 

@@ -108,7 +108,8 @@ def run_simulation(train_client: Callable[[Any], object], model: Any, examples: 
                 pool = InProcessPool(handle, terms, functions, model, placement.batch or 1)
             parts.callback(pool.close)
             progress = parts.enter_context(Progress(int(handle.config["run.rounds"]), shows_progress))
-            of_model = evaluation.model_evaluator(_preserving_models(evaluate or dict), model)  # `dict` is a dummy
+            # Without `evaluate`, `dict` stands in as a callable that is never called.
+            of_model = evaluation.model_evaluator(_preserving_models(evaluate or dict), model)
             finished = Dispatcher(handle, pool, of_model, runner, failures, interruption, progress).run()
         runner.raise_postponed_error()
         interruption.raise_if_requested(finished.folder)

@@ -191,5 +191,6 @@ def unpack(descriptor: int) -> Any:
     sys.meta_path.insert(0, variables.Importer(settings))
     unpickler = pickle.Unpickler(memory, buffers=[view[offset:offset + size] for offset, size in places])
     value = unpickler.load()
-    vars(sys.modules["__main__"]).update(unpickler.load())  # for the pickles of work.state and multiprocessing
+    # Puts the script's classes and functions into __main__, where pickles of work.state and multiprocessing look.
+    vars(sys.modules["__main__"]).update(unpickler.load())
     return value

@@ -118,7 +118,8 @@ class Importer:
         earlier = [(*given, _setting_repr(*given[:2])) for given in self._given]
         yield
         for other, name, pickled, shown in earlier:
-            if _setting_repr(other, name) != shown:  # the script's value already includes this import's change
+            # Undoes this import's change of another module's setting: the script's value already includes it.
+            if _setting_repr(other, name) != shown:
                 setattr(other, name, pickle.loads(pickled))
         settings = self._settings[module.__name__][1]
         statements = [set(node.names) for node in ast.walk(ast.parse(source)) if isinstance(node, ast.Global)]

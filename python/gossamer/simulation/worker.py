@@ -45,7 +45,7 @@ def main(channel: int, shipment: int, memory: int, lifeline: int) -> None:
     try:
         caller = UserFunctionCaller(unpack(shipment), terms)
     except (Exception, SystemExit):
-        connection.recv_bytes()  # the parent may be in the middle of a long request
+        connection.recv_bytes()  # read first: the parent may be blocked in sending a long request
         connection.send(traceback.format_exc().rstrip())
         return
     del os.environ[IMPORTING]

@@ -97,7 +97,7 @@ class Attributes:
             for name, value in state.items() if isinstance(state, dict) else ():
                 try:
                     states.dumps({name: value}, f"strategy.{name}", _Pickler)
-                except UsageError as error:  # an optimizer pickled alone fails for another reason
+                except UsageError as error:  # must be the same error: an optimizer alone fails for another reason
                     if str(error).endswith(str(whole).removeprefix("the strategy")):
                         raise UsageError(f"{error}; or leave it out in __getstate__()") from None
             raise

@@ -173,7 +173,8 @@ class Accelerator(accelerate.Accelerator):
 
     def reduce(self, tensor: Any, reduction: str = "sum", scale: float = 1.0) -> Any:
         self._refuse_in_training("reduce()")
-        if reduction == "sum" and self.num_processes > 1 and tensor is not self.flag_tensor:  # check_trigger() may sum
+        # check_trigger()'s sum of flag_tensor is allowed.
+        if reduction == "sum" and self.num_processes > 1 and tensor is not self.flag_tensor:
             raise UsageError("reduce() has nothing to sum, since each rank evaluates all data; use the rank's own "
                              "value, and do not divide it by num_processes")
         return super().reduce(tensor, reduction, scale)

@@ -49,7 +49,8 @@ class UnshardedLoader(DataLoaderShard):
         own_step = None
         for batch in super().__iter__():
             if torch.is_grad_enabled() and (step := self._step()) is not None:
-                if own_step not in (None, step) or self._last_step == step - 1:  # an evaluation spans no steps
+                # If steps are made between its batches, the loader feeds training, not an evaluation.
+                if own_step not in (None, step) or self._last_step == step - 1:
                     raise UsageError("a second training loader is not divided among the ranks; use one, of a "
                                      "StackDataset or ConcatDataset, and fetch other batches within torch.no_grad()")
                 own_step = self._last_step = step

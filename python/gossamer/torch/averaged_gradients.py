@@ -18,7 +18,7 @@ class AveragedGradients:
         if not self.are_current():
             self.forget()
         for tensor, _ in self._gradients:
-            # PyTorch 1 has only the hook that autograd.grad() calls too.
+            # PyTorch 1 has only register_hook(), which autograd.grad() triggers too.
             register = getattr(tensor, "register_post_accumulate_grad_hook", tensor.register_hook)
             self._hooks.append(register(lambda _: self._gradients.clear()))
 

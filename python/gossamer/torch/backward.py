@@ -52,7 +52,8 @@ class BackwardHooks:
     def _register_hook(self, tensor: Any, hook: Any) -> Any:
         if hasattr(tensor, "register_post_accumulate_grad_hook"):
             return tensor.register_post_accumulate_grad_hook(hook)
-        self._accumulators.append(tensor.expand_as(tensor).grad_fn.next_functions[0][0])  # PyTorch before 2.1
+        # Before PyTorch 2.1 the hook goes on the tensor's accumulator node, which must be kept alive.
+        self._accumulators.append(tensor.expand_as(tensor).grad_fn.next_functions[0][0])
         return self._accumulators[-1].register_hook(hook)
 
     def _queue_end_of_pass(self) -> None:
@@ -71,7 +72,7 @@ class BackwardHooks:
             self._queue_end_of_pass()
             if not self._has_begun:
                 self._counts = [0] * len(self._counts)
-                self._is_void = self._sent > 0  # an exception has ended the last pass
+                self._is_void = self._sent > 0  # void if an exception ended the last pass after it had sent buckets
                 self._syncs, self._has_begun = self._begin(), True
             self._counts[index] += 1
             if not self._syncs or self._expected is None:

@@ -105,7 +105,7 @@ class _PerExampleGradients:
 
 
 class Clipping:
-    """Make it under the caller's autocast, which its forward passes keep, and use it under full_precision().
+    """Sums clipped gradients. Make it under the autocast that its forward passes need; use it under full_precision().
 
     Raises FloatingPointError for a gradient that is not finite.
     """
@@ -160,7 +160,7 @@ class Clipping:
 
     def _autograd_gradients(self, loss: Tensor) -> Sums:
         nodes = _graph_nodes(loss)
-        # Only backward() enters a reentrant checkpoint. But it writes to each leaf's .grad, and runs the hooks there.
+        # A reentrant checkpoint needs backward() instead of grad(). That fills each leaf's .grad, and runs its hooks.
         if any(isinstance(node, torch.autograd.function.BackwardCFunction) for node in nodes):
             leaves = [*self._model.parameters(), *(node.variable for node in nodes if hasattr(node, "variable"))]
             drop_gradients(leaves)

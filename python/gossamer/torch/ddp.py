@@ -97,7 +97,8 @@ class DistributedDataParallel(torch.nn.Module):
         broadcast_buffers = (broadcast_buffers if forward_sync_buffers is None else forward_sync_buffers) != 0
         self.module, self.require_backward_grad_sync = module, True
         self._input_device = device_ids[0] if device_ids else None
-        self._syncs_forward: bool | None = None  # the sync flag at the last forward pass, which decides, as in DDP
+        # require_backward_grad_sync at the last forward pass, which decides whether backward() syncs, as in DDP.
+        self._syncs_forward: bool | None = None
         self._is_closed = False
         self._progress = progress = Progress(self._after_step, next((one.device for one in module.parameters()), "cpu"))
         for one in [*_as_list(optimizers), *_as_list(state)]:
@@ -242,7 +243,8 @@ class DistributedDataParallel(torch.nn.Module):
     def _begin_backward(self) -> bool:
         self._checks.before_pass()
         statistics = (tensor.data for one in self._norms for tensor in one.buffers(recurse=False))
-        for tensor, kept in zip(statistics, self._statistics):  # a skipped batch has changed the statistics too
+        # Saves the norms' statistics, or restores them for a skipped batch, whose forward pass has changed them.
+        for tensor, kept in zip(statistics, self._statistics):
             kept.copy_(tensor) if self.weight else tensor.copy_(kept)
         syncs, self._syncs_forward = self._syncs_forward, None
         return self._exchange.begin_backward(self.require_backward_grad_sync if syncs is None else syncs)

@@ -42,7 +42,7 @@ class Exchange:
         before = {"optimizers": len(progress.optimizers), "objects": len(progress.objects)}
         for one in objects:
             progress.add(one)
-        # The optimizers' state from before a scheduler was made would undo that scheduler's first rate.
+        # Loads only a state that has one of the new objects: an older one would undo a new scheduler's first rate.
         if state is not None and any(count < min(len(state[kind]), len(getattr(progress, kind)))
                                      for kind, count in before.items()):
             progress.load_objects(state)

@@ -91,7 +91,7 @@ def _named_tensors(net: Any) -> Tensors:
 def _call_graph(program: Any, tensors: Tensors, example: Example) -> Any:
     given = iter(tree_flatten(tuple(example))[0])
     inputs = [tensors[spec.target] if spec.target else next(given) for spec in program.graph_signature.input_specs]
-    # An assignment to a buffer has become a copy into it, which would spoil the backward pass.
+    # Saves copies for backward, since an exported assignment to a buffer overwrites the buffer in place.
     with torch.autograd.graph.saved_tensors_hooks(lambda saved: saved.detach().clone(), lambda saved: saved):
         return program.graph_module(*inputs)
 
@@ -164,7 +164,7 @@ def compare_with_graph(net: torch.nn.Module, program: Any, example: Example, tra
         try:
             right = _pass_results(lambda: net(*live.positional, **live.named), lambda: _named_tensors(net), training)
         except Exception:
-            if size == 1:  # the module itself fails on one example
+            if size == 1:  # nothing to compare: the module itself fails on one example
                 return
             raise
         if pickle.dumps((random.getstate(), np.random.get_state())) != draws:

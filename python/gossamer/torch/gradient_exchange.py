@@ -17,13 +17,15 @@ class GradientExchange(Exchange):
         self._share = (1.0, 1.0)  # this pass's weight and loss scale
         self._is_averaged = self._syncs = True
         self._is_compressed = is_compressor(member.setting("compression.up"))
-        self._checksum: int | None = None  # of the parameters at the step's first pass, if that had no all-reduce
+        # The parameters' checksum at the step's first backward pass, if that pass had no all-reduce.
+        self._checksum: int | None = None
 
     def join(self) -> None:
         if (state := self.wait().state) is not None:
             self._align_phase_with_group(0, False)
             for position in self.progress.loaders.positions.values():
-                # Gradients may accumulate across epochs, but a count of batches begins with its epoch.
+                # Rewinds the rows since the last all-reduce, which may span epochs; if the loop counts its batches,
+                # only those of this epoch.
                 is_counted = position is self.progress.position and "position" in state["asked"]
                 position.move(-min(position.rows, position.taken) if is_counted else -position.rows)
 

@@ -74,7 +74,7 @@ class GossamerStrategy(pytorch.strategies.ParallelStrategy):
     def global_rank(self) -> int:
         return self._peer.rank
 
-    node_rank, local_rank = global_rank, 0  # there is no barrier, so each rank calls prepare_data()
+    node_rank, local_rank = global_rank, 0  # each is local rank 0 and so calls prepare_data(), as there is no barrier
 
     @property
     def world_size(self) -> int:
@@ -98,7 +98,8 @@ class GossamerStrategy(pytorch.strategies.ParallelStrategy):
                 "fit_loop.on_iteration_done" + " _val_check_time_interval" * (pytorch.__version__[:4] != "2.5."))
         require(pytorch, trainer.fit_loop.epoch_loop, "_batches_that_stepped _results batch_progress.current.ready "
                 "automatic_optimization.optim_progress.optimizer.step manual_optimization.optim_step_progress")
-        self._trainer, trainer.lightning_module._current_fx_name = trainer, None  # an exception leaves its hook's name
+        # Clears the name of the running hook, which an exception in an earlier call leaves set.
+        self._trainer, trainer.lightning_module._current_fx_name = trainer, None
         kinds = [kind.__name__ for one in trainer.callbacks for kind in type(one).__mro__]
         refused = [name for name in _REFUSED if name in kinds]
         refused += ["sync_batchnorm"] * (self._layer_sync is not None)

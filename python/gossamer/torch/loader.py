@@ -143,7 +143,8 @@ class DistributedLoader:
                     if progress.position.taken and progress.asked == {"epoch"} and len(loaders.positions) == 1:
                         progress.warn_of_restart("it ends an epoch by its own count; begin that at `loader.position`")
                     self._end_epoch()
-                for name, other in loaders.positions.items():  # a resumed zip() may end before it reaches them
+                # Starts other used-up loaders on their next epoch: a resumed zip() may end before it reaches them.
+                for name, other in loaders.positions.items():
                     is_idle = name != MAIN and all(one.name != name for one in loaders.live)
                     if is_idle and other.division and other.taken >= min(other.division[1], len(self)):
                         other.begin(other.epoch + 1, 0, *other.division)

@@ -19,7 +19,8 @@ class Iteration:
 
     loader: Any
     name: str
-    rows: int = 0  # batches since the last backward pass; below 0 while a new prefetcher refetches the last one's
+    # Batches since the last backward pass; below 0 while a new prefetcher refetches those that an earlier one held.
+    rows: int = 0
     is_fresh: bool = False  # whether it has yielded a batch since the last backward pass
     has_trained: bool = False
     is_lost: bool = False  # whether its loop is in another epoch than the group
@@ -34,7 +35,8 @@ class LoaderPositions:
         self.awaits_epochs = False  # whether the loop resumes within epochs(), and has not come there yet
         self.last_stop = 0  # the `stop` of the last epochs() that has ended
         self.has_turned = False  # whether the loop has begun or ended an epoch since the last backward pass
-        self.left_with: object = None  # the schedulers' counts, if the loop broke off the main loader since that pass
+        # The schedulers' last_epoch values, if the loop has left the main loader early since the last backward pass.
+        self.left_with: object = None
         self.last_end = 0  # the main loader's position when any loader's epoch last ended
         self.has_batch = True  # False while this peer joins all-reduces without a batch of its own
         self.held: list[bool] = []  # has_batch of the next steps, once a prefetcher has found the epoch's end

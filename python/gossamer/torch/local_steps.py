@@ -35,7 +35,7 @@ class LocalSteps(Exchange):
                 if self.progress.has_stepped or self.progress.is_in_tail:
                     raise RunError("the group's last local step has taken no new batch, so a loop cannot begin there; "
                                    "start this peer again")
-                # The others' loops have yet to finish that step, for instance with their schedulers.
+                # Repeats that step, since the others' loops have yet to finish it, for instance with their schedulers.
                 self.progress.steps, self._steps = self.progress.steps - 1, self._steps - 1
                 for position in self.progress.loaders.positions.values():
                     position.move(-position.in_step)

@@ -157,7 +157,7 @@ class MachineMember(Member):
                 zlib.crc32(str(self.peer.call_at_all_ranks("checksum", lambda: checksum)).encode()))
 
     def end(self, terms: str = "", is_void: bool = False) -> None:
-        """Gathers the tensors and starts the all-reduce. It is never void, since nothing was read earlier."""
+        """Gathers the tensors and starts the all-reduce. It is never void, since no gradient was sent before now."""
         assert self._pending is not None
         (bucket, *share), member = self._pending, self.peer.member
         tensors = [tensor if self.is_local else tensor.grad for tensor in self.parameters]
@@ -209,7 +209,7 @@ class MachineMember(Member):
 
         with ranks.close_on_error():
             pending, self._pending = self._pending, None
-            if pending is not None and pending[3]:  # overlapped: the result is added to the later steps
+            if pending is not None and pending[3]:  # overlapped: the result is added to the current parameters
                 self._gather(self._trained)
             while (news := ranks.call_at_first_rank("wait", wait)) is None:
                 collect_states()
@@ -228,7 +228,7 @@ class MachineMember(Member):
                     self._scatter_gradients(has_gradient)
                 if takes_buffers and self.local_rank:
                     assign_bytes(self._buffers(), buffers)
-            ranks.call(distributed.barrier)  # a rank that exits drops what it has not sent yet
+            ranks.call(distributed.barrier)  # waits for all ranks, since one that exits drops what it has not sent yet
             return Outcome(*outcome)
 
     def refresh(self) -> None:
@@ -283,7 +283,8 @@ class MachineMember(Member):
         self._broadcast([getattr(self._all[index], field).data for index in sorted(replicated)])
         for index in (index for index in indices if index not in replicated):
             own = shards.local(getattr(self._all[index], field))
-            if not shards.is_sharded(self._all[index]):  # frozen, so the inner group may not reach its device
+            # Frozen and replicated: sent through the host, since the inner group may not reach its device.
+            if not shards.is_sharded(self._all[index]):
                 host = own.cpu().contiguous()
                 self.peer.call(distributed.broadcast, host.view(-1).view(torch.uint8), self.peer.ranks[0])
             elif self.local_rank:

@@ -179,7 +179,7 @@ class Member:
         return state
 
     def _load_unsent_tensors(self, others: Mapping[str, Any]) -> None:
-        own = self._module.state_dict()  # a state_dict carries the modules' versions
+        own = self._module.state_dict()  # edited in place, since it carries the modules' versions for loading
         for name in list(own):
             if name in others:
                 own[name] = states.fill_omitted_values(others[name], own[name])

@@ -317,13 +317,15 @@ class DataParallelOptimizer(torch.optim.Optimizer):
             self._inner.step()
         self.steps += 1
         while not self._exchange.count_step(0 if has_overflow else weight):
-            self.steps, weight = self.steps + 1, 0  # this call is then the first step of the group's next round
+            # The peer has rejoined between two steps, so this call counts as the first step of the group's next round.
+            self.steps, weight = self.steps + 1, 0
 
     def _average_gradients(self, weight: float, loss: Any, has_overflow: bool = False) -> None:
         steps, is_first = self.steps, not self._exchange.has_trained
         buffers = [(tensor, tensor.clone()) for spec, tensor in self._tensors() if is_first and spec.role == "buffer"]
         self._exchange.fetch_shared_objects()
-        for tensor, own in buffers if self.steps == steps else []:  # a forward pass may have changed them
+        # The fetch may overwrite buffers that this peer's forward pass has changed, so they are restored.
+        for tensor, own in buffers if self.steps == steps else []:
             tensor.data.copy_(own)
         self._begin_step(loss, has_overflow)
         self._exchange.all_reduce(weight if self.steps == steps else 0)

@@ -23,7 +23,8 @@ class Position:
     division: list[int] | None = None
     in_step: int = 0  # rows since the last step
     ahead: int = 0  # rows that a prefetcher has taken, and that the loop has yet to train
-    first: int = 0  # rows before the epoch's first backward pass, until the second step shows how many were ahead
+    # Rows taken for the epoch's first backward pass; 0 once the second step has shown how many were prefetched.
+    first: int = 0
     past: list[dict[int, int | None]] = dataclasses.field(default_factory=list)  # earlier rows, by rank
     is_over: bool = False  # a prefetcher has found the epoch's end, which comes after the next step
 
@@ -52,9 +53,9 @@ class Position:
         self.is_over = False
 
     def take(self, rows: int, length: int, begins_step: bool) -> None:
-        """At a backward pass. A prefetcher shows by taking more rows for the first step than for the second.
+        """Takes rows at a backward pass, and detects a prefetcher, whose first step takes more rows than its second.
 
-        An epoch's last rows may be a short step, so they show it only if the first step took its rows pass by pass.
+        An epoch's last rows may be a short step, so they count only if the first step took its rows pass by pass.
         """
         self.move(rows)
         if self.taken == rows > 0:

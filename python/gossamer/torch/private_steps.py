@@ -110,7 +110,9 @@ class _LotSums:
             if example := self._sums_unless_failed(row, lambda: self._load_example(row)):
                 kind = tuple((name, part.shape, part.dtype) for name, part in example.items())
                 groups.setdefault(kind, {})[row] = example
-                is_urgent = self.failures and not self.has_success  # or later failures would count as the first
+                # After a failure, tries each example at once until one succeeds, or scattered failures would add up to
+                # _FIRST_FAILURES before any success.
+                is_urgent = self.failures and not self.has_success
                 if is_urgent or len(groups[kind]) >= self._clipping.max_batch_size(example):
                     yield _concatenate(groups.pop(kind))
         yield from map(_concatenate, sorted(groups.values(), key=len, reverse=True))  # a probe needs several examples
@@ -119,7 +121,8 @@ class _LotSums:
         if not self._collate_fn:
             return copy_rows(_to_named_batch(self._data[row], self.device), None)
         example = _to_named_batch(self._collate_fn([self._data[row]]), self.device)
-        if any(part.shape[:1] != (1,) for part in example.values()):  # each row would get a clip norm of its own
+        # Several rows of one example would each be clipped separately, which would exceed the clip norm.
+        if any(part.shape[:1] != (1,) for part in example.values()):
             raise ValueError("collate_fn must return tensors with one row for one example")
         return example
 
@@ -130,7 +133,8 @@ class _LotSums:
             for half in (slice(len(rows) // 2), slice(len(rows) // 2, None)):
                 self._add_batch(rows[half], copy_rows(batch, half), total)
             return
-        wide = torch.float32 if self.device.type == "mps" else torch.float64  # rounding errors would add up
+        # Sums in float64 if the device has it, since rounding errors would add up.
+        wide = torch.float32 if self.device.type == "mps" else torch.float64
         for parameter, part in sums.items():
             total[parameter] = total[parameter].to(wide).add_(part) if parameter in total else part
         self.reached.update(sums)
@@ -197,7 +201,7 @@ def dp_sgd(work: Work, model: nn.Module, optimizer: torch.optim.Optimizer, data:
     tensors = adapters.named_tensors(model) if work.mask else {}
     masks = {tensors[name]: kept for name, kept in work.mask.items()}
     with forked_generators(sums.device), torch.inference_mode(False), torch.enable_grad(), full_precision(sums.device):
-        torch.manual_seed(work.seed)  # secret, since dropout goes by an example's place in its lot
+        torch.manual_seed(work.seed)  # a secret seed, since an example's dropout mask depends on its place in the lot
         try:
             for lot in lots:
                 gradients = work.add_noise(sums.clipped_sums(lot.tolist()))

@@ -59,7 +59,7 @@ def _add_step_hook(optimizer: Any, hook: Callable[[], None]) -> None:
 
 
 class Progress:
-    """A step ends with the step() of the last optimizer, or when the scaler skips that.
+    """Counts a loop's steps. A step ends with the step() of the last optimizer, or when the scaler skips that.
 
     A *turn* of the loop begins with the first new batch after a step. Newcomers enter at its first all-reduce.
     """

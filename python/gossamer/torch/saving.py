@@ -19,7 +19,8 @@ _EVALUATION = "gossamer/evaluation"  # a folder of the archive that PyTorch igno
 
 def _export_program(net: torch.nn.Module, example: Example, training: bool) -> Any:
     export = getattr(torch, "export")
-    blank, shapes = example.rows(2, torch.zeros_like), export.ShapesCollection()  # the file stores its example
+    # Exports with zeros, since the file stores its example and must not hold the user's data.
+    blank, shapes = example.rows(2, torch.zeros_like), export.ShapesCollection()
     for tensor in blank.tensors():
         shapes[tensor] = {0: export.Dim.DYNAMIC}
     try:
@@ -32,7 +33,7 @@ def _export_program(net: torch.nn.Module, example: Example, training: bool) -> A
                          f"for batches of any size ({reason}); try TorchScript, or a Python loop") from error
     for part in program.graph_module.modules():
         for node in part.graph.nodes:
-            node.meta.pop("stack_trace", None)  # this machine's paths, and lines of source
+            node.meta.pop("stack_trace", None)  # it would reveal this machine's paths and source lines
     return program
 
 

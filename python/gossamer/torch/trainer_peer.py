@@ -109,7 +109,8 @@ class Batches:
         """Yields the rest of the trainer's epoch. A new group begins after `taken` batches, as after a checkpoint."""
         peer = self._peer
         if self._ddp is not peer.ddp:
-            is_first = peer.ddp._progress.position.division != [peer.world_size, len(self)]  # or the length changed
+            # True for a new group, and if the number of ranks or of batches per epoch has changed.
+            is_first = peer.ddp._progress.position.division != [peer.world_size, len(self)]
             self._ddp, self._divided = peer.ddp, self._distributed_loader()
             if is_first:
                 peer.ddp._progress.position.begin(epoch, taken, peer.world_size, len(self._divided))

@@ -82,7 +82,8 @@ class Trainer(transformers.Trainer):
         return int(super().get_total_train_batch_size(args) * self._peer.world_size)
 
     def get_batch_samples(self, *arguments: Any) -> Any:
-        self._counts = {"num_input_tokens_seen": self.state.num_input_tokens_seen,  # a newcomer repeats the step
+        # Keeps the counts from before this step for newcomers, which repeat the step.
+        self._counts = {"num_input_tokens_seen": self.state.num_input_tokens_seen,
                         "total_flos": self.state.total_flos + self.current_flos}
         batches, tokens = super().get_batch_samples(*arguments)
         if tokens is not None and self.args.average_tokens_across_devices:
@@ -119,7 +120,8 @@ class Trainer(transformers.Trainer):
         self._peer.join([self.model], [self.optimizer.optimizer], [self.lr_scheduler, self.accelerator.scaler], save,
                         load, steps=self.state.global_step,
                         broadcast_buffers=self.args.ddp_broadcast_buffers is not False)
-        self.args.eval_on_start &= self._peer.is_new_group()  # early stopping counts the evaluations
+        # A newcomer skips the first evaluation, since early stopping counts the evaluations.
+        self.args.eval_on_start &= self._peer.is_new_group()
         return model, loader
 
     def _run_epoch(self, *, epoch: int, train_dataloader: Any, num_update_steps_per_epoch: int, **named: Any) -> None:
@@ -130,7 +132,7 @@ class Trainer(transformers.Trainer):
             return
         train_dataloader.start = start = max(start, (epoch, 0))
         named["steps_trained_in_current_epoch"] = start[1]
-        if start[1]:  # Trainer skips batches only after a checkpoint
+        if start[1]:  # Trainer skips batches only when it resumes, so this pretends to
             named |= {"epochs_trained": epoch, "resume_from_checkpoint": named["resume_from_checkpoint"] or os.devnull}
         super()._run_epoch(epoch=epoch, train_dataloader=train_dataloader,
                            num_update_steps_per_epoch=num_update_steps_per_epoch, **named)

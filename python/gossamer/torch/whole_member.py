@@ -106,7 +106,7 @@ class WholeModelMember(Member):
                                 "" if self.is_local else terms, is_void)
         except NumberError as error:
             model.write_back()
-            # Before the first step, synchronize() cannot know whether a GradScaler will skip it.
+            # Reports an overflow to the group, unless the loop is known to have no GradScaler that would skip the step.
             if self.has_scaler is False or error._code != "gradient":
                 raise
             self.end(terms, is_void=True)

@@ -77,7 +77,7 @@ Raster to_upright_and_opaque(Raster raster) {
   return raster;
 }
 
-// The weights of ITU-R BT.601, in 256ths.
+// Weights the colours as ITU-R BT.601 does, in 256ths.
 Raster to_grey(const Raster& raster) {
   if (raster.channels == 1) return raster;
   Raster grey = blank_raster(raster.width, raster.height, 1, raster.is_deep);

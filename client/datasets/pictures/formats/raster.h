@@ -19,8 +19,8 @@ struct PixelBox {
 // Lets a decoder leave out the pixels and the detail that a crop does not need.
 struct WantedRegion {
   std::function<PixelBox(int width, int height)> choose;  // returns the crop in the upright picture
-  int least_extent = 0;                                   // the decoder shrinks the crop no further
-  bool may_skip = false;                                  // damage outside the box may go unnoticed
+  int least_extent = 0;   // the decoder shrinks no side of the crop below this
+  bool may_skip = false;  // the decoder may skip pixels outside the crop, and so miss damage there
 };
 
 // Pixels row by row from the top, with their channels side by side.

@@ -53,7 +53,7 @@ bool is_picture_file(const std::filesystem::path& file) {
   constexpr auto kEndings = std::to_array<std::string_view>(
       {".png", ".jpg", ".jpeg", ".jfif", ".tif", ".tiff", ".webp", ".bmp",  ".gif", ".pbm",
        ".pgm", ".ppm", ".pnm",  ".tga",  ".dcm", ".heic", ".heif", ".avif", ".jp2", ".jxl"});
-  // The raw files of cameras begin as TIFF does, and mostly lie beside the photo that was made from them.
+  // Cameras' raw files are skipped: they begin as TIFF does, but mostly duplicate a photo beside them.
   constexpr auto kRawEndings = std::to_array<std::string_view>({".arw", ".cr2", ".dng", ".nef", ".pef"});
   const std::string ending = ending_of(file);
   if (std::ranges::find(kEndings, ending) != kEndings.end()) return true;

@@ -86,7 +86,7 @@ enum {
   GOSSAMER_TRAIN = 2,     // load, train, and answer with tensors and loss
   GOSSAMER_EVALUATE = 3,  // load, test, and answer with examples, loss, accuracy and metrics
   GOSSAMER_FINISHED = 4,  // the run is over; load the final model if tensor_count is not 0
-  // The following tasks need no answer. A loop ignores a task that it does not know.
+  // The next two tasks need no answer. A loop ignores a task that it does not know.
   GOSSAMER_LISTENING = 5,  // a server can be reached at the address in `text`
   GOSSAMER_RECORDED = 6,  // a server or simulation has completed a round; `text` is its line of metrics.jsonl
   // Since 1.6: the tasks of a strategy. They come only after gossamer_strategy(), which describes them.

@@ -17,7 +17,7 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 RESULTS = ROOT / "experiments" / "results"
 BLOCK = re.compile(r"(<!-- experiment (\w+): ([\w. ]+) -->\n).*?(<!-- end -->)", re.DOTALL)
-CASE = re.compile(r" \((.*)\)$")  # a claim with an open axis has one verdict per value
+CASE = re.compile(r" \((.*)\)$")  # the " (VALUE)" of a claim that is judged once per value of a swept setting
 VERDICTS = "| claim | paper | measured | verdict |\n| --- | --- | --- | --- |\n"
 
 Row = dict[str, str]

@@ -58,7 +58,7 @@ Round AnswerBook::last_round(ClientId client) const {
   return found == updates_.end() ? 0 : found->second.round;
 }
 
-void AnswerBook::release_for(const FrameHeader& coming) {
+void AnswerBook::free_outdated_update(const FrameHeader& coming) {
   const std::lock_guard lock(*mutex_);
   const auto found = updates_.find(coming.client);
   if (found == updates_.end()) return;

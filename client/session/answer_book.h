@@ -17,7 +17,7 @@
 namespace gossamer {
 
 // Caches each client's last answer per task, and tracks the privacy budget that its updates have spent.
-// Answers share their payloads with the frames that were sent. Only release_for() is thread-safe.
+// Answers share their payloads with the frames that were sent. Only free_outdated_update() is thread-safe.
 class AnswerBook {
  public:
   explicit AnswerBook(const Options& options);
@@ -35,7 +35,7 @@ class AnswerBook {
   // Returns the round of the client's last update, even a released one; 0 if there is none.
   Round last_round(ClientId client) const;
   // Frees the client's cached update if the header of an arriving frame shows that its round is over.
-  void release_for(const FrameHeader& coming);
+  void free_outdated_update(const FrameHeader& coming);
 
   // Call before a client trains. With privacy.placement = client or example, charges the update to the
   // client's privacy budget, and returns false if it would exceed privacy.target_epsilon: the budget must

@@ -32,7 +32,7 @@ void serialize(auto& archive, CopyCommand& command) {
   archive(command.kind, command.position, command.holders, command.range, command.orders);
 }
 void serialize(auto&, CopyDone&) {}
-void serialize(auto& archive, CopyNotice& notice) {
+void serialize(auto& archive, PartReceipt& notice) {
   archive(notice.client, notice.range, notice.serving, notice.checksum, notice.well, notice.traffic.down,
           notice.traffic.up, notice.traffic.copies);
 }
@@ -47,7 +47,7 @@ Result<CopyMessage> decode_copy_message(const Frame& frame) {
   if (!message) return message;
   if (const auto* const roster = std::get_if<CopyRoster>(&message.value())) {
     if (!std::ranges::all_of(roster->addresses, fits_roster)) return malformed("an invalid address");
-  } else if (const auto* const notice = std::get_if<CopyNotice>(&message.value())) {
+  } else if (const auto* const notice = std::get_if<PartReceipt>(&message.value())) {
     if (notice->client < 0) return malformed("a notice about a negative client");
   } else if (const auto* const command = std::get_if<CopyCommand>(&message.value())) {
     if (command->kind < CopyCommand::Kind::carry_out || command->kind > CopyCommand::kLast)

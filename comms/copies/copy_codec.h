@@ -84,7 +84,7 @@ struct ShardTraffic {
 };
 
 // A shard's notice that it has a client's part for one range. `well` is false if the part is invalid.
-struct CopyNotice {
+struct PartReceipt {
   ClientId client = 0;
   std::size_t range = 0;
   std::uint64_t serving = 0;
@@ -93,7 +93,7 @@ struct CopyNotice {
   ShardTraffic traffic{};  // the shard's traffic since its last notice
 };
 
-using CopyMessage = std::variant<CopyRegistration, CopyRoster, CopyCommand, CopyDone, CopyNotice>;
+using CopyMessage = std::variant<CopyRegistration, CopyRoster, CopyCommand, CopyDone, PartReceipt>;
 // Encodes a message about replicas. `client` is the receiver of a roster.
 Frame encode_copy_message(std::uint64_t run_id, const CopyMessage& message, ClientId client = 0);
 Result<CopyMessage> decode_copy_message(const Frame& frame);

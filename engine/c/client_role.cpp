@@ -68,7 +68,7 @@ ZmqClientSettings link_settings(const Options& options, const RunDescription& ru
   if (host.journey().shards().shards() == 1) {
     settings.place = [&answers = host.answers(),
                       has_sums = host.journey().sums() != nullptr](const FrameHeader& header) {
-      if (!has_sums) answers.release_for(header);
+      if (!has_sums) answers.free_outdated_update(header);
       return place_in_floats(header.payload_bytes);
     };
   }

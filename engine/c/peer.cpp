@@ -87,7 +87,7 @@ void check_size(std::size_t size, std::size_t expected, const std::string& name)
 
 }  // namespace
 
-// Implements gossamer_peer. Checks the order of calls, and keeps the loop's memory on the loop's thread.
+// Implements gossamer_peer. Checks the order of calls. Only the caller's thread touches the caller's tensors.
 class LoopPeer {
  public:
   LoopPeer(Options given, LoopTensors tensors, const char* terms, std::optional<Bucketing> bucketing = {})

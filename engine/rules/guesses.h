@@ -14,7 +14,8 @@ namespace gossamer {
 // names a guessed setting, retries without that guess.
 void resolve_with_guesses(Options& options, const std::function<void(Options&)>& check);
 
-// Logs the guesses of `given` that were dropped for a reason other than the user's own value.
+// Logs each suggested value (guess.*) in `given` that resolve() has dropped, unless the user gave that
+// setting.
 void announce_guesses(const Options& given, const Options& resolved);
 
 // Returns the position of the whole name of a setting in a message, or npos: client.lr is not in

@@ -43,7 +43,7 @@ bool CopyGate::hold_back(const Message& message) {
   return true;
 }
 
-void CopyGate::record_notice(std::size_t shard, const CopyNotice& notice) {
+void CopyGate::record_notice(std::size_t shard, const PartReceipt& notice) {
   const auto work = work_.find(notice.client);
   const auto ranges = plan_.ranges_of(shard);
   if (work == work_.end() || work->second.serving != notice.serving) return;
@@ -95,7 +95,7 @@ CopyGate::PartsStatus CopyGate::status_of_parts(const FrameHeader& update, Shard
       if ((holders & set_of_one_shard(shard)) == 0) continue;
       const auto found = notices.find({range, shard});
       if (found == notices.end()) return PartsStatus::missing;
-      const CopyNotice& notice = found->second;
+      const PartReceipt& notice = found->second;
       is_valid = is_valid && notice.well && checksum.value_or(notice.checksum) == notice.checksum;
       checksum = notice.checksum;
     }

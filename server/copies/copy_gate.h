@@ -24,7 +24,7 @@ class CopyGate {
 
   // Takes a message of an admitted client. Returns false if it is not held back.
   bool hold_back(const Message& message);
-  void record_notice(std::size_t shard, const CopyNotice& notice);
+  void record_notice(std::size_t shard, const PartReceipt& notice);
   // Forgets a lost shard: its parts are gone, and no update waits for its notices.
   void forget_shard(std::size_t shard);
   // Drops the held messages of a client whose connection to shard 0 is gone.
@@ -38,7 +38,7 @@ class CopyGate {
   struct PendingWork {
     Round round = 0;
     std::uint64_t serving = 0;
-    std::map<std::pair<std::size_t, std::size_t>, CopyNotice> notices{};  // by range and shard
+    std::map<std::pair<std::size_t, std::size_t>, PartReceipt> notices{};  // by range and shard
   };
   struct HeldMessages {
     std::optional<Message> update;

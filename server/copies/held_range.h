@@ -19,7 +19,7 @@ class HeldRange {
   struct Callbacks {
     // Called with each model. Both holders compute it; only the one that serves the range sends it.
     std::function<void(const Frame& model, bool is_repeated)> serve;
-    std::function<void(const CopyNotice&)> notify;
+    std::function<void(const PartReceipt&)> notify;
   };
 
   // `options` must outlive this object. `initial` is this range of the first model.

@@ -16,7 +16,7 @@ HolderProcess::HolderProcess(const Options& options, const Parameters& initial, 
       piece_bytes_(std::max<std::size_t>(initial.values.size() * sizeof(float), 1U << 16U)) {
   const ShardPlan ranges(*initial.layout, options.integer("server.shards"));
   const HeldRange::Callbacks answers{[this](const Frame& model, bool again) { send_model(model, again); },
-                                     [this](const CopyNotice& notice) { send_notice(notice); }};
+                                     [this](const PartReceipt& notice) { send_notice(notice); }};
   for (const std::size_t range : plan_.ranges_of(shard))
     ranges_.emplace_back(options, range, ranges.part(initial, range), answers);
 }
@@ -123,7 +123,7 @@ void HolderProcess::send_model(const Frame& model, bool is_repeated) {
 }
 
 // Drops the notice while unregistered: shard 0 then has the clients served again, or copies the ranges anew.
-void HolderProcess::send_notice(CopyNotice notice) {
+void HolderProcess::send_notice(PartReceipt notice) {
   if (!is_registered()) return;
   notice.traffic = std::exchange(traffic_, {});
   tell(encode_copy_message(run_id_, notice));

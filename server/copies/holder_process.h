@@ -32,7 +32,7 @@ class HolderProcess final : public ShardRole {
   void answer_show_orders(const std::vector<ShardOrder>& orders);
   void send_snapshot(HeldRange& range);
   void send_model(const Frame& model, bool is_repeated);
-  void send_notice(CopyNotice notice);
+  void send_notice(PartReceipt notice);
   bool serves_range(std::size_t range) const { return plan_.serving_holder_of(range, holders_) == number_; }
   HeldRange* find(std::size_t range);
   // Returns a range that this shard holds; throws RunError for any other.

@@ -118,7 +118,7 @@ bool ReplicatedShards::listen(Clock::time_point deadline, const OnFrame& on_answ
 
 void ReplicatedShards::handle_shard_frame(std::size_t shard, const Frame& frame, const OnFrame& on_answer) {
   keeper_->count_control(frame.wire_bytes());
-  if (const auto notice = decode_copy_message_as<CopyNotice>(frame)) {
+  if (const auto notice = decode_copy_message_as<PartReceipt>(frame)) {
     const ShardTraffic& traffic = notice.value().traffic;
     keeper_->count_down(traffic.down);
     keeper_->count_up(traffic.up);

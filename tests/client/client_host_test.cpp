@@ -86,10 +86,10 @@ TEST(ClientHost, FreesAnUpdateForALaterModelAndTrainsItsRoundAgainFromTheEarlier
   Hosted site({{"server.checkpoint_every", "2"}}, true);
   site.host.states().prepare_for_restarts();
   for (Round round = 1; round <= 3; ++round) site.count(round);
-  site.host.answers().release_for(request(0, 3).header());
-  site.host.answers().release_for(request(1, 4).header());
+  site.host.answers().free_outdated_update(request(0, 3).header());
+  site.host.answers().free_outdated_update(request(1, 4).header());
   EXPECT_EQ(site.host.hello_of(0).held, 3);
-  site.host.answers().release_for(request(0, 4).header());
+  site.host.answers().free_outdated_update(request(0, 4).header());
   EXPECT_EQ(site.host.hello_of(0).held, 0);
   EXPECT_EQ(site.count(3), 3);
 }

@@ -90,7 +90,7 @@ TEST(TurnGuard, WithNoiseGivesOneUpdatePerTurn) {
     ASSERT_TRUE(site.host.open(request(site.client, 1))) << "called off, so nothing has left";
     EXPECT_EQ(site.ask(1), "trains");
     EXPECT_EQ(site.ask(1), "repeats");
-    site.host.answers().release_for(request(site.client, 2).header());
+    site.host.answers().free_outdated_update(request(site.client, 2).header());
     EXPECT_EQ(site.ask(1), "skips");
     EXPECT_EQ(site.ask(5), "trains");
     EXPECT_EQ(site.ask(3), "skips");

@@ -33,7 +33,7 @@ TEST(CopyCodec, KeepsEveryField) {
   EXPECT_EQ(std::tuple(command.position, command.holders, command.range), std::tuple(7U, 6U, 2U));
   EXPECT_EQ(command.orders, orders);
 
-  const CopyNotice notice = sent_as_copies(CopyNotice{1, 2, 3, 4, false, {5, 6, 7}}).value();
+  const PartReceipt notice = sent_as_copies(PartReceipt{1, 2, 3, 4, false, {5, 6, 7}}).value();
   EXPECT_EQ(std::tuple(notice.client, notice.range, notice.serving, notice.checksum, notice.well),
             std::tuple(1, 2U, 3U, 4U, false));
   EXPECT_EQ(std::tuple(notice.traffic.down, notice.traffic.up, notice.traffic.copies),
@@ -50,7 +50,7 @@ TEST(CopyCodec, RefusesValuesOutOfRange) {
   EXPECT_FALSE(sent_as_copies(command_of(std::vector<ShardOrder>(kOrdersPerFrame + 1))).ok());
   EXPECT_FALSE(sent_as_copies(CopyCommand{CopyCommand::Kind{0}}).ok());
   EXPECT_FALSE(sent_as_copies(CopyCommand{CopyCommand::Kind{6}}).ok());
-  EXPECT_FALSE(sent_as_copies(CopyNotice{.client = -1}).ok());
+  EXPECT_FALSE(sent_as_copies(PartReceipt{.client = -1}).ok());
   EXPECT_FALSE(sent_as_copies(CopyRoster{{std::string(kMaxAddressBytes + 1, 'a')}}).ok());
   EXPECT_FALSE(sent_as_copies(CopyRoster{{"a\nb"}}).ok());
   EXPECT_FALSE(sent_as_copies(CopyRegistration{std::string(1U << 16U, 'a')}).ok());

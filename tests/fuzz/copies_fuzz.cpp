@@ -69,8 +69,8 @@ FloatBuffer model_in(HeldRange& range) {
 // Ten bytes per step: its kind, the client, and a part's payload.
 void hold_range(const Options& options, Bytes script) {
   std::map<ClientId, bool> is_well;
-  const HeldRange::Callbacks answers{[](const Frame&, bool) {},
-                                     [&](const CopyNotice& notice) { is_well[notice.client] = notice.well; }};
+  const HeldRange::Callbacks answers{
+      [](const Frame&, bool) {}, [&](const PartReceipt& notice) { is_well[notice.client] = notice.well; }};
   const auto started = [&](Bytes snapshot) {
     auto range = std::make_unique<HeldRange>(options, 1, model_of(std::vector<float>(kFloats, 1)), answers);
     range->reset();

@@ -98,7 +98,7 @@ class SimulatedWork(Work):
     def load(self, model: Model, *, sliced: bool = False) -> Model:
         self._source.snapshot.add(model)
         loaded = super().load(model, sliced=sliced)
-        self._source.check_frozen(loaded)
+        self._source.check_same_frozen(loaded)
         return loaded
 
 
@@ -160,7 +160,7 @@ class UserFunctionCaller:
             raise UsageError("in a private run, the clients of a batch must not share a global random generator, as "
                              "dropout does; draw from a generator with each work.seed")
 
-    def check_frozen(self, model: object) -> None:
+    def check_same_frozen(self, model: object) -> None:
         """Checks a model's frozen tensors: they are never sent, and a model that a worker builds may have others."""
         if not self._unchecked:
             return

@@ -129,7 +129,7 @@ class MachineMember(Member):
                 for tensor, parts in zip(self._all, shapes)]
             self._gather(range(len(self._all)))
 
-            def open_member() -> Any:
+            def create_first_member() -> Any:
                 whole = torch.nn.Module()
                 whole._parameters = {
                     name if copy is named[name] else f"{name} (shard {rank} of {len(ranks)} ranks per machine)": copy
@@ -140,7 +140,7 @@ class MachineMember(Member):
                                                    f"the checksum of the machine's names = {names:x}")
                 member._owners = self._owners
                 return member.rank, member.world_size, member.is_local, len(member.buckets)
-            self.rank, self.world_size, self.is_local, count = self.peer.call_at_first_rank("open", open_member)
+            self.rank, self.world_size, self.is_local, count = self.peer.call_at_first_rank("open", create_first_member)
         # Gradients are complete only after the inner wrapper's last reduction, so they form one bucket here.
         self.buckets = [list(range(len(self.parameters)))] * (count if self.is_local else 1)
 

@@ -74,5 +74,16 @@ TEST(AnnouncedCheckpoints, KeepTheirStatesInAClientsFolder) {
   EXPECT_EQ(folder.before(4, 0), after(3));
 }
 
+TEST(PeerState, TheReleasedFunctionsKeepTheirNames) {
+  Options options(full_schema());
+  options.set("topology.name", "ring");
+  EXPECT_FALSE(peers_show_more(options));
+  const std::size_t plain = most_peer_floats(options, kRingFloats);
+  options.set("client.momentum", "0.9");
+  options.set("client.optimizer_state", "keep");
+  EXPECT_TRUE(peers_show_more(options));
+  EXPECT_GE(most_peer_floats(options, kRingFloats), plain + kRingFloats);
+}
+
 }  // namespace
 }  // namespace gossamer

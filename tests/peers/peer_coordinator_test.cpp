@@ -288,16 +288,5 @@ TEST_F(Peers, GoOnFromACheckpointWithTheirOwnModels) {
     EXPECT_EQ(coordinator().start_of(client).values[0], static_cast<float>(client));
 }
 
-TEST(PeerCoordinatorHeader, KeepsItsReleasedFunctions) {
-  Options options = server_options({});
-  options.set("topology.name", "ring");
-  EXPECT_FALSE(peers_show_more(options));
-  const std::size_t plain = most_peer_floats(options, kModelFloats);
-  options.set("client.momentum", "0.9");
-  options.set("client.optimizer_state", "keep");
-  EXPECT_TRUE(peers_show_more(options));
-  EXPECT_GE(most_peer_floats(options, kModelFloats), plain + kModelFloats);
-}
-
 }  // namespace
 }  // namespace gossamer

@@ -75,7 +75,7 @@ def main() -> None:
         for rows in trained[work.client, torch.randint(trained.shape[1], (10, 32))]:
             optimizer.zero_grad()
             loss = nn.functional.cross_entropy(net(images[rows]), labels[rows])
-            loss.backward()
+            torch.autograd.backward(loss)
             optimizer.step()
         work.submit(net, metrics={"loss": loss}, start=work.settings)
 

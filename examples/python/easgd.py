@@ -28,7 +28,7 @@ def train(work: gossamer.Work, net: nn.Module, batches: Sequence[tuple[Any, Any]
     for step, (x, y) in enumerate(batches):
         optimizer.zero_grad()
         loss = nn.functional.cross_entropy(net(x), y)
-        loss.backward()
+        torch.autograd.backward(loss)
         optimizer.step()
         if step == 0:
             for name, tensor in net.named_parameters():

@@ -61,8 +61,8 @@ void check_tree(const Options& options, const TreePlan& plan) {
   tree_sync_mode(options, plan, plan.aggregator(0));  // refuses an invalid list
   refuse_if(options.flag("run.resume") && !can_resume_tree(options), options, "run.resume",
             chosen +
-                "goes on from a checkpoint with sync.mode = bsp and topology.tree.sync = bsp, without "
-                "topology.tree.filter and secure aggregation, only: what aggregators keep is not saved");
+                "can only be resumed with sync.mode = bsp, topology.tree.sync = bsp, no topology.tree.filter "
+                "and no secure aggregation, since its aggregators save no state; leave it out");
 }
 
 bool can_resume(const Options& options) {

@@ -177,7 +177,7 @@ TEST(SimulatedTree, WhatCannotWorkIsRefused) {
   EXPECT_THAT(said({{"cohort.deadline_s", "3"}}), HasSubstr("cohort.deadline_s"));
   EXPECT_THAT(said({{"sync.backup_workers", "1"}}), HasSubstr("sync.backup_workers"));
   EXPECT_THAT(said({{"topology.tree.sync", "ssp"}, {"run.resume", "true"}, {"run.overwrite", "false"}}),
-              HasSubstr("run.resume"));
+              HasSubstr("run.resume = true: topology.name = tree can only be resumed with"));
   EXPECT_THAT(said({{"topology.tree.filter.threshold", "1"}}), HasSubstr("topology.tree.filter = gaia"));
   EXPECT_THAT(said({{"topology.name", "parameter_server"}, {"topology.tree.filter", "gaia"}}),
               HasSubstr("only used with topology.name = tree"));

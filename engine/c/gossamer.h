@@ -498,7 +498,8 @@ typedef struct gossamer_step {
 
 // Opens peer client.id, whose rendezvous is at server.connect. The peer hosts the rendezvous whenever it can
 // bind that address. Takes settings as gossamer_join() does, tensors as GOSSAMER_DECLARE does, and `terms` as
-// gossamer_step does. Returns at once; the first gossamer_peer_wait() begins to join.
+// gossamer_step does. Returns at once; the first gossamer_peer_wait() begins to join. Unless
+// topology.min_peers is given, the group needs a majority of its last members.
 gossamer_status gossamer_peer_open(const char* const* settings, size_t count, const gossamer_tensor* tensors,
                                    size_t tensor_count, const char* terms, gossamer_peer** peer);
 // Waits for an event, without a limit if timeout_ms is negative. Any error but GOSSAMER_ERROR_CALL is final.
@@ -541,7 +542,7 @@ typedef struct gossamer_bucket {
 
 // Like gossamer_peer_open(), but for buckets of about `bucket_bytes`. Give the tensors without buffers, in
 // the order of the forward pass. A new group takes the state of the peer with the most completed
-// `all_reduces`. Unless topology.min_peers is given, the group needs a majority of its last members.
+// `all_reduces`.
 gossamer_status gossamer_peer_open_buckets(const char* const* settings, size_t count,
                                            const gossamer_tensor* tensors, size_t tensor_count,
                                            const char* terms, size_t bucket_bytes, int64_t all_reduces,

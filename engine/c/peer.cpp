@@ -76,7 +76,7 @@ PeerSums::Settings settings_of_peer(const Options& options, std::string terms,
                               keys || options.text("security.key_file").empty(), client_keys(options),
                               peer_keys(options)};
   if (bucketing) settings.first_step = bucketing->first_step;
-  settings.needs_majority = bucketing && !options.given("topology.min_peers");
+  settings.needs_majority = !options.given("topology.min_peers");
   return settings;
 }
 

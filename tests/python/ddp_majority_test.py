@@ -72,6 +72,11 @@ class Majorities(ForkedPeers):
         self.assert_ends(host, "client.server_timeout_s = 2; start peer 0 again; with topology.min_peers")
         self.assertTrue(told.is_set())
 
+    def test_a_minority_of_data_parallel_does_not_finish(self):
+        host = self.fork_host(1, 2, {"client.server_timeout_s": 2}, lambda _: None, True)
+        self.fork(self.train, 0, 2, {}, lambda step: step == 2 and die(), True)
+        self.assert_ends(host, "no majority|start peer 0 again")
+
     def test_with_min_peers_it_goes_on(self):
         config = {"topology.min_peers": 1}
         host = self.fork_host(1, 2, config)

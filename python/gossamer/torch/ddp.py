@@ -47,7 +47,7 @@ class DistributedDataParallel(torch.nn.Module):
         state: Further objects with `state_dict()` and `load_state_dict()` that newcomers get, such as schedulers and a
             `GradScaler`. Tensors, numbers, strings and containers travel.
         config: Settings, as for `data_parallel()`, with `algorithm.diloco.fragments` and
-            `algorithm.diloco.overlap_steps`. Unless `topology.min_peers` is given, the group needs a majority.
+            `algorithm.diloco.overlap_steps`.
         rank: This peer's number, from 0. By default it comes from `RANK`, torchrun, mpirun or srun.
         world_size: The most peers in the group. By default it comes from `WORLD_SIZE` or the launcher.
         checkpoint: A result of `checkpoint()`, to resume from.

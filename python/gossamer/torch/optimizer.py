@@ -36,7 +36,7 @@ def data_parallel(net: Any, optimizer: Any, address: str, config: Config = None,
             `algorithm.name` (`sync_sgd` by default, `local_sgd` or `diloco`); `client.local_steps` (10, with `diloco`
             500); `server.optimizer`, `server.lr` and their settings, for the outer optimizer that every peer runs (the
             mean, with `diloco` Nesterov momentum at a rate of 0.7); `topology.name` (`ring` by default, or
-            `all_to_all`); `topology.min_peers` (1; 0 means all); `server.start_clients` (all);
+            `all_to_all`); `topology.min_peers` (a majority; 0 means all); `server.start_clients` (all);
             `client.server_timeout_s` (600); `server.client_timeout_s` (10); `client.listen` (the interface towards the
             rendezvous); `security.*`; `run.seed`, for the compressors' draws; and `run.name`, which keeps another run's
             peers out.

@@ -10,7 +10,7 @@ from torch.utils.data import DataLoader, TensorDataset
 
 import gossamer
 
-torch.manual_seed(0)  # for this simulation only: a real site must not seed its noise
+torch.manual_seed(0)  # for the split and the first model; a real site must not seed its noise
 digits = load_digits()
 pixels, labels = torch.tensor(digits.data / 8 - 0.6, dtype=torch.float32), torch.tensor(digits.target)
 held_out, *own = torch.randperm(len(labels)).tensor_split([297, 597, 1097])

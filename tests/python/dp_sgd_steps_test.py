@@ -21,6 +21,7 @@ from simulations import simulate
 
 HAS_FRAMEWORKS = all(map(importlib.util.find_spec, ("opacus", "peft", "transformers")))
 if HAS_FRAMEWORKS:
+    import opacus
     import transformers
     from opacus.layers import DPGRU, DPLSTM, DPMultiheadAttention
 
@@ -310,6 +311,33 @@ class Frameworks(Steps):
         self.assertEqual(self.warnings_of_right_steps(*given, collate_fn=collate), "")
         self.refused(gossamer.ClientError, "needs loss='model'", self.warnings_of_right_steps, *given,
                      collate_fn=collate, loss=nn.CrossEntropyLoss())
+
+    def test_opacus_alone_draws_in_secret_unless_it_has_generators(self):
+        def draws(name, mode, generator=lambda: None, poisson_sampling=True):
+            def train(work):
+                net = work.load(nn.Linear(1, 8))
+                loader = torch.utils.data.DataLoader(torch.arange(128.)[:, None], 64, generator=generator())
+                _, optimizer, *_, loader = opacus.PrivacyEngine().make_private(
+                    module=net, optimizer=torch.optim.SGD(net.parameters(), 1), data_loader=loader, noise_multiplier=1,
+                    max_grad_norm=1, noise_generator=generator(), poisson_sampling=poisson_sampling,
+                    grad_sample_mode=mode)
+                lot = next(iter(loader)).tolist()
+                for parameter in net.parameters():
+                    parameter.summed_grad, parameter.grad = torch.zeros_like(parameter), torch.zeros_like(parameter)
+                optimizer.add_noise()
+                found.append((lot, net.bias.grad.tolist()))
+                net.bias.data -= net.bias.grad
+                work.submit(net)
+
+            found = []
+            for folder in (name + "1", name + "2"):
+                self.assertFalse(simulate(self.top / folder, train, {"run.rounds": 1}, 1, nn.Linear(1, 8)).failures)
+            return [first == second for first, second in zip(*found)]
+
+        self.assertEqual(draws("lots", "hooks"), [False, False])
+        for mode in ("hooks", "ghost"):
+            self.assertEqual(draws(mode, mode, poisson_sampling=False), [True, False])
+        self.assertEqual(draws("given", "hooks", torch.Generator), [True, True])
 
 
 if __name__ == "__main__":

@@ -26,7 +26,8 @@ def simulate(train_client: Callable[[Work], object] | Callable[[Batch], object],
 
     Before each call of a client's function, `random` and `numpy.random` are seeded with `work.seed`, and so are
     PyTorch, Keras and TensorFlow if they are imported by then. The result does not depend on the number of workers, if
-    that function depends only on the client's data, the loaded model, `work.seed` and `work.state`.
+    that function depends only on the client's data, the loaded model, `work.seed` and `work.state`. Opacus's lots and
+    noise are secret instead, unless it has generators of its own.
 
     If the function raises, also after `submit()`, or submits nothing, a wrong tensor or NaN, the client misses that
     round. After `cohort.max_failures` failures in a row it is excluded. Each failure is logged and kept in

@@ -127,7 +127,7 @@ class UserFunctionCaller:
                 isolation.seed_generators(request.seed, models)
                 return [self._functions.train(request)]
             self.snapshot = isolation.ModelStateSnapshot(models, lambda one: self._check(request.client, one))
-            with self.snapshot:
+            with self.snapshot, isolation.secret_draws_for_opacus():
                 isolation.seed_generators(request.seed, models)
                 if request.batch:
                     self._train_batch(requests)

@@ -2,8 +2,10 @@
 
 import contextlib
 import copy
+import functools
 import pickle
 import random
+import secrets
 import sys
 import weakref
 from collections.abc import Callable, Iterable, Iterator
@@ -16,6 +18,7 @@ from ..adapters import is_instance_of
 from .variables import reachable_values
 
 _MODES = ("training", "deterministic", "use_running_average")  # what train() and eval() set in PyTorch and NNX
+_OPACUS_DRAWS = {"opacus.optimizers": "add_noise", "opacus.utils.uniform_sampler": "__iter__"}  # module: method
 _MOST_CHECKS = 100  # leak checks per process, since each takes as long as a small client
 
 
@@ -33,9 +36,34 @@ def seed_generators(seed: int, models: Iterable[object]) -> None:
         tensorflow.random.set_seed(seed)
     random.seed(seed)
     np.random.seed(seed)
+    _seed_torch(seed)
+
+
+def _seed_torch(seed: int) -> None:
     if torch := sys.modules.get("torch"):
         # Without accelerators, avoids torch.manual_seed(), which formats a stack trace per kind of device.
         (torch if devices.of_torch() else torch.default_generator).manual_seed(seed)
+
+
+@contextlib.contextmanager
+def secret_draws_for_opacus() -> Iterator[None]:
+    """Reseeds PyTorch in secret before Opacus first draws a lot or noise from it, since `run.seed` is public."""
+    reseed_once = functools.cache(lambda: _seed_torch(secrets.randbits(63)))
+
+    def reseeding(draw: Callable[..., Any]) -> Callable[..., Any]:
+        def method(owner: Any, *arguments: Any, **named: Any) -> Any:
+            if owner.generator is None:
+                reseed_once()
+            return draw(owner, *arguments, **named)
+        return method
+
+    with contextlib.ExitStack() as restore:
+        for module, name in _OPACUS_DRAWS.items():
+            for kind in vars(sys.modules[module]).values() if module in sys.modules else ():
+                if isinstance(kind, type) and kind.__module__.startswith(module) and (draw := vars(kind).get(name)):
+                    restore.callback(setattr, kind, name, draw)
+                    setattr(kind, name, reseeding(draw))
+        yield
 
 
 def generator_states() -> list[object]:

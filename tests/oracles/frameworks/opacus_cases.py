@@ -23,8 +23,10 @@ class Case(pytorch_cases.Modules):
         if not self.holds_wrapper and hasattr(model, "autograd_grad_sample_hooks"):  # those of the call before
             for hook in vars(model).pop("autograd_grad_sample_hooks"):
                 hook.remove()
+        loader = self.loader(client)
+        loader.generator = torch.Generator().manual_seed(seed)  # without generators, a simulation's draws are secret
         wrapper, optimizer, loader = opacus.PrivacyEngine().make_private(
-            module=model.train(), optimizer=self.optimizer(model), data_loader=self.loader(client),
+            module=model.train(), optimizer=self.optimizer(model), data_loader=loader, noise_generator=loader.generator,
             noise_multiplier=0.5, max_grad_norm=1, poisson_sampling=self.samples)
         self.epoch(wrapper, optimizer, loader)
         optimizer.zero_grad()

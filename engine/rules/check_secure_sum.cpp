@@ -2,6 +2,7 @@
 
 #include "compression/summed_form.h"
 #include "core/cohort/cohort_size.h"
+#include "core/resumed_folder.h"
 #include "engine/rules/configuration_checks.h"
 #include "privacy/secure_sum/settings.h"
 #include "server/edge_aggregator.h"
@@ -51,7 +52,9 @@ void check_secure_sum_keys(Options& options, const SumSettings& settings, RunsIn
            ": with security.roster and model.personal a lying server could send each client other layers; "
            "leave one of them out");
   if (settings.scheme != secure_sum::Scheme::two_servers) return;
-  const bool is_real = place == RunsIn::zmq || !options.text("server.second").empty();
+  // The stand-in's key is public, so an MPI job has one only if it resumes a run that had one.
+  const bool is_real = place == RunsIn::zmq || !options.text("server.second").empty() ||
+                       (place == RunsIn::mpi && stored_setting(options, "server.second", "") != "");
   if (is_real && options.text("security.second_server_key").empty())
     refuse("security.second_server_key is missing: " + setting_with_value(options, kSumScheme) +
            " needs the public key of gossamer second-server, from its operator");

@@ -43,7 +43,7 @@ void add_site_options(OptionSchema& schema) {
                  .in(Mode::federated));
   schema.add(text_option("server.second", "",
                          "two_servers: the address of `gossamer second-server`, for the first server; empty, "
-                         "in a simulation and under mpirun: a stand-in that protects nothing")
+                         "in a simulation: a stand-in that protects nothing")
                  .local()
                  .in(Mode::loop));
 }

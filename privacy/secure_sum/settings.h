@@ -38,7 +38,7 @@ std::optional<Settings> settings_of(const Options& options);
 std::shared_ptr<const Roster> roster_of(const Options& options);
 
 // Returns the key for which clients seal their seeds: security.second_server_key, or else the stand-in's.
-// resolve() permits a stand-in only in a simulation and under mpirun. Throws FileError.
+// resolve() permits a stand-in only in a simulation, or to resume a run that had one. Throws FileError.
 PublicKey second_server_key(const Options& options);
 // Returns the secret of a second server inside the first one's process. It is public, and protects nothing.
 Key stand_in_server_secret();

@@ -107,9 +107,9 @@ TEST(SecureRules, TheCohortMustOutlastItsLossesAndColluders) {
 
 TEST(SecureRules, AFleetHasNoStandInAndNoRosterOnOneSide) {
   const std::pair<std::string, std::string> two{"privacy.secure_aggregation", "two_servers"};
-  EXPECT_EQ(sum_refusal({two}, RunsIn::mpi), "");
-  EXPECT_THAT(sum_refusal({two}, RunsIn::zmq),
-              ::testing::StartsWith("security.second_server_key is missing"));
+  EXPECT_EQ(sum_refusal({two}), "");
+  for (const RunsIn place : {RunsIn::mpi, RunsIn::zmq})
+    EXPECT_THAT(sum_refusal({two}, place), ::testing::StartsWith("security.second_server_key is missing"));
   EXPECT_THAT(sum_refusal({{"privacy.signed", "true"}}), ::testing::StartsWith("security.roster is missing"));
   for (const char* key : {"privacy.least_cohort", "security.roster", "security.second_server_key"})
     EXPECT_EQ(scope_of(*full_schema()->find(key)), Scope::site) << key;

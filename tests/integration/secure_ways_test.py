@@ -77,6 +77,14 @@ class Quick(Ways):
         for key in ("train_loss", "test_loss", "test_accuracy"):
             self.assertAlmostEqual(last[0][key], last[1][key], places=4, msg=key)
 
+    def test_an_mpi_job_has_a_stand_in_only_to_resume_a_run_that_had_one(self):
+        keys = self.keys("--privacy.secure_aggregation two_servers")
+        refused = self.start("train", f"{keys} --run.resume --run.out {self.new_path()}")
+        self.assertIn("security.second_server_key is missing", self.finish(refused, code=2))
+        folder = self.simulated(keys)
+        self.train(2, f"{keys} --run.resume --run.rounds 4", folder)
+        self.assertEqual(summary_in(folder)["rounds"], 4)
+
 
 class Slow(Ways):
     def test_methods(self):

@@ -90,6 +90,8 @@ class Run:
         self.others = []
         self.gate = None
         self.started = 0
+        self.ports = {}
+        self.second = None  # outlives the run
 
     def __enter__(self):
         return self
@@ -98,6 +100,29 @@ class Run:
         self.kill()
         if self.gate:
             self.gate.close()
+        if self.second:
+            self.second.kill()
+        for holder in self.ports.values():
+            holder.close()
+
+    def address(self, server):
+        # A socket that is bound and does not listen keeps the port from others, also while its server is away.
+        if server not in self.ports:
+            self.ports[server] = socket.socket()
+            self.ports[server].setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            self.ports[server].bind(("127.0.0.1", 0))
+        return f"tcp://127.0.0.1:{self.ports[server].getsockname()[1]}"
+
+    def words_of_second_server(self):
+        if self.plan.keys.get("privacy.secure_aggregation") != "two_servers":
+            return []
+        key = Path(f"{self.out}-second/second.pub").resolve()
+        if not self.second:
+            self.second = self.spawn("second", [
+                "second-server", "--folder", str(key.parent), "--server.listen", self.address("second"),
+                "--privacy.least_cohort", self.plan.keys["privacy.least_cohort"]])
+            wait_until(lambda: key.exists() or self.second.poll() is not None, "the second server's key", list)
+        return ["--security.second_server_key", str(key), "--server.second", self.address("second")]
 
     def spawn(self, name, words, become=None, **settings):
         self.started += 1
@@ -211,8 +236,9 @@ class Cluster(Run):
     def launch(self, words):
         stand_in = [sys.executable, "-IS", str(Path(__file__).with_name("rank.py")), f"{self.out}.socket"]
         session = ["--mca", "orte_tmpdir_base", os.getcwd(), "--mca", "btl_vader_backing_directory", os.getcwd()]
+        words = [*words, *PATIENT, *self.words_of_second_server()]
         self.mpirun = self.spawn("mpirun", [*MPIRUN, *session, "-n", str(self.ranks), *stand_in, "train", *words,
-                                            *PATIENT, "--run.out", str(self.out)], execute)
+                                            "--run.out", str(self.out)], execute)
 
     def watched(self):
         return [self.listener, *super().watched()]
@@ -256,37 +282,6 @@ class Cluster(Run):
 
 class Fleet(Run):
     name = "ZeroMQ"
-
-    def __init__(self, become, plan, out):
-        super().__init__(become, plan, out)
-        self.ports = {}
-        self.second = None  # outlives the run
-
-    def __exit__(self, *_):
-        super().__exit__()
-        if self.second:
-            self.second.kill()
-        for holder in self.ports.values():
-            holder.close()
-
-    def address(self, server):
-        # A socket that is bound and does not listen keeps the port from others, also while its server is away.
-        if server not in self.ports:
-            self.ports[server] = socket.socket()
-            self.ports[server].setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            self.ports[server].bind(("127.0.0.1", 0))
-        return f"tcp://127.0.0.1:{self.ports[server].getsockname()[1]}"
-
-    def words_of_second_server(self):
-        if self.plan.keys.get("privacy.secure_aggregation") != "two_servers":
-            return []
-        key = Path(f"{self.out}-second/second.pub").resolve()
-        if not self.second:
-            self.second = self.spawn("second", [
-                "second-server", "--folder", str(key.parent), "--server.listen", self.address("second"),
-                "--privacy.least_cohort", self.plan.keys["privacy.least_cohort"]])
-            wait_until(lambda: key.exists() or self.second.poll() is not None, "the second server's key", list)
-        return ["--security.second_server_key", str(key), "--server.second", self.address("second")]
 
     def launch(self, words):
         words = [*words, *PATIENT, *self.words_of_second_server()]

@@ -1,5 +1,4 @@
 // gossamer client: one client of a ZeroMQ server. Connects outwards only.
-#include <cstdlib>
 #include <filesystem>
 #include <utility>
 
@@ -13,10 +12,12 @@
 #include "cli/run/dry_run.h"
 #include "cli/stages/pipelines.h"
 #include "cli/stages/split_run.h"
+#include "client/datasets/data_options.h"
 #include "client/device.h"
 #include "client/participant.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/settings/pooled_data.h"
 #include "core/settings/run_kind.h"
 #include "engine/settings/adoption.h"
 #include "engine/fleet/emulated_network.h"
@@ -25,6 +26,7 @@
 #include "engine/fleet/server_connection.h"
 #include "engine/site/site_privacy.h"
 #include "engine/site/site.h"
+#include "engine/site/state_home.h"
 
 namespace gossamer {
 namespace {
@@ -52,6 +54,8 @@ ClientId id_to_ask_for(const Options& options, bool by_its_state) {
   if (const std::int64_t id = options.integer("client.id"); id >= 0) return id;
   const std::string& folder = options.text("client.state_dir");
   if (folder.empty() || !by_its_state || options.integer("client.processes") > 1) return kUnassignedClient;
+  if (!options.given("client.state_dir") && (!options.flag("data.own") || has_pooled_data(options)))
+    return kUnassignedClient;  // other clients of this machine have the same folder
   const std::vector<ClientId> stored = StateFolder(options, folder).clients();
   if (stored.size() == 1) return stored.front();
   if (stored.size() > 1 && options.flag("data.own"))
@@ -77,18 +81,6 @@ std::string kept_for_standby(const std::optional<RunDescription>& run) {
   if (!run) return {};
   const Frame frame = encode_description(*run);
   return {reinterpret_cast<const char*>(frame.payload.bytes.data()), frame.payload.size()};
-}
-
-// GOSSAMER_STATE has a folder per unfinished run, as the default of client.state_dir if the run takes one.
-// Returns it, or an empty path.
-std::filesystem::path set_default_state_dir(Options& options) {
-  const char* const top = std::getenv("GOSSAMER_STATE");
-  if (top == nullptr || *top == '\0' || !options.text("client.state_dir").empty() || options.integer("client.id") < 0 ||
-      pulls_on_request(options) || are_peers(options) || is_pipelined(options) || is_split_learning(options))
-    return {};
-  auto folder = std::filesystem::path(top) / (std::to_string(options.digest()) + '-' + options.raw("client.id"));
-  options.set("client.state_dir", folder.string());
-  return folder;
 }
 
 std::unique_ptr<Federation> admitted_site(const CommandLine& line, Site& rules, const RunDescription& run) {
@@ -123,7 +115,10 @@ int run_with(const CommandLine& line, Site& rules, const std::optional<RunDescri
   if (wakeup) set_up_logging(kErrorsOnly, false);  // the warnings were logged before the wait
   const std::unique_ptr<Federation> site = run && !wakeup ? admitted_site(line, rules, *run) : set_up_site(line, run);
   Federation& federation = *site;
-  const std::filesystem::path passing_state = set_default_state_dir(federation.options);
+  if (run && !is_pipelined(federation.options)) {
+    const std::filesystem::path data = data_path(federation.options, federation.options.text("data.dataset"));
+    set_default_state_dir(federation.options, *run, std::filesystem::absolute(data).lexically_normal());
+  }
   log_info(accepted_guarantee(federation.options));
   // Among several clients only the first has logged the warnings that hold for all.
   set_up_logging(line.verbosity, line.options.flag("run.timestamps"));
@@ -159,9 +154,9 @@ int run_with(const CommandLine& line, Site& rules, const std::optional<RunDescri
     if (reason == "signal" && !rules.stays()) note_stop();  // it may be the server's
     if (participant.is_out()) throw RunError("this client is out of the run");
     const ClientId own = client != kUnassignedClient ? client : participant.assigned_id();
-    if (reason != "signal")
-      keep_final_model(federation, participant.model(), inbox, own, participant.personal_layers(own));
-    if (reason != "signal" && !passing_state.empty()) std::filesystem::remove_all(passing_state);
+    if (reason == "signal") return 0;
+    keep_final_model(federation, participant.model(), inbox, own, participant.personal_layers(own));
+    remove_method_states(options, own);
     return 0;
   };
   auto [transport, reach_shards] =
@@ -171,10 +166,11 @@ int run_with(const CommandLine& line, Site& rules, const std::optional<RunDescri
     const DeviceEnd end = run_devices(federation, *transport, {{client}, timeout}, federation.stop_requested);
     if (end.reason == "signal") note_stop();
     if (end.is_out) throw RunError("this client is out of the run");
+    remove_method_states(options, client);
     return 0;
   }
   if (are_peers(options)) {
-    if (!options.text("client.state_dir").empty())
+    if (options.changed("client.state_dir"))
       throw ConfigError("client.state_dir = " + options.text("client.state_dir") +
                         ": with topology.name = " + options.text("topology.name") +
                         " the server's checkpoints have what peers keep; leave it out");
@@ -182,6 +178,7 @@ int run_with(const CommandLine& line, Site& rules, const std::optional<RunDescri
     const int code = run_peer(federation, inbox, client);
     const ClientId own = id < 0 && inbox.final_model() ? inbox.final_model()->header.client : client;
     keep_final_model(federation, *federation.model, inbox, own, std::nullopt);
+    remove_method_states(options, own);
     return code;
   }
   return serve(*rules.recorded(std::move(transport)), reach_shards);
@@ -193,9 +190,9 @@ int take_part(const CommandLine& line, Site& rules, const std::optional<RunDescr
   } catch (const RefusedByServer& refusal) {
     if (failure_of(refusal).code != FailureCode::id_taken || line.options.integer("client.id") >= 0) throw;
   }
-  log_warning("client.state_dir = " + line.options.text("client.state_dir") +
-              ": another client has the number of its state, so this one begins without it; give each site "
-              "its client.id");
+  log_warning(
+      "another client has the number of this site's state, so this one begins without it; give each site its "
+      "client.id");
   return run_with(line, rules, run, false);
 }
 

@@ -12,6 +12,7 @@
 #include "core/error.h"
 #include "core/run_folder.h"
 #include "core/settings/config_file.h"
+#include "core/settings/derived_values.h"
 #include "core/settings/key_hint.h"
 #include "core/text.h"
 
@@ -273,7 +274,7 @@ CommandLine parse_command_line(const std::vector<std::string>& arguments,
         line.warnings.push_back(std::move(warning));
     }
     const Options of_file = options;
-    for (const auto& [key, value] : keys) options.set_by_user(key, value);
+    for (const auto& [key, value] : keys) set_by_flag(options, key, value);
     const bool keeps_run = line.command == "simulate" || line.command == "train" || line.command == "server";
     if (i < configs.size() && keeps_run) {
       if (auto warning = init::outdated_guesses(configs[i], of_file, options)) line.warnings.push_back(std::move(*warning));

@@ -13,8 +13,10 @@
 #include "cli/run/trained_start.h"
 #include "cli/stages/pipelines.h"
 #include "cli/stages/split_run.h"
+#include "client/datasets/checks/data_limits.h"
 #include "client/datasets/on_demand/pass_results.h"
 #include "client/datasets/preparation/shared_scale.h"
+#include "client/datasets/shakespeare.h"
 #include "client/datasets/splits/absent_data.h"
 #include "client/evaluator.h"
 #include "client/models/losses.h"
@@ -57,6 +59,12 @@ bool has_public_fill(const Options& given, const Options& options) {
   if (!given.flag("run.resume")) return true;
   const std::filesystem::path stored = RunFolder(resumed_folder(given)).config();
   return !std::filesystem::exists(stored) || measured_fill_in(read_ini(stored.string())).empty();
+}
+
+// The characters of a protected text must not decide the model's outputs.
+void use_public_characters(Options& options) {
+  if (options.text("data.dataset") == "shakespeare" && options.text("data.classes").empty())
+    options.set("data.classes", stored_value(options, "data.classes", "").value_or(std::to_string(kAllBytes)));
 }
 
 // The scale that the clients would agree on. A resumed run keeps its own.
@@ -109,13 +117,19 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
   initial_scale.take_as_constants(options);
   is_fill_given = !options.text("data.fill").empty();
   set_pipeline_defaults(options);
+  const bool is_new_private_run = begins_run && is_private_run(options) && !continues_stored_run(options);
+  if (begins_run && is_private_run(options)) use_public_characters(options);
   data = make_dataset(options, user);
+  if (is_new_private_run) require_public_names(options, data->shape());
+  if (is_new_private_run) options.set("data.shared_scale", "");  // an earlier run's would be in config.ini
   has_data = user != DataUser::server || !needs_no_data(options);
   choose_default_model(options, data->shape());
   const Options given = options;
   const auto settle = [&](Options& any) { resolve(any, place, examples_a_client(any, *data)); };
   settle(options);
   if (begins_run) announce_guesses(given, options);
+  if (is_new_private_run && never_evaluates(options) && !never_evaluates(line.options))
+    log_info("the run has no metrics, since its test examples are protected; data.test_path gives public ones");
   if ((place == RunsIn::mpi || place == RunsIn::zmq) && !options.text("model.file").empty())
     options.set("model.file_checksum", module_checksum(options.text("model.file"), has_own_loss(options)));
   if (place != RunsIn::anywhere) inherited = set_up_teacher(options, *data, line.command == "client");
@@ -128,6 +142,7 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
     set_up_split(*this);
   } else {
     make_whole_model();
+    if (is_new_private_run) require_frozen_batch_norm(options, *model);
     if (begins_run && is_first && !model->traits().predicts())
       log_info("the run has no built-in metrics, since " +
                model->traits().misfit.substr(0, model->traits().misfit.find(';')));
@@ -148,11 +163,11 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
   if (scales_together(options)) examples.scale_width = shared_width(options, data->shape());
   examples.given_scale = given_scale(options);
   save_model = std::bind_front(save_run_model, std::ref(*this));
-  scaled = [this](std::span<const float> scale, const RunFolder& folder) {
+  scaled = [this](std::span<const float> scale, const RunFolder* folder) {
     data->shared_scale()->settle(scale);
     Options settled = options;
     settled.set("data.shared_scale", scale_text(scale));
-    folder.write_config(settled);
+    if (folder != nullptr) folder->write_config(settled);
   };
   print_rounds();
   if (const auto passes = data->source().passes) {
@@ -170,7 +185,7 @@ void Federation::make_whole_model() {
   if (!options.text("model.initial").empty()) initial_kind = load_initial_model(options, *model);
   if (!is_split_learning(options)) {  // whose noise is on activations
     check_example_gradients(options, *model);
-    announce_privacy(options, *data, *model->layout());
+    announce_privacy(options, *data);
   }
 
   initial = std::make_shared<Parameters>(

@@ -7,6 +7,7 @@
 #include "cli/commands.h"
 #include "cli/export/directions_file.h"
 #include "cli/flags.h"
+#include "client/datasets/checks/data_limits.h"
 #include "client/datasets/data_options.h"
 #include "client/datasets/npy.h"
 #include "client/datasets/preparation/shared_scale.h"
@@ -46,6 +47,7 @@ int pca_command(const CommandLine& line) {
     options.set("data.split", "content");
   const auto data = make_dataset(options);
   const ExampleShape& shape = data->shape();
+  if (noise > 0) require_public_names(options, shape);
   if (shape.kind == FeatureKind::tokens || shape.labels != 1)
     throw ConfigError("data.dataset = " + options.text("data.dataset") +
                       ": gossamer pca takes examples of numbers with one label each");

@@ -125,12 +125,13 @@ void save_models_of_rank(Federation& federation, const MpiSession& session, RunR
   };
   FloatBuffer values(model->layout()->size());
   std::string folder;
-  std::array<double, 3> head{};  // the length of the folder's name, and each epsilon or -1
+  std::array<double, 5> head{};  // the length of the folder's name, each epsilon or -1, and two flags
   if (session.rank() == 0) {
     std::ranges::copy(result.model.values.values, values.begin());
     folder = result.folder.string();
     head = {static_cast<double>(folder.size()), result.model.epsilon.value_or(-1),
-            result.model.epsilon_outsiders.value_or(-1)};
+            result.model.epsilon_outsiders.value_or(-1), result.has_client_states ? 1.0 : 0.0,
+            result.is_repeated ? 1.0 : 0.0};
   }
   share(head);
   folder.resize(static_cast<std::size_t>(head[0]));
@@ -140,6 +141,8 @@ void save_models_of_rank(Federation& federation, const MpiSession& session, RunR
   if (head[1] >= 0) result.model.epsilon = head[1];
   if (head[2] >= 0) result.model.epsilon_outsiders = head[2];
   result.folder = folder;
+  result.has_client_states = head[3] > 0;
+  result.is_repeated = head[4] > 0;
   std::vector<ClientId> clients;
   clients.reserve(layers.size());
   for (const auto& entry : layers) clients.push_back(entry.first);
@@ -180,7 +183,7 @@ RunResult coordinate(Federation& federation, Transport& transport, const Seats& 
     };
   const bool has_state_dir = saves_client_state(options, false) && !options.text("client.state_dir").empty();
   // Aggregators on ranks of their own pass an announcement on only for a shared folder.
-  if (has_state_dir && seats.plan() != nullptr) federation.may_be_killed = false;
+  if (has_state_dir && seats.plan() != nullptr) federation.saves_by_time = false;
   driving.services.announce = [&](Round version) -> std::uint64_t {
     // The driver has waited for the files of a scheduled checkpoint.
     const bool needs_files = !checkpoints.empty() && !CheckpointSchedule(options).due(version);

@@ -84,8 +84,9 @@ void warn_of_lost_states(const Options& options, ClientId client, std::size_t ot
   log_warning(who +
               " with an empty state in a run that has begun; any earlier state (of the algorithm, the "
               "optimizer, personal layers or compression) is lost, which changes the result; " +
-              (folder.empty() ? "client.state_dir keeps the states of processes that are started again"
-                              : "client.state_dir = " + folder + " has no file of it"));
+              (folder.empty() || !options.given("client.state_dir")
+                   ? "client.id and client.state_dir keep every state, also beyond a run's end"
+                   : "client.state_dir = " + folder + " has no file of it"));
 }
 
 }  // namespace gossamer

@@ -159,6 +159,11 @@ std::optional<ClientState> StateFolder::before(Round round, ClientId client) con
   return std::nullopt;
 }
 
+void StateFolder::remove(ClientId client) const {
+  std::error_code ignored;
+  std::filesystem::remove_all(folder_of(client), ignored);
+}
+
 std::filesystem::path StateFolder::folder_of(ClientId client) const {
   return folder_ / ("client-" + std::to_string(client));
 }

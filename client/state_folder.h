@@ -46,6 +46,8 @@ class StateFolder {
   // there is none; one that cannot be read is logged as a warning and passed over. If that file has been
   // deleted, it warns and returns the oldest later state.
   std::optional<ClientState> before(Round round, ClientId client) const;
+  // Removes all files of the client, if it can.
+  void remove(ClientId client) const;
 
  private:
   std::filesystem::path folder_of(ClientId client) const;

@@ -1,6 +1,7 @@
 #include "client/state_keeper.h"
 
 #include <algorithm>
+#include <functional>
 #include <limits>
 #include <string>
 #include <utility>
@@ -11,6 +12,7 @@
 #include "compression/compressor.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/settings/pooled_data.h"
 #include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 
@@ -39,6 +41,10 @@ StateKeeper::StateKeeper(const Options& options, bool keeps_state)
       rounds_per_version_(client_rounds_per_version(options)) {
   const std::string& folder = options.text("client.state_dir");
   if (folder.empty()) return;
+  if (!options.given("client.state_dir")) {
+    if (keeps_state && !pulls_on_request(options)) folder_.emplace(options, folder, rounds_per_version_);
+    return;
+  }
   if (pulls_on_request(options))
     throw ConfigError(
         "client.state_dir = " + folder +
@@ -53,9 +59,11 @@ ClientState* StateKeeper::current(ClientId client) {
 }
 
 ClientState* StateKeeper::before_training(ClientId client, Round round, bool went_back) {
+  if (!saving_.since) saving_.since = std::chrono::steady_clock::now();
+  const bool is_ahead = went_back && keeps_state_ && !rewind_to(round - 1);
   if (folder_) {
     load_stored_state(client, round);
-  } else if (went_back && keeps_state_ && !rewind_to(round - 1) && is_used_) {
+  } else if (is_ahead && is_used_) {
     log_warning("the server went back to round " + std::to_string(round) + "; client " +
                 std::to_string(client) +
                 " goes on with its state of a later round, which changes the result (see run.resume)");
@@ -65,8 +73,36 @@ ClientState* StateKeeper::before_training(ClientId client, Round round, bool wen
 }
 
 void StateKeeper::after_training(ClientId client, Round round, bool has_update) {
-  if (has_update && folder_) folder_->save(client, round, states_.borrow(client));
+  if (has_update && folder_ && options_.given("client.state_dir")) {
+    folder_->save(client, round, states_.borrow(client));
+  } else if (has_update && folder_) {
+    save_in_default_folder(client, round);
+  }
   trained_ = round;
+}
+
+// A lost residual costs little, so residuals alone are saved only while that takes under 5% of the time.
+void StateKeeper::save_in_default_folder(ClientId client, Round round) {
+  using Clock = std::chrono::steady_clock;
+  constexpr std::chrono::milliseconds kFirstAllowance{50};
+  const ClientState& state = states_.borrow(client);
+  saving_.is_needed = saving_.is_needed || !state.training.empty();
+  if (!saving_.is_needed && state.compression.empty()) return;
+  const Clock::time_point start = Clock::now();
+  try {
+    folder_->save(client, round, state);
+  } catch (const RunError& error) {
+    log_warning(std::string(error.what()) + "; from now on a restart loses this site's state");
+    return give_up_folder();
+  }
+  saving_.spent += Clock::now() - start;
+  if (!saving_.is_needed && saving_.spent > kFirstAllowance + (start - saving_.since.value_or(start)) / 20)
+    give_up_folder();
+}
+
+void StateKeeper::give_up_folder() {
+  for (const auto& asked : std::exchange(last_asked_, {})) folder_->remove(asked.first);
+  folder_.reset();
 }
 
 ClientState* StateKeeper::after(ClientId client, Round round) {
@@ -80,6 +116,10 @@ void StateKeeper::resume(Round version, std::span<const ClientId> clients,
                          const std::filesystem::path& checkpoints) {
   if (in_checkpoints_ && !checkpoints.empty()) checkpoint_dir_ = checkpoints;
   if (version == 0 || !keeps_state_) return;
+  // Sites without an id that look alike on one machine could get each other's numbers, and so their states.
+  if (folder_ && !options_.given("client.state_dir") && options_.integer("client.id") < 0 &&
+      options_.flag("data.own") && !has_pooled_data(options_) && folder_->clients().size() > 1)
+    folder_.reset();
   std::vector<ClientId> missing(clients.begin(), clients.end());
   if (!checkpoint_dir_.empty()) missing = restore_states(checkpoint_dir_, version, clients, states_);
   if (folder_) std::erase_if(missing, [&](ClientId client) { return folder_->has(client); });
@@ -95,6 +135,8 @@ void StateKeeper::note_use() {
 
 void StateKeeper::save(Round version, std::span<const ClientId> clients) {
   for (const auto& [client, round] : last_asked_) folder_->keep_for_checkpoint(client, round);
+  if (announced_.size() == kKeptCheckpoints) announced_.erase(announced_.begin());
+  announced_.push_back(version);
   // Saves each version only once: in a tree, several aggregators may ask the same rank.
   if (checkpoint_dir_.empty() || clients.empty() || std::exchange(saved_, version) == version) return;
   save_rank_states(checkpoint_dir_, version, clients, states_);
@@ -113,7 +155,12 @@ void StateKeeper::snapshot_before(Round round) {
   if (trained_ >= round) return;
   std::vector<Round> points = return_points(schedule_, rounds_per_version_, round);
   // A return to the end of the previous round needs no snapshot: the AnswerBook repeats the cached answer.
-  if (rounds_per_version_ == 1) points.erase(points.begin());
+  if (rounds_per_version_ == 1) {
+    points.erase(points.begin());
+    points.insert(points.end(), announced_.begin(), announced_.end());
+    std::ranges::sort(points, std::greater());
+    points.resize(kKeptCheckpoints);
+  }
   const auto is_needed = [&](Round from, Round until) {
     return std::ranges::any_of(points, [&](Round point) { return from <= point && point < until; });
   };

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <filesystem>
 #include <map>
 #include <optional>
@@ -24,7 +25,8 @@ class StateKeeper {
   ClientState* current(ClientId client);
   // Returns the state to train `round` with. `went_back`: the client has already answered it, or a later one.
   ClientState* before_training(ClientId client, Round round, bool went_back);
-  // Records the round, and with an update saves the state in client.state_dir. Throws RunError if that fails.
+  // Records the round, and with an update saves the state in client.state_dir. Throws RunError if that fails
+  // in a folder that the user gave.
   void after_training(ClientId client, Round round, bool has_update);
   // Returns the client's state after `round`; a restarted client reads it from client.state_dir.
   ClientState* after(ClientId client, Round round);
@@ -32,7 +34,7 @@ class StateKeeper {
   // Restores the states for a run that resumes from `version`. `checkpoints` is the coordinator's checkpoint
   // folder, or empty. Warns if states are lost.
   void resume(Round version, std::span<const ClientId> clients, const std::filesystem::path& checkpoints);
-  // Writes this process's file into resume()'s checkpoint folder, or keeps the states in client.state_dir.
+  // Writes this process's file into resume()'s checkpoint folder, or keeps the states for that checkpoint.
   void save(Round version, std::span<const ClientId> clients);
   // Keeps the states as of the coordinator's checkpoints in memory, since it may restart and roll back.
   void prepare_for_restarts();
@@ -49,6 +51,8 @@ class StateKeeper {
   void snapshot_before(Round round);
   bool rewind_to(Round round);
   void load_stored_state(ClientId client, Round round);
+  void save_in_default_folder(ClientId client, Round round);
+  void give_up_folder();
 
   const Options& options_;
   bool keeps_state_;
@@ -68,10 +72,16 @@ class StateKeeper {
     ByteBuffer states;
   };
   std::map<Round, StateSnapshot> snapshots_;
-  Round trained_ = 0;  // the round that produced the current states, in lockstep runs
-  // Set with client.state_dir, which then replaces checkpoints and snapshots_.
+  Round trained_ = 0;             // the round that produced the current states, in lockstep runs
+  std::vector<Round> announced_;  // the coordinator's last checkpoints outside the schedule
+  // Set with client.state_dir. A folder that the user gave replaces checkpoints and snapshots_.
   std::optional<StateFolder> folder_;
   std::map<ClientId, Round> last_asked_;  // the last round that each client was asked to train
+  struct {
+    std::optional<std::chrono::steady_clock::time_point> since;  // the first training
+    std::chrono::steady_clock::duration spent{};
+    bool is_needed = false;  // a state has had more than residuals
+  } saving_;                 // in the default folder
 };
 
 }  // namespace gossamer

@@ -176,7 +176,7 @@ std::uint64_t CheckpointWriter::write(const Sink& append) const {
 
 void CheckpointWriter::commit(const fs::path& path) const {
   if (path.has_parent_path()) make_folder(path.parent_path());
-  AtomicFile file(path);
+  AtomicFile file(path, Readers::owner);
   const std::uint64_t checksum = write([&](std::span<const std::byte> bytes) { file.append(bytes); });
   file.overwrite(kChecksumOffset, std::as_bytes(std::span(&checksum, 1)));
   file.commit();

@@ -55,8 +55,8 @@ class CheckpointWriter {
     add_text(std::move(name), std::string(reinterpret_cast<const char*>(&value), sizeof(T)));
   }
 
-  // Writes an AtomicFile and makes its folder where there is none. Throws RunError, and what a stream's
-  // `produce` throws.
+  // Writes an AtomicFile that only its owner can read, and makes its folder where there is none. Throws
+  // RunError, and what a stream's `produce` throws.
   void commit(const std::filesystem::path& path) const;
   // The file's bytes.
   ByteBuffer encode() const;

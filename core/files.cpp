@@ -144,7 +144,11 @@ void InputFile::read(std::uint64_t offset, std::span<std::byte> bytes) const {
 
 std::filesystem::path temporary_path(const std::filesystem::path& path) { return path.string() + ".tmp"; }
 
-AtomicFile::AtomicFile(std::filesystem::path path) : path_(std::move(path)) {
+void restrict_to_owner(const std::filesystem::path& file) {
+  if (std::error_code ignored; std::filesystem::is_regular_file(file, ignored)) ::chmod(file.c_str(), 0600);
+}
+
+AtomicFile::AtomicFile(std::filesystem::path path, Readers readers) : path_(std::move(path)) {
   struct stat old {};
   const std::filesystem::path target = link_target(path_);
   const bool exists = ::lstat(target.c_str(), &old) == 0;
@@ -154,11 +158,12 @@ AtomicFile::AtomicFile(std::filesystem::path path) : path_(std::move(path)) {
     return;
   }
   path_ = target;
-  const mode_t mode = exists ? old.st_mode & 0777U : 0666U;
+  const mode_t mode = readers == Readers::owner ? 0600U : exists ? old.st_mode & 0777U : 0666U;
   file_ = Descriptor(
       ::open(temporary_path(path_).c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, mode));
   if (file_.get() < 0) cannot_write(path_, errno);
   is_temporary_ = true;
+  if (readers == Readers::owner) ::fchmod(file_.get(), mode);  // a killed process may have left the file
   if (!exists) return;
   // Only root may give a file away, and some file systems have no modes.
   std::ignore = ::fchown(file_.get(), old.st_uid, old.st_gid) == 0 ||
@@ -190,8 +195,8 @@ void AtomicFile::commit() {
   if (!sync_folder(path_.parent_path())) cannot_write(path_, errno);
 }
 
-void write_atomically(const std::filesystem::path& path, std::string_view text) {
-  AtomicFile file(path);
+void write_atomically(const std::filesystem::path& path, std::string_view text, Readers readers) {
+  AtomicFile file(path, readers);
   file.append(std::as_bytes(std::span(text)));
   file.commit();
 }

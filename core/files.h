@@ -50,15 +50,20 @@ class InputFile {
   std::uint64_t size_ = 0;
 };
 
+// Who may read a file that is written.
+enum class Readers : std::uint8_t { by_umask, owner };
+// Gives a file mode 600, if it exists and its file system has modes.
+void restrict_to_owner(const std::filesystem::path& file);
+
 // A file that is there as a whole or not at all: until commit() has returned, `path` holds what it held
 // before, at whatever moment the process or the machine stops. It is written under a temporary name beside it
 // (temporary_path()); commit() is fsync, rename, fsync of the folder. One writer a path. All throw RunError
 // with path and reason (a full disk, a folder without permission); no temporary file is left behind.
-// Links are followed, and a file that is replaced keeps its mode. A pipe, a device or an open descriptor
-// (/dev/stdout) is written to directly.
+// Links are followed, and a file that is replaced keeps its mode, unless it is for its owner alone. A pipe, a
+// device or an open descriptor (/dev/stdout) is written to directly.
 class AtomicFile {
  public:
-  explicit AtomicFile(std::filesystem::path path);
+  explicit AtomicFile(std::filesystem::path path, Readers readers = Readers::by_umask);
   ~AtomicFile();
   AtomicFile(const AtomicFile&) = delete;
   AtomicFile& operator=(const AtomicFile&) = delete;
@@ -73,7 +78,8 @@ class AtomicFile {
   Descriptor file_;
   bool is_temporary_ = false;  // there is such a file
 };
-void write_atomically(const std::filesystem::path& path, std::string_view text);
+void write_atomically(const std::filesystem::path& path, std::string_view text,
+                      Readers readers = Readers::by_umask);
 
 // The name under which an AtomicFile is written before it is renamed.
 std::filesystem::path temporary_path(const std::filesystem::path& path);

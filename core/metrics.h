@@ -173,6 +173,8 @@ class RunRecorder {
   RunSummary summary(std::string model_sha256, std::string stopped_by) const;
   // For a checkpoint.
   std::string state() const;
+  // Returns once all rounds are on disk. Throws RunError.
+  void sync() { file_.sync(); }
 
   bool target_reached() const noexcept { return totals_.rounds_to_target.has_value(); }
   Round last_round() const noexcept { return last_round_; }

@@ -255,6 +255,12 @@ void Options::set_default(std::string_view key, std::string_view value) {
   if (!current.given) current.text = current.default_text;
 }
 
+void Options::reset(std::string_view key, std::string_view value) {
+  Value& current = values_[static_cast<std::size_t>(schema_->find(key) - schema_->specs().data())];
+  current.given = current.by_user = false;
+  set_default(key, value);
+}
+
 void Options::check_methods() const {
   for (std::size_t i = 0; i < values_.size(); ++i) {
     const OptionSpec& spec = schema_->specs()[i];

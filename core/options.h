@@ -131,6 +131,8 @@ class Options {
   void preset(std::string_view key, std::string_view value, std::string_view reason);
   // Gives a key that the user left alone a better default (one that depends on other keys).
   void set_default(std::string_view key, std::string_view value);
+  // Like set_default(), but also drops a value that was given.
+  void reset(std::string_view key, std::string_view value);
   // Throws ConfigError where a key of a method was given and that method is not the chosen one.
   void check_methods() const;
 

@@ -8,7 +8,9 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/ini.h"
+#include "core/metrics.h"
 #include "core/resumed_folder.h"
+#include "core/settings/run_kind.h"
 #include "core/system/folder_lock.h"
 
 namespace gossamer {
@@ -142,6 +144,7 @@ RunFolder RunFolder::create(const Options& options) {
                       ": another run is using this folder; wait for its end, or give another folder");
   }
   check_unused(options, folder.path());
+  folder.has_secret_records_ = options.schema().find("privacy.mechanism") != nullptr && is_private_run(options);
   if (options.flag("run.overwrite") && !options.flag("run.resume")) delete_earlier_run(folder);
   // A resumed run may be refused for its configuration, and then needs the old file.
   if (!options.flag("run.resume") || !fs::exists(folder.config())) folder.write_config(options);
@@ -158,25 +161,63 @@ fs::path resumed_folder(const Options& options) {
   return last;
 }
 
-std::optional<std::string> stored_setting(const Options& options, std::string_view key, std::string fallback) {
-  if (options.schema().find("run.resume") == nullptr || !options.flag("run.resume")) return std::nullopt;
+std::optional<RunSummary> summary_of_finished_run(const RunFolder& folder) {
+  if (!fs::exists(folder.summary())) return std::nullopt;
+  try {
+    RunSummary summary = summary_from_json(read_text(folder.summary()));
+    const bool has_failed = summary.stopped_by.find(' ') != std::string::npos;  // an error is a sentence
+    if (has_failed || summary.stopped_by == "signal" || summary.rounds == 0) return std::nullopt;
+    return summary;
+  } catch (const FileError&) {
+    return std::nullopt;
+  }
+}
+
+bool continues_stored_run(const Options& options) {
+  if (options.schema().find("run.resume") == nullptr || !options.flag("run.resume")) return false;
   const RunFolder folder(resumed_folder(options));
-  if (!fs::exists(folder.config()) || !latest_checkpoint(folder.checkpoint_dir())) return std::nullopt;
+  return fs::exists(folder.config()) && (!checkpoint_rounds(folder.checkpoint_dir()).empty() ||
+                                         fs::exists(folder.journal()) || summary_of_finished_run(folder));
+}
+
+std::optional<std::string> stored_value(const Options& options, std::string_view key, std::string fallback) {
+  if (!continues_stored_run(options)) return std::nullopt;
+  return value_in(RunFolder(resumed_folder(options)), key, std::move(fallback));
+}
+
+std::optional<std::string> stored_setting(const Options& options, std::string_view key, std::string fallback) {
+  if (!continues_stored_run(options)) return std::nullopt;
+  const RunFolder folder(resumed_folder(options));
+  if (!summary_of_finished_run(folder) && !latest_checkpoint(folder.checkpoint_dir())) return std::nullopt;
   return value_in(folder, key, std::move(fallback));
 }
 
 void keep_stored_value(Options& options, std::string_view key, std::optional<std::string> older) {
-  if (options.given(key) || options.schema().find("run.resume") == nullptr || !options.flag("run.resume")) return;
-  const RunFolder folder(resumed_folder(options));
-  if (!fs::exists(folder.config())) return;
-  if (!checkpoint_rounds(folder.checkpoint_dir()).empty() || fs::exists(folder.journal()))
-    options.set(key, value_in(folder, key, std::move(older).value_or(options.schema().find(key)->default_value)));
+  if (options.given(key)) return;
+  if (const auto value = stored_value(options, key, std::move(older).value_or(options.schema().find(key)->default_value)))
+    options.set(key, *value);
 }
 
 fs::path new_run_folder(const std::string& name) { return named_folder(name, false); }
 
 void RunFolder::write_config(const Options& options) const {
+  check_still_held();
   write_atomically(config(), repeatable_ini(options));
+}
+
+void RunFolder::check_still_held() const {
+  if (lock_ && !guards_folder(*lock_, path_))
+    throw RunError(path_.string() + ": was deleted or moved during the run, so nothing more is written there");
+}
+
+void RunFolder::guard_record(const fs::path& file) const {
+  if (has_secret_records_) restrict_to_owner(file);
+}
+
+bool RunFolder::is_up_to_date(const fs::path& file) const {
+  std::error_code missing, ignored;
+  const auto written = fs::last_write_time(file, missing);
+  return !missing && written >= fs::last_write_time(summary(), ignored);
 }
 
 }  // namespace gossamer

@@ -30,6 +30,15 @@ class RunFolder {
 
   // Writes config.ini anew, with what the run has settled since it began. Throws RunError.
   void write_config(const Options& options) const;
+  // Call it before writing. Throws RunError if the folder of create() is gone, since another run may have
+  // taken its name.
+  void check_still_held() const;
+  // Whether the run is private, so that its records, whose times and bytes have no noise, are its owner's.
+  bool has_secret_records() const noexcept { return has_secret_records_; }
+  // Restricts such a record to its owner.
+  void guard_record(const std::filesystem::path& file) const;
+  // Returns whether the file exists, and is as new as summary.json.
+  bool is_up_to_date(const std::filesystem::path& file) const;
 
   const std::filesystem::path& path() const noexcept { return path_; }
   std::filesystem::path config() const { return path_ / "config.ini"; }
@@ -57,6 +66,7 @@ class RunFolder {
  private:
   std::filesystem::path path_;
   std::shared_ptr<const Descriptor> lock_;
+  bool has_secret_records_ = false;
 };
 
 // Makes runs/<name>, or with the next free suffix -2, -3, ... Throws ConfigError and RunError.

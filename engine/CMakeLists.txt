@@ -10,12 +10,14 @@ set(sources
 
   settings/configuration.cpp settings/foreign_loop.cpp settings/schema.cpp fleet/second_link.cpp
   settings/adoption.cpp coordinators.cpp fleet/emulated_network.cpp settings/limits.cpp plan.cpp run.cpp simulate.cpp site/site_privacy.cpp
+  finished_run.cpp
   tensors/tensor_file.cpp tensors/tensor_server.cpp stages/pipeline_run.cpp settings/changed_sites.cpp rules/check_sites.cpp)
 if(GOSSAMER_HAVE_ZMQ)
   list(APPEND sources fleet/key_folder.cpp fleet/second_server.cpp fleet/security.cpp serve.cpp fleet/server_connection.cpp)
   list(APPEND sources stages/pipeline_fleet.cpp fleet/disk_space.cpp
     site/audit.cpp site/check.cpp site/commands.cpp site/enrolment.cpp site/hashes.cpp site/policy.cpp site/record.cpp
-    site/loop_site.cpp site/recorded.cpp site/site.cpp site/spending.cpp site/notice_listener.cpp)
+    site/loop_site.cpp site/recorded.cpp site/site.cpp site/spending.cpp site/notice_listener.cpp
+    site/state_home.cpp)
 endif()
 gossamer_library(gossamer_engine SETUP
   SOURCES ${sources}

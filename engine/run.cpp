@@ -7,12 +7,14 @@
 #include <utility>
 
 #include "client/trainers/rules/learning_rate.h"
+#include "core/checkpoint.h"
 #include "core/error.h"
 #include "core/errors/data_error.h"
 #include "core/logging.h"
 #include "core/settings/line_search.h"
 #include "core/settings/run_kind.h"
 #include "engine/coordinators.h"
+#include "engine/finished_run.h"
 #include "engine/fleet/second_link.h"
 #include "engine/rules/notices.h"
 #include "engine/settings/configuration.h"
@@ -44,11 +46,19 @@ RunServices with_host_callbacks(RunServices services, const RunSetup& setup, Run
     setup.save_model(version, path, {keeper.epsilon(), keeper.epsilon_outsiders()});
   };
   services.scaled = [&](std::span<const float> scale) {
-    if (setup.scaled) setup.scaled(scale, keeper.folder());
+    if (setup.scaled) setup.scaled(scale, &keeper.folder());
     log_info("all examples are scaled by what the clients' features have together (data.shared_scale in " +
              keeper.folder().config().string() + ")");
   };
   return services;
+}
+
+// Restores all but the subject. `folder` is null if its files must stay as they are.
+void restore_from(const CheckpointReader& checkpoint, const RunSetup& setup, const Driving& driving,
+                  const RunFolder* folder) {
+  if (setup.scaled && checkpoint.has(kScaleSection)) setup.scaled(checkpoint.floats(kScaleSection), folder);
+  if (setup.strategy != nullptr) setup.strategy->restore(checkpoint);
+  if (driving.restore_clients) driving.restore_clients(checkpoint);
 }
 
 // Logs where the run resumes. `round` is the checkpoint's, or 0 without a checkpoint.
@@ -63,6 +73,18 @@ void announce_resumption(const RunFolder& folder, Round round, bool journaled) {
            (replays ? ", with the later updates in its journal" : ""));
 }
 
+// Puts the subject and the clients of a finished run back, if it has the checkpoint of its last round.
+bool restore_finished_run(const RunSetup& setup, VersionedModel& subject, const RunKeeper& keeper,
+                          const Driving& driving) {
+  const std::filesystem::path folder = keeper.folder().checkpoint_dir();
+  const Round last = keeper.repeated()->rounds;
+  if (!can_resume(setup.options) || latest_checkpoint(folder) != last) return false;
+  const CheckpointReader checkpoint(checkpoint_path(folder, last));
+  subject.restore(checkpoint);
+  restore_from(checkpoint, setup, driving, nullptr);
+  return true;
+}
+
 // Returns the initial model's hash under DP-SGD, else nothing. Each noisy step changes the model, and a
 // client that skips or fails sends zeros, so an unchanged hash shows that no client has trained.
 std::string initial_hash_under_dp_sgd(const RunSetup& setup) {
@@ -74,22 +96,25 @@ std::string initial_hash_under_dp_sgd(const RunSetup& setup) {
 }  // namespace
 
 FinalModel current_model(const VersionedModel& subject, RunKeeper& keeper) {
-  const std::shared_ptr<const Parameters>& model = subject.model();
+  const std::shared_ptr<const Parameters>& model =
+      keeper.repeated_model() ? keeper.repeated_model() : subject.model();
   const auto if_finite = [](std::optional<double> epsilon) {
     return epsilon && std::isfinite(*epsilon) ? epsilon : std::nullopt;
   };
   return {{model, model->values},
-          subject.version(),
+          keeper.repeated() ? keeper.repeated()->rounds : subject.version(),
           if_finite(keeper.epsilon()),
           if_finite(keeper.epsilon_outsiders())};
 }
 
 RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder, Driving driving) {
   const Options& options = setup.options;
+  std::optional<RunSummary> finished = summary_of_repeated_run(options, folder);
   if (setup.initial) warn_if_nothing_is_compressed(options, *setup.initial->layout);
   if (setup.initial && options.flag("server.tensors_only"))
     record_or_check_layout(options, folder, *setup.initial->layout);
   const std::string untrained = driving.clock == "virtual" ? "" : initial_hash_under_dp_sgd(setup);
+  auto final_model = finished && setup.initial ? read_final_model(folder, *setup.initial) : nullptr;
   setup.initial.reset();
   if (setup.began) setup.began();
   announce_choices(options);
@@ -101,22 +126,28 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
   RunKeeper keeper(options, std::move(folder), driving.clock,
                    setup.progress != nullptr ? *setup.progress : silent);
   Round resumed = 0;
-  if (const auto checkpoint = keeper.resume(subject, driving.journaled)) {
+  bool has_client_states = true;
+  if (finished) {
+    resumed = finished->rounds;
+    keeper.repeat(*std::move(finished), std::move(final_model));
+    has_client_states = restore_finished_run(setup, subject, keeper, driving);
+    log_info("run.resume: the run in " + keeper.folder().path().string() +
+             " has finished, and stays as it is");
+  } else if (const auto checkpoint = keeper.resume(subject, driving.journaled)) {
     resumed = subject.version();
-    if (setup.scaled && checkpoint->has(kScaleSection))
-      setup.scaled(checkpoint->floats(kScaleSection), keeper.folder());
-    if (setup.strategy != nullptr) setup.strategy->restore(*checkpoint);
-    if (driving.restore_clients) driving.restore_clients(*checkpoint);
+    restore_from(*checkpoint, setup, driving, &keeper.folder());
   }
-  if (options.flag("run.resume")) announce_resumption(keeper.folder(), resumed, driving.journaled);
+  const bool is_repeated = keeper.repeated().has_value();
+  if (options.flag("run.resume") && !is_repeated)
+    announce_resumption(keeper.folder(), resumed, driving.journaled);
   if (options.integer("data.first_clients") > 0 && are_peers(options))
     log_info("run.resume: the run began with " + options.raw("data.first_clients") +
              " peers and goes on with " + options.raw("data.clients") +
              ", each with client.batch_size = " + options.raw("client.batch_size"));
-  if (setup.may_be_killed && !options.chosen("server.checkpoint_every") && can_resume(options))
+  if (setup.saves_by_time && !options.chosen("server.checkpoint_every") && can_resume(options))
     keeper.add_extra_checkpoints();
   if (const auto epsilon = setup.spent ? keeper.epsilon() : std::nullopt) setup.spent(*epsilon);
-  if (setup.opened) setup.opened(keeper.folder());
+  if (setup.opened && !is_repeated) setup.opened(keeper.folder());
   keeper.set_services(with_host_callbacks(std::move(driving.services), setup, keeper));
 
   std::string stopped_by;
@@ -135,7 +166,8 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
   RunSummary summary;
   try {
     summary = keeper.finish(subject, stopped_by);
-    if (setup.written) setup.written(keeper.folder());
+    if (setup.written && !(is_repeated && keeper.folder().is_up_to_date(keeper.folder().curve())))
+      setup.written(keeper.folder());
   } catch (const Error&) {
     if (!failure) throw;  // otherwise the first failure is more informative
   }
@@ -153,7 +185,8 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
                    " rounds, so the model is unchanged; their logs say why");
   warn_of_unfinished_pruning(options, summary);
   announce_spent_budget(options, summary);
-  return {std::move(summary), current_model(subject, keeper), keeper.folder().path()};
+  return {std::move(summary), current_model(subject, keeper), keeper.folder().path(), has_client_states,
+          is_repeated};
 }
 
 }  // namespace gossamer

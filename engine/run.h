@@ -27,10 +27,13 @@ struct RunResult {
   RunSummary summary;
   FinalModel model;
   std::filesystem::path folder;
+  bool has_client_states = true;  // false if a finished run is repeated without its last checkpoint
+  bool is_repeated = false;
 };
 
 // Runs any kind of training: resumes `subject`, drives it to its end, and writes the results into the folder.
 // Releases `setup.initial`. If the run fails, it writes the results so far and throws the RunError.
+// A finished run is driven only to tell the other processes of its end, and keeps its results.
 RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder, Driving driving);
 
 // Returns the newest model and the epsilon spent on it. Throws like VersionedModel::model().

@@ -51,8 +51,8 @@ struct RunSetup {
   // Called once the coordinator has the initial weights, so that the host can free its copy.
   std::function<void()> began{};
   // Called with the normalization statistics of data.standardize = shared, after the clients have computed
-  // them or a checkpoint has restored them.
-  std::function<void(std::span<const float>, const RunFolder&)> scaled{};
+  // them or a checkpoint has restored them. The folder is null if the run has finished before.
+  std::function<void(std::span<const float>, const RunFolder*)> scaled{};
   std::function<void(const RoundMetrics&)> recorded{};
   // Called once the summary and the models are written, also after a failure.
   std::function<void(const RunFolder&)> written{};
@@ -67,8 +67,8 @@ struct RunSetup {
   Strategy* strategy = nullptr;
   std::vector<TensorSpec> extras{};
 
-  // True if the launcher leaves no time to save after a signal. The run then writes extra checkpoints.
-  bool may_be_killed = false;
+  // False if the clients' states cannot follow a checkpoint outside the schedule.
+  bool saves_by_time = true;
   // Called before the first round. If the run is resumed, the folder holds its earlier rounds.
   std::function<void(const RunFolder&)> opened{};
   // Called with the total epsilon of the privacy ledger, before `opened` and before each noisy release.

@@ -14,6 +14,7 @@
 #include "core/settings/run_kind.h"
 #include "core/tensors/narrow_form.h"
 #include "engine/coordinators.h"
+#include "engine/finished_run.h"
 #include "engine/fleet/disk_space.h"
 #include "engine/fleet/emulated_network.h"
 #include "engine/fleet/second_link.h"
@@ -89,11 +90,12 @@ std::unique_ptr<Transport> listen_for_children(const RunSetup& setup, std::int64
 
 // Wraps the listener to serve the run's description and sites' notices. Aggregators have no `folder`.
 std::unique_ptr<Transport> with_site_services(const RunSetup& setup, std::unique_ptr<Transport> listener,
-                                              const std::filesystem::path& folder) {
+                                              const std::filesystem::path& folder,
+                                              const std::string& run_id) {
   RunDescription run = describe_run(setup.options, *setup.initial->layout, max_payload_bytes(setup));
   run.keys[kStartIdKey] = random_id();
-  if (!folder.empty()) run.keys[kRunIdKey] = read_or_make_run_id(folder);
-  listener = with_site_notices(std::move(listener), folder, run_description_entry(run, kRunIdKey),
+  run.keys[kRunIdKey] = run_id;
+  listener = with_site_notices(std::move(listener), folder, folder.empty() ? "" : run_id,
                                setup.options.integer("data.clients"));
   return describing(setup.listener ? setup.listener(std::move(listener)) : std::move(listener), run);
 }
@@ -134,15 +136,27 @@ ModelOutbox root_outbox(const RunSetup& setup, Transport& transport,
   return {transport, [layers = initial_personal_layers(setup)] { return layers; }, final_model};
 }
 
+// Returns the id under which the sites keep their states; empty after a request to stop.
+std::string run_id_of_parent(const RunSetup& setup, ClientId self) {
+  ZmqClientSettings settings = parent_link_settings(setup);
+  settings.limits = zmq_limits(setup.options, kMostDescriptionBytes);
+  settings.limits.resume_timeout = settings.limits.linger = {};
+  const auto run =
+      ask_for_description(*make_zmq_client(settings),
+                          {self, patience(setup.options, "client.server_timeout_s"), setup.stop_requested});
+  return run ? run_description_entry(*run, kRunIdKey) : "";
+}
+
 void serve_as_aggregator(const RunSetup& setup, const TreePlan& plan, const ServerHooks& watch) {
   const Options& options = setup.options;
   const TreeNode& node = plan.aggregator(options.integer("server.id"));
   const auto store = make_update_store(setup);
-  const auto below = with_site_services(setup, listen_for_children(setup, node.children, store), {});
-  const auto above = at_a_distance(options, make_zmq_client(parent_link_settings(setup)));
-  log_info("aggregator " + options.raw("server.id") + ": listening on " + below->endpoint() + " for " +
+  auto listener = listen_for_children(setup, node.children, store);
+  log_info("aggregator " + options.raw("server.id") + ": listening on " + listener->endpoint() + " for " +
            std::to_string(node.children) + (node.over_clients ? " clients" : " aggregators"));
-  if (watch.listening) watch.listening(below->endpoint(), {});
+  if (watch.listening) watch.listening(listener->endpoint(), {});
+  const auto below = with_site_services(setup, std::move(listener), {}, run_id_of_parent(setup, node.id));
+  const auto above = at_a_distance(options, make_zmq_client(parent_link_settings(setup)));
   const auto aggregator = make_edge_aggregator(setup, plan, node);
   aggregator->spill_with(store->spill());
   ModelInbox inbox(*above);
@@ -229,6 +243,12 @@ RunResult serve_as_root(RunSetup& setup, Transport& transport, RunFolder folder,
   driving.services.saved = [&](Round version) {
     if (journal) journal->rest_on(version);
   };
+  // Clients keep the states to which a resumed server may return. Aggregators would not pass this on.
+  setup.saves_by_time = !has_aggregator_tree(options);
+  driving.services.announce = [&](Round version) -> std::uint64_t {
+    if (!CheckpointSchedule(options).due(version)) driver.announce_checkpoint(version);
+    return 0;
+  };
   driving.drive = [&](RunKeeper& keeper) {
     model = [&] { return current_model(*coordinator, keeper); };
     if (keeps_journal(options))
@@ -280,7 +300,15 @@ std::optional<RunResult> serve(RunSetup& setup, const ServerHooks& watch) {
   allow_changed_client_count(setup.options, RunsIn::zmq);
   auto listener = listen_for_children(setup, options.integer("data.clients"), store);
   RunFolder folder = RunFolder::create(options);
-  const auto transport = with_site_services(setup, std::move(listener), folder.path());
+  // The clients of a finished run may have ended with it.
+  if (summary_of_repeated_run(options, folder)) {
+    setup.stop_requested = [stop = setup.stop_requested,
+                            end = Transport::Clock::now() + patience(options, "server.client_timeout_s")] {
+      return stop() || Transport::Clock::now() >= end;
+    };
+  }
+  const auto transport =
+      with_site_services(setup, std::move(listener), folder.path(), read_or_make_run_id(folder));
   store->use_folder(folder.path());
   log_info("listening on " + transport->endpoint() + " for " + awaited_members_text(options, tree.get()));
   if (watch.listening) watch.listening(transport->endpoint(), folder.path());

@@ -237,7 +237,7 @@ void add_privacy_options(OptionSchema& schema) {
                  .above(0)
                  .or_infinite().in(Mode::federated));
   schema.add(
-      real_option("privacy.delta", 1e-5, "the delta at which epsilon is stated").above(0).at_most(0.5)
+      real_option("privacy.delta", 1e-5, "the delta at which epsilon is stated; from 100,000 protected records on, by default the largest power of ten below 1 / records").above(0).at_most(0.5)
           .in(Mode::federated));
   add_methods(schema, accountants().describe(), Mode::federated);
   schema.add(real_option("privacy.sampling_rate", 0,

@@ -87,13 +87,17 @@ strict=(-DGOSSAMER_WARNINGS=ON -DCMAKE_COMPILE_WARNING_AS_ERROR=ON)
 [[ -z $tier || $tier == --full ]] || release_options+=("${strict[@]}" -DGOSSAMER_WITH_{BENCHMARKS,MPI,ZMQ}=ON -DGOSSAMER_CUDA=OFF)
 
 # Runs sync their files in each round, so quick tests take far less time with their folders in memory.
-quick_folder=${TMPDIR:-/tmp}
+quick_folder=${TMPDIR:-/tmp} own_folder=
 if (($(df --output=avail /dev/shm 2>/dev/null | tail -n 1) + 0 > 4 << 20)) && [[ -w /dev/shm ]] &&
   [[ $(findmnt --noheadings --output OPTIONS --target /dev/shm) != *noexec* ]]; then
   quick_folder=$(mktemp -d /dev/shm/testXXXX) || exit 1
-  trap 'rm -rf "$quick_folder"' EXIT
   chmod 1777 "$quick_folder"
+  own_folder=$quick_folder
 fi
+# The tests' sites keep their states out of the user's home.
+GOSSAMER_STATE=$(mktemp -d -p "$quick_folder") && chmod 1777 "$GOSSAMER_STATE" || exit 1
+export GOSSAMER_STATE
+trap 'rm -rf "${own_folder:-$GOSSAMER_STATE}"' EXIT
 
 # Starts the clock of the suite NAME.
 begin() {

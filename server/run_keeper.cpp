@@ -9,6 +9,7 @@
 #include "core/files.h"
 #include "core/logging.h"
 #include "core/metrics/recorder_state.h"
+#include "core/resumed_folder.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/emulated_devices.h"
 #include "core/settings/not_covered.h"
@@ -25,6 +26,7 @@ namespace {
 
 // A larger best model is written as soon as it is not the newest, to free its memory.
 constexpr std::size_t kMostKeptFloats = 4'000'000;
+constexpr const char* kBestSection = "best/model";
 // More scores of several classes would slow the rounds of a small model down; the summary always has them.
 constexpr std::size_t kMostScoresPerRound = 20'000;
 
@@ -78,7 +80,7 @@ void RunKeeper::work_begins() {
 void RunKeeper::evaluate_initial(const VersionedModel& subject) {
   const bool is_wanted =
       options_.schema().find("run.eval_initial") != nullptr && options_.flag("run.eval_initial");
-  if (!is_wanted || subject.version() > 0) return;
+  if (!is_wanted || subject.version() > 0 || repeated_) return;
   RoundMetrics metrics;
   metrics.clock = clock_;
   metrics.train_loss = std::numeric_limits<double>::quiet_NaN();
@@ -90,6 +92,7 @@ void RunKeeper::evaluate_initial(const VersionedModel& subject) {
 }
 
 std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& subject) {
+  folder_.check_still_held();
   RoundMetrics metrics = commit.metrics;
   metrics.clock = clock_;
   // The commit has what others than the driver counted: peers, and aggregators of a tree.
@@ -121,7 +124,7 @@ std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& su
       times_->close_round(metrics.wall_s - std::exchange(wall_.round_began_s, metrics.wall_s), evaluating_s);
   metrics.rss_mb = resident_mb();
   record(metrics, subject);
-  if (has_copied_shards(options_)) save_best();
+  if (has_copied_shards(options_)) save_best(subject);
   if (goes_on && end_ == nullptr && best_round_.looks_at(metrics) &&
       best_round_.is_out_of_patience(metrics.round))
     end_ = kOutOfPatience;
@@ -149,7 +152,13 @@ bool RunKeeper::try_to_stop(const VersionedModel& subject) {
   return !checkpoints_.is_stopping();
 }
 
+std::optional<double> RunKeeper::epsilon() {
+  if (repeated_) return repeated_->epsilon;
+  return privacy_ ? std::optional(privacy_->epsilon()) : std::nullopt;
+}
+
 std::optional<double> RunKeeper::epsilon_outsiders() const {
+  if (repeated_) return repeated_->epsilon_outsiders;
   if (!privacy_ || privacy_plan(options_).placement != Placement::distributed) return std::nullopt;
   return privacy_->epsilon_outsiders(options_, gave_up_sum_ || recorder_->sums_given_up() > 0);
 }
@@ -183,11 +192,12 @@ void RunKeeper::record(const RoundMetrics& metrics, const VersionedModel& subjec
     services_.strategy->after_round(metrics, *subject.model());
     if (services_.strategy->has_ended_run()) end_ = kByStrategy;
   }
-  if (best_round_.add(metrics))
+  const bool is_best = best_round_.add(metrics);
+  if (is_best) {
     best_ = subject.model();
-  else if (best_ && best_->values.size() > kMostKeptFloats)
-    save_best();
-  if (services_.remote_sha256) save_best();
+    is_best_written_ = false;
+  }
+  if (services_.remote_sha256 || (!is_best && best_ && !keeps_best())) save_best(subject);
   reductions_.note_names(metrics);
   recorder_->add(metrics);
   events_.add(metrics);
@@ -200,7 +210,7 @@ void RunKeeper::commit_again(const RoundMetrics& metrics, const VersionedModel& 
   end_ = nullptr;
   record(metrics, subject);
   if (best_round_.reaches_target(metrics.round)) end_ = kAtTarget;
-  if (has_copied_shards(options_)) best_ = nullptr;
+  if (has_copied_shards(options_) && best_round() == metrics.round) best_ = nullptr;
   wall_.offset_s += metrics.wall_s - wall_s();
   wall_.round_began_s = metrics.wall_s;
   progress_.start_at(metrics.round, metrics.wall_s);
@@ -227,6 +237,7 @@ void RunKeeper::save_now(VersionedModel& subject) {
 }
 
 RunSummary RunKeeper::finish(VersionedModel& subject, const std::string& stopped_by) {
+  if (repeated_) return *repeated_;
   progress_.finish();
   if (last_.round > 0) reductions_.warn_of_unseen_names();
   if (const std::string lag = times_->lag_of_emulation(); !lag.empty())
@@ -234,8 +245,10 @@ RunSummary RunKeeper::finish(VersionedModel& subject, const std::string& stopped
   // Clients that keep a state may be in the middle of a round; what they had at the last commit is gone.
   if (!services_.save_clients && subject.can_save()) save_now(subject);
   if (privacy_) privacy_->sync();
+  folder_.check_still_held();
   services_.save_model(*subject.model(), folder_.model());
-  save_best();
+  if (privacy_) is_best_written_ = false;  // all rounds have chosen it, so it states their epsilon
+  save_best(subject);
   RunSummary summary = recorder_->summary(
       services_.remote_sha256 ? services_.remote_sha256() : sha256(subject.model()->values), stopped_by);
   summary.wall_s = wall_s();
@@ -259,7 +272,9 @@ RunSummary RunKeeper::finish(VersionedModel& subject, const std::string& stopped
   summary.not_covered = privacy_limits(options_);
   summary.advisory_keys = services_.advisory_keys;
   if (services_.spilled_bytes) summary.spilled_mb = static_cast<double>(services_.spilled_bytes()) * 1e-6;
-  write_atomically(folder_.summary(), to_json(summary) + "\n");
+  folder_.check_still_held();
+  write_atomically(folder_.summary(), to_json(summary) + "\n",
+                   folder_.has_secret_records() ? Readers::owner : Readers::by_umask);
   return summary;
 }
 
@@ -281,6 +296,8 @@ std::optional<CheckpointReader> RunKeeper::resume(VersionedModel& subject, bool 
   begin_privacy(true, {*round, reader.has("ledger") ? reader.pod<std::uint64_t>("ledger") : 0}, journaled);
   recorder_ = RunRecorder::resume(folder_.metrics(), target_of(options_), reader.text("history"));
   best_round_.restore(reader, *recorder_);
+  if (reader.has(kBestSection) && best_round_.best().round > 0)
+    best_ = std::make_shared<Parameters>(Parameters{nullptr, reader.read_floats(kBestSection)});
   // The checkpoint's round may have ended the run.
   if (*round < rounds_ && best_round_.is_evaluation_round(*round)) {
     if (has_reached_target(options_, recorder_state_from_json(reader.text("history"))))
@@ -297,11 +314,25 @@ std::optional<CheckpointReader> RunKeeper::resume(VersionedModel& subject, bool 
   return reader;
 }
 
+void RunKeeper::repeat(RunSummary summary, std::shared_ptr<const Parameters> model) {
+  repeated_ = std::move(summary);
+  repeated_model_ = std::move(model);
+  end_ = repeated_->stopped_by.c_str();
+  recorder_.emplace("/dev/null", std::nullopt);
+  checkpoints_.resume_at(repeated_->rounds);
+  std::error_code ignored;
+  std::filesystem::remove(folder_.journal(), ignored);  // of a server that was killed at its very end
+}
+
 // Not before the configuration is known to fit: a refused start leaves the run as it was.
 void RunKeeper::take_over_folder(bool journaled) {
+  folder_.guard_record(folder_.metrics());
+  folder_.guard_record(folder_.privacy_ledger());
   events_.open(folder_,
                options_.schema().find("run.tensorboard") != nullptr && options_.flag("run.tensorboard"));
   if (!options_.flag("run.resume")) return;
+  // The summary would go on saying that the run has finished.
+  if (std::error_code ignored; summary_of_finished_run(folder_)) std::filesystem::remove(folder_.summary(), ignored);
   folder_.write_config(options_);
   // An earlier journal would not have the rounds of this process.
   if (std::error_code ignored; !journaled) std::filesystem::remove(folder_.journal(), ignored);
@@ -323,7 +354,7 @@ void RunKeeper::begin_privacy(bool goes_on, const LedgerMark& mark, bool journal
 }
 
 std::optional<std::uint64_t> RunKeeper::ledger_bytes() const {
-  if (!has_noisy_sums(privacy_plan(options_).placement)) return std::nullopt;
+  if (!privacy_ || !has_noisy_sums(privacy_plan(options_).placement)) return std::nullopt;
   return privacy_->bytes();
 }
 
@@ -340,7 +371,7 @@ bool RunKeeper::open_round(Round round) {
 // On disk before the release leaves this process. Of a simulation nothing leaves but checkpoints and the
 // model, which see to it themselves: rounds may be shorter than a disk's answer.
 bool RunKeeper::noted(bool allowed) {
-  if (allowed && clock_ != "virtual") privacy_->sync();
+  if (allowed && !is_simulated()) privacy_->sync();
   if (allowed && services_.spent) services_.spent(privacy_->epsilon());
   return allowed;
 }
@@ -359,17 +390,31 @@ std::uint64_t RunKeeper::grants_left() const {
   return privacy_ ? privacy_->rounds_left() : std::numeric_limits<std::uint64_t>::max();
 }
 
-void RunKeeper::save_best() {
+// Checkpoints then have the best model too, so that a resumed run takes back a file of a round that it repeats.
+bool RunKeeper::keeps_best() const {
+  return !services_.remote_sha256 && (privacy_ || best_->values.size() <= kMostKeptFloats);
+}
+
+void RunKeeper::save_best(const VersionedModel& subject) {
   // Protected examples must not choose among the models.
   if (tests_on_protected_rows()) best_ = nullptr;
-  if (best_) services_.save_model(*std::exchange(best_, nullptr), folder_.best_model());
+  if (!best_ || is_best_written_) return;
+  if (!best_->layout) best_ = std::make_shared<Parameters>(Parameters{subject.model()->layout, best_->values});
+  folder_.check_still_held();
+  services_.save_model(*best_, folder_.best_model());
+  is_best_written_ = true;
+  if (!keeps_best()) best_ = nullptr;
 }
 
 void RunKeeper::checkpoint(VersionedModel& subject, std::uint64_t client_files) {
+  // First all that the checkpoint refers to.
+  save_best(subject);
+  recorder_->sync();
   CheckpointWriter writer;
   writer.add_pod("config", options_.digest());
   writer.add_text("history", recorder_->state());
   best_round_.save(writer);
+  if (best_) writer.add_floats(kBestSection, best_->values);
   subject.save(writer);
   if (services_.strategy != nullptr) services_.strategy->save(writer);
   if (services_.save_clients) services_.save_clients(writer);
@@ -377,8 +422,8 @@ void RunKeeper::checkpoint(VersionedModel& subject, std::uint64_t client_files) 
     privacy_->sync();
     writer.add_pod("ledger", privacy_->bytes());
   }
+  folder_.check_still_held();
   checkpoints_.write(writer, subject.version(), client_files);
-  save_best();
   if (services_.saved) services_.saved(subject.version());
 }
 

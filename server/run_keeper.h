@@ -68,6 +68,12 @@ class RunKeeper {
   // where none is whole.
   // `journaled`: the driver replays a journal next, and then calls open_round().
   std::optional<CheckpointReader> resume(VersionedModel& subject, bool journaled = false);
+  // In place of resume(), for a run that has finished: end() is set at once, and nothing is written. `model`
+  // is the run's result, and may be null.
+  void repeat(RunSummary summary, std::shared_ptr<const Parameters> model);
+  // These two are set after repeat().
+  const std::optional<RunSummary>& repeated() const noexcept { return repeated_; }
+  const std::shared_ptr<const Parameters>& repeated_model() const noexcept { return repeated_model_; }
   // privacy.placement = central or distributed: the ledger's length; otherwise not set.
   std::optional<std::uint64_t> ledger_bytes() const;
   // The ledger's lines from this byte on have paid for the rounds of a journal. Returns the last such round.
@@ -138,15 +144,17 @@ class RunKeeper {
   RunSummary finish(VersionedModel& subject, const std::string& stopped_by);
 
   // Spent so far; not set unless the run is private.
-  std::optional<double> epsilon() { return privacy_ ? std::optional(privacy_->epsilon()) : std::nullopt; }
+  std::optional<double> epsilon();
   // Likewise; only with privacy.placement = distributed.
   std::optional<double> epsilon_outsiders() const;
+  bool is_simulated() const noexcept { return clock_ == "virtual"; }
   const RunFolder& folder() const noexcept { return folder_; }
 
  private:
   void checkpoint(VersionedModel& subject, std::uint64_t client_files = 0);
   void record(const RoundMetrics& metrics, const VersionedModel& subject);
-  void save_best();
+  void save_best(const VersionedModel& subject);
+  bool keeps_best() const;
   void evaluate(RoundMetrics& metrics, const VersionedModel& subject, bool is_last);
   bool tests_on_protected_rows() const;
   void take_over_folder(bool journaled);
@@ -170,7 +178,11 @@ class RunKeeper {
     double offset_s = 0, round_began_s = 0;
   } wall_;
   Round rounds_;
-  std::shared_ptr<const Parameters> best_;  // the best model, until it is written
+  // The best model; once it is written, only if keeps_best(). That of a checkpoint has no layout yet.
+  std::shared_ptr<const Parameters> best_;
+  bool is_best_written_ = false;
+  std::optional<RunSummary> repeated_;
+  std::shared_ptr<const Parameters> repeated_model_;
   RoundMetrics last_;
   struct {
     std::uint64_t up = 0, down = 0, control = 0;

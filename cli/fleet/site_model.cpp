@@ -92,6 +92,9 @@ void keep_final_model(const Federation& federation, Model& model, const ModelInb
   }
   try {
     if (!is_asked_for) path = default_site_file(options, client);
+    // The file may have the layers of a finished run, whose states are gone.
+    if (!options.text("model.personal").empty() && !personal && std::filesystem::exists(path))
+      path = next_numbered_file(path);
     save_client_model(federation, model, received.value(), client, personal, path);
     // With site.stay, keep a numbered copy too, since the next run's model would overwrite `path`.
     if (options.flag("site.stay") && (is_asked_for || options.changed("run.out"))) {

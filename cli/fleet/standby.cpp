@@ -83,7 +83,7 @@ Wakeup wait_for_work(const StandbyOrder& order) {
     if (!message) continue;
     const FrameHeader header = message.value().frame.header;
     const bool is_repeated = header.type == FrameType::welcome && news != Handshake::News::welcome;
-    if (header.type == FrameType::heartbeat || is_repeated) continue;
+    if (header.type == FrameType::heartbeat || header.type == FrameType::show || is_repeated) continue;
     wakeup.messages.push_back(std::move(message).value());
     if (header.type != FrameType::welcome) break;
     log_info("on standby as client " + std::to_string(header.client) + " of the server at " +

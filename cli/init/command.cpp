@@ -18,6 +18,7 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
+#include "core/settings/config_file.h"
 #include "core/settings/run_kind.h"
 #include "core/text/printable.h"
 #include "engine/settings/configuration.h"
@@ -176,7 +177,6 @@ void print_next_commands(const Options& options, const std::string& file) {
             << sites - 1 << ", with " << config
             << (is_private && !test.empty() ? ", " + quote_for_shell(test) : "")
             << ", keys/server.pub and keys/secret/K.key:\n\n    gossamer client " << config
-            << (is_private ? " --client.state_dir state" : "")
             << " --client.id K --data.path DATA --server.connect tcp://ADDRESS:5555"
                " --security.key_file keys/secret/K.key --security.server_key keys/server.pub\n";
 }
@@ -213,7 +213,7 @@ int init_command(const CommandLine& line) {
   init::note_training_summary(draft, options);
 
   const std::string text =
-      draft.text("Written by gossamer init. `gossamer simulate --help` explains every setting.");
+      draft.text(std::string(kInitHeading) + " `gossamer simulate --help` explains every setting.");
   if (line.dry_run) {
     std::cout << text;
     return 0;

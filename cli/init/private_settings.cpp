@@ -13,6 +13,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/config_file.h"
 #include "core/settings/run_kind.h"
 #include "core/text.h"
 #include "engine/rules/forecast.h"
@@ -97,8 +98,7 @@ void choose_noise(Draft& draft, double epsilon, std::int64_t rows) {
   draft.guess("privacy.mechanism", "gaussian");
   draft.guess("privacy.placement", "example",
               "Each site adds noise that protects each row from the server and everybody else.");
-  draft.override_setting("privacy.target_epsilon", shortest(epsilon),
-                         "For one run. Smaller is more private.");
+  draft.override_setting("privacy.target_epsilon", shortest(epsilon), std::string(kPrivateInitComment));
   draft.guess("privacy.clip_norm", "1");
   draft.guess("privacy.sampling_rate", "0.2");
   const Options drafted = draft.options();

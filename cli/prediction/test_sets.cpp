@@ -132,7 +132,7 @@ Options options_for_raw_values(Options options, const SavedModel& saved) {
   const std::string name = options.text("data.dataset");
   if (name == "pictures" && data.shape.crop > 0 && !options.given("data.pictures.crop"))
     options.set("data.pictures.crop", shortest(data.shape.crop));
-  if (name == "tokens" && options.text("data.classes").empty())
+  if ((name == "tokens" || name == "shakespeare") && options.text("data.classes").empty())
     options.set("data.classes", std::to_string(data.shape.classes));
   const bool has_own_files = name == "csv" || name == "npy" || name == "pictures" || name == "leaf";
   if (has_own_files && options.text("data.path").empty() && options.text("data.test_path").empty() &&

@@ -174,11 +174,12 @@ bool writes_client_models(const Federation& federation, const ParameterLayout& l
 
 void save_client_models(const Federation& federation, Model& model, const RunResult& result,
                         std::span<const ClientId> clients, const PersonalLayersOfClient& personal_of) {
-  if (clients.empty()) return;
+  if (clients.empty() || !result.has_client_states) return;
   const std::string& state_dir = federation.options.text("client.state_dir");
   const RunFolder folder(state_dir.empty() ? result.folder : std::filesystem::path(state_dir));
   make_folder(folder.path());
   for (const ClientId client : clients) {
+    if (result.is_repeated && RunFolder(result.folder).is_up_to_date(folder.client_model(client))) continue;
     save_client_model(federation, model, result.model, client, personal_of(client),
                       folder.client_model(client));
   }

@@ -37,6 +37,16 @@ std::string from_to_text(double first, double last) {
 
 }  // namespace
 
+void require_frozen_batch_norm(const Options& options, const Model& model) {
+  for (const TensorSpec& tensor : model.layout()->tensors()) {
+    if (is_running_mean(tensor) && !tensor.personal &&
+        std::ranges::count(model.traits().fixed_buffers, tensor.name) == 0)
+      throw ConfigError(
+          model_message_prefix(options) + unfrozen_batch_norm_text(tensor) +
+          "; take a model without, such as lenet or cnn, or freeze that norm by eval() before saving");
+  }
+}
+
 void check_example_gradients(const Options& options, Model& model) {
   const PrivacyPlan plan = privacy_plan(options);
   if (plan.placement != Placement::example) return;
@@ -52,13 +62,13 @@ void check_example_gradients(const Options& options, Model& model) {
   }
 }
 
-void announce_privacy(const Options& options, const FederatedData& data, const ParameterLayout& layout) {
+void announce_privacy(const Options& options, const FederatedData& data) {
   std::int64_t most = 0;
   if (privacy_plan(options).placement == Placement::example) {
     const auto clients = options.integer("data.clients");
     for (ClientId client = 0; client < clients; ++client) most = std::max(most, data.examples(client));
   }
-  announce_privacy(options, layout, most);
+  announce_privacy(options, most);
 }
 
 void warn_of_unpooled_rows(const Options& options, const FederatedData& data, bool is_fill_given) {

@@ -10,9 +10,11 @@ namespace gossamer {
 
 // With privacy.placement = example, throws ConfigError if the model gives no gradients of single examples.
 void check_example_gradients(const Options& options, Model& model);
+// For a private run: throws ConfigError if training would change statistics that all clients share.
+void require_frozen_batch_norm(const Options& options, const Model& model);
 
 // Warns of the limits of a private run, before any of its budget is spent.
-void announce_privacy(const Options& options, const FederatedData& data, const ParameterLayout& layout);
+void announce_privacy(const Options& options, const FederatedData& data);
 
 // With a line search, warns of anything that makes the result differ from a fit to all sites' pooled rows.
 void warn_of_unpooled_rows(const Options& options, const FederatedData& data, bool is_fill_given);

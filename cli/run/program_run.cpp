@@ -89,8 +89,10 @@ ProgramRun::ProgramRun(const CommandLine& line)
       log_info("stopping, which may take the rest of the round; a second signal ends the program at once");
     return true;
   };
-  may_be_killed = command_ == "train";
-  written = draw_curve;
+  written = [](const RunFolder& folder) {
+    draw_curve(folder);
+    folder.guard_record(folder.curve());
+  };
   opened = [this](const RunFolder& folder) { start_status_page(folder); };
   recorded = [this](const RoundMetrics& round) {
     if (board_) board_->recorded(round);

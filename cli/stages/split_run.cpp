@@ -110,7 +110,7 @@ void set_up_split(Federation& federation) {
   const Options& options = federation.options;
   const SplitPlan plan = split_plan_of(federation);
   check_training_data(options, plan.shape);
-  announce_privacy(options, *federation.data, *plan.device_layout);
+  announce_privacy(options, *federation.data);
   federation.initial = std::make_shared<Parameters>(
       Parameters{plan.device_layout, FloatBuffer(plan.device_layout->size(), 0.0F)});
   const std::int64_t batch = options.integer("client.batch_size");

@@ -90,6 +90,12 @@ void add_missing_options(OptionSchema& schema) {
           "set by Gossamer: the value of data.fill if it was measured, and so is not sent to the sites")
           .local()
           .in(Mode::inputs));
+  schema.add(text_option(
+                 "data.derived", "",
+                 "set by Gossamer: the settings that gossamer init or an earlier run may have taken "
+                 "from the examples, and that a private run needs as flags; give it empty if they are public")
+                 .local()
+                 .in(Mode::inputs));
 }
 
 void add_shared_data_options(OptionSchema& schema) {

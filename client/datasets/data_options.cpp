@@ -139,6 +139,7 @@ std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user) {
   const bool own = options.flag("data.own");
   if (user == DataUser::server && needs_no_data(options)) {
     auto absent = make_absent_data(options);
+    list_data_limits(options, absent->shape(), /*held_out=*/false, user);
     name_columns(options, absent->shape());
     options.set("data.checksum", "");
     return with_shared_scale(options, normalised(options, std::move(absent)));
@@ -158,7 +159,6 @@ std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user) {
   });
   const bool held_out = data->source().held_out;
   if (user != DataUser::client) settle_checksum(options, *data);
-  if (held_out && user != DataUser::client) check_tested(options, *data);
   if (one_site) {
     data = make_own_data(std::move(data), options.integer("data.clients"));
   } else {
@@ -168,6 +168,7 @@ std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user) {
       log_info("data.own = true: this process has the data of all clients; data.partition divides it");
   }
   list_data_limits(options, data->shape(), held_out, user);
+  if (held_out && user != DataUser::client) check_tested(options, *data);
   if (own || have_categories(data->shape().names)) name_columns(options, data->shape());
   if (options.text("data.classes").empty()) name_classes(options, data->shape());
   // A client may have to measure the scale of all pooled data.

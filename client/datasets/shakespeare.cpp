@@ -167,6 +167,10 @@ std::unique_ptr<FederatedData> make_shakespeare(const Options& options) {
   if (!is_utf8(text))
     log_warning(file.string() + ": not in UTF-8, so some letters count as others; save it as UTF-8");
   Play play = parse_play(file.string(), std::as_bytes(std::span(text)));
+  if (chosen_classes(options).count == kAllBytes) {
+    play.vocabulary.resize(kAllBytes);
+    std::iota(play.vocabulary.begin(), play.vocabulary.end(), std::uint8_t{0});
+  }
 
   std::array<std::uint8_t, 256> token_of{};
   for (std::size_t i = 0; i < play.vocabulary.size(); ++i)

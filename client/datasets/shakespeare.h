@@ -9,6 +9,9 @@
 
 namespace gossamer {
 
+// With this data.classes each byte is a character, whether the text has it or not.
+inline constexpr std::int64_t kAllBytes = 256;
+
 // A role's lines, each with its newline, in the order of the text: the first 80% of them to train on, the
 // rest to test on (McMahan et al. 2017).
 struct Role {

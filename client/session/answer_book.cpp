@@ -4,6 +4,7 @@
 
 #include "comms/codec.h"
 #include "comms/messages/final_model.h"
+#include "core/settings/split_learning.h"
 #include "core/settings/sync_kind.h"
 
 namespace gossamer {
@@ -25,7 +26,8 @@ std::vector<std::uint64_t> fingerprints_of_frames(const Parcel& question) {
 
 }  // namespace
 
-AnswerBook::AnswerBook(const Options& options) : lockstep_(in_lockstep(options)) {
+AnswerBook::AnswerBook(const Options& options)
+    : lockstep_(in_lockstep(options)), releases_in_training_(is_split_learning(options)) {
   const PrivacyPlan plan = privacy_plan(options);
   if (plan.target_epsilon && (plan.placement == Placement::client || plan.placement == Placement::example))
     ledger_.emplace(options, CountingPlan{});
@@ -90,9 +92,14 @@ bool AnswerBook::begin_update(ClientId client, Round round) {
   }
   const std::array asked{client};
   if (!ledger_->allows(asked)) return false;
-  const std::string line = ledger_->spend(round, asked);
-  if (!state_dir_.empty()) folders_.at(client).record_release(line);
+  unstored_[client] = ledger_->spend(round, asked);
+  if (releases_in_training_) store_charge(client);
   return true;
+}
+
+void AnswerBook::store_charge(ClientId client) {
+  const auto line = unstored_.extract(client);
+  if (line && !state_dir_.empty()) folders_.at(client).record_release(line.mapped());
 }
 
 void AnswerBook::begin_answer(const Parcel& question) {
@@ -103,6 +110,7 @@ void AnswerBook::begin_answer(const Parcel& question) {
 
 void AnswerBook::record(const Parcel& answer) {
   const FrameHeader& header = answer.header();
+  store_charge(header.client);
   if (const auto note = header.notes.get<AnswerNote>()) {
     phases_.at({header.client, note->task}).answer = std::make_shared<const Parcel>(answer);
   } else {

@@ -41,6 +41,9 @@ class AnswerBook {
   // client's privacy budget, and returns false if it would exceed privacy.target_epsilon: the budget must
   // hold against a dishonest server too. Throws like SumFolder.
   bool begin_update(ClientId client, Round round);
+  // Stores that charge before the update leaves, so that a kill during training costs nothing. record() does
+  // so.
+  void store_charge(ClientId client);
   // Notes a phase's question, so that record() can cache its answer. Call it before answering.
   void begin_answer(const Parcel& question);
   // Caches the answer to the client's last begin_update() or begin_answer() of the same task.
@@ -60,9 +63,11 @@ class AnswerBook {
   };
 
   bool lockstep_;
+  bool releases_in_training_;  // as split learning does
   std::optional<PrivacyLedger> ledger_;
   std::filesystem::path state_dir_;
   std::map<ClientId, SumFolder> folders_;
+  std::map<ClientId, std::string> unstored_;                            // a line of the ledger per client
   std::unique_ptr<std::mutex> mutex_ = std::make_unique<std::mutex>();  // guards updates_
   std::map<ClientId, UpdateEntry> updates_;
   std::map<std::pair<ClientId, std::int64_t>, PhaseEntry> phases_;  // cached answers, by client and task

@@ -66,7 +66,7 @@ void SumFolder::restore(PrivacyLedger& ledger) {
 void SumFolder::save(const secure_sum::SumClient& client, secure_sum::ByteSpan mask_question) const {
   secure_sum::SecretBytes bytes;
   secure_sum::put(bytes, std::uint64_t{mask_question.size()}, mask_question, client.save());
-  AtomicFile file(state_);
+  AtomicFile file(state_, Readers::owner);
   file.append(bytes);
   file.commit();
 }

@@ -137,8 +137,10 @@ void EventFile::open(const RunFolder& folder, bool wanted) {
   // A TensorBoard that is watching moves on to a file with a later name, and at the start of a session it
   // forgets the steps that it has read.
   const std::string time = std::to_string(std::max(static_cast<std::int64_t>(now), latest + 1));
-  file_.emplace(folder.path() / (std::string(kEventsPrefix) + time + std::string(kEventsSuffix)),
-                AppendFile::Start::empty);
+  const std::filesystem::path path =
+      folder.path() / (std::string(kEventsPrefix) + time + std::string(kEventsSuffix));
+  file_.emplace(path, AppendFile::Start::empty);
+  folder.guard_record(path);
   std::string records =
       event_record(origin_, 0, proto_bytes(kEventFileVersion, "brain.Event:2")) +
       event_record(origin_, 0, proto_bytes(kEventSessionLog, proto_integer(kSessionStatus, kSessionStart)));

@@ -1,9 +1,15 @@
 #include "core/settings/config_file.h"
 
 #include <algorithm>
+#include <array>
+#include <filesystem>
 
 #include "core/error.h"
+#include "core/files.h"
 #include "core/ini.h"
+#include "core/settings/derived_values.h"
+#include "core/settings/not_covered.h"
+#include "core/settings/run_kind.h"
 #include "core/text/plain_text.h"
 
 namespace gossamer {
@@ -34,6 +40,29 @@ void drop_unused_defaults(std::vector<IniEntry>& stored, const OptionSchema& sch
                            entry.key == "topology.gossip.trains_from";
     return is_fitted && !is_method(entry) && spec != nullptr && spec->default_value == entry.value;
   });
+}
+
+bool is_written_by_plain_init(const std::string& path) {
+  if (std::error_code ignored; !std::filesystem::is_regular_file(path, ignored)) return false;
+  const std::string text = plain_text(read_text(path));
+  return text.find(kInitHeading) != std::string::npos && text.find(kPrivateInitComment) == std::string::npos;
+}
+
+// Fills data.derived after a file has been read. `is_plain`: no private run or init has written it.
+void list_derived_values(Options& options, bool is_plain) {
+  constexpr std::array kLimitOfKey{std::pair{"data.classes", "classes"},
+                                   std::pair{"data.columns", "categories"},
+                                   std::pair{"data.pictures.channels", ""},
+                                   std::pair{"data.pictures.size", ""}, std::pair{"data.split", ""}};
+  std::vector<std::string> keys;
+  for (const auto& [key, limit] : kLimitOfKey) {
+    if (options.changed(key) && (is_plain || is_not_covered(options, limit))) keys.emplace_back(key);
+  }
+  if (options.changed("data.measured_fill") &&
+      options.text("data.fill") == options.text("data.measured_fill"))
+    keys.emplace_back("data.fill");
+  if (is_plain && options.changed("data.dataset")) keys.emplace_back("server.evaluate");
+  if (!keys.empty()) options.set(kDerivedKey, joined(keys, ","));
 }
 
 }  // namespace
@@ -72,6 +101,12 @@ std::vector<std::string> read_config_file(const std::string& path, Options& opti
   }
   if (const std::string fill = is_stored ? measured_fill_in(entries) : ""; !fill.empty())
     options.set("data.measured_fill", fill);
+  if (options.schema().find(kDerivedKey) == nullptr) return warnings;
+  const bool is_plain_run = is_stored && !is_private_run(options);
+  if (is_plain_run && options.schema().find("privacy.delta") != nullptr)
+    options.reset("privacy.delta", options.raw("privacy.delta"));
+  if (is_stored || !options.given(kDerivedKey))
+    list_derived_values(options, is_stored ? is_plain_run : is_written_by_plain_init(path));
   return warnings;
 }
 

@@ -1,12 +1,17 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/ini.h"
 #include "core/options.h"
 
 namespace gossamer {
+
+// The comment that begins a file of gossamer init, and one that only gossamer init --private writes.
+inline constexpr std::string_view kInitHeading = "Written by gossamer init.";
+inline constexpr std::string_view kPrivateInitComment = "For one run. Smaller is more private.";
 
 // Applies the settings of an INI file, and returns warnings. Throws ConfigError with file and line.
 std::vector<std::string> read_config_file(const std::string& path, Options& options);

@@ -1,6 +1,7 @@
 #include "core/system/folder_lock.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 
 #include <cerrno>
 #include <cstring>
@@ -30,6 +31,13 @@ std::shared_ptr<const Descriptor> lock_folder(const std::filesystem::path& folde
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
   }
   return file;
+}
+
+bool guards_folder(const Descriptor& lock, const std::filesystem::path& folder) {
+  struct stat open {
+  }, named{};
+  return ::fstat(lock.get(), &open) == 0 && ::stat((folder / kLockFile).c_str(), &named) == 0 &&
+         open.st_dev == named.st_dev && open.st_ino == named.st_ino;
 }
 
 }  // namespace gossamer

@@ -16,5 +16,7 @@ inline constexpr const char* kLockFile = ".lock";
 // warns and succeeds. Throws RunError if the folder cannot be written.
 std::shared_ptr<const Descriptor> lock_folder(const std::filesystem::path& folder,
                                               std::chrono::milliseconds patience);
+// Returns whether `lock` still guards the folder of that name, which somebody may have deleted or moved.
+bool guards_folder(const Descriptor& lock, const std::filesystem::path& folder);
 
 }  // namespace gossamer

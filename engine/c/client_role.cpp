@@ -28,6 +28,7 @@
 #include "engine/site/loop_site.h"
 #include "engine/site/site.h"
 #include "engine/site/site_privacy.h"
+#include "engine/site/state_home.h"
 
 namespace gossamer {
 namespace {
@@ -155,6 +156,8 @@ class ClientRole final : public LoopRole {
   }
 
   void declare(LoopTensors tensors, std::int64_t examples) override {
+    // Of a loop's data only the size is known. A site with an id needs no more, and may grow.
+    set_default_state_dir(options_, run_, options_.integer("client.id") < 0 ? std::to_string(examples) : "");
     if (has_questions_) {
       member_ = std::make_unique<ConnectedSession>(
           options_, run_, std::make_shared<const ParameterLayout>(run_.tensors), 0, site_);
@@ -166,7 +169,7 @@ class ClientRole final : public LoopRole {
     if (!options_.text(kFrozenChecksumKey).empty()) check_frozen_checksum(options_, frozen_checksum(tensors));
     warn_of_unchecked_frozen_tensors(options_, run_.tensors, tensors);
     examples_ = examples;
-    announce_privacy(options_, *layout);
+    announce_privacy(options_);
     log_info(accepted_guarantee(options_));
     member_ = std::make_unique<ConnectedSession>(options_, run_, std::move(layout),
                                                  static_cast<double>(examples), site_);
@@ -298,6 +301,8 @@ class ClientRole final : public LoopRole {
     if (session.is_out()) throw RunError("this client is out of the run");
     LoopRequest request{.task = GOSSAMER_FINISHED, .text = *session.end()};
     if (session.clients().front() != kUnassignedClient) request.client = session.clients().front();
+    if (request.text != "signal" && request.text != kStopped)
+      remove_method_states(options_, session.clients().front());
     if (const auto& frame = member_->inbox.final_model()) {
       request.round = frame->header.round;
       if (has_narrow_models(options_, run_.tensors) && NarrowForm(run_.tensors).is_model(frame->payload)) {

@@ -10,7 +10,6 @@
 #include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 #include "privacy/privacy_plan.h"
-#include "server/keeper/privacy_limits.h"
 #include "simulation/simulated_clients.h"
 
 namespace gossamer {
@@ -62,8 +61,6 @@ LoopAnswer LoopWork::wait(RequestQueue::Ticket ticket, const Assignment& work,
     fault->reason = with_client_and_round(work.client, work.round, fault->reason);
     answer.state.reset();
   }
-  if (answer.state && !answer.state->empty() && !std::exchange(has_states_, true))
-    warn_of_stored_client_states();
   return answer;
 }
 
@@ -105,11 +102,6 @@ void LoopWork::count_skip(const Assignment& work, LoopAnswer& answer) {
   skipped_examples_ += examples(work.client);
   if (waits && !is_private && skipped_examples_ / most_examples_ > 100 * std::ssize(examples_))
     throw RunError("no update has come in hundreds of requests; the clients skip them all");
-}
-
-void LoopWork::warn_of_stored_client_states() const {
-  const auto limits = privacy_limits(options_);
-  if (const auto line = limits.find("states"); line != limits.end()) log_warning(line->second);
 }
 
 Result<Update> take_update(LoopAnswer& answer) {

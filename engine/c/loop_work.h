@@ -41,7 +41,6 @@ class LoopWork {
 
  private:
   void count_skip(const Assignment& work, LoopAnswer& answer);
-  void warn_of_stored_client_states() const;
 
   const Options& options_;
   RequestQueue& queue_;
@@ -50,7 +49,7 @@ class LoopWork {
   std::int64_t fewest_examples_;               // the smallest number above 0
   std::map<ClientId, std::int64_t> failures_;  // consecutive errors per client
   std::int64_t skipped_examples_ = 0;          // sum over all skips since the last update
-  bool has_states_ = false, has_first_round_ = false, has_update_ = false;
+  bool has_first_round_ = false, has_update_ = false;
   std::optional<Attackers> attackers_;
 };
 

@@ -13,6 +13,7 @@
 #include "core/text.h"
 #include "engine/c/loop_update.h"
 #include "engine/c/update_parts.h"
+#include "engine/rules/notices.h"
 #include "privacy/privacy_plan.h"
 #include "server/cohort/cohort_sampler.h"
 
@@ -68,6 +69,16 @@ double training_loss_of(const Options& options, const gossamer_result& result) {
   return kNoLoss;
 }
 
+void refuse_changed_batch_norm(RunTensors run, std::span<const float> update) {
+  for (const TensorSpec& tensor : run) {
+    if (is_running_mean(tensor) && tensor.offset + tensor.size <= update.size() &&
+        std::ranges::any_of(update.subspan(tensor.offset, tensor.size),
+                            [](float value) { return value != 0; }))
+      throw ConfigError("the model: " + unfrozen_batch_norm_text(tensor) +
+                        "; use group norm, or keep that layer in eval() at public statistics");
+  }
+}
+
 void set_update(const LoopRole& role, LoopRequest& request, const gossamer_result& result, bool is_private,
                 LoopAnswer& answer) {
   const std::int64_t examples = result.examples > 0 ? result.examples : request.examples;
@@ -84,6 +95,9 @@ void set_update(const LoopRole& role, LoopRequest& request, const gossamer_resul
                      !parts.is_partial() && has_narrow_updates(role.options(), role.tensors()));
   if (!request.lots) update.info.train_loss = training_loss_of(role.options(), result);
   answer.has_change = trained.write(update);
+  // A resumed run keeps the rules with which it began.
+  if (is_private && (request.round == 1 || !role.options().flag("run.resume")))
+    refuse_changed_batch_norm(role.tensors(), update.values);
   parts.add_to(update);
   answer.content = std::move(update);
 }

@@ -105,11 +105,16 @@ std::unique_ptr<LoopRole> make_simulation_role(Options given, bool evaluates,
   HostedRun hosted;
   hosted.set_up = [](RunSetup& setup) { set_up_tensor_server(setup, RunsIn::simulation); };
   const auto states = std::make_shared<ClientStates>();
-  hosted.state_of_client = [states](ClientId client) {
+  const auto has_states = std::make_shared<bool>(true);
+  hosted.state_of_client = [states, has_states](ClientId client) {
+    if (!*has_states)
+      throw CallError(GOSSAMER_ERROR_FILE, "the finished run has no checkpoint of its last round");
     return loop_state({states->copy_training(client), {}});
   };
-  hosted.run = [examples = std::move(examples), states](RunSetup& setup, RequestQueue& queue) {
-    return std::optional(simulate_with_loop(setup, queue, examples, *states));
+  hosted.run = [examples = std::move(examples), states, has_states](RunSetup& setup, RequestQueue& queue) {
+    RunResult result = simulate_with_loop(setup, queue, examples, *states);
+    *has_states = result.has_client_states;
+    return std::optional(std::move(result));
   };
   hosted.allows_several = true;
   hosted.stop_calls_off = false;

@@ -1,3 +1,6 @@
+#include <algorithm>
+#include <cmath>
+
 #include "client/client_states.h"
 #include "client/datasets/splits/content_split.h"
 #include "client/trainers/rules/training_rules.h"
@@ -40,13 +43,23 @@ void check_protected_test_examples(Options& options) {
   }
 }
 
-// Lists in privacy.not_covered the leaks that these settings cause. Call it before settle_lots().
+// With a delta of 1 / records, publishing one record whole would count as private.
+void choose_delta(Options& options, double examples_a_client) {
+  constexpr int kLeastDigits = 5;
+  keep_stored_value(options, "privacy.delta");
+  if (options.given("privacy.delta")) return;
+  auto records = static_cast<double>(options.integer("data.clients"));
+  if (has_example_noise(options)) {
+    records *= examples_a_client > 0
+                   ? examples_a_client
+                   : options.real("privacy.lot_size") / options.real("privacy.sampling_rate");
+  }
+  const int digits = static_cast<int>(std::log10(std::max(1.0, std::round(records)))) + 1;
+  if (digits > kLeastDigits) options.set("privacy.delta", "1e-" + std::to_string(digits));
+}
+
+// Lists in privacy.not_covered the leaks that these settings cause.
 void list_uncovered_leaks(Options& options) {
-  const bool counts_rows =
-      options.real("privacy.sampling_rate") == 0 ||
-      (options.real("privacy.lot_size") == 0 && options.integer("client.batch_size") == 0);
-  if (has_example_noise(options) && options.text("data.dataset") != "digits" && counts_rows)
-    set_not_covered(options, "row_count");
   const TopologyKind kind = kind_of_topology(options.text("topology.name"));
   const bool sums_in_order = kind != TopologyKind::server && kind != TopologyKind::gossip;
   set_not_covered(options, "timing",
@@ -96,6 +109,7 @@ void check_privacy(Options& options, const TreePlan* tree, double examples_a_cli
     list_uncovered_leaks(options);
   }
   settle_lots(options, examples_a_client);
+  if (is_private_run(options)) choose_delta(options, examples_a_client);
   settle_privacy(options, !is_private_run(options) ? 0 : counting_plan(options).planned);
 }
 

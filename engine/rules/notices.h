@@ -42,12 +42,15 @@ void warn_of_unfinished_pruning(const Options& options, const RunSummary& summar
 
 // Returns whether the model has batch norm that is not frozen.
 bool has_running_statistics(const ParameterLayout& layout);
+bool is_running_mean(const TensorSpec& tensor);
+// Returns why a private run cannot train the batch norm of that tensor.
+std::string unfrozen_batch_norm_text(const TensorSpec& tensor);
 // Returns the prefix of a message about the model: "model.name = mlp: ", or the model's file in its place.
 std::string model_message_prefix(const Options& options);
 
 // Warns of the limits of a private run, before any of its budget is spent. `most_examples` is the size of the
 // largest client, and is read only with privacy.placement = example.
-void announce_privacy(const Options& options, const ParameterLayout& layout, std::int64_t most_examples = 0);
+void announce_privacy(const Options& options, std::int64_t most_examples = 0);
 // Warns if privacy.target_epsilon has ended the run before its last round.
 void announce_spent_budget(const Options& options, const RunSummary& summary);
 // Logs the parameters and trust assumptions of secure aggregation, and warns if many rounds will be aborted.

@@ -29,10 +29,20 @@ void announce_noise_shares(const Options& options) {
 
 }  // namespace
 
+bool is_running_mean(const TensorSpec& tensor) {
+  // The names of PyTorch, Keras and Flax.
+  return tensor.role == TensorRole::buffer &&
+         (tensor.name.ends_with("running_mean") || tensor.name.ends_with("moving_mean") ||
+          tensor.name.ends_with(".mean"));
+}
+
 bool has_running_statistics(const ParameterLayout& layout) {
-  return std::ranges::any_of(layout.tensors(), [](const TensorSpec& tensor) {
-    return tensor.role == TensorRole::buffer && tensor.name.ends_with("running_mean");
-  });
+  return std::ranges::any_of(layout.tensors(), is_running_mean);
+}
+
+std::string unfrozen_batch_norm_text(const TensorSpec& tensor) {
+  return "training changes the statistics of its batch norm (" + tensor.name +
+         "), which a private run cannot send, so the saved model would not fit them";
 }
 
 std::string model_message_prefix(const Options& options) {
@@ -42,7 +52,7 @@ std::string model_message_prefix(const Options& options) {
   return std::string(key) + " = " + options.text(key) + ": ";
 }
 
-void announce_privacy(const Options& options, const ParameterLayout& layout, std::int64_t most_examples) {
+void announce_privacy(const Options& options, std::int64_t most_examples) {
   const PrivacyPlan plan = privacy_plan(options);
   if (!plan.is_private()) return;
   const std::int64_t records =
@@ -54,13 +64,9 @@ void announce_privacy(const Options& options, const ParameterLayout& layout, std
   if (plan.noise_multiplier == 0) log_warning("privacy.noise_multiplier = 0: no noise, so no privacy");
   if (plan.placement == Placement::distributed && plan.noise_multiplier > 0) announce_noise_shares(options);
   for (const auto& [name, line] : privacy_limits(options)) {
-    // These limits are only notes: every private run or loop has them, and no setting changes that.
-    (name == "records" || name.starts_with("loop_") ? log_info : log_warning)(line);
+    // These limits are only notes, since no value that the user gave has caused them.
+    (name == "records" || name == "states" || name.starts_with("loop_") ? log_info : log_warning)(line);
   }
-  if (has_running_statistics(layout) && plan.placement != Placement::example)
-    log_warning(model_message_prefix(options) +
-                "its statistics (batch norm) stay with the clients, and are what they were in the model that "
-                "is evaluated and saved");
   if (plan.insecure_seed) {
     const bool terminal = ::isatty(STDERR_FILENO) == 1;
     log_warning(

@@ -112,20 +112,16 @@ class SiteNoticeListener final : public ForwardingTransport {
     if (header.sequence == kSetupFailed)
       warnings_.warn(site + " cannot take part: its settings, data or model do not fit the run" +
                      (text.empty() ? "" : " (" + text + ')') + "; its own log has the reason");
-    if (header.sequence == kKeepRunId && !folder_.empty()) save_run_id();
   }
 
-  void save_run_id() {
+  void open_sent_models() {
     if (models_) return;
     models_.emplace(folder_ / kSentModelsFile, AppendFile::Start::at_end);
-    // Begin on a new line, since an earlier process may have been killed in the middle of one.
-    const bool is_new = std::filesystem::file_size(folder_ / kSentModelsFile) == 0;
-    models_->append((is_new ? "" : "\n") + RecordLine{{"run", run_id_}}.dump() + '\n');
-    models_->sync();
+    models_->append("\n");  // an earlier process may have been killed in the middle of a line
   }
 
   void store_signature(ClientId client, const SignedHash& line) {
-    save_run_id();
+    open_sent_models();
     std::array<char, 2 * sizeof line.signature + 1> digits{};
     sodium_bin2hex(digits.data(), digits.size(), line.signature.data(), line.signature.size());
     signatures_[client] = RecordLine{
@@ -179,14 +175,22 @@ class SiteNoticeListener final : public ForwardingTransport {
 
 }  // namespace
 
-std::string read_or_make_run_id(const std::filesystem::path& folder) {
+std::string read_or_make_run_id(const RunFolder& folder) {
+  const std::filesystem::path file = folder.path() / kSentModelsFile;
   std::string id;
-  if (std::filesystem::exists(folder / kSentModelsFile)) {
-    read_json_lines(folder / kSentModelsFile, [&](std::size_t, const RecordLine& line, std::string_view) {
+  if (std::filesystem::exists(file)) {
+    read_json_lines(file, [&](std::size_t, const RecordLine& line, std::string_view) {
       id = text_field(line, "run", id);
     });
   }
-  return is_random_id(id) ? id : random_id();
+  if (!is_random_id(id)) {
+    id = random_id();
+    AppendFile made(file, AppendFile::Start::empty);
+    made.append(RecordLine{{"run", id}}.dump() + '\n');
+    made.sync();
+  }
+  folder.guard_record(file);
+  return id;
 }
 
 std::unique_ptr<Transport> with_site_notices(std::unique_ptr<Transport> listener,

@@ -167,14 +167,11 @@ void Site::admit(Options& options, const RunDescription& run, const SiteData& da
 void Site::choose_state_folder(Options& options, const RunDescription& run) {
   const std::filesystem::path top = options.text("client.state_dir");
   if (top.empty() || (!record_ && !stays())) return;
-  // Name the folder by the run's id. Below an aggregator, which does not know the id, use the settings'
-  // digest.
   const std::filesystem::path by_settings = top / std::to_string(run.digest);
   options.set("client.state_dir", (id_.empty() ? by_settings : top / id_).string());
   if (record_ || id_.empty()) return;
-  send_notice(kKeepRunId, "");
   std::error_code ignored;
-  std::filesystem::rename(by_settings, top / id_, ignored);  // adopts the states that version 0.2.0 stored
+  std::filesystem::rename(by_settings, top / id_, ignored);  // adopts the states that earlier versions stored
 }
 
 void Site::record_joining(const Options& options, const RunDescription& run, const UsedColumns& columns) {

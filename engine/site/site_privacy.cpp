@@ -55,16 +55,12 @@ std::string accepted_noise_text(const Options& options) {
   const std::string epsilon = std::isinf(options.real("privacy.target_epsilon"))
                                   ? "epsilon without a limit (no privacy.target_epsilon)"
                                   : "epsilon at most " + options.raw("privacy.target_epsilon");
-  const bool forgets = !has_central_noise(options) && !std::isinf(options.real("privacy.target_epsilon")) &&
-                       (options.text("client.state_dir").empty() || options.integer("client.id") < 0);
   return epsilon + " at delta " + options.raw("privacy.delta") + " for " + unit + " (" +
          options.text("privacy.mechanism") + ", noise multiplier " + options.raw("privacy.noise_multiplier") +
          ", clip norm " + options.raw("privacy.clip_norm") + ")" +
          (is_not_covered(options, "loop_clips")
               ? ", provided that the loop clips, and uses its data only for the noisy sums"
-              : "") +
-         (forgets ? "; without client.id and client.state_dir a restart forgets the epsilon spent so far"
-                  : "");
+              : "");
 }
 
 std::string accepted_secure_sum_text(const Options& options) {
@@ -75,7 +71,7 @@ std::string accepted_secure_sum_text(const Options& options) {
   const bool has_record = uses_bonawitz(options) || has_distributed_noise(options);
   return sums +
          (has_record && options.text("client.state_dir").empty()
-              ? "against a lying server until this process restarts, since client.state_dir is not set"
+              ? "against a lying server until this process restarts, since it has no folder for states"
               : "against a lying server too") +
          ", provided that each site has made its own signing key";
 }

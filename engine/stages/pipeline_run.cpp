@@ -6,8 +6,8 @@
 
 #include "core/error.h"
 #include "core/files.h"
-#include "core/ini.h"
 #include "core/logging.h"
+#include "core/resumed_folder.h"
 #include "core/settings/kept_momentum.h"
 #include "core/settings/run_kind.h"
 #include "engine/coordinators.h"
@@ -44,12 +44,10 @@ std::vector<BlockRange> choose_stages(const Options& options, const ModelOutline
   return choose_cuts(model, plan.stages, costs);
 }
 
-// Returns the run's stored pipeline.cuts; empty without a checkpoint, or if they do not give `stages` stages.
-std::string stored_cuts(const RunFolder& folder, std::int64_t stages) {
-  if (!latest_checkpoint(folder.checkpoint_dir())) return "";
-  const std::vector<IniEntry> entries = parse_ini(read_text(folder.config()), folder.config().string());
-  const auto cuts = std::ranges::find(entries, "pipeline.cuts", &IniEntry::key);
-  return cuts != entries.end() && std::ranges::count(cuts->value, ',') + 2 == stages ? cuts->value : "";
+// Returns the run's stored pipeline.cuts; empty in a new run, or if they do not give `stages` stages.
+std::string stored_cuts(const Options& options, std::int64_t stages) {
+  const std::string cuts = stored_setting(options, "pipeline.cuts", "").value_or("");
+  return std::ranges::count(cuts, ',') + 2 == stages ? cuts : "";
 }
 
 class PipelineLeader {
@@ -74,7 +72,7 @@ class PipelineLeader {
   void choose_and_store_cuts(const RunFolder& folder) {
     const ModelOutline& model = host_.outline();
     const bool resumes = options_.flag("run.resume");
-    std::string cuts = resumes ? stored_cuts(folder, group_.plan().stages) : "";
+    std::string cuts = stored_cuts(options_, group_.plan().stages);
     if (cuts.empty())
       cuts = cut_names(model, choose_stages(options_, model, router_.is_virtual() ? nullptr : &host_));
     log_info("the model is cut as by pipeline.cuts = " + cuts);
@@ -96,6 +94,7 @@ class PipelineLeader {
   void write_timeline(const RunFolder& folder) {
     const Timeline* const timeline = group_.timeline();
     if (timeline == nullptr) return;
+    folder.check_still_held();
     write_atomically(folder.path() / "pipeline.json", to_json(*timeline) + "\n");
     host_.draw(*timeline, folder);
   }

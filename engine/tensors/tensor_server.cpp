@@ -4,10 +4,10 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
-#include "core/checkpoint.h"
 #include "core/checkpoint_schedule.h"
 #include "core/error.h"
 #include "core/files.h"
+#include "core/resumed_folder.h"
 #include "core/settings/not_covered.h"
 #include "core/settings/run_kind.h"
 #include "engine/rules/forecast.h"
@@ -105,10 +105,8 @@ void set_up_tensor_server(RunSetup& setup, RunsIn place) {
   }
   if (!setup.extras.empty()) setup.initial = with_extra_tensors(*setup.initial, setup.extras);
   reconcile_frozen_checksum(options, form);
-  announce_privacy(options, *setup.initial->layout);
+  announce_privacy(options);
   announce_forecast({given, options, *setup.initial->layout, settle});
-  // List the leak of client states only after announce_privacy(), so that it is not warned of now. The
-  // warning comes when the loop returns its first state.
   if (place == RunsIn::simulation && privacy_plan(options).is_private() &&
       CheckpointSchedule(options).enabled())
     set_not_covered(options, "states");
@@ -123,15 +121,14 @@ void record_or_check_layout(const Options& options, const RunFolder& folder, con
   namespace fs = std::filesystem;
   const fs::path note = folder.path() / "tensors.checksum", model = RunFolder::described(folder.model());
   const std::string checksum = std::to_string(layout.fingerprint()) + '\n';
-  if (options.flag("run.resume") &&
-      (latest_checkpoint(folder.checkpoint_dir()).value_or(0) > 0 || fs::exists(folder.journal()))) {
+  if (fs::exists(note) && read_text(note) == checksum) return;
+  if (continues_stored_run(options)) {
     // A folder of an older version has no checksum and may name tensors differently, so compare roles and
     // sizes.
     const bool differs =
-        fs::exists(note)
-            ? read_text(note) != checksum
-            : fs::exists(model) &&
-                  roles_and_sizes(*read_tensor_file(model.string()).model->layout) != roles_and_sizes(layout);
+        fs::exists(note) ||
+        (fs::exists(model) &&
+         roles_and_sizes(*read_tensor_file(model.string()).model->layout) != roles_and_sizes(layout));
     if (differs)
       throw ConfigError("run.resume = true: " + folder.path().string() +
                         " was trained with other names, shapes, types or roles of tensors; resume it with "

@@ -54,6 +54,11 @@ std::vector<ClientId> PeerCheckpoints::state_senders(Round round, const PeerProg
   return peers;
 }
 
+bool PeerCheckpoints::is_extra_state(Round round, ClientId peer, const PeerProgress& progress) const {
+  if (!extra_rounds_.contains(round) || must_save_checkpoint(round, progress)) return false;
+  return round % eval_every_ != 0 || (share_model_ && peer != progress.participants(round).front());
+}
+
 Result<std::shared_ptr<FloatBuffer>> PeerCheckpoints::decode(const Frame& state) const {
   const std::size_t floats = model_->layout->size();
   const std::size_t sent = state.payload.size() / sizeof(float);

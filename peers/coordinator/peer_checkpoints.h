@@ -37,6 +37,8 @@ class PeerCheckpoints {
   // Returns the peers whose states are needed: all, or one if all have the same model and nothing else is
   // saved.
   std::vector<ClientId> state_senders(Round round, const PeerProgress& progress) const;
+  // Returns whether only an extra checkpoint needs this peer's state of `round`.
+  bool is_extra_state(Round round, ClientId peer, const PeerProgress& progress) const;
   std::vector<ClientId> state_senders_if_due(Round round, const PeerProgress& progress) const {
     return needs_states(round, progress) ? state_senders(round, progress) : std::vector<ClientId>{};
   }

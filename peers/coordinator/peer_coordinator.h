@@ -87,6 +87,12 @@ class PeerCoordinator final : public VersionedModel {
   // Plans extra checkpoints for the rounds that follow. Call it before work starts and before each
   // committed().
   void gather_states(Extra extra) noexcept { checkpoints_.set_extra_mode(extra); }
+  // Returns whether the frame asks for a state, or brings one, that only an extra checkpoint needs.
+  bool serves_extra_checkpoint(const FrameHeader& header) const {
+    return (header.type == FrameType::state || header.type == FrameType::show) &&
+           checkpoints_.is_extra_state(asks_late() ? progress_.next_round() : header.round, header.client,
+                                       progress_);
+  }
   // Returns how long the last round has waited for states.
   Seconds gathering_s() const noexcept { return gathering_s_; }
 

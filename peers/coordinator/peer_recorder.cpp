@@ -78,7 +78,7 @@ void PeerRecorder::cancel_late() {
 
 void PeerRecorder::take(const Frame& frame) {
   const ClientId client = frame.header.client;
-  keeper_.count_control(frame.wire_bytes());
+  count(frame);
   if (client >= coordinator_.population() || !coordinator_.is_present(client)) return;
   switch (frame.header.type) {
     case FrameType::ready:
@@ -152,8 +152,14 @@ void PeerRecorder::perform(const Expel& expel) {
                encode_rejection(run_id_, expel.client, coordinator_.version(), expel.reason, true));
 }
 
+// A simulation's bytes must not depend on the wall clock, as extra checkpoints do.
+void PeerRecorder::count(const Frame& frame) {
+  if (!keeper_.is_simulated() || !coordinator_.serves_extra_checkpoint(frame.header))
+    keeper_.count_control(frame.wire_bytes());
+}
+
 void PeerRecorder::send_to_peer(ClientId client, const Frame& frame) {
-  keeper_.count_control(frame.wire_bytes());
+  count(frame);
   send_(client, frame);
 }
 

@@ -39,6 +39,7 @@ class PeerRecorder {
   void perform(PeerActions actions);
   void perform(const Grant& grant);
   void perform(const Expel& expel);
+  void count(const Frame& frame);
   void send_to_peer(ClientId client, const Frame& frame);
 
   PeerCoordinator& coordinator_;

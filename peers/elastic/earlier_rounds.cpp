@@ -43,7 +43,8 @@ EarlierRounds::EarlierRounds(const RunFolder& folder, bool resumes)
     const auto model = reader.floats("model");
     best_.assign(model.begin(), model.end());
     // Keep an existing copy: it is from a process that died before its peers had connected.
-    if (!std::filesystem::exists(metrics_file_)) write_atomically(metrics_file_, read_text(folder.metrics()));
+    if (!std::filesystem::exists(metrics_file_))
+      write_atomically(metrics_file_, read_text(folder.metrics()), Readers::owner);
     rounds_ = read_metrics(metrics_file_);
     has_best_file_ = true;
   } catch (const FileError& error) {

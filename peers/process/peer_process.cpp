@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "client/intervals.h"
+#include "client/session/answer_book.h"
 #include "client/trainers/rules/training_rules.h"
 #include "comms/codec.h"
 #include "core/error.h"
@@ -42,8 +43,10 @@ PeerProcess::PeerProcess(const Options& options, const FederatedData& data)
       lockstep_(pace_.exchanges_together()),
       exchanges_gradients_(algorithms().make(options)->traits().exchanges_gradients),
       client_(options, data),
-      topology_(topologies().make(options)) {
-  if (privacy_plan(options).target_epsilon) ledger_.emplace(options, CountingPlan{});
+      topology_(topologies().make(options)),
+      budget_(std::make_shared<AnswerBook>(options)) {
+  if (!options.given("client.state_dir"))
+    budget_->store_in(options.text("client.state_dir"));  // a real site's
 }
 
 std::string PeerProcess::run(PeerPlace place) {
@@ -190,12 +193,10 @@ void PeerProcess::train(const PeerProtocol::Train& work) {
   device_s_ += paced;
   last_heard_ = Clock::now();  // time spent training does not count as the recorder's silence
   if (!*update) return perform(protocol_->failed(work.client, update->fault()));
-  if (const std::array own{work.client}; ledger_) {
-    if (!ledger_->allows(own))
-      return perform(
-          PeerProtocol::Leave{work.client, "it is asked for more than privacy.target_epsilon allows"});
-    static_cast<void>(ledger_->spend(work.round, own));
-  }
+  if (!budget_->begin_update(work.client, work.round))
+    return perform(
+        PeerProtocol::Leave{work.client, "it is asked for more than privacy.target_epsilon allows"});
+  budget_->store_charge(work.client);
   if (sums_ && exchanges_gradients_) return submit_update(std::move(*update).value());
   const ExchangeBytes exchanged = exchange_ ? exchange_->take_bytes() : ExchangeBytes{};
   const bool line_is_free = lockstep_ || place_.network->flush(Clock::now());

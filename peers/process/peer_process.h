@@ -16,9 +16,10 @@
 #include "core/metrics/stopwatch.h"
 #include "peers/elastic/elastic_all_reduce.h"
 #include "peers/peer_protocol.h"
-#include "privacy/privacy_ledger.h"
 
 namespace gossamer {
+
+class AnswerBook;
 
 // The peers of one process, with their links and the process's callbacks.
 struct PeerPlace {
@@ -117,7 +118,7 @@ class PeerProcess {
   const bool lockstep_, exchanges_gradients_;
   Client client_;
   std::unique_ptr<Topology> topology_;
-  std::optional<PrivacyLedger> ledger_;  // with privacy.target_epsilon: the budget spent by this process
+  std::shared_ptr<AnswerBook> budget_;  // with privacy.target_epsilon: what this peer has spent
   Stopwatch stopwatch_{options_};
 
   // These two are declared before place_, whose collective may read their vectors until it is destroyed.

@@ -27,7 +27,7 @@ class FinalStates:
                 self._places[client] = self._file.tell(), self._file.write(state)
             self._file.flush()
         except OSError as error:  # the run's other results are still good
-            self._failure = f"{folder}: the clients' states could not be kept: {error.strerror}"
+            self._failure = f"{folder}: the clients' states could not be kept: {error.strerror or error}"
             with contextlib.suppress(OSError):
                 self._file.close()
 

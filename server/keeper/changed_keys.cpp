@@ -57,6 +57,10 @@ std::string shortened_value(const std::string& value) {
 
 }  // namespace
 
+bool has_changed_keys(const Options& options, const RunFolder& folder) {
+  return !keys_changed_since(options, folder.config()).empty();
+}
+
 std::string refusal_to_resume(const Options& options, const RunFolder& folder) {
   constexpr std::size_t kMostKeys = 6;
   const std::string start =

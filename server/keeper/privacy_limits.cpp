@@ -35,16 +35,11 @@ std::string describe_repeats_limit(const Options& options, const PrivacyPlan& pl
 // Returns the explanation of a name in privacy.not_covered; empty for an unknown name.
 std::string explain_limit(const std::string& name, const Options& options, const PrivacyPlan& plan) {
   const auto chosen = [&](const std::string& key) { return key + " = " + options.raw(key) + ": "; };
-  if (name == "categories")
-    return "the categories are found in the data, which privacy does not cover: the model has a feature for "
-           "each; list them in data.columns";
-  if (name == "channels")
-    return chosen("data.dataset") +
-           "one image can decide whether all are read as grey or in colour, which privacy does not cover; "
-           "give data.pictures.channels";
-  if (name == "classes")
-    return "the classes are found in the data, which privacy does not cover: the model has an output for "
-           "each, and config.ini their names; give data.classes";
+  // Only a run that an earlier version began has these.
+  if (name == "categories" || name == "channels" || name == "classes" || name == "fill" ||
+      name == "picture_size" || name == "vocabulary")
+    return "this run has taken its " + name +
+           " from the data, which privacy does not cover; its model shows them";
   if (name == "clients")
     return chosen("data.clients") +
            "the list of clients is found in the data, which privacy does not cover: their number, and "
@@ -64,16 +59,13 @@ std::string explain_limit(const std::string& name, const Options& options, const
     return "epsilon rests on the loop's promise that data reach the model only through the noisy sums, and "
            "never make it skip or fail";
   if (name == "records")
-    return std::string("the run's records are for its operator: times and bytes are without noise") +
+    return std::string("only the operator can read the run's records: times and bytes are without noise") +
            (plan.placement == Placement::central
                 ? ", metrics.jsonl tells who took part, and a journal has the updates"
             : plan.placement == Placement::distributed ? ", and they tell who took part"
                                                        : "") +
            "; publish the model and epsilon";
   if (name == "repeats") return describe_repeats_limit(options, plan);
-  if (name == "row_count")
-    return "the lots follow from the number of examples, which privacy does not cover; give "
-           "privacy.sampling_rate and privacy.lot_size";
   if (name == "shares")
     return chosen("data.partition") +
            "epsilon holds for a client's whole share, not for a person with examples in several shares; "
@@ -85,19 +77,15 @@ std::string explain_limit(const std::string& name, const Options& options, const
                            ? ""
                            : "; a new run with data.split = content covers the file");
   if (name == "states")
-    return "the checkpoints have the clients' states without noise, which privacy does not cover; keep the "
-           "run's folder as secret as the data, or give server.checkpoint_every = 0";
+    return "only the operator can read the checkpoints, which have the clients' states without noise";
   if (name == "test_rows")
-    return "the test examples are held out of the protected data, and privacy does not cover test accuracy "
+    return chosen("server.evaluate") +
+           "the test examples are held out of the protected data, and privacy does not cover test accuracy "
            "and loss; give test examples of their own, or server.evaluate = never";
   if (name == "timing")
     return "the model depends on the clients' running times, which follow their numbers of examples and "
            "which privacy does not cover; use sync.mode = bsp without cohort.deadline_s, "
            "sync.backup_workers and compression.up = auto";
-  if (name == "vocabulary")
-    return chosen("data.dataset") +
-           "the characters are found in the text, which privacy does not cover: the model has an output "
-           "for each";
   return "";
 }
 

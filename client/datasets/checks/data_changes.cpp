@@ -10,11 +10,9 @@
 #include "client/datasets/data_options.h"
 #include "client/datasets/on_demand/passes.h"
 #include "client/datasets/splits/content_split.h"
-#include "core/checkpoint.h"
 #include "core/checksum.h"
 #include "core/error.h"
 #include "core/files.h"
-#include "core/ini.h"
 #include "core/logging.h"
 #include "core/resumed_folder.h"
 #include "core/run_folder.h"
@@ -60,18 +58,6 @@ std::string data_path_text(const Options& options) {
   return "data.path = " + data_path(options, options.text("data.dataset")).string();
 }
 
-// Returns the run's data.checksum; empty if it has none, or would restart from its first round.
-std::string stored_checksum(const RunFolder& folder) {
-  std::error_code ignored;
-  if (!std::filesystem::exists(folder.config(), ignored)) return {};
-  if (!latest_checkpoint(folder.checkpoint_dir()) && !std::filesystem::exists(folder.journal(), ignored))
-    return {};
-  for (const IniEntry& entry : parse_ini(read_text(folder.config()), folder.config().string())) {
-    if (entry.key == kChecksumKey) return entry.value;
-  }
-  return {};
-}
-
 // Throws or warns because the examples have changed. `run` and `way_out` are parts of the message.
 void report_changed_data(const Options& options, bool held_out, const std::string& run,
                          const std::string& way_out) {
@@ -112,7 +98,8 @@ void settle_checksum(Options& options, const FederatedData& data) {
   const std::string now = source.checksum && !is_private_run(options) ? checksum_text(*source.checksum) : "";
   if (resumes && !now.empty()) {
     const RunFolder folder(resumed_folder(options));
-    if (const std::string before = stored_checksum(folder); !before.empty() && before != now)
+    if (const std::string before = stored_value(options, kChecksumKey, "").value_or("");
+        !before.empty() && before != now)
       report_changed_data(options, source.held_out, "the run in " + folder.path().string() + " began",
                           "begin a new run");
   }
@@ -134,9 +121,12 @@ void check_site_data(const Options& options, const FederatedData& data, ClientId
   std::error_code ignored;
   const std::string before = std::filesystem::exists(file, ignored) ? read_text(file) : "";
   if (before == now) return;
-  if (round > 1 && before.starts_with(run))
-    report_changed_data(options, source.held_out, "this client joined the run",
+  if (round > 1 && before.starts_with(run)) {
+    Options asked = options;
+    if (!options.given("client.state_dir")) asked.set(kChecksumKey, "new");  // rows may have been added
+    report_changed_data(asked, source.held_out, "this client joined the run",
                         "for a new run delete " + file.string());
+  }
   make_folder(folder);
   write_atomically(file, now);
 }

@@ -5,8 +5,13 @@
 #include <vector>
 
 #include "client/datasets/npy.h"
+#include "client/datasets/shakespeare.h"
+#include "client/datasets/splits/absent_data.h"
 #include "client/datasets/splits/content_split.h"
 #include "client/datasets/tables/feature_columns.h"
+#include "core/error.h"
+#include "core/resumed_folder.h"
+#include "core/settings/derived_values.h"
 #include "core/settings/not_covered.h"
 #include "core/settings/pooled_data.h"
 #include "core/settings/run_kind.h"
@@ -15,13 +20,11 @@
 namespace gossamer {
 namespace {
 
-// Clears privacy.not_covered, except for values that an earlier start found in the data (they look user-given
-// now), and for the test examples that gossamer pca held out.
+// Clears privacy.not_covered, except for the test examples that gossamer pca held out.
 void clear_uncovered_facts(Options& options) {
   for (const std::string& name : not_covered(options)) {
-    const bool stays = name == "classes" || name == "categories" || name == "row_count" ||
-                       (name == "test_rows" && options.real("privacy.setup_noise") > 0);
-    if (!stays) set_not_covered(options, name, false);
+    if (name != "test_rows" || options.real("privacy.setup_noise") == 0)
+      set_not_covered(options, name, false);
   }
 }
 
@@ -31,12 +34,14 @@ bool infers_categories(const Options& options, const ExampleShape& shape) {
     return std::ranges::count_if(
         columns, [](const std::string& column) { return !parse_column(column).categories.empty(); });
   };
-  return with_categories_in(shape.names) > with_categories_in(split(options.text("data.columns")));
+  return is_derived(options, "data.columns") ||
+         with_categories_in(shape.names) > with_categories_in(split(options.text("data.columns")));
 }
 
 bool infers_classes(const Options& options, const ExampleShape& shape) {
   constexpr std::int64_t kClassesOfMnist = 10;
   const std::string& name = options.text("data.dataset");
+  if (is_derived(options, "data.classes") && options.text("data.merge_classes").empty()) return true;
   if (name == "tokens") return options.text("data.classes").empty();
   if (shape.has_numbers() || shape.is_multi_label || shape.kind == FeatureKind::tokens) return false;
   if (name == "pictures") return chosen_classes(options).names.empty();
@@ -52,11 +57,18 @@ bool examples_have_owners(const Options& options) {
   return name == "leaf" || name == "shakespeare";
 }
 
-}  // namespace
+// Test examples that are held out of the protected data are evaluated only if the user asks for it. With
+// early stopping the setting stays, so that the refusal names its cause.
+void stop_evaluating_by_default(Options& options) {
+  const char* const key = "server.evaluate";
+  const bool is_asked_for = options.given(key) && !is_derived(options, key);
+  if (is_asked_for || options.changed("run.patience") || options.changed("run.target_accuracy") ||
+      options.changed("run.target_metric"))
+    return;
+  options.set(key, stored_value(options, key, "server").value_or("never"));
+}
 
-void list_data_limits(Options& options, const ExampleShape& shape, bool held_out, DataUser user) {
-  if (options.schema().find("privacy.not_covered") == nullptr) return;
-  if (!is_private_run(options) && !splits_by_content(options)) return;
+void list_limits(Options& options, const ExampleShape& shape, bool held_out, DataUser user) {
   clear_uncovered_facts(options);
   const std::string& name = options.text("data.dataset");
   if (name == "digits") return;
@@ -65,8 +77,13 @@ void list_data_limits(Options& options, const ExampleShape& shape, bool held_out
   };
   list_if(infers_categories(options, shape), "categories");
   list_if(infers_classes(options, shape), "classes");
-  list_if(shape.kind == FeatureKind::tokens && name != "tokens", "vocabulary");
-  list_if(name == "pictures" && options.text("data.pictures.channels") == "auto", "channels");
+  list_if(name == "shakespeare" && shape.classes != kAllBytes, "vocabulary");
+  const bool has_data = user != DataUser::server || !needs_no_data(options);
+  const bool infers_channels = has_data && options.text("data.pictures.channels") == "auto";
+  list_if(name == "pictures" && (infers_channels || is_derived(options, "data.pictures.channels")),
+          "channels");
+  list_if(name == "pictures" && is_derived(options, "data.pictures.size"), "picture_size");
+  list_if(is_derived(options, "data.fill") && options.text("data.missing") == "mean", "fill");
   const bool one_site =
       options.flag("data.own") && user != DataUser::all_clients && !has_pooled_data(options);
   if (one_site && user == DataUser::server) return;  // the server's examples belong to no client
@@ -78,6 +95,59 @@ void list_data_limits(Options& options, const ExampleShape& shape, bool held_out
               (has_central_noise(options) || has_distributed_noise(options) || examples_have_owners(options)),
           "clients");
   list_if(dealt && !has_example_noise(options) && examples_have_owners(options), "shares");
+}
+
+// Returns data.columns with placeholders, since the message must not suggest the categories of the rows.
+std::string form_of_columns(const ExampleShape& shape) {
+  constexpr std::size_t kMostNamed = 12;
+  std::vector<std::string> columns, with_categories;
+  for (const std::string& text : shape.names) {
+    FeatureColumn column = parse_column(text);
+    if (!column.categories.empty()) {
+      column.categories = {"A", "B"};
+      with_categories.push_back(column.name);
+    }
+    columns.push_back(column_text(column));
+  }
+  if (columns.size() > kMostNamed) columns[kMostNamed] = "...";
+  if (with_categories.size() > kMostNamed) with_categories[kMostNamed] = "...";
+  columns.resize(std::min(columns.size(), kMostNamed + 1));
+  with_categories.resize(std::min(with_categories.size(), kMostNamed + 1));
+  return '\'' + joined(columns, ",") + "' (all features, with the categories of " + joined(with_categories) +
+         ')';
+}
+
+}  // namespace
+
+void list_data_limits(Options& options, const ExampleShape& shape, bool held_out, DataUser user) {
+  if (options.schema().find("privacy.not_covered") == nullptr) return;
+  const auto forget_derived = [&] {
+    if (options.schema().find(kDerivedKey) != nullptr) options.reset(kDerivedKey, "");
+  };
+  if (user == DataUser::client) forget_derived();  // its values are its server's
+  if (is_private_run(options) || splits_by_content(options)) list_limits(options, shape, held_out, user);
+  if (is_private_run(options) && user != DataUser::client && is_not_covered(options, "test_rows"))
+    stop_evaluating_by_default(options);
+  forget_derived();
+}
+
+void require_public_names(const Options& options, const ExampleShape& shape) {
+  std::vector<std::string> flags;
+  const auto need = [&](const char* limit, const std::string& flag) {
+    if (is_not_covered(options, limit)) flags.push_back("--" + flag);
+  };
+  need("classes",
+       shape.class_names.empty() ? "data.classes N (their number)" : "data.classes A,B (all their names)");
+  need("categories", "data.columns " + form_of_columns(shape));
+  need("vocabulary", "data.classes " + std::to_string(kAllBytes) + " (all bytes as characters)");
+  need("channels", "data.pictures.channels 1 or 3");
+  need("picture_size", "data.pictures.size N");
+  need("fill", "data.fill X (in place of missing values)");
+  if (!flags.empty())
+    throw ConfigError(
+        "the model of a private run must not have what gossamer init or a run has read from the protected "
+        "examples, so give from public knowledge: " +
+        joined(flags, "; "));
 }
 
 }  // namespace gossamer

@@ -15,6 +15,7 @@
 #include "core/ini.h"
 #include "core/resumed_folder.h"
 #include "core/rng.h"
+#include "core/settings/derived_values.h"
 #include "core/settings/run_kind.h"
 #include "core/settings/split_learning.h"
 
@@ -77,10 +78,10 @@ void settle_split(Options& options) {
                       " has no file of single examples; leave it out");
   }
   if (!is_private_run(options) || name == "digits") return;
-  if (options.text(kSplitKey) == "auto" && has_rows && !is_split_learning(options) &&
-      !resumes_by_position(options)) {
+  if ((options.text(kSplitKey) == "auto" || is_derived(options, kSplitKey)) && has_rows &&
+      !is_split_learning(options) && !resumes_by_position(options)) {
     options.set(kSplitKey, "content");
-  } else {
+  } else if (!is_derived(options, kSplitKey)) {
     options.set_default(kSplitKey, "position");  // keeps it out of the digest, so stored runs still match
     options.set(kSplitKey, "position");
   }

@@ -1,0 +1,32 @@
+#pragma once
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "core/options.h"
+#include "core/text.h"
+
+// data.derived lists the settings that gossamer init or an earlier run may have taken from the examples. A
+// private run does not take their values for public ones.
+namespace gossamer {
+
+inline constexpr const char* kDerivedKey = "data.derived";
+
+inline bool is_derived(const Options& options, std::string_view key) {
+  if (options.schema().find(kDerivedKey) == nullptr) return false;
+  const std::vector<std::string> keys = split(options.text(kDerivedKey));
+  return std::ranges::find(keys, key) != keys.end();
+}
+
+// Sets a flag's value, which is the user's own whatever a file has said.
+inline void set_by_flag(Options& options, const std::string& key, const std::string& value) {
+  options.set_by_user(key, value);
+  if (!is_derived(options, key)) return;
+  std::vector<std::string> keys = split(options.text(kDerivedKey));
+  std::erase(keys, key);
+  options.set(kDerivedKey, joined(keys, ","));
+}
+
+}  // namespace gossamer

@@ -1,0 +1,82 @@
+#include "engine/site/state_home.h"
+
+#include <unistd.h>
+
+#include <cmath>
+#include <cstdlib>
+#include <filesystem>
+#include <system_error>
+
+#include "client/state_folder.h"
+#include "core/error.h"
+#include "core/files.h"
+#include "core/logging.h"
+#include "core/settings/run_kind.h"
+#include "engine/fleet/security.h"
+#include "engine/site/hashes.h"
+#include "engine/site/notices.h"
+#include "engine/site/site.h"
+
+namespace gossamer {
+namespace {
+
+constexpr const char* kStateDirKey = "client.state_dir";
+
+std::filesystem::path path_in_variable(const char* name) {
+  const char* const value = std::getenv(name);
+  return value != nullptr ? value : "";
+}
+
+std::filesystem::path state_home() {
+  if (auto own = path_in_variable("GOSSAMER_STATE"); !own.empty()) return own;
+  if (const auto xdg = path_in_variable("XDG_STATE_HOME"); xdg.is_absolute()) return xdg / "gossamer";
+  if (const auto home = path_in_variable("HOME"); !home.empty()) return home / ".local/state/gossamer";
+  throw RunError("HOME is not set");
+}
+
+std::filesystem::path make_state_dir(const Options& options, const RunDescription& run,
+                                     const std::string& data) {
+  const std::filesystem::path home = state_home();
+  const std::string digest = std::to_string(options.digest());
+  const std::string& client = options.raw("client.id");
+  // A server with a key may move to another address.
+  const std::string server = options.text("security.server_key").empty() ? options.text("server.connect")
+                                                                         : public_key_of_server(options);
+  const std::string key =
+      run_description_entry(run, kRunIdKey) + '\n' + digest + '\n' + client + '\n' + server;
+  std::filesystem::path folder = home / sha256_of(key + '\n' + data).substr(0, 32);
+  std::error_code ignored;
+  std::filesystem::rename(home / (digest + '-' + client), folder, ignored);  // adopts the states of 0.4.0
+  make_folder(folder);
+  std::filesystem::permissions(folder, std::filesystem::perms::owner_all, ignored);
+  if (::access(folder.c_str(), W_OK) != 0) throw RunError("cannot write into " + folder.string());
+  return folder;
+}
+
+}  // namespace
+
+void set_default_state_dir(Options& options, const RunDescription& run, const std::string& data) {
+  if (!options.text(kStateDirKey).empty()) return;
+  try {
+    // A run's config.ini gives the setting as empty.
+    options.reset(kStateDirKey, make_state_dir(options, run, data).string());
+  } catch (const RunError& error) {
+    const std::string remedy = "; set GOSSAMER_STATE or client.state_dir to a folder that can be written";
+    if (is_private_run(options) && !has_central_noise(options) &&
+        std::isfinite(options.real("privacy.target_epsilon")))
+      throw ConfigError("privacy.target_epsilon = " + options.raw("privacy.target_epsilon") +
+                        ": a restart would forget what this site has spent (" + error.what() + ')' + remedy);
+    log_info(std::string("this site keeps no states across a restart (") + error.what() + ')' + remedy);
+  }
+}
+
+void remove_method_states(const Options& options, ClientId client) {
+  const std::filesystem::path folder = options.text(kStateDirKey);
+  if (folder.empty() || options.given(kStateDirKey)) return;
+  StateFolder(options, folder).remove(client);
+  std::error_code ignored;
+  std::filesystem::remove(folder / ("data-" + std::to_string(client) + ".checksum"), ignored);
+  std::filesystem::remove(folder, ignored);  // if it is empty
+}
+
+}  // namespace gossamer

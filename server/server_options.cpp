@@ -118,7 +118,8 @@ void add_server_options(OptionSchema& schema) {
   schema.add(text_option("server.connect", "tcp://127.0.0.1:5555",
                          "address of the server to which `gossamer client` connects")
                  .in(Mode::common | Mode::peer));
-  schema.add(integer_option("server.checkpoint_every", 10, "rounds between checkpoints; 0: no checkpoints")
+  schema.add(integer_option("server.checkpoint_every", 10,
+                            "rounds between checkpoints; unless it is given, a run also saves by time; 0: no checkpoints")
                  .at_least(0).by_default().in(Mode::common));
   schema.add(flag_option("server.journal", true,
                          "`gossamer server` logs each update before it applies it, so that run.resume "

@@ -182,8 +182,8 @@ typedef struct gossamer_result {
   size_t metric_count;
   // Since 1.1:
   // A client's state for its next requests, such as an optimizer's moments; null leaves it unchanged, as do
-  // gossamer_fail() and NaN in a private run. It is stored without noise in a simulation's checkpoints or in
-  // client.state_dir, and is never sent. It must not depend on another client's data.
+  // gossamer_fail() and NaN in a private run. It is stored without noise in a simulation's checkpoints or on
+  // the site's disk, and is never sent. It must not depend on another client's data.
   const void* state;
   size_t state_size;
   uint32_t missing;  // bits for metrics that the loop has not measured; they are recorded as null

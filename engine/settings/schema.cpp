@@ -107,9 +107,10 @@ void add_process_options(OptionSchema& schema) {
                  .in(Mode::split | Mode::loop | Mode::pipeline | Mode::peer));
   schema.add(text_option("client.state_dir", "",
                          "folder for the states of this process's clients (residuals, algorithm states, "
-                         "personal layers), written after each round and read at a restart; empty: in "
-                         "memory, so a restarted ZeroMQ client loses its state, and under mpirun in the "
-                         "checkpoints; not for simulations and peers, whose checkpoints hold all states")
+                         "personal layers), written after each round and read at a restart; empty: for a "
+                         "ZeroMQ client a folder per run in $GOSSAMER_STATE, else in ~/.local/state/gossamer, "
+                         "and under mpirun the checkpoints; not for simulations and peers, whose checkpoints "
+                         "hold all states")
                  .path(FileUse::other)
                  .in(Mode::loop));
   schema.add(real_option(

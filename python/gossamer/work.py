@@ -158,8 +158,8 @@ class Work:
         """A dict that stays with this client from round to round, for instance for an optimizer's state.
 
         It is never sent. `submit()` pickles it. A simulation stores it in its checkpoints, without noise. A site stores
-        it if `client.id` and `client.state_dir` are set, and it then follows a server that resumes. Unpickling can run
-        code, so resume only from folders that you trust.
+        it on its own disk, and it follows a server that resumes. Unpickling can run code, so resume only from folders
+        that you trust.
         """
         self._require_open("state")
         if self._state is None:

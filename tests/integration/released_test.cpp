@@ -29,6 +29,7 @@ struct StoredRun {
   bool is_sample() const {
     if (commit == "9c9de6eb" && (name == "server_dgc" || name == "gossip_dgc" || name == "init_arrays"))
       return true;
+    if (commit == "df956d1b" && name == "server_top_k") return true;
     return name == "table" || name == "private_seeded" || (name == "secure" && commit == "e41dd70c");
   }
 };
@@ -61,10 +62,15 @@ std::vector<StoredRun> stored_runs() {
         "ring_ssp", "secure", "shards_one_bit", "split", "table", "tree_of_peers", "turns", "two_servers"}) {
     runs.push_back({"ba1adabc", name});
     runs.push_back({"9c9de6eb", name});
+    runs.push_back({"df956d1b", name});
   }
   for (const char* name : {"buffered_momentum", "gossip_dgc", "gossip_terngrad", "init_arrays", "init_corpus",
-                           "ring_adamw", "ring_dgc", "server_dgc", "sync_sgd_one_bit", "sync_sgd_powersgd"})
+                           "ring_adamw", "ring_dgc", "server_dgc", "sync_sgd_one_bit", "sync_sgd_powersgd"}) {
     runs.push_back({"9c9de6eb", name});
+    runs.push_back({"df956d1b", name});
+  }
+  for (const char* name : {"async_momentum", "server_top_k", "sync_sgd_auto", "sync_sgd_dgc"})
+    runs.push_back({"df956d1b", name});
   return runs;
 }
 
@@ -182,7 +188,8 @@ INSTANTIATE_TEST_SUITE_P(Stored, ReleasedRun, ::testing::ValuesIn(stored_runs())
 
 TEST_F(Released, NoStoredRunIsLeftOut) {
   const std::vector<StoredRun> runs = stored_runs();
-  for (const char* commit : {"1699ff9", "caf5f53", "1b86fe9", "e41dd70c", "ba1adabc", "9c9de6eb"}) {
+  for (const char* commit :
+       {"1699ff9", "caf5f53", "1b86fe9", "e41dd70c", "ba1adabc", "9c9de6eb", "df956d1b"}) {
     const std::string table = read_file(released(commit) / "expected.tsv");
     EXPECT_EQ(std::ranges::count(runs, std::string(commit), &StoredRun::commit),
               std::ranges::count(table, '\n') - 1)
@@ -221,7 +228,7 @@ TEST_F(Released, ModelOfATablePredictsTheSame) {
 }
 
 TEST_F(Released, ModelFileAlonePredictsTheSame) {
-  for (const char* commit : {"1b86fe9", "e41dd70c", "ba1adabc", "9c9de6eb"}) {
+  for (const char* commit : {"1b86fe9", "e41dd70c", "ba1adabc", "9c9de6eb", "df956d1b"}) {
     SCOPED_TRACE(commit);
     std::filesystem::remove(out);
     const std::filesystem::path stored = released(commit);

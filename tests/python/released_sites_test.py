@@ -1,4 +1,4 @@
-"""Sites that version 0.2.0 has enrolled go on with their keys, policies, records and personal tensors."""
+"""Sites that released versions have enrolled go on with their keys, policies, records and personal tensors."""
 
 import json
 import pathlib
@@ -56,8 +56,10 @@ class Enrolled(Studies):
 
 
 class Study(Studies):
+    stored = STORED / "study"
+
     def test_the_programs_record_passes_the_audit(self):
-        said = self.command("audit", STORED / "study/run", STORED / "study/site/record.jsonl")
+        said = self.command("audit", self.stored / "run", self.stored / "site/record.jsonl")
         self.assertRegex(said, "(?s)2 x update.*with the records of sites: 0.*no fault found")
 
     @unittest.skipUnless(PROGRAM[0], "GOSSAMER is not set")
@@ -65,12 +67,16 @@ class Study(Studies):
         self.reserve_address()
         (self.top / "rows.csv").write_text("age,name,label" + "".join(f"\n{k},{k % 3},{k % 2}" for k in range(20)))
         file = self.enrol(0, "--data.path", "rows.csv", by=PROGRAM)
-        shutil.copy(STORED / "study/site/policy.ini", file.parent)
+        shutil.copy(self.stored / "site/policy.ini", file.parent)
         keys = {**self.server_keys(), **self.keyed, "server.listen": self.address, "data.own": True,
                 "data.dataset": "csv", "data.classes": 2, "model.name": "logistic", "server.evaluate": "never",
                 "data.columns": "age,name", "data.label": "label"}
         self.start(*PROGRAM, "server", *(f"--{key}={value}" for key, value in keys.items()))
         self.assertIn("the run reads name", self.command("client", file, code=2, by=PROGRAM))
+
+
+class StudyOfDf956d1b(Study):
+    stored = STORED.with_name("df956d1b") / "study"
 
 
 if __name__ == "__main__":

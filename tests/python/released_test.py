@@ -117,5 +117,12 @@ class Commit9c9de6eb(Release, unittest.TestCase):
     commit = "9c9de6eb"
 
 
+class CommitDf956d1b(Release, unittest.TestCase):
+    commit = "df956d1b"
+
+    def test_a_strategy_goes_on_with_its_state(self):
+        self.assert_resumes(RELEASED / "ba1adabc" / "strategy.py", self.stored / "strategy")
+
+
 if __name__ == "__main__":
     unittest.main()

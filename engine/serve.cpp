@@ -90,12 +90,11 @@ std::unique_ptr<Transport> listen_for_children(const RunSetup& setup, std::int64
 
 // Wraps the listener to serve the run's description and sites' notices. Aggregators have no `folder`.
 std::unique_ptr<Transport> with_site_services(const RunSetup& setup, std::unique_ptr<Transport> listener,
-                                              const std::filesystem::path& folder,
-                                              const std::string& run_id) {
+                                              const RunFolder& folder, const std::string& run_id) {
   RunDescription run = describe_run(setup.options, *setup.initial->layout, max_payload_bytes(setup));
   run.keys[kStartIdKey] = random_id();
   run.keys[kRunIdKey] = run_id;
-  listener = with_site_notices(std::move(listener), folder, folder.empty() ? "" : run_id,
+  listener = with_site_notices(std::move(listener), folder, folder.path().empty() ? "" : run_id,
                                setup.options.integer("data.clients"));
   return describing(setup.listener ? setup.listener(std::move(listener)) : std::move(listener), run);
 }
@@ -155,7 +154,8 @@ void serve_as_aggregator(const RunSetup& setup, const TreePlan& plan, const Serv
   log_info("aggregator " + options.raw("server.id") + ": listening on " + listener->endpoint() + " for " +
            std::to_string(node.children) + (node.over_clients ? " clients" : " aggregators"));
   if (watch.listening) watch.listening(listener->endpoint(), {});
-  const auto below = with_site_services(setup, std::move(listener), {}, run_id_of_parent(setup, node.id));
+  const auto below =
+      with_site_services(setup, std::move(listener), RunFolder(""), run_id_of_parent(setup, node.id));
   const auto above = at_a_distance(options, make_zmq_client(parent_link_settings(setup)));
   const auto aggregator = make_edge_aggregator(setup, plan, node);
   aggregator->spill_with(store->spill());
@@ -307,8 +307,7 @@ std::optional<RunResult> serve(RunSetup& setup, const ServerHooks& watch) {
       return stop() || Transport::Clock::now() >= end;
     };
   }
-  const auto transport =
-      with_site_services(setup, std::move(listener), folder.path(), read_or_make_run_id(folder));
+  const auto transport = with_site_services(setup, std::move(listener), folder, read_or_make_run_id(folder));
   store->use_folder(folder.path());
   log_info("listening on " + transport->endpoint() + " for " + awaited_members_text(options, tree.get()));
   if (watch.listening) watch.listening(transport->endpoint(), folder.path());

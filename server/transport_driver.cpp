@@ -361,6 +361,7 @@ Actions TransportDriver::record(const Commit& commit) {
 
 // A run that goes on without a stalled rank leaves out the checkpoints that would need it, but for the last.
 void TransportDriver::save_states_of_ranks(Round round) {
+  unjournaled_->folder().check_still_held();
   const bool may_skip = stalls_ && round < options_.integer("run.rounds");
   const auto is_held_up = [&] { return may_skip && !stalled_clients().empty(); };
   const auto gives_up = [&](const Result<Message>& received) {

@@ -105,14 +105,15 @@ void add_process_options(OptionSchema& schema) {
   schema.add(text_option("client.listen", "tcp://127.0.0.1:*",
                          "address on which a peer listens for the other peers (ZeroMQ); port *: a free one")
                  .in(Mode::split | Mode::loop | Mode::pipeline | Mode::peer));
-  schema.add(text_option("client.state_dir", "",
-                         "folder for the states of this process's clients (residuals, algorithm states, "
-                         "personal layers), written after each round and read at a restart; empty: for a "
-                         "ZeroMQ client a folder per run in $GOSSAMER_STATE, else in ~/.local/state/gossamer, "
-                         "and under mpirun the checkpoints; not for simulations and peers, whose checkpoints "
-                         "hold all states")
-                 .path(FileUse::other)
-                 .in(Mode::loop));
+  schema.add(
+      text_option("client.state_dir", "",
+                  "folder for the states of this process's clients (residuals, algorithm states, "
+                  "personal layers), written after each round and read at a restart; empty: for a "
+                  "ZeroMQ client a folder per run in $GOSSAMER_STATE, else in ~/.local/state/gossamer, "
+                  "and under mpirun the checkpoints; not for simulations and peers, whose checkpoints "
+                  "hold all states")
+          .path(FileUse::other)
+          .in(Mode::loop));
   schema.add(real_option(
                  "client.server_timeout_s", 60,
                  "seconds without a byte from the server after which a client gives up; if not set, 600 once "

@@ -22,16 +22,16 @@ namespace {
 
 class SiteNoticeListener final : public ForwardingTransport {
  public:
-  SiteNoticeListener(std::unique_ptr<Transport> listener, std::filesystem::path folder, std::string run_id,
+  SiteNoticeListener(std::unique_ptr<Transport> listener, RunFolder folder, std::string run_id,
                      std::int64_t clients)
       : ForwardingTransport(*listener),
         listener_(std::move(listener)),
         folder_(std::move(folder)),
         run_id_(std::move(run_id)),
         clients_(clients) {
-    if (folder_.empty() || !std::filesystem::exists(folder_ / kSignaturesFile)) return;
+    if (folder_.path().empty() || !std::filesystem::exists(folder_.path() / kSignaturesFile)) return;
     read_json_lines(
-        folder_ / kSignaturesFile, [&](std::size_t, const RecordLine& line, std::string_view text) {
+        folder_.path() / kSignaturesFile, [&](std::size_t, const RecordLine& line, std::string_view text) {
           if (const double client = number_field(line, "client", -1); client >= 0 && client < 1e15)
             signatures_[static_cast<ClientId>(client)] = text;
         });
@@ -116,7 +116,8 @@ class SiteNoticeListener final : public ForwardingTransport {
 
   void open_sent_models() {
     if (models_) return;
-    models_.emplace(folder_ / kSentModelsFile, AppendFile::Start::at_end);
+    folder_.check_still_held();
+    models_.emplace(folder_.path() / kSentModelsFile, AppendFile::Start::at_end);
     models_->append("\n");  // an earlier process may have been killed in the middle of a line
   }
 
@@ -138,7 +139,8 @@ class SiteNoticeListener final : public ForwardingTransport {
     if (!std::exchange(has_news_, false)) return;
     std::string text;
     for (const auto& [client, line] : signatures_) text += line + '\n';
-    write_atomically(folder_ / kSignaturesFile, text);
+    folder_.check_still_held();
+    write_atomically(folder_.path() / kSignaturesFile, text);
     if (models_) models_->sync();
     next_save_ = Clock::now() + std::chrono::seconds(1);
   }
@@ -157,7 +159,7 @@ class SiteNoticeListener final : public ForwardingTransport {
   }
 
   std::unique_ptr<Transport> listener_;
-  std::filesystem::path folder_;
+  RunFolder folder_;
   std::string run_id_;
   std::int64_t clients_;
   std::optional<AppendFile> models_;
@@ -193,9 +195,8 @@ std::string read_or_make_run_id(const RunFolder& folder) {
   return id;
 }
 
-std::unique_ptr<Transport> with_site_notices(std::unique_ptr<Transport> listener,
-                                             const std::filesystem::path& folder, const std::string& run_id,
-                                             std::int64_t clients) {
+std::unique_ptr<Transport> with_site_notices(std::unique_ptr<Transport> listener, const RunFolder& folder,
+                                             const std::string& run_id, std::int64_t clients) {
   return std::make_unique<SiteNoticeListener>(std::move(listener), folder, run_id, clients);
 }
 

@@ -17,8 +17,7 @@ std::string read_or_make_run_id(const RunFolder& folder);
 // Wraps `listener` to handle frames of FrameType::site: logs refusals, and stores in the run's folder each
 // recording site's last signature and the hashes of the models that it is sent. At an aggregator, `folder`
 // and `run_id` are empty.
-std::unique_ptr<Transport> with_site_notices(std::unique_ptr<Transport> listener,
-                                             const std::filesystem::path& folder, const std::string& run_id,
-                                             std::int64_t clients);
+std::unique_ptr<Transport> with_site_notices(std::unique_ptr<Transport> listener, const RunFolder& folder,
+                                             const std::string& run_id, std::int64_t clients);
 
 }  // namespace gossamer

@@ -33,9 +33,9 @@ std::optional<RunResult> serve_pipelines(RunSetup& setup, PipelineHost& host) {
   const ZmqServerSettings settings =
       stage_listener_settings(options, model, "server.listen", server_keys(options));
   raise_open_file_limit(nodes);
-  const auto listener =
-      describing(with_site_notices(at_a_distance(options, make_zmq_server(settings)), {}, "", nodes),
-                 describe_run(options, layout, settings.limits.max_payload_bytes));
+  const auto listener = describing(
+      with_site_notices(at_a_distance(options, make_zmq_server(settings)), RunFolder(""), "", nodes),
+      describe_run(options, layout, settings.limits.max_payload_bytes));
   RunFolder folder = RunFolder::create(options);
   log_info("listening on " + listener->endpoint() + " for " + std::to_string(nodes) + " stages");
   const auto network = await_stages(options, layout, *listener, setup.stop_requested);

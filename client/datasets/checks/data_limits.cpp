@@ -136,8 +136,8 @@ void require_public_names(const Options& options, const ExampleShape& shape) {
   const auto need = [&](const char* limit, const std::string& flag) {
     if (is_not_covered(options, limit)) flags.push_back("--" + flag);
   };
-  need("classes",
-       shape.class_names.empty() ? "data.classes N (their number)" : "data.classes A,B (all their names)");
+  need("classes", chosen_classes(options).names.empty() ? "data.classes N (their number)"
+                                                        : "data.classes A,B (all their names)");
   need("categories", "data.columns " + form_of_columns(shape));
   need("vocabulary", "data.classes " + std::to_string(kAllBytes) + " (all bytes as characters)");
   need("channels", "data.pictures.channels 1 or 3");

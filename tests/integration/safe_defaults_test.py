@@ -110,8 +110,8 @@ class Sites(InFolder):
 
     def test_a_restarted_site_keeps_its_state(self):
         keys = f"{FEW} --cohort.wait_for each --cohort.wait_s 200 --algorithm.name scaffold --run.rounds 30"
-        server, other = self.server(f"{keys} --network.emulated_latency_ms 10 --server.client_timeout_s 8"), self.client(0)
-        killed = self.client(1)
+        server = self.server(f"{keys} --network.emulated_latency_ms 10 --server.client_timeout_s 8")
+        other, killed = self.client(0), self.client(1)
         self.wait_until(lambda: rounds_in(self.run_folder) >= 2, server)
         killed.kill()
         self.assertEqual({mode_of(path) for path in self.states.glob("*")}, {0o700})
@@ -127,7 +127,8 @@ class Sites(InFolder):
             run, is_tree = f"{keys} --topology.name {kind}", kind.startswith("tree")
             for runs in 1, 2:
                 aggregators = [self.start("server", f"{run} --server.id {k} --server.listen {address} "
-                                          f"--server.connect {self.address}") for k, address in enumerate(below * is_tree)]
+                                          f"--server.connect {self.address}")
+                               for k, address in enumerate(below * is_tree)]
                 clients = [self.client(k, "--client.listen tcp://127.0.0.1:*", below[k // 2] if is_tree else None)
                            for k in range(4 if is_tree else 2)]
                 self.finish(self.server(run), *aggregators, *clients)
@@ -185,12 +186,12 @@ class PrivateRuns(InFolder):
         self.assertIn("test_loss", self.say(f"evaluate {keys} --model run/model.safetensors"))
 
     def test_delta_is_below_one_in_all_records(self):
-        for keys, delta in (("--privacy.placement central --data.clients 99999 --cohort.size 9", 1e-5),
-                            ("--privacy.placement central --data.clients 100000 --cohort.size 9", 1e-6),
-                            ("--privacy.placement example --data.clients 20 --data.digits.samples_per_client 50000", 1e-7),
-                            ("--privacy.placement central --data.clients 100000 --cohort.size 9 --privacy.delta 1e-5",
-                             1e-5)):
-            plan = self.say(f"simulate --model.name logistic {NOISE} --run.rounds 1 {keys} --dry-run")
+        central = "central --cohort.size 9 --data.clients"
+        for keys, delta in ((f"{central} 99999", 1e-5), (f"{central} 100000", 1e-6),
+                            (f"{central} 100000 --privacy.delta 1e-5", 1e-5),
+                            ("example --data.clients 20 --data.digits.samples_per_client 50000", 1e-7)):
+            plan = self.say(f"simulate --model.name logistic {NOISE} --run.rounds 1 --dry-run "
+                            f"--privacy.placement {keys}")
             self.assertEqual(float(re.search(r"^delta = (.*)", plan, re.M)[1]), delta, keys)
 
     def test_batch_norm_is_refused_unless_it_is_personal(self):

@@ -36,14 +36,14 @@ class PairDraw:
         if self.placement == "distributed" or (self.placement != "central" and rng.random() < 0.2):
             self.sum_securely()
         # The module fails on the planted row, which must not be among the test examples then.
-        if self.files.has_test and not self.files.has_category and not self.finds_classes and rng.random() < 0.3:
+        if self.files.has_test and not self.files.has_category and rng.random() < 0.3:
             del self.keys["model.name"], self.keys["model.mlp.hidden"]
             self.keys["model.file"] = module
         elif rng.random() < 0.4:
             del self.keys["model.mlp.hidden"]
             self.keys["model.name"] = "logistic"
         # This teacher would carry one example of a batch into the others.
-        if not self.files.has_category and not self.finds_classes and random.Random(f"{seed} taught").random() < 0.2:
+        if not self.files.has_category and random.Random(f"{seed} taught").random() < 0.2:
             self.keys.update({"distillation.teacher": module + ".mixing", "distillation.public": "teacher"})
         # A mask that follows from the initial model leaves the step linear.
         if (pruned := random.Random(f"{seed} pruned")).random() < 0.2 and self.placement != "distributed":
@@ -68,11 +68,10 @@ class PairDraw:
         is_table = keys["data.dataset"] == "csv"
         files.has_names = files.form == "pictures" or (is_table and rng.random() < 0.5)
         files.has_category = is_table and rng.random() < 0.3
-        self.finds_classes = rng.random() < 0.1
-        self.finds_categories = files.has_category and rng.random() < 0.3
-        if not self.finds_classes:
-            keys["data.classes"] = "ant,bee,cat" if files.has_names else pairs.CLASSES
-        if files.has_category and not self.finds_categories:
+        keys["data.classes"] = "ant,bee,cat" if files.has_names else pairs.CLASSES
+        if files.form == "pictures":
+            keys["data.pictures.channels"] = 1
+        if files.has_category:
             keys["data.columns"] = ",".join(files.columns() + ["kind=low|high"])
         if files.form == "csv" and files.has_owners:
             keys["data.client_column"] = "person"
@@ -132,8 +131,8 @@ class PairDraw:
             self.keys.setdefault("topology.name", advice[1])
         return self.keys != before
 
-    def draw_rows(self, may_add_client, rare):
-        """`rare`: the planted unit has a class and a category of its own, if the run finds these in the data."""
+    def draw_rows(self, may_add_client, equally_many=False):
+        """`equally_many`: a planted row replaces another, for settings that follow from the public number of rows."""
         rng = self.rng
         self.first, self.test = pairs.ordinary_rows(rng, 173), pairs.ordinary_rows(rng, 30)
         owner, kept, count = 2 * rng.randrange(pairs.OWNERS), self.first, 1
@@ -144,7 +143,8 @@ class PairDraw:
                 owner += 1
             else:
                 kept = [row for row in self.first if row.owner != owner]
+        elif equally_many:
+            kept, self.steps = self.first[1:], 2
         if self.placement in NOISY_SUMS and owner % 2 == 0:
             self.steps = 2  # a changed client: one is removed, and one added
-        self.second = pairs.with_rows(rng, kept, pairs.planted_rows(
-            count, owner, rare and self.finds_classes, rare and self.finds_categories))
+        self.second = pairs.with_rows(rng, kept, pairs.planted_rows(count, owner))

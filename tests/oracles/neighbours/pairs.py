@@ -22,6 +22,7 @@ class Row:
     label: int  # CLASSES: a class of its own
     owner: int
     category: str = "low"
+    has_colour: bool = False  # as a picture
 
 
 def ordinary_rows(rng, count):
@@ -36,9 +37,9 @@ def ordinary_rows(rng, count):
     return rows
 
 
-def planted_rows(count, owner, rare_class, rare_category):
-    return [Row(tuple(value * (1 + number / 64) for value in PLANTED), CLASSES if rare_class else number % CLASSES,
-                owner, PLANTED_WORD if rare_category else "low") for number in range(count)]
+def planted_rows(count, owner):
+    return [Row(tuple(value * (1 + number / 64) for value in PLANTED), number % CLASSES, owner)
+            for number in range(count)]
 
 
 def with_rows(rng, rows, more):
@@ -87,8 +88,9 @@ class Files:
         elif self.form == "pictures":
             for number, row in enumerate(rows):
                 pixels = bytes(int(100 + 30 * value) % 256 for value in row.values)
-                write(folder / part / self.class_name(row.label) / f"{number:03}.pgm",
-                      b"P5 %d %d 255\n" % (SIDE, SIDE) + pixels)
+                suffix, magic = ("ppm", b"P6") if row.has_colour else ("pgm", b"P5")
+                write(folder / part / self.class_name(row.label) / f"{number:03}.{suffix}",
+                      b"%s %d %d 255\n" % (magic, SIDE, SIDE) + pixels * (3 if row.has_colour else 1))
         else:
             shape = (len(rows), 1, SIDE, SIDE) if self.form == "images" else (len(rows), FEATURES)
             write(folder / f"x_{part}.npy", npy("f", shape, [value for row in rows for value in row.values]))

@@ -3,6 +3,7 @@ import dataclasses
 import math
 import random
 import re
+import stat
 import struct
 from pathlib import Path
 
@@ -10,7 +11,7 @@ import pairs
 from drawing import as_words
 from pair_draws import NOISY_SUMS, PairDraw
 from processes import Finding, Process, wait_until
-from releases import differences, releases_of, rounds_of, settings_of, summary_of, weights_of
+from releases import OWNER_ONLY, differences, releases_of, rounds_of, settings_of, summary_of, weights_of
 from wiretap import Wiretap
 
 REFUSALS = (2, 4)
@@ -18,6 +19,7 @@ FAILURE = 3
 TOO_FEW = (r"cohort\.min_size|no update counted: (none arrived in time|clients gave up)|"
            r"(no update counted|rounds was given up): .* is given up: .*(clients|lost)")
 SIDES = ("first", "second")
+UMASK = 0o022
 MOST_FLOATS = 200_000  # larger models are only planned
 # The norm in which a mechanism bounds a contribution. Every norm bounds the largest value.
 NORMS = {"gaussian": lambda values: math.hypot(*values), "laplace": lambda values: math.fsum(map(abs, values))}
@@ -30,12 +32,27 @@ OPERATOR_ONLY = r".* (bytes_up|reclipped)$"  # part of "records" if the server i
 class Refused(Exception):
     """The configuration is refused, or too large."""
 
+    def __init__(self, line, code=None):
+        super().__init__(line)
+        self.code = code
+
+
+def check_modes(out):
+    for file in sorted(path for path in out.rglob("*") if path.is_file()):
+        is_model = re.match(r"(best_)?model\.", file.name)
+        wanted = 0o600 if OWNER_ONLY.match(file.name) else 0o666 & ~UMASK if is_model else None
+        if wanted not in (None, mode := stat.S_IMODE(file.stat().st_mode)):
+            raise Finding(f"{file.relative_to(out)} has the mode {mode:o}, not {wanted:o}")
+
 
 class Probe:
     def __init__(self, become, schema, seed, module):
         self.become = become
         self.draw = self.make_draw(schema, seed, module)
         self.keys = self.draw.keys
+
+    def describe(self):
+        return str(self.draw.files)
 
     def write_files(self):
         for side in SIDES:
@@ -45,7 +62,7 @@ class Probe:
         errors = process.errors()
         has_too_few = process.code == FAILURE and re.search(TOO_FEW, errors)
         if (process.code in REFUSALS or has_too_few) and "internal error" not in errors:
-            raise Refused(errors.strip().splitlines()[-1])
+            raise Refused(errors.strip().splitlines()[-1], process.code)
         if process.code != 0:
             raise Finding(f"exit code {process.code}: {errors.strip().splitlines()[-1:]}")
 
@@ -105,8 +122,7 @@ class Sensitivity(Probe):
             fixed.update({"privacy.noise_multiplier": 0.1, "privacy.sum_bits": draw.rng.choice([24, 32])})
         draw.add_features(sections, fixed)
         # The list of clients is public, and cohorts that are drawn from it would differ. So would the shares of noise.
-        draw.draw_rows(may_add_client=draw.keys["cohort.fraction"] == 1 and not fixed["privacy.noise_multiplier"],
-                       rare=False)
+        draw.draw_rows(may_add_client=draw.keys["cohort.fraction"] == 1 and not fixed["privacy.noise_multiplier"])
         return draw
 
     def gain(self, out):
@@ -154,7 +170,7 @@ class CommonPass(Sensitivity):
                      "run.rounds": 1, "model.file": f"{module}.mixing", "client.local_steps": 1, "client.lr": 0.5,
                      "privacy.mechanism": "gaussian", "privacy.placement": "example", "privacy.clip_norm": self.CLIP,
                      "privacy.noise_multiplier": 0, "privacy.sampling_rate": 1, "privacy.lot_size": 5}
-        draw.draw_rows(may_add_client=False, rare=False)
+        draw.draw_rows(may_add_client=False)
         return draw
 
     def check(self):
@@ -184,6 +200,8 @@ class Drowned(Probe):
             fixed["devices.speed"] = 1e200  # so times do not follow the numbers of examples
         if draw.placement == "example" and draw.rng.random() < 0.9:
             fixed.update({"privacy.sampling_rate": 0.5, "privacy.lot_size": 2})
+        if random.Random(f"{seed} evaluated").random() < 0.3:
+            fixed["server.evaluate"] = "server"
         if "pruning.end_round" in draw.keys:
             draw.keys["pruning.end_round"] = 2  # so the mask follows from trained models
         of_peers = random.Random(f"{seed} peers")
@@ -193,7 +211,8 @@ class Drowned(Probe):
             draw.add_features(r"client\.|privacy\.|sync\.staleness$", fixed)
         else:
             draw.add_features("", fixed)
-        draw.draw_rows(may_add_client=False, rare=True)
+        draw.draw_rows(may_add_client=False,
+                       equally_many=draw.placement == "example" and "privacy.sampling_rate" not in fixed)
         return draw
 
     def run_pair(self, noise):
@@ -206,9 +225,7 @@ class Drowned(Probe):
 
     def is_named_whole(self, named):
         """Returns whether a named limit lets everything differ for this pair."""
-        return (named & {"split", "row_count", "labels"} or ("classes" in named and self.draw.finds_classes)
-                or ("categories" in named and self.draw.finds_categories)
-                or ("timing" in named and self.keys.get("devices.speed") != 1e200))
+        return named & {"split", "labels"} or ("timing" in named and self.keys.get("devices.speed") != 1e200)
 
     def search_files(self, out, named):
         for file in sorted(path for path in out.rglob("*") if path.is_file()):
@@ -229,6 +246,9 @@ class Drowned(Probe):
         for noise in self.NOISE_SEEDS:
             first, second = self.run_pair(noise)
             named = self.named(second)
+            check_modes(second)
+            if "test_rows" in named and self.keys.get("server.evaluate") != "server":
+                raise Finding("the run evaluates on protected examples unasked")
             if self.is_named_whole(named):
                 return "named"
             if noise == self.NOISE_SEEDS[0]:
@@ -265,7 +285,7 @@ class Tapped(Drowned):
         if "pruning.end_round" in draw.keys:
             draw.keys["pruning.end_round"] = 2
         draw.add_features(r"(?!topology|devices|network|train)", fixed)
-        draw.draw_rows(may_add_client=False, rare=False)
+        draw.draw_rows(may_add_client=False)
         return draw
 
     def write_files(self):
@@ -281,7 +301,8 @@ class Tapped(Drowned):
                                                "--server.listen", tap.server_address], f"{out}.log")]
             for number, path in enumerate((side, "site")):
                 own = ["--data.path", path, "--client.id", str(number), "--server.connect", tap.client_address]
-                processes.append(Process(self.become, ["client", *words, *own], f"{out}-{number}.log"))
+                processes.append(Process(self.become, ["client", *words, *own], f"{out}-{number}.log",
+                                         environment={"GOSSAMER_STATE": str(Path(f"{out}-states").resolve())}))
 
             def is_over():
                 tap.move()
@@ -351,7 +372,7 @@ class Control(Tapped):
         draw.natural = True  # for planted rows of all classes
         draw.keys = {"data.dataset": "npy", "data.own": "true", "data.clients": 2, "cohort.fraction": 1,
                      "run.rounds": 1, "model.name": "logistic", "client.batch_size": 0}
-        draw.draw_rows(may_add_client=False, rare=False)
+        draw.draw_rows(may_add_client=False)
         return draw
 
     def check(self):

@@ -17,6 +17,8 @@ from event_files import fields_of, records_of, scalars_of  # noqa: E402
 UNREPEATABLE = re.compile(r"(wall_s|rss_mb|samples_per_s|(model|weights)_sha256|data\.path|listen|connect|"
                           r"\.ckpt (history|config|sum digests))$")
 TOLERANCE = 1e-3
+# The files of a private run that only its operator may read.
+OWNER_ONLY = re.compile(r"(.*\.ckpt|metrics\.jsonl|summary\.json|curve\.svg|journal\.bin|events(\.out\..*)?)$")
 
 
 def settings_of(folder):

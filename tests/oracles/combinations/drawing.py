@@ -103,7 +103,7 @@ class Draw:
         self.compose()
 
     def compose(self):
-        self.keys, self.small, self.feature_of = {}, dict(SMALL), {}
+        self.keys, self.small, self.feature_of, self.public = {}, dict(SMALL), {}, {}
         features = self.candidates[:self.count]
         for name in features:
             self.vary(name) if name in self.schema.keys else getattr(self, name)()
@@ -299,15 +299,38 @@ class Draw:
             self.set("privacy.sum_bits", 16)
 
     def all_keys(self):
-        keys = {**self.small, **self.recipe, **self.keys, "run.seed": self.keys.get("run.seed", self.seed)}
+        keys = {**self.small, **self.public, **self.recipe, **self.keys,
+                "run.seed": self.keys.get("run.seed", self.seed)}
         if "model.file" in self.recipe:
             keys.pop("model.name", None)
         return {key: value for key, value in keys.items() if key in self.keys or self.schema.applies(key, keys)
                 and (key != "model.mlp.hidden" or "model.name" in keys)}
 
+    def public_names(self):
+        """What a private run must be told about the files of inputs.py."""
+        keys = self.all_keys()
+        if keys.get("privacy.mechanism", "none") == "none":
+            return {}
+        dataset = keys.get("data.dataset")
+        if dataset == "pictures":
+            return {"data.classes": ",".join("0123456789"), "data.pictures.channels": 1}
+        has_rows = dataset in ROW_SETS and "large" not in keys.get("data.path", "")
+        names = {"data.classes": 3 if has_rows else 10}
+        if dataset == "csv":
+            columns = [*"abcdef", "kind=high|low"]
+            others = (keys.get("data.drop"), keys.get("data.label"))
+            names["data.columns"] = ",".join(column for column in columns if column.split("=")[0] not in others)
+        if keys.get("data.label") == "kind":
+            names["data.classes"] = "high,low"
+        return names
+
     def follow(self, refusal):
         """Takes a refusal's advice, or else replaces a feature that it names."""
         named = re.findall(r"[a-z]+\.[a-z_0-9.]*[a-z0-9]", refusal)
+        if asked := {key: value for key, value in self.public_names().items()
+                     if key in named and key not in self.all_keys()}:
+            self.public.update(asked)
+            return
         for key in named[:1] + ["cohort.fraction"] * ("cohort.fraction is given too" in refusal):
             if key in self.small and key not in self.keys and key != "run.rounds":
                 del self.small[key]
@@ -411,6 +434,6 @@ class Mended(Draw):
 
     def compose(self):
         flags, _, self.refusal = mended_cases()[self.seed].format(inputs=self.inputs).partition(" => ")
-        self.small = dict(SMALL)
+        self.small, self.public = dict(SMALL), {}
         self.has_state_dir = False
         self.keys = {"run.seed": 1, **dict(re.findall(r"--(\S+) (\S+)", flags))}

@@ -110,4 +110,5 @@ def scratch_with_inputs(keep):
         folder = keep or Path(scratch)
         write_inputs(folder / "inputs")
         os.environ["GOSSAMER_DATA"] = str(folder / "inputs")
+        os.environ["GOSSAMER_STATE"] = str(folder / "states")
         yield folder

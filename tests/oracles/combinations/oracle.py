@@ -68,6 +68,11 @@ def resumes_exactly(plan, way):
                                      or plan.keys.get("sync.pull") == "on_request")
 
 
+def keeps_states_by_default(plan):
+    """Returns whether a fleet's clients have a folder for their states without client.state_dir."""
+    return not (plan.peers or plan.stages or plan.keys.get("split.cut") or plan.keys.get("sync.pull") == "on_request")
+
+
 def may_give_up_sums(plan, clients_stay, has_state_dir):
     """A fleet's clients answer each secure aggregation once, and need its secrets and their noise for an open one."""
     if plan.keys.get("privacy.secure_aggregation", "none") == "none":
@@ -210,7 +215,8 @@ class Trial:
             clients_stay = killed and rng.random() < 0.7
         with self.open(way, "killed" if killed else "stopped") as run:
             end = self.interrupt_and_resume(run, killed, clients_stay, round_)
-        may_lose_states = way is Fleet and not clients_stay and not self.words_for(run)
+        has_state_dir = bool(self.words_for(run)) or keeps_states_by_default(self.plan)
+        may_lose_states = way is Fleet and not clients_stay and not has_state_dir
         # Rounds that are made again are paid again, so a budget may end the run sooner.
         out_of_budget = "target_epsilon" in (end.error or end.summary["stopped_by"])
         if end.code == 2 and REFUSAL_TO_RESUME.search(end.error) and "another configuration" not in end.error:
@@ -220,12 +226,12 @@ class Trial:
             self.note(f"{way.name} warned of lost states")
         elif out_of_budget:
             self.note(f"{way.name} resumed until its budget was spent")
-        elif way is Fleet and may_lose_turns(self.plan, clients_stay, self.draw.has_state_dir):
+        elif way is Fleet and may_lose_turns(self.plan, clients_stay, has_state_dir):
             if "has used its turns" not in end.error:  # a run without a checkpoint starts again
                 compare(end, expected, (), excused=True)
             self.note(f"{way.name} resumed without its used turns")
         elif not resumes_exactly(self.plan, way) or (
-                way is Fleet and may_give_up_sums(self.plan, clients_stay, self.draw.has_state_dir)):
+                way is Fleet and may_give_up_sums(self.plan, clients_stay, has_state_dir)):
             compare(end, expected, (), excused=True)
             self.note(f"{way.name} resumed")
         else:

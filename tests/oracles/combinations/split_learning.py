@@ -48,6 +48,7 @@ class SplitLearning(unittest.TestCase):
         self.addCleanup(folder.cleanup)
         self.addCleanup(os.chdir, os.getcwd())
         os.chdir(folder.name)
+        os.environ["GOSSAMER_STATE"] = os.path.abspath("states")
 
     def call(self, command, keys, code=0):
         """Returns the output, or the line of the error."""

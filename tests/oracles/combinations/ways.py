@@ -124,11 +124,12 @@ class Run:
             wait_until(lambda: key.exists() or self.second.poll() is not None, "the second server's key", list)
         return ["--security.second_server_key", str(key), "--server.second", self.address("second")]
 
-    def spawn(self, name, words, become=None, **settings):
+    def spawn(self, name, words, become=None, output=None, environment=None):
         self.started += 1
         with open(f"{self.out}.commands", "a") as commands:
             print(name + ":", *words, file=commands)
-        return Process(become or self.become, words, f"{self.out}.{self.started}.{name}.log", **settings)
+        environment = {**(environment or {}), "GOSSAMER_STATE": os.path.abspath(f"{self.out}-default-states")}
+        return Process(become or self.become, words, f"{self.out}.{self.started}.{name}.log", output, environment)
 
     def start(self, words):
         """Starts all processes that are not running. The root stands still at its first round until it is let on."""

@@ -58,7 +58,8 @@ def repeating(framework, seed, names, fresh):
 def search(arguments, folder):
     """Returns whether any model has a finding."""
     module, variables = FRAMEWORKS[arguments.framework]
-    os.environ.update(variables, JAX_COMPILATION_CACHE_DIR=str(folder / "compiled"))
+    os.environ.update(variables, JAX_COMPILATION_CACHE_DIR=str(folder / "compiled"),
+                      GOSSAMER_STATE=str(folder / "states"))
     cases, ways = importlib.import_module(module), importlib.import_module("ways")
     logging.getLogger("gossamer").disabled = not arguments.trace  # findings have the reasons of failures
     features, wrong, largest = collections.Counter(), 0, 0.0

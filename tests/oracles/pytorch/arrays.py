@@ -145,7 +145,8 @@ class Steps(Runs):
             for clip in 0.2, 100:
                 with self.subTest(name, clip=clip):
                     case = CASES[name]
-                    self.simulate(case, self.private(clip))
+                    classes = {"next token": 20, "unknown labels": ""}.get(name, 3)
+                    self.simulate(case, f"{self.private(clip)} --data.classes={classes}")
                     self.assert_step(case, self.clipped(case, clip))
 
     def test_a_built_in_model_learns_several_labels_and_numbers(self):

@@ -94,7 +94,8 @@ class Distillation(Runs):
         self.assert_stepped("student", start, torch.autograd.grad(loss, list(start.values())))
 
     def test_dp_sgd_clips_the_gradient_of_both_terms(self):
-        self.train("student", f"{self.teach()} {arrays.Steps.private(0.2)} --distillation.public=teacher")
+        self.train("student", f"{self.teach()} {arrays.Steps.private(0.2)} --distillation.public=teacher "
+                              "--data.classes=3")
         start, teacher = self.weights("start"), mlp(self.weights("teacher"), self.x).detach()
         total = [0] * len(start)
         for x, logits, y in zip(self.x.split(1), teacher.split(1), self.y.split(1)):

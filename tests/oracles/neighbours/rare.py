@@ -20,8 +20,8 @@ PLANTS = (("class", "sites"), ("class", "npy"), ("category", "csv"), ("class", "
           ("class", "leaf"))
 STARTS = ("flags", "init", "earlier run")
 MEASURING = ({"data.missing": "mean"}, {"data.standardize": "shared"}, {"data.standardize": "true"})
-NO_EXCUSES = {"classes", "categories", "channels", "vocabulary", "row_count"}
-NAMES = ("data.classes", "data.columns", "data.pictures.channels")
+NO_EXCUSES = {"classes", "categories", "channels", "picture_size", "fill", "vocabulary", "row_count"}
+NAMES = ("data.classes", "data.columns", "data.pictures.channels", "data.pictures.size")
 RARE_CHARACTER = "~"
 
 
@@ -84,7 +84,8 @@ class RareDraw:
         classes = range(pairs.CLASSES + (self.rare == "class"))
         names = ",".join(map(self.files.class_name, classes)) if self.files.has_names else len(classes)
         columns = ",".join(self.files.columns() + ["kind=low|high"] * self.files.has_category)
-        return {"data.classes": names, "data.columns": columns, "data.pictures.channels": 1, "data.fill": 0,
+        return {"data.classes": names, "data.columns": columns, "data.pictures.channels": 1,
+                "data.pictures.size": pairs.SIDE, "data.fill": 0,
                 "data.standardize": "false", "data.shared_scale": "", "data.split": "content",
                 "server.evaluate": "never", "server.weighting": "uniform", "privacy.sampling_rate": 0.5,
                 "client.batch_size": 2, "run.metric": "accuracy"}

@@ -89,6 +89,8 @@ def releases_of(folder):
             parts = summary_of(folder).items()
         elif name == "metrics.jsonl":
             parts = [(f"{line['round']} {key}", value) for line in rounds_of(folder) for key, value in line.items()]
+        elif name == "sent_models.jsonl":
+            parts = [("", file.read_text().splitlines()[1:])]  # the first line has the run's random id
         elif name.startswith("events.out.tfevents."):
             name, parts = "events", parts_of_events(file.read_bytes())
         elif file.suffix == ".ckpt":

@@ -230,6 +230,9 @@ class Trial:
             if "has used its turns" not in end.error:  # a run without a checkpoint starts again
                 compare(end, expected, (), excused=True)
             self.note(f"{way.name} resumed without its used turns")
+        elif way is Cluster and killed and any("refuses a second question" in line for line in end.warnings):
+            compare(end, expected, (), excused=True)
+            self.note(f"{way.name} resumed without the sums that the second server had answered")
         elif not resumes_exactly(self.plan, way) or (
                 way is Fleet and may_give_up_sums(self.plan, clients_stay, has_state_dir)):
             compare(end, expected, (), excused=True)

@@ -24,7 +24,8 @@ from probes import UMASK, CommonPass, Control, Cut, Drowned, Refused, Sensitivit
 from processes import Finding, load, settle_environment  # noqa: E402
 from rare import Rare  # noqa: E402
 
-PROBES = (Sensitivity, Drowned, Rare) * 3 + (Sensitivity, Drowned, Tapped)  # by seed
+# By seed. Rare is hardly ever refused, so it gets about a quarter of the pairs.
+PROBES = (Sensitivity, Drowned) * 2 + (Sensitivity, Rare, Drowned, Sensitivity, Tapped, Drowned)
 MOST_SEEDS_PER_PAIR = 4
 
 

@@ -331,6 +331,7 @@ class Draw:
                      if key in named and key not in self.all_keys()}:
             self.public.update(asked)
             return
+        named += ["data.categorical"] * ("data.columns" in named)  # whose categories are not public
         for key in named[:1] + ["cohort.fraction"] * ("cohort.fraction is given too" in refusal):
             if key in self.small and key not in self.keys and key != "run.rounds":
                 del self.small[key]

@@ -112,6 +112,15 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ)
     set_property(TEST integration.c_interface APPEND PROPERTY ENVIRONMENT
                  GOSSAMER_LIBRARY=$<TARGET_FILE:gossamer_c> GOSSAMER_C_CLIENT=$<TARGET_FILE:c_client>)
   endif()
+  if(NOT GOSSAMER_SANITIZE)  # a sanitizer must be the first library
+    add_library(killing_rename MODULE ${support}/killing_rename.cpp)
+    target_link_libraries(killing_rename PRIVATE test_flags)
+    add_dependencies(test_programs killing_rename)
+    gossamer_python_test(killed_runs_slow killed_runs SLOW)
+    gossamer_start_quickly(integration.killed_runs_slow)
+    set_property(TEST integration.killed_runs_slow APPEND PROPERTY ENVIRONMENT
+                 GOSSAMER_KILLING_RENAME=$<TARGET_FILE:killing_rename>)
+  endif()
   if(NOT GOSSAMER_SANITIZE)
     gossamer_python_test(gpu_stand_in gpu CASES Quick Counts Faults)
     gossamer_python_test(gpu_stand_in_slow gpu SLOW CASES Slow Ranks)

@@ -17,7 +17,6 @@
 #include "client/participant.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/settings/pooled_data.h"
 #include "core/settings/run_kind.h"
 #include "engine/settings/adoption.h"
 #include "engine/fleet/emulated_network.h"
@@ -47,21 +46,6 @@ std::optional<Wakeup> take_wakeup(const CommandLine& line) {
   if (line.standby == nullptr || !line.standby->wakeup || !line.standby->wakeup->transport)
     return std::nullopt;
   return std::move(line.standby->wakeup);
-}
-
-// A site without client.id asks for the number under which it has kept its state.
-ClientId id_to_ask_for(const Options& options, bool by_its_state) {
-  if (const std::int64_t id = options.integer("client.id"); id >= 0) return id;
-  const std::string& folder = options.text("client.state_dir");
-  if (folder.empty() || !by_its_state || options.integer("client.processes") > 1) return kUnassignedClient;
-  if (!options.given("client.state_dir") && (!options.flag("data.own") || has_pooled_data(options)))
-    return kUnassignedClient;  // other clients of this machine have the same folder
-  const std::vector<ClientId> stored = StateFolder(options, folder).clients();
-  if (stored.size() == 1) return stored.front();
-  if (stored.size() > 1 && options.flag("data.own"))
-    log_warning("client.state_dir = " + folder + " has the states of " + std::to_string(stored.size()) +
-                " clients, so this site may go on with another one's; give client.id");
-  return kUnassignedClient;
 }
 
 // A client that has waited on standby was told before.
@@ -129,7 +113,7 @@ int run_with(const CommandLine& line, Site& rules, const std::optional<RunDescri
   }
   const Options& options = federation.options;
   const std::int64_t id = options.integer("client.id");
-  const ClientId client = wakeup ? wakeup->client : id_to_ask_for(options, by_its_state);
+  const ClientId client = wakeup ? wakeup->client : by_its_state ? id_to_ask_for(options) : kUnassignedClient;
   const ZmqClientSettings settings = client_settings(options, zmq_limits(federation));
   const auto timeout = std::chrono::ceil<std::chrono::seconds>(patience(options, "client.server_timeout_s"));
   if (options.flag("client.standby") && !line.standby->wakeup) {
@@ -190,9 +174,7 @@ int take_part(const CommandLine& line, Site& rules, const std::optional<RunDescr
   } catch (const RefusedByServer& refusal) {
     if (failure_of(refusal).code != FailureCode::id_taken || line.options.integer("client.id") >= 0) throw;
   }
-  log_warning(
-      "another client has the number of this site's state, so this one begins without it; give each site its "
-      "client.id");
+  warn_of_taken_id();
   return run_with(line, rules, run, false);
 }
 

@@ -18,6 +18,7 @@
 #include "client/datasets/preparation/shared_scale.h"
 #include "client/datasets/shakespeare.h"
 #include "client/datasets/splits/absent_data.h"
+#include "client/datasets/splits/content_split.h"
 #include "client/evaluator.h"
 #include "client/models/losses.h"
 #include "client/models/model_options.h"
@@ -44,10 +45,14 @@ namespace {
 // On average; of endlessly many clients, over the first ones. 0, not known, if each has a file of its own.
 double examples_a_client(const Options& options, const FederatedData& data) {
   if (options.flag("data.own")) return 0;
-  const ClientId counted = std::min<std::int64_t>(data.clients(), 100'000);
+  const bool holds_out_protected = is_private_run(options) && splits_by_content(options) && data.source().held_out;
+  const ClientId counted = holds_out_protected ? data.clients() : std::min<std::int64_t>(data.clients(), 100'000);
   double examples = 0;
   for (ClientId client = 0; client < counted; ++client)
     examples += static_cast<double>(data.examples(client));
+  // Only the total is public: the content of a row decides whether it is held out.
+  if (holds_out_protected)
+    examples = (examples + static_cast<double>(data.test()->size())) * (1 - test_fraction(options));
   return examples / static_cast<double>(counted);
 }
 
@@ -119,9 +124,9 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
   set_pipeline_defaults(options);
   const bool is_new_private_run = begins_run && is_private_run(options) && !continues_stored_run(options);
   if (begins_run && is_private_run(options)) use_public_characters(options);
+  if (is_new_private_run) options.set("data.shared_scale", "");  // an earlier run has measured it
   data = make_dataset(options, user);
   if (is_new_private_run) require_public_names(options, data->shape());
-  if (is_new_private_run) options.set("data.shared_scale", "");  // an earlier run's would be in config.ini
   has_data = user != DataUser::server || !needs_no_data(options);
   choose_default_model(options, data->shape());
   const Options given = options;
@@ -142,7 +147,7 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
     set_up_split(*this);
   } else {
     make_whole_model();
-    if (is_new_private_run) require_frozen_batch_norm(options, *model);
+    if (begins_run && is_private_run(options)) check_frozen_batch_norm(options, *model, is_new_private_run);
     if (begins_run && is_first && !model->traits().predicts())
       log_info("the run has no built-in metrics, since " +
                model->traits().misfit.substr(0, model->traits().misfit.find(';')));

@@ -88,9 +88,9 @@ void train_peers(Federation& federation, MpiSession& session) {
       recorder.take(frame);
       if (frame.header.type != FrameType::leave) return;
       // Its rank ends, and the job with it.
-      throw RunError(recorder.end() ? recorder.end()->reason
-                                    : "client " + std::to_string(frame.header.client) + " is lost (" +
-                                          decode_text(frame).value_or("no reason given") + ")");
+      if (recorder.end() && !recorder.end()->success) throw RunError(recorder.end()->reason);
+      throw RunError("client " + std::to_string(frame.header.client) + " is lost (" +
+                     decode_text(frame).value_or("no reason given") + ")");
     };
     peers.recorded_round = [&] { return coordinator.version(); };
     peers.stop_requested = [&] {

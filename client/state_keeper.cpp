@@ -59,6 +59,7 @@ ClientState* StateKeeper::current(ClientId client) {
 }
 
 ClientState* StateKeeper::before_training(ClientId client, Round round, bool went_back) {
+  if (is_used_) note_use();
   if (!saving_.since) saving_.since = std::chrono::steady_clock::now();
   const bool is_ahead = went_back && keeps_state_ && !rewind_to(round - 1);
   if (folder_) {
@@ -124,7 +125,8 @@ void StateKeeper::resume(Round version, std::span<const ClientId> clients,
   if (!checkpoint_dir_.empty()) missing = restore_states(checkpoint_dir_, version, clients, states_);
   if (folder_) std::erase_if(missing, [&](ClientId client) { return folder_->has(client); });
   lost_ = std::move(missing);
-  if (is_used_) note_use();
+  // A finished run has removed the default folder's states, and may have no more work.
+  if (is_used_ && (!folder_ || options_.given("client.state_dir"))) note_use();
 }
 
 void StateKeeper::note_use() {

@@ -202,7 +202,7 @@ fs::path new_run_folder(const std::string& name) { return named_folder(name, fal
 
 void RunFolder::write_config(const Options& options) const {
   check_still_held();
-  write_atomically(config(), repeatable_ini(options));
+  write_atomically(config(), repeatable_ini(options), has_secret_records_ ? Readers::owner : Readers::by_umask);
 }
 
 void RunFolder::check_still_held() const {

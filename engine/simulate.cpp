@@ -6,6 +6,7 @@
 #include "client/saved_states.h"
 #include "core/error.h"
 #include "core/settings/pruning_plan.h"
+#include "core/settings/run_kind.h"
 #include "engine/coordinators.h"
 #include "server/strategy/strategy.h"
 #include "simulation/peer_loop.h"
@@ -52,7 +53,11 @@ RunResult simulate(RunSetup& setup, RunFolder folder, SimulatedClients& clients,
   const auto can_save = [&] {
     return coordinator->can_save() && coordinator->version() == recorded && !clients.has_changed();
   };
-  clients.should_stop = [&] { return setup.stop_requested() && (!saves_at_stop || can_save()); };
+  // A private run has paid for its open round, so it completes that.
+  const bool is_private = is_private_run(options);
+  clients.should_stop = [&] {
+    return setup.stop_requested() && (!saves_at_stop || (!is_private && can_save()));
+  };
   if (saves_at_stop) {
     loop.stop_after_round(
         [&](const RoundMetrics& round) { return setup.stop_requested() && !is_last_round(options, round); });

@@ -10,18 +10,29 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
+#include "core/resumed_folder.h"
 #include "core/settings/run_kind.h"
 
 namespace gossamer {
 namespace {
+
+std::string site_run_name(const Options& options, ClientId client) {
+  return options.text("run.name") + "-client-" + std::to_string(client);
+}
 
 std::filesystem::path default_site_file(const Options& options, ClientId client) {
   if (const std::string& out = options.text("run.out"); !out.empty()) {
     make_folder(out);
     return RunFolder(out).client_model(client);
   }
-  const RunFolder folder(new_run_folder(options.text("run.name") + "-client-" + std::to_string(client)));
-  return RunFolder::described(folder.model());
+  return RunFolder::described(RunFolder(new_run_folder(site_run_name(options, client))).model());
+}
+
+// Returns the name that default_site_file() has given the last time.
+std::filesystem::path earlier_site_file(Options options, ClientId client) {
+  options.set("run.name", site_run_name(options, client));
+  const RunFolder folder(resumed_folder(options));
+  return options.text("run.out").empty() ? RunFolder::described(folder.model()) : folder.client_model(client);
 }
 
 // Returns the first unused name among model-1.safetensors, model-2.safetensors and so on.
@@ -90,11 +101,15 @@ void keep_final_model(const Federation& federation, Model& model, const ModelInb
     log_warning("the run was over before this client had a number, so it keeps no model; give client.id");
     return;
   }
+  // A finished run may be repeated after the site's states are gone.
+  if (const auto earlier = is_asked_for ? path : earlier_site_file(options, client);
+      !options.text("model.personal").empty() && !personal && std::filesystem::exists(earlier)) {
+    log_warning("this client has not trained its layers of model.personal, or has lost them, so it keeps " +
+                earlier.string() + " and writes no other model");
+    return;
+  }
   try {
     if (!is_asked_for) path = default_site_file(options, client);
-    // The file may have the layers of a finished run, whose states are gone.
-    if (!options.text("model.personal").empty() && !personal && std::filesystem::exists(path))
-      path = next_numbered_file(path);
     save_client_model(federation, model, received.value(), client, personal, path);
     // With site.stay, keep a numbered copy too, since the next run's model would overwrite `path`.
     if (options.flag("site.stay") && (is_asked_for || options.changed("run.out"))) {

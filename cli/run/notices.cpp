@@ -37,13 +37,15 @@ std::string from_to_text(double first, double last) {
 
 }  // namespace
 
-void require_frozen_batch_norm(const Options& options, const Model& model) {
+void check_frozen_batch_norm(const Options& options, const Model& model, bool is_new_run) {
   for (const TensorSpec& tensor : model.layout()->tensors()) {
-    if (is_running_mean(tensor) && !tensor.personal &&
-        std::ranges::count(model.traits().fixed_buffers, tensor.name) == 0)
-      throw ConfigError(
-          model_message_prefix(options) + unfrozen_batch_norm_text(tensor) +
-          "; take a model without, such as lenet or cnn, or freeze that norm by eval() before saving");
+    if (!is_running_mean(tensor) || tensor.personal ||
+        std::ranges::count(model.traits().fixed_buffers, tensor.name) > 0)
+      continue;
+    const std::string fault = model_message_prefix(options) + unfrozen_batch_norm_text(tensor);
+    if (!is_new_run) return log_warning(fault);
+    throw ConfigError(
+        fault + "; take a model without, such as lenet or cnn, or freeze that norm by eval() before saving");
   }
 }
 

@@ -10,8 +10,9 @@ namespace gossamer {
 
 // With privacy.placement = example, throws ConfigError if the model gives no gradients of single examples.
 void check_example_gradients(const Options& options, Model& model);
-// For a private run: throws ConfigError if training would change statistics that all clients share.
-void require_frozen_batch_norm(const Options& options, const Model& model);
+// For a private run whose training would change statistics that all clients share: throws ConfigError if the
+// run is new, and else warns.
+void check_frozen_batch_norm(const Options& options, const Model& model, bool is_new_run);
 
 // Warns of the limits of a private run, before any of its budget is spent.
 void announce_privacy(const Options& options, const FederatedData& data);

@@ -27,7 +27,8 @@ std::vector<std::uint64_t> fingerprints_of_frames(const Parcel& question) {
 }  // namespace
 
 AnswerBook::AnswerBook(const Options& options)
-    : lockstep_(in_lockstep(options)), releases_in_training_(is_split_learning(options)) {
+    : lockstep_(in_lockstep(options)),
+      charges_at_once_(is_split_learning(options) || options.given("client.state_dir")) {
   const PrivacyPlan plan = privacy_plan(options);
   if (plan.target_epsilon && (plan.placement == Placement::client || plan.placement == Placement::example))
     ledger_.emplace(options, CountingPlan{});
@@ -93,7 +94,7 @@ bool AnswerBook::begin_update(ClientId client, Round round) {
   const std::array asked{client};
   if (!ledger_->allows(asked)) return false;
   unstored_[client] = ledger_->spend(round, asked);
-  if (releases_in_training_) store_charge(client);
+  if (charges_at_once_) store_charge(client);
   return true;
 }
 

@@ -63,7 +63,8 @@ class AnswerBook {
   };
 
   bool lockstep_;
-  bool releases_in_training_;  // as split learning does
+  // Split learning releases during training, and a folder that the user gave counts each noisy step.
+  bool charges_at_once_;
   std::optional<PrivacyLedger> ledger_;
   std::filesystem::path state_dir_;
   std::map<ClientId, SumFolder> folders_;

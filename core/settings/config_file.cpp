@@ -50,10 +50,10 @@ bool is_written_by_plain_init(const std::string& path) {
 
 // Fills data.derived after a file has been read. `is_plain`: no private run or init has written it.
 void list_derived_values(Options& options, bool is_plain) {
-  constexpr std::array kLimitOfKey{std::pair{"data.classes", "classes"},
-                                   std::pair{"data.columns", "categories"},
-                                   std::pair{"data.pictures.channels", ""},
-                                   std::pair{"data.pictures.size", ""}, std::pair{"data.split", ""}};
+  constexpr std::array kLimitOfKey{
+      std::pair{"data.classes", "classes"},    std::pair{"data.columns", "categories"},
+      std::pair{"data.pictures.channels", ""}, std::pair{"data.pictures.size", ""},
+      std::pair{"data.features", ""},          std::pair{"data.split", ""}};
   std::vector<std::string> keys;
   for (const auto& [key, limit] : kLimitOfKey) {
     if (options.changed(key) && (is_plain || is_not_covered(options, limit))) keys.emplace_back(key);
@@ -103,8 +103,11 @@ std::vector<std::string> read_config_file(const std::string& path, Options& opti
     options.set("data.measured_fill", fill);
   if (options.schema().find(kDerivedKey) == nullptr) return warnings;
   const bool is_plain_run = is_stored && !is_private_run(options);
-  if (is_plain_run && options.schema().find("privacy.delta") != nullptr)
-    options.reset("privacy.delta", options.raw("privacy.delta"));
+  // These defaults must not bind the privacy that flags add.
+  for (const char* key : {"privacy.delta", "server.weighting"}) {
+    if (is_plain_run && options.schema().find(key) != nullptr && !options.changed(key))
+      options.reset(key, options.raw(key));
+  }
   if (is_stored || !options.given(kDerivedKey))
     list_derived_values(options, is_stored ? is_plain_run : is_written_by_plain_init(path));
   return warnings;

@@ -77,9 +77,8 @@ ZmqClientSettings link_settings(const Options& options, const RunDescription& ru
 }
 
 SessionSettings session_settings(const Options& options, const ServerConnection& connection, Site& site,
-                                 std::int64_t examples) {
-  const std::int64_t id = options.integer("client.id");
-  return {.clients = {id < 0 ? kUnassignedClient : id},
+                                 std::int64_t examples, ClientId id) {
+  return {.clients = {id},
           .patience = std::chrono::ceil<std::chrono::seconds>(patience(options, "client.server_timeout_s")),
           .reach = connection.reach,
           .opened = [&site](const Assignment& work) { site.note_work(work); },
@@ -89,7 +88,7 @@ SessionSettings session_settings(const Options& options, const ServerConnection&
 // The connection and session of a client, from GOSSAMER_DECLARE on.
 struct ConnectedSession {
   ConnectedSession(const Options& options, const RunDescription& run,
-                   std::shared_ptr<const ParameterLayout> layout, double examples, Site& site)
+                   std::shared_ptr<const ParameterLayout> layout, double examples, Site& site, ClientId id)
       : journey(options, std::move(layout),
                 {.trainer_keeps_state = true, .model_memory = ModelMemory::least}),
         host(options, journey, {.examples = [examples](ClientId) { return examples; }}),
@@ -97,7 +96,7 @@ struct ConnectedSession {
         transport(site.recorded(std::move(connection.transport))),
         inbox(*transport),
         session(host, inbox,
-                session_settings(options, connection, site, static_cast<std::int64_t>(examples))) {
+                session_settings(options, connection, site, static_cast<std::int64_t>(examples), id)) {
     if (!keeps_state(options)) host.states().expect_no_state();
     // Keep no freed buffer under secure aggregation: a freed update would stay in memory beside its masked
     // copy.
@@ -141,9 +140,13 @@ class ClientRole final : public LoopRole {
     work_.reset();
     try {
       work_ = member_->session.next(deadline);
-    } catch (const Error&) {
+    } catch (const Error& error) {
       member_.reset();  // send no goodbye to a server that is gone
-      throw;
+      if (failure_of(error).code != FailureCode::id_taken || !std::exchange(asks_for_stored_id_, false))
+        throw;
+      warn_of_taken_id();
+      connect(kUnassignedClient);
+      return {};
     }
     if (!work_) return member_->session.end() ? finish_session() : LoopRequest{};
     if (has_questions_) return question_request();
@@ -159,22 +162,21 @@ class ClientRole final : public LoopRole {
     // Of a loop's data only the size is known. A site with an id needs no more, and may grow.
     set_default_state_dir(options_, run_, options_.integer("client.id") < 0 ? std::to_string(examples) : "");
     if (has_questions_) {
-      member_ = std::make_unique<ConnectedSession>(
-          options_, run_, std::make_shared<const ParameterLayout>(run_.tensors), 0, site_);
-      return member_->journey.handle(WorkTerms::kQuestion, {.subject = "a question", .takes_model = false});
+      layout_ = std::make_shared<const ParameterLayout>(run_.tensors);
+    } else {
+      layout_ = std::make_shared<const ParameterLayout>(declared_layout(run_.tensors, tensors));
+      if (layout_->fingerprint() != run_.layout_fingerprint)
+        throw CallError(GOSSAMER_ERROR_TENSOR, "the frozen tensors have other values here than in the run");
+      if (!options_.text(kFrozenChecksumKey).empty())
+        check_frozen_checksum(options_, frozen_checksum(tensors));
+      warn_of_unchecked_frozen_tensors(options_, run_.tensors, tensors);
+      examples_ = examples;
+      announce_privacy(options_);
+      log_info(accepted_guarantee(options_));
     }
-    auto layout = std::make_shared<const ParameterLayout>(declared_layout(run_.tensors, tensors));
-    if (layout->fingerprint() != run_.layout_fingerprint)
-      throw CallError(GOSSAMER_ERROR_TENSOR, "the frozen tensors have other values here than in the run");
-    if (!options_.text(kFrozenChecksumKey).empty()) check_frozen_checksum(options_, frozen_checksum(tensors));
-    warn_of_unchecked_frozen_tensors(options_, run_.tensors, tensors);
-    examples_ = examples;
-    announce_privacy(options_);
-    log_info(accepted_guarantee(options_));
-    member_ = std::make_unique<ConnectedSession>(options_, run_, std::move(layout),
-                                                 static_cast<double>(examples), site_);
-    if (evaluates_)
-      member_->journey.handle(WorkTerms::kEvaluate, {.subject = "an evaluation", .reads_state = true});
+    const ClientId id = id_to_ask_for(options_);
+    asks_for_stored_id_ = id != kUnassignedClient && options_.integer("client.id") < 0;
+    connect(id);
   }
 
   void answer(const LoopRequest&, LoopAnswer answer) override {
@@ -215,6 +217,16 @@ class ClientRole final : public LoopRole {
   RunTensors tensors() const override { return run_.tensors; }
 
  private:
+  void connect(ClientId id) {
+    member_ = std::make_unique<ConnectedSession>(options_, run_, layout_, static_cast<double>(examples_),
+                                                 site_, id);
+    if (has_questions_) {
+      member_->journey.handle(WorkTerms::kQuestion, {.subject = "a question", .takes_model = false});
+    } else if (evaluates_) {
+      member_->journey.handle(WorkTerms::kEvaluate, {.subject = "an evaluation", .reads_state = true});
+    }
+  }
+
   // Asks for the run's description on a thread, since the caller's timeouts may be shorter than one attempt.
   void request_description() {
     asking_ = std::async(std::launch::async,
@@ -324,6 +336,8 @@ class ClientRole final : public LoopRole {
   std::future<std::optional<RunDescription>> asking_;  // its destructor waits for the thread
   RunDescription run_;
   std::int64_t examples_ = 0;  // the number that the loop has declared
+  std::shared_ptr<const ParameterLayout> layout_;
+  bool asks_for_stored_id_ = false;
   std::unique_ptr<ConnectedSession> member_;
   std::optional<Assignment> work_;
   std::optional<Attackers> attackers_;

@@ -108,6 +108,10 @@ void check_privacy(Options& options, const TreePlan* tree, double examples_a_cli
     check_protected_test_examples(options);
     list_uncovered_leaks(options);
   }
+  if (has_example_noise(options)) {
+    keep_stored_value(options, "privacy.sampling_rate");
+    keep_stored_value(options, "privacy.lot_size");
+  }
   settle_lots(options, examples_a_client);
   if (is_private_run(options)) choose_delta(options, examples_a_client);
   settle_privacy(options, !is_private_run(options) ? 0 : counting_plan(options).planned);

@@ -1,6 +1,7 @@
 #include "engine/site/state_home.h"
 
 #include <unistd.h>
+#include <set>
 
 #include <cmath>
 #include <cstdlib>
@@ -11,7 +12,9 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
+#include "core/settings/pooled_data.h"
 #include "core/settings/run_kind.h"
+#include "core/text/parsing.h"
 #include "engine/fleet/security.h"
 #include "engine/site/hashes.h"
 #include "engine/site/notices.h"
@@ -53,6 +56,18 @@ std::filesystem::path make_state_dir(const Options& options, const RunDescriptio
   return folder;
 }
 
+// A default folder belongs to one run, so each of its subfolders KIND-ID counts, also a ledger's.
+std::vector<ClientId> ids_in_default_folder(const std::filesystem::path& folder) {
+  std::set<ClientId> ids;
+  std::error_code ignored;
+  for (const auto& entry : std::filesystem::directory_iterator(folder, ignored)) {
+    const std::string name = entry.path().filename().string();
+    if (const auto id = parse_number<ClientId>(std::string_view(name).substr(name.find('-') + 1)))
+      ids.insert(*id);
+  }
+  return {ids.begin(), ids.end()};
+}
+
 }  // namespace
 
 void set_default_state_dir(Options& options, const RunDescription& run, const std::string& data) {
@@ -68,6 +83,29 @@ void set_default_state_dir(Options& options, const RunDescription& run, const st
                         ": a restart would forget what this site has spent (" + error.what() + ')' + remedy);
     log_info(std::string("this site keeps no states across a restart (") + error.what() + ')' + remedy);
   }
+}
+
+ClientId id_to_ask_for(const Options& options) {
+  if (const std::int64_t id = options.integer("client.id"); id >= 0) return id;
+  const std::string& folder = options.text(kStateDirKey);
+  const bool is_given = options.given(kStateDirKey);
+  // Clients that divide one data set have the same default folder.
+  if (folder.empty() || options.integer("client.processes") > 1 ||
+      (!is_given && (!options.flag("data.own") || has_pooled_data(options))))
+    return kUnassignedClient;
+  const std::vector<ClientId> stored =
+      is_given ? StateFolder(options, folder).clients() : ids_in_default_folder(folder);
+  if (stored.size() == 1) return stored.front();
+  if (stored.size() > 1 && is_given && options.flag("data.own"))
+    log_warning("client.state_dir = " + folder + " has the states of " + std::to_string(stored.size()) +
+                " clients, so this site may go on with another one's; give client.id");
+  return kUnassignedClient;
+}
+
+void warn_of_taken_id() {
+  log_warning(
+      "another client has the number of this site's state, so this one begins without it; give each site its "
+      "client.id");
 }
 
 void remove_method_states(const Options& options, ClientId client) {

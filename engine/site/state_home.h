@@ -12,6 +12,11 @@ namespace gossamer {
 // default. If that fails, the setting stays empty; a site with a privacy budget gets a ConfigError instead.
 void set_default_state_dir(Options& options, const RunDescription& run, const std::string& data);
 
+// Returns client.id, or else the number under which the site has kept its state, or else kUnassignedClient.
+ClientId id_to_ask_for(const Options& options);
+// For a site whose stored number the server has refused.
+void warn_of_taken_id();
+
 // Removes the client's states from such a folder at the run's end. What the site has released stays on
 // record, since a server could otherwise erase it by ending the run.
 void remove_method_states(const Options& options, ClientId client);

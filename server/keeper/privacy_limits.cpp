@@ -37,9 +37,9 @@ std::string explain_limit(const std::string& name, const Options& options, const
   const auto chosen = [&](const std::string& key) { return key + " = " + options.raw(key) + ": "; };
   // Only a run that an earlier version began has these.
   if (name == "categories" || name == "channels" || name == "classes" || name == "fill" ||
-      name == "picture_size" || name == "vocabulary")
+      name.starts_with("picture_") || name == "vocabulary")
     return "this run has taken its " + name +
-           " from the data, which privacy does not cover; its model shows them";
+           " from the data, which privacy does not cover; its model shows that";
   if (name == "clients")
     return chosen("data.clients") +
            "the list of clients is found in the data, which privacy does not cover: their number, and "

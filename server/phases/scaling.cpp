@@ -75,8 +75,7 @@ void check_scaling(const Options& options) {
   if (is_private_run(options))
     throw ConfigError(
         "data.standardize = shared: sends sums over each client's features without noise, which a private "
-        "run must not; with data.own = true use data.standardize = true, by which they stay at their sites, "
-        "or under DP-SGD give public values in data.mean and data.deviation");
+        "run must not; use data.standardize = false, with public values in data.mean and data.deviation");
   check_round_phase(options, "data.standardize",
                     "data.standardize = true, or give data.mean and data.deviation in its place");
 }

@@ -242,8 +242,7 @@ TEST(SitePrivacy, ASitesDemandsOnSecureSumsBind) {
   const RunDescription distributed = secure(with_noise({{"privacy.placement", "distributed"}}));
   EXPECT_THAT(refusal_at_site({{"privacy.clip_norm", "1"}}, distributed), HasSubstr("privacy.placement"));
   EXPECT_THAT(accepted_guarantee(joined_site({{"privacy.placement", "distributed"}}, distributed)),
-              ::testing::AllOf(HasSubstr("curious server only"), HasSubstr("the cohort adds together"),
-                               HasSubstr("a restart forgets the epsilon")));
+              ::testing::AllOf(HasSubstr("curious server only"), HasSubstr("the cohort adds together")));
 }
 
 TEST(SitePrivacy, SeedsAndAttacksNeedTheSitesConsent) {

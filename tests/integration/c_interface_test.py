@@ -131,7 +131,7 @@ class Example(Loops):
             data.own=true data.path={test} data.test_path={test} data.clients=2 cohort.fraction=1 model.name=logistic
             run.rounds=4 client.lr=0.5 client.lr_schedule=exponential client.batch_size=0 client.local_epochs=3
             compression.up=one_bit compression.min_size=0 privacy.placement=client privacy.mechanism=gaussian
-            privacy.clip_norm=0.4 privacy.noise_multiplier=0.05 {settings}""")
+            privacy.clip_norm=0.4 privacy.noise_multiplier=0.05 data.classes=ash,birch,cedar {settings}""")
         return server, folder, f"server.connect={address}"
 
     def test_it_shares_a_private_run_with_the_program_and_stays_small(self):

@@ -69,7 +69,7 @@ def differences(expected, found):
 
 
 class KilledRuns(Runs):
-    ignored = TIMES | MEMORY
+    ignored = TIMES | MEMORY | {"processes"}  # their times, since the last resumption
 
     def new_folder(self):
         """The paths are equally long, since ranks send them, and that counts in bytes_control."""
@@ -125,6 +125,8 @@ class Simulate(KilledRuns):
 
 
 class Train(KilledRuns):
+    ignored = KilledRuns.ignored | {"bytes_control"}  # the ranks greet again at each start
+
     def begin(self, keys, folder, launcher):
         words = f"train {keys} --run.out {folder}"
         first = ("-n", "1", *launcher, PROGRAM, *words.split())

@@ -146,8 +146,10 @@ class Pictures(LargeRuns):
         x[:500] = x[:500, ..., :1]
         folder = self.pictures([pnm(one[..., 0]) for one in x[:500]] + [pnm(one) for one in x[500:]])
         archive = self.archive(x=x, y=2 * np.arange(COUNT) // COUNT)
-        for keys in "--data.split site", PRIVATE:
-            self.assertEqual(self.outcome(folder, keys), self.outcome(archive, keys))
+        self.assertEqual(self.outcome(folder, "--data.split site"), self.outcome(archive, "--data.split site"))
+        keys = f"{PRIVATE} --server.evaluate server --data.classes"
+        self.assertEqual(self.outcome(folder, f"{keys} 0,1 --data.pictures.channels 3"),
+                         self.outcome(archive, f"{keys} 2"))
         self.assertEqual(len(list(self.top.glob("*/data.passes"))), 1)
 
     def test_one_model_with_any_budget_or_thread_and_after_resuming(self):

@@ -162,7 +162,7 @@ class Values(Measured):
         x, y = self.classes(300, [0.5, 0.5])
         numpy.savez(self.top / "data.npz", x_train=x.astype("float32"), y_train=y)
         private = ("--privacy.mechanism gaussian --privacy.placement example --privacy.noise_multiplier 1 "
-                   "--privacy.clip_norm 1")
+                   "--privacy.clip_norm 1 --data.classes 2 --server.evaluate server")
         summary = self.simulate(private)
         told = {name for name, value in self.rounds()[0].items() if name.startswith("test_") and value is not None}
         self.assertEqual(told, {"test_accuracy", "test_loss"})
@@ -228,7 +228,8 @@ class Losses(Measured):
             return (functional.cross_entropy(z, y, reduction="none") * factors).mean()
 
         self.check_step("--client.class_weights 1,5 --privacy.mechanism gaussian --privacy.placement example "
-                        "--privacy.noise_multiplier 0 --privacy.clip_norm 2 --client.local_steps 1", 2, clipped)
+                        "--privacy.noise_multiplier 0 --privacy.clip_norm 2 --client.local_steps 1 --data.classes 2",
+                        2, clipped)
 
 
 if __name__ == "__main__":

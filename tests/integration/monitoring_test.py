@@ -132,6 +132,7 @@ class Page(Runs):
         said, spent = self.finish(self.launch(f"simulate {flags}")), summary_in(folder)["epsilon"]
         self.assertRegex(said, f"done: .*, epsilon {math.ceil(100 * spent) / 100:g},")
         max(folder.glob("checkpoint*/*")).unlink()
+        (folder / "summary.json").unlink()
         server = self.launch(f"server {flags} --run.resume --server.status_listen 127.0.0.1:{port} "
                              f"--server.listen {address_of(self.free_port())}")
         self.addCleanup(lambda: (server.process.terminate(), server.process.wait()))

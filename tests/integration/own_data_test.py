@@ -90,7 +90,7 @@ class Quick(OwnData):
     def test_a_private_run_measures_nothing(self):
         self.init(self.table())
         private = ("--privacy.mechanism gaussian --privacy.placement client --privacy.clip_norm 1 "
-                   "--privacy.noise_multiplier 1 --server.evaluate never")
+                   "--privacy.noise_multiplier 1 --server.evaluate never --data.derived=")
         self.run_of(f"{private} --topology.name ring", code=2)
         self.assertRegex(self.said, "data.standardize = shared: .* without noise")
         self.assertRegex(self.gossamer("client", "it.ini", "--dry-run", "--data.pooled=true", "--data.standardize=true",

@@ -105,7 +105,7 @@ TEST(PrivateExamples, PrincipalDirectionsAreADataSetWhoseCostIsCounted) {
     const Words keys = kPrivate + kSeeded + Words{"--data.clients", "1", "--run.rounds", "1"} + more;
     return run_to_end(command, keys, folder / ("run-" + name)).at("epsilon").get<double>();
   };
-  EXPECT_GT(epsilon("noisy"), epsilon("plain"));
+  EXPECT_GT(epsilon("noisy"), epsilon("plain", {"--data.classes", "10"}));
   EXPECT_THAT(read_file(folder / "run-noisy" / "privacy_ledger.jsonl"), HasSubstr("\"setup_noise\":8"));
 }
 

@@ -70,11 +70,11 @@ class Runs(unittest.TestCase):
         return json.loads((self.out / "summary.json").read_text())
 
     def limits(self, flags, out="run", **how):
-        """The names that have a warning."""
+        """The names that the run has. All but that of states have a warning."""
         limits = self.summary(flags, out, **how)["not_covered"]
         del limits["records"]
-        for line in limits.values():
-            self.assertIn(line, self.log)
+        for name, line in limits.items():
+            self.assertEqual(line in self.log, name != "states", line)
         return set(limits)
 
     def refused(self, flags, beginning, **how):
@@ -94,26 +94,30 @@ class Limits(Runs):
         self.assertEqual(self.limits(f"{TESTED} --model.initial {self.out}/model.safetensors"), {"initial"})
 
     def test_held_out_rows_choose_no_model(self):
-        self.assertEqual(self.limits(WHOLE), {"test_rows"})
+        self.assertEqual(self.limits(WHOLE + "--server.evaluate server"), {"test_rows"})
         self.assertFalse((self.out / "best_model.pt").exists())
-        self.assertEqual(self.limits(WHOLE + "--server.evaluate never", "unseen"), set())
+        self.assertEqual(self.limits(WHOLE, "unseen"), set())
         self.refused(WHOLE + "--run.patience 3", "run.patience = 3: ")
         self.refused(WHOLE + "--run.target_accuracy 0.7", "run.target_accuracy = 0.7: ")
 
-    def test_values_from_the_data_stay_named_after_a_resumption(self):
+    def test_a_stored_run_keeps_the_names_that_it_has_read(self):
         flags = SMALL + NOISE + "example --data.dataset csv --data.path owned.csv --data.client_column who"
-        expected = {"categories", "classes", "clients", "row_count", "test_rows"}
-        self.assertEqual(self.limits(flags), expected)
-        self.assertEqual(self.limits(f"{self.out}/config.ini --run.resume --run.rounds 3"), expected)
+        self.summary(f"{flags} --data.classes no,yes --data.columns u,v,kind=a|b --server.evaluate server")
+        config = self.out / "config.ini"  # as version 0.4.0 wrote it
+        config.write_text(config.read_text().replace("not_covered = ", "not_covered = categories,classes,"))
+        for rounds, start in (3, config), (4, flags):
+            self.assertEqual(self.limits(f"{start} --run.resume --run.rounds {rounds}"),
+                             {"categories", "classes", "clients", "test_rows"})
+        self.refused(str(config), "the model of a private run must not")
 
     def test_categories_beside_listed_ones(self):
         flags = WHOLE + "--data.path owned.csv --data.categorical kind --data.columns u,who=n0|n1,kind"
-        self.assertIn("categories", self.limits(flags))
-        self.assertNotIn("categories", self.limits(flags + "=a|b", "listed"))
+        self.refused(flags, "the model of a private run must not")
+        self.assertEqual(self.limits(flags + "=a|b", "listed"), set())
 
     def test_a_person_in_several_shares(self):
         flags = SMALL + NOISE + "central" + TABLE + "owned.csv --data.client_column who --data.partition iid"
-        self.assertIn("shares", self.limits(flags))
+        self.assertIn("shares", self.limits(flags + " --data.columns u,v"))
 
     def test_running_times(self):
         self.assertEqual(self.limits(TESTED + "--sync.mode async"), {"timing"})
@@ -137,8 +141,7 @@ class Limits(Runs):
         flags = (SMALL + NOISE + "client" + TABLE + "tested ").replace("--model.name logistic", "")
         self.summary(flags + "--model.file frozen.pt")
         self.assertNotIn("batch norm", self.log)
-        self.summary(flags + "--model.file norm.pt --client.batch_size 0", "norm")
-        self.assertIn("model.file = norm.pt: its statistics (batch norm)", self.log)
+        self.refused(flags + "--model.file norm.pt --client.batch_size 0", "model.file = norm.pt: training changes the")
 
 
 class UnderMpirun(Runs):

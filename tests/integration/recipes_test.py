@@ -85,6 +85,7 @@ class KeptOptimizers(Recipes):
         flags = f"--data.clients 2 --topology.name ring --sync.mode ssp {ADAM} {KEEP} --server.checkpoint_every 3"
         ahead = self.run_of(f"{flags} --run.rounds 6")
         (ahead / "checkpoint" / "round-000006.ckpt").unlink()
+        (ahead / "summary.json").unlink()
         self.simulate(f"{flags} --run.rounds 6 --run.resume", ahead)
         self.assertEqual(model_in(ahead), model_in(self.run_of(f"{flags} --run.rounds 3", f"{flags} --run.rounds 6")))
 

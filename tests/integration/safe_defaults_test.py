@@ -205,7 +205,8 @@ class PrivateRuns(InFolder):
             folder = self.new_path()
             self.simulate(f"{FEW} --run.rounds 1 --compression.up one_bit {keys}", folder)
             self.assertEqual([mode_of(path) for path in folder.glob("checkpoint/*")], [0o600])
-            self.assertEqual({mode_of(folder / name) for name in ("metrics.jsonl", "summary.json")}, {of_records})
+            self.assertEqual({mode_of(folder / name) for name in ("config.ini", "metrics.jsonl", "summary.json")},
+                             {of_records})
             self.assertEqual({mode_of(path) for path in folder.glob("*model.*")}, {0o644})
 
 

@@ -60,6 +60,7 @@ class Events(fleets.Runs):
         first = self.check(folder, 8)
         # As a process leaves it that is killed before its checkpoint, in the middle of a record.
         max((folder / "checkpoint").iterdir()).unlink()
+        (folder / "summary.json").unlink()
         first.write_bytes(first.read_bytes()[:-9])
         self.simulate(f"{ON} --run.rounds 6 --run.resume", folder)
         self.assertGreater(self.check(folder, 6).name, first.name)

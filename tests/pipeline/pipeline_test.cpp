@@ -39,8 +39,8 @@ class Pipelines : public testing::Test {
     setup.initial =
         std::make_shared<Parameters>(Parameters{layout, {host.weights.begin(), host.weights.end()}});
     setup.evaluate = [](const Parameters&) { return Evaluation{1, 0, 1}; };
-    setup.save_model = [&](const Parameters& model, const std::filesystem::path&, SpentEpsilons) {
-      host.weights.assign(model.values.begin(), model.values.end());
+    setup.save_model = [&](const Parameters& model, const std::filesystem::path& path, SpentEpsilons) {
+      if (path.filename() == "model.pt") host.weights.assign(model.values.begin(), model.values.end());
     };
     return simulate_pipelines(setup, host).summary;
   }

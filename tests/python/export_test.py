@@ -87,7 +87,8 @@ class Tables(Exports):
         self.assert_same_classes(exported, columns, model, "train.csv")
         self.assert_same_classes(exported, self.write_wards("new.csv", ["07", "7.0", "ICU ", "A|wing", "other"]), model,
                                  "new.csv")
-        keys += " --data.fill 0 --privacy.mechanism gaussian --privacy.placement example"
+        keys += " --data.classes 2 --data.columns ward=7|day|night --data.fill 0"
+        keys += " --privacy.mechanism gaussian --privacy.placement example"
         keys += " --privacy.clip_norm 1 --privacy.noise_multiplier 1 --privacy.sampling_rate 0.5"
         private = self.train("private", keys)
         self.assertIn("spellings", read_model(model)[0]["input"]["table"])

@@ -271,9 +271,9 @@ class Evaluations(Simulations):
 
 class Messages(Simulations):
     def test_name_nothing_of_the_program(self):
-        self.simulate(PRIVATE, {"run.rounds": 1}, model={**zero(), "running_mean": np.zeros(1, np.float32)},
-                      function=lambda work: work.submit(work.arrays()))
-        self.assertIn("WARNING the model: its statistics", self.log.text)
+        with self.assertRaisesRegex(gossamer.ConfigError, "^the model: training changes the statistics"):
+            self.simulate(PRIVATE, {"run.rounds": 1}, model={**zero(), "running_mean": np.zeros(1, np.float32)},
+                          function=lambda work: work.submit({name: one + 1 for name, one in work.arrays().items()}))
         self.refused(gossamer.ConfigError, "or run.overwrite = true, or run.resume = true", self.simulate,
                      {"run.overwrite": False})
 

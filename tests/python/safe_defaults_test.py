@@ -62,7 +62,6 @@ class SafeDefaults(Federations):
 
     def test_a_restarted_loop_keeps_its_state(self):
         for config in {"client.id": 0}, {}:
-            self.log.text = ""
             server = self.serve(small_model(), {"run.overwrite": True, "server.client_timeout_s": 8}, rounds=4)
             site = self.script("""
                 for work in gossamer.join(address, config=config):
@@ -72,8 +71,6 @@ class SafeDefaults(Federations):
                     work.submit(work.arrays(), examples=1)
                 """, address=self.address, config=config)
             self.end_of(site, -9)
-            while "client 0 is lost" not in self.log.text and not server.done():  # its id is taken until then
-                time.sleep(0.01)
             seen = []
             self.site(lambda work: (seen.append(dict(work.state)), add_one(work)), config=config).result(LIMIT_S)
             server.result(LIMIT_S)

@@ -53,7 +53,7 @@ class SecureClients(Federations):
         self.assert_equal_models(model, expected)
         for key in ("model_sha256", "bytes_up", "bytes_down"):
             self.assertEqual(run.summary[key], simulated.summary[key], key)
-        self.assertIn("against a lying server until this process restarts", self.logged())
+        self.assertIn("against a lying server too", self.logged())
 
     def test_the_reason_of_a_failure_stays_at_its_site(self):
         def train(work):

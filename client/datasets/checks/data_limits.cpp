@@ -83,6 +83,7 @@ void list_limits(Options& options, const ExampleShape& shape, bool held_out, Dat
   list_if(name == "pictures" && (infers_channels || is_derived(options, "data.pictures.channels")),
           "channels");
   list_if(name == "pictures" && is_derived(options, "data.pictures.size"), "picture_size");
+  list_if(name == "pictures" && !has_data && is_derived(options, "data.features"), "picture_shape");
   list_if(is_derived(options, "data.fill") && options.text("data.missing") == "mean", "fill");
   const bool one_site =
       options.flag("data.own") && user != DataUser::all_clients && !has_pooled_data(options);
@@ -126,8 +127,14 @@ void list_data_limits(Options& options, const ExampleShape& shape, bool held_out
   };
   if (user == DataUser::client) forget_derived();  // its values are its server's
   if (is_private_run(options) || splits_by_content(options)) list_limits(options, shape, held_out, user);
-  if (is_private_run(options) && user != DataUser::client && is_not_covered(options, "test_rows"))
-    stop_evaluating_by_default(options);
+  if (is_private_run(options) && user != DataUser::client) {
+    if (is_not_covered(options, "test_rows")) {
+      stop_evaluating_by_default(options);
+    } else if (is_derived(options, "server.evaluate") && evaluates_at_clients(options)) {
+      const bool has_public_tests = !held_out && !(user == DataUser::server && needs_no_data(options));
+      options.set("server.evaluate", has_public_tests ? "server" : "never");
+    }
+  }
   forget_derived();
 }
 
@@ -142,12 +149,20 @@ void require_public_names(const Options& options, const ExampleShape& shape) {
   need("vocabulary", "data.classes " + std::to_string(kAllBytes) + " (all bytes as characters)");
   need("channels", "data.pictures.channels 1 or 3");
   need("picture_size", "data.pictures.size N");
+  need("picture_shape", "data.features C,H,W");
   need("fill", "data.fill X (in place of missing values)");
-  if (!flags.empty())
-    throw ConfigError(
-        "the model of a private run must not have what gossamer init or a run has read from the protected "
-        "examples, so give from public knowledge: " +
-        joined(flags, "; "));
+  if (flags.empty()) return;
+  // Later checks would ask for these, one at a time.
+  if (options.text("data.missing") == "mean" && options.text("data.fill").empty())
+    flags.emplace_back("--data.fill X (in place of missing values)");
+  if (options.raw("data.standardize") == "shared")
+    flags.emplace_back("--data.standardize false (data.mean and data.deviation scale instead)");
+  if (has_example_noise(options) && options.flag("data.own") && options.real("privacy.sampling_rate") == 0)
+    flags.emplace_back("--privacy.sampling_rate Q --privacy.lot_size N (Q times a site's rough size)");
+  throw ConfigError(
+      "the model of a private run must not have what gossamer init or a run has read from the protected "
+      "examples, so give from public knowledge: " +
+      joined(flags, "; "));
 }
 
 }  // namespace gossamer

@@ -321,7 +321,7 @@ void RunKeeper::repeat(RunSummary summary, std::shared_ptr<const Parameters> mod
   recorder_.emplace("/dev/null", std::nullopt);
   checkpoints_.resume_at(repeated_->rounds);
   std::error_code ignored;
-  std::filesystem::remove(folder_.journal(), ignored);  // of a server that was killed at its very end
+  std::filesystem::remove(folder_.journal(), ignored);  // a server may be killed before it does so
 }
 
 // Not before the configuration is known to fit: a refused start leaves the run as it was.

@@ -159,7 +159,7 @@ class ClientRole final : public LoopRole {
   }
 
   void declare(LoopTensors tensors, std::int64_t examples) override {
-    // Of a loop's data only the size is known. A site with an id needs no more, and may grow.
+    // Only the size of a loop's data is known. A site with an id needs no more, and may grow.
     set_default_state_dir(options_, run_, options_.integer("client.id") < 0 ? std::to_string(examples) : "");
     if (has_questions_) {
       layout_ = std::make_shared<const ParameterLayout>(run_.tensors);

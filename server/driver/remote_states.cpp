@@ -35,8 +35,9 @@ void RemoteStates::announce(Round version) {
   if (!origin_.folder.empty()) remove_checkpoint(origin_.folder, version);
   std::set<Rank> asked;
   for (const ClientId client : connections_.clients()) {
-    if (asked.insert(*connections_.rank_of(client)).second)
-      connections_.send(client, encode_signal(FrameType::show, run_id_, client, version));
+    if (!asked.insert(*connections_.rank_of(client)).second) continue;
+    connections_.ask(client, 1);  // or its answer would count as a flood
+    connections_.send(client, encode_signal(FrameType::show, run_id_, client, version));
   }
 }
 

@@ -92,7 +92,7 @@ class Quick(Pruning):
 class Slow(Pruning):
     def test_steps_of_dp_sgd_stay_inside_the_mask(self):
         self.check_steps("--privacy.placement example --privacy.mechanism gaussian --privacy.noise_multiplier 0 "
-                         "--privacy.clip_norm 1000 --privacy.sampling_rate 1 --privacy.lot_size 12")
+                         "--privacy.clip_norm 1000 --privacy.sampling_rate 1 --privacy.lot_size 12 --data.classes 3")
 
     def test_all_ways_resume_to_one_model_and_the_same_bytes(self):
         self.all_ways_resumed(f"{PRUNED} --compression.up one_bit --compression.down int8")

@@ -60,6 +60,20 @@ class SafeDefaults(Federations):
             self.assertEqual(records(self.simulate(count_rounds, [config, {"server.checkpoint_every": 10}])), timed)
             self.assertEqual(self.saved_rounds(), [3])
 
+    def test_a_server_saves_by_time_and_keeps_its_idle_sites(self):
+        saved = set()
+
+        def slow(work):
+            saved.update(self.saved_rounds())
+            time.sleep(1)
+            add_one(work)
+
+        server = self.serve(small_model(), {"cohort.fraction": 0.1}, clients=10, rounds=7)
+        sites = [self.site(slow) for _ in range(10)]
+        self.assertIsNone(server.result(LIMIT_S).summary["faults"])
+        self.assertEqual({site.result(LIMIT_S)["b"][0] for site in sites}, {7})
+        self.assertGreaterEqual(len(saved), 1)
+
     def test_a_restarted_loop_keeps_its_state(self):
         for config in {"client.id": 0}, {}:
             server = self.serve(small_model(), {"run.overwrite": True, "server.client_timeout_s": 8}, rounds=4)

@@ -115,6 +115,10 @@ RunResult run_to_end(RunSetup& setup, VersionedModel& subject, RunFolder folder,
     record_or_check_layout(options, folder, *setup.initial->layout);
   const std::string untrained = driving.clock == "virtual" ? "" : initial_hash_under_dp_sgd(setup);
   auto final_model = finished && setup.initial ? read_final_model(folder, *setup.initial) : nullptr;
+  driving.services.checkpoint_bytes = [of_clients = std::move(driving.services.checkpoint_bytes),
+                                       floats = setup.initial ? setup.initial->layout->size() : 0] {
+    return floats * sizeof(float) + (of_clients ? of_clients() : 0);
+  };
   setup.initial.reset();
   if (setup.began) setup.began();
   announce_choices(options);

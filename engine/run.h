@@ -16,8 +16,8 @@ struct Driving {
   std::string clock = "wall";  // or "virtual"
   // Trains, and returns the reason for the end.
   std::function<std::string(RunKeeper&)> drive;
-  // The caller sets save_clients, recorded, saved and spilled_bytes. The other services come from the
-  // RunSetup.
+  // The caller sets save_clients, recorded, saved, spilled_bytes and its clients' checkpoint_bytes. The other
+  // services come from the RunSetup.
   RunServices services;
   std::function<void(const CheckpointReader&)> restore_clients;  // empty if this process holds no clients
   bool journaled = false;                                        // see RunKeeper::resume()

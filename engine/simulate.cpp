@@ -26,6 +26,7 @@ void set_client_restorer(ClientStates& states, Driving& driving, const Options& 
 
 void set_client_saver(ClientStates& states, Driving& driving) {
   driving.services.save_clients = [&states](CheckpointWriter& writer) { states.save(writer); };
+  driving.services.checkpoint_bytes = [&states] { return states.resident_bytes() + states.spilled_bytes(); };
 }
 
 // Returns whether the run ends with this round, with or without a stop.

@@ -138,6 +138,8 @@ std::optional<double> RunKeeper::commit(const Commit& commit, VersionedModel& su
   if (const std::string name = times_->take_unemulated(); !name.empty() && emulates_devices(options_))
     log_warning("devices.emulated = true: " + name +
                 " works at its own speed, since no client adopts this setting; give it to each");
+  if (checkpoints_.extra() != nullptr && services_.checkpoint_bytes)
+    checkpoints_.extra()->expect_bytes(services_.checkpoint_bytes());
   if (checkpoints_.end_round(metrics.round, subject, wall_s())) {
     checkpoint(subject, services_.announce ? services_.announce(metrics.round) : 0);
     if (checkpoints_.extra() != nullptr) checkpoints_.extra()->saved(metrics.round, wall_s());

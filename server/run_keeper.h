@@ -52,6 +52,7 @@ struct RunServices {
   std::function<std::uint64_t(Round version)> announce{};
   std::function<double(Round)> learning_rate{};  // empty if it is not known
   std::function<void(double epsilon)> spent{};   // hears the ledger's total before each release; may be empty
+  std::function<std::uint64_t()> checkpoint_bytes{};  // a rough size of the next checkpoint; may be empty
 };
 
 // What happens to a run's folder, the same under every driver: counts bytes, evaluates, records metrics,

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cstdint>
 #include <utility>
 
 #include "core/types.h"
@@ -11,6 +12,8 @@ namespace gossamer {
 // of its time. No clock; not thread-safe.
 class ExtraCheckpoints {
  public:
+  static constexpr double kBytesPerSecond = 3e8;  // assumed of a disk that has not been timed
+
   explicit ExtraCheckpoints(Seconds now) : saved_at_(now), now_(now) {}
 
   void round_ended(Seconds now) { round_s_ = now - std::exchange(now_, now); }
@@ -19,6 +22,10 @@ class ExtraCheckpoints {
     round_ = round;
     cost_s_ = now - now_;
     saved_at_ = now_ = now;
+  }
+  // Estimates the cost from a checkpoint's size, until one has been timed.
+  void expect_bytes(std::uint64_t bytes) {
+    if (round_ == 0) cost_s_ = static_cast<double>(bytes) / kBytesPerSecond;
   }
   // Adds other processes' time to the cost of the last checkpoint, if that is of `round`.
   void add_cost(Round round, Seconds cost) { cost_s_ += round == round_ ? cost : 0; }

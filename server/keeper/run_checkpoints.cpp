@@ -28,11 +28,10 @@ bool RunCheckpoints::is_last_checkpoint_complete() {
   const auto files = client_checkpoint_files(folder_, last_);
   if (files.size() < awaited_files_) return false;
   awaited_files_ = 0;
-  constexpr double kBytesPerSecond = 3e8;  // assumed for a shared disk, since the other ranks are not timed
   for (const std::filesystem::path& file : files) {
     std::error_code error;
     const auto bytes = static_cast<double>(std::filesystem::file_size(file, error));
-    if (extra_ && !error) extra_->add_cost(last_, bytes / kBytesPerSecond);
+    if (extra_ && !error) extra_->add_cost(last_, bytes / ExtraCheckpoints::kBytesPerSecond);
   }
   return true;
 }

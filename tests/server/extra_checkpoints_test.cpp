@@ -31,6 +31,19 @@ TEST(ExtraCheckpoints, TakeAtMostATwentiethOfTheTime) {
   EXPECT_EQ(saved_of_100_rounds(0.0625, 0), 6);
 }
 
+TEST(ExtraCheckpoints, EstimateTheFirstCostFromItsSize) {
+  ExtraCheckpoints extra(0);
+  extra.expect_bytes(300'000'000);
+  extra.round_ended(19);
+  EXPECT_FALSE(extra.is_due());
+  extra.round_ended(21);
+  EXPECT_TRUE(extra.is_due());
+  extra.saved(2, 21.01);
+  extra.expect_bytes(300'000'000);
+  extra.round_ended(23);
+  EXPECT_TRUE(extra.is_due());
+}
+
 TEST(ExtraCheckpoints, CountOnceEachRankHasWrittenItsFile) {
   const TemporaryFolder folder;
   CheckpointWriter announced;

@@ -34,7 +34,8 @@ job=$(submit requeued 23)
 until_true "step 23" test -e "$work/requeued/stalled"
 on host0 scontrol requeue "$job"
 until_true "the job to be queued" is_pending "$job"
-on host0 scontrol update JobId="$job" StartTime=now # Slurm would wait for two minutes
+# Slurm would wait for two minutes. It kills a job that starts in the second in which its credential was revoked.
+on host0 scontrol update JobId="$job" StartTime=now+2
 until_true "the requeued job to end" ended "$job"
 expect requeued "steps 20 to 40 of 4 ranks: $model"
 echo "$name: four ranks on two nodes, requeued once: the model of the unbroken job"

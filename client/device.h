@@ -7,6 +7,7 @@
 
 #include "client/descriptions.h"
 #include "compression/device_encoder.h"
+#include "core/device_floats.h"
 #include "core/options.h"
 
 namespace gossamer {

@@ -2,16 +2,15 @@
 include(CMakePackageConfigHelpers)
 
 # Both from this build and from an installation: target_link_libraries(... Gossamer::gossamer), and headers named
-# "gossamer/core/error.h".
+# <gossamer/torch.h>.
 set(headers ${PROJECT_BINARY_DIR}/include)
 set(ours core compression privacy comms client server peers simulation pipeline engine compat cli)
 list(TRANSFORM ours REPLACE ".+" "${PROJECT_SOURCE_DIR}/\\0/*.h")
 file(GLOB_RECURSE ours CONFIGURE_DEPENDS ${ours})
-file(GLOB header_lists ${PROJECT_SOURCE_DIR}/cmake/headers/*.txt)
 add_custom_command(OUTPUT ${headers}/written
   COMMAND ${CMAKE_COMMAND} -DSOURCE=${PROJECT_SOURCE_DIR} -DTO=${headers} -P ${PROJECT_SOURCE_DIR}/cmake/WriteHeaders.cmake
   COMMAND ${CMAKE_COMMAND} -E touch ${headers}/written
-  DEPENDS ${ours} ${header_lists} ${PROJECT_SOURCE_DIR}/cmake/WriteHeaders.cmake VERBATIM)
+  DEPENDS ${ours} ${PROJECT_SOURCE_DIR}/cmake/WriteHeaders.cmake VERBATIM)
 add_custom_target(gossamer_headers DEPENDS ${headers}/written)
 add_dependencies(gossamer_cli gossamer_headers)
 target_include_directories(gossamer_cli SYSTEM INTERFACE $<BUILD_INTERFACE:${headers}>)
@@ -39,7 +38,7 @@ install(DIRECTORY ${headers}/gossamer DESTINATION include)
 install(EXPORT GossamerTargets NAMESPACE Gossamer:: DESTINATION lib/cmake/Gossamer)
 configure_file(${PROJECT_SOURCE_DIR}/cmake/GossamerConfig.cmake.in ${PROJECT_BINARY_DIR}/package/GossamerConfig.cmake @ONLY)
 install(FILES ${PROJECT_BINARY_DIR}/package/GossamerConfig.cmake DESTINATION lib/cmake/Gossamer)
-# Installed headers are stable, so a project that asks for an earlier version gets this one.
+# What the manual shows is stable, so a project that asks for an earlier version gets this one.
 write_basic_package_version_file(${PROJECT_BINARY_DIR}/GossamerConfigVersion.cmake COMPATIBILITY SameMajorVersion)
 install(FILES ${PROJECT_BINARY_DIR}/GossamerConfigVersion.cmake DESTINATION lib/cmake/Gossamer)
 

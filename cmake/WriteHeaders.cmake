@@ -1,42 +1,21 @@
-# cmake -DSOURCE=... -DTO=... -P WriteHeaders.cmake: writes the headers that cmake/headers/ lists to TO/gossamer/, and the
-# private ones that these include to TO/gossamer/detail/. Within the project they include one another from its root
-# ("core/error.h"), where another project may have a file of that name.
+# cmake -DSOURCE=... -DTO=... -P WriteHeaders.cmake: writes the three headers of the manual to TO/gossamer/, and those that
+# they include to TO/gossamer/detail/. Within the project they include one another from its root ("core/error.h"), where
+# another project may have a file of that name.
 cmake_minimum_required(VERSION 3.25)
-set(listed "")
-foreach(list released public)
-  file(STRINGS ${SOURCE}/cmake/headers/${list}.txt lines REGEX "^[^#]")
-  list(APPEND listed ${lines})
-endforeach()
-
-# A listed header keeps its installed path if it moves into a subfolder of its folder, or into compat/.
-set(sources "")
-foreach(header IN LISTS listed)
-  string(REGEX REPLACE "^torch.h$" cli/added/torch.h file ${header})
-  if(NOT EXISTS ${SOURCE}/${file})
-    cmake_path(GET header PARENT_PATH folder)
-    cmake_path(GET header FILENAME name)
-    file(GLOB file RELATIVE ${SOURCE} ${SOURCE}/${folder}/*/${name} ${SOURCE}/compat/${name})
-    list(REMOVE_ITEM file ${listed})
-  endif()
-  list(LENGTH file count)
-  if(NOT count EQUAL 1)
-    message(FATAL_ERROR "${header} is missing, or several subfolders have a header of that name")
-  endif()
-  list(APPEND sources ${file})
-  set(public_path_of_${file} ${header})
-endforeach()
+set(public cli/added/torch.h cli/program.h compression/add_compressor.h)
 
 function(installed_name file result)
-  if(DEFINED public_path_of_${file})
-    set(${result} gossamer/${public_path_of_${file}} PARENT_SCOPE)
+  if(file IN_LIST public)
+    string(REPLACE cli/added/ "" file ${file})
   else()
-    set(${result} gossamer/detail/${file} PARENT_SCOPE)
+    string(PREPEND file detail/)
   endif()
+  set(${result} gossamer/${file} PARENT_SCOPE)
 endfunction()
 
 file(GLOB_RECURSE stale ${TO}/gossamer/*)
-set(waiting ${sources})
-set(seen ${sources})
+set(waiting ${public})
+set(seen ${public})
 while(waiting)
   list(POP_FRONT waiting file)
   file(READ ${SOURCE}/${file} text)

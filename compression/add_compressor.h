@@ -16,7 +16,7 @@ enum class Memory { on_demand, by_default, required, own };
 // One method of compression.up and compression.down.
 struct CompressorEntry {
   MethodInfo info;
-  // Makes the method for pieces of this shape (MakeMethod). A method may ignore the shape.
+  // Makes the method for pieces of this shape. A method may ignore the shape.
   std::unique_ptr<Method> (*make)(const Options&, std::span<const std::int64_t> shape);
   Memory feedback = Memory::on_demand;  // error feedback (a residual)
   bool fits_models = false;             // can compress whole models: any magnitude, and no state

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "compression/method.h"
 #include "core/device_floats.h"
 #include "core/layout.h"
 #include "core/registry.h"
@@ -15,15 +16,6 @@
 #include "core/update.h"
 
 namespace gossamer {
-
-// What a method promises of decoded(x), for those that combine it with others.
-struct CompressorTraits {
-  bool linear = false;              // decoded(a x + b y) = a decoded(x) + b decoded(y), with the same draws
-  bool unbiased = false;            // E decoded(x) = x
-  bool norm_nonincreasing = false;  // |decoded(x)| <= |x|, in the Euclidean norm
-  bool telescopes = false;  // the sum of all x is that of all decoded(x), and what the state begins with
-  bool fades = false;       // it would telescope, but each message drops a part of the residual
-};
 
 // What a message may depend on besides its values.
 struct MessageContext {

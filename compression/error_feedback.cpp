@@ -1,6 +1,6 @@
 #include <utility>
 
-#include "compression/method.h"
+#include "compression/methods.h"
 #include "compression/one_bit_matrix.h"
 #include "core/simd.h"
 

@@ -13,7 +13,7 @@
 #include <memory>
 #include <utility>
 
-#include "compression/method.h"
+#include "compression/methods.h"
 
 #undef HWY_TARGET_INCLUDE
 #define HWY_TARGET_INCLUDE "compression/momentum_correction.cpp"

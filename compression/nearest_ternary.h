@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "compression/method.h"
+#include "core/options.h"
 
 namespace gossamer {
 

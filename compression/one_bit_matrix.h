@@ -5,6 +5,7 @@
 #include <span>
 
 #include "compression/method.h"
+#include "core/options.h"
 
 namespace gossamer {
 

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "compression/method.h"
+#include "core/options.h"
 
 namespace gossamer {
 

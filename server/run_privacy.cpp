@@ -5,6 +5,7 @@
 
 #include "comms/peer_pace.h"
 #include "comms/topologies/topology.h"
+#include "comms/topologies/tree.h"
 #include "core/cohort/cohort_size.h"
 #include "core/cohort/turn_list.h"
 #include "core/error.h"

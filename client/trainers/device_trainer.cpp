@@ -11,6 +11,7 @@
 #include "client/trainers/foreign_state.h"
 #include "client/trainers/gradients.h"
 #include "client/trainers/rules/learning_rate.h"
+#include "compression/compressor.h"
 #include "core/error.h"
 #include "core/settings/kept_momentum.h"
 

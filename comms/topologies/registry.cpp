@@ -1,5 +1,6 @@
 #include "comms/topologies/methods.h"
 
+#include "comms/topologies/tree.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/gradient_exchange.h"
 

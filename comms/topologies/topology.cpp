@@ -5,6 +5,8 @@
 #include <stdexcept>
 #include <string>
 
+#include "comms/topologies/gossip.h"
+#include "comms/topologies/tree.h"
 #include "core/buffers.h"
 
 namespace gossamer {

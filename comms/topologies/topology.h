@@ -4,12 +4,13 @@
 #include <span>
 #include <vector>
 
-#include "comms/topologies/gossip.h"
 #include "comms/topologies/routes.h"
-#include "comms/topologies/tree.h"
 #include "core/registry.h"
 
 namespace gossamer {
+
+class GossipPlan;
+class TreePlan;
 
 // How the participants come to a common model.
 enum class TopologyKind {

@@ -5,6 +5,7 @@
 #include <filesystem>
 
 #include "comms/topologies/topology.h"
+#include "comms/topologies/tree.h"
 #include "compression/structured_updates.h"
 #include "core/cohort/cohort_size.h"
 #include "core/logging.h"

@@ -1,5 +1,6 @@
 #include "client/trainers/presets.h"
 #include "comms/copies/copy_codec.h"
+#include "comms/topologies/gossip.h"
 #include "comms/topologies/route_checks.h"
 #include "compression/model_codec.h"
 #include "core/settings/added_methods.h"

@@ -4,6 +4,7 @@
 #include <cmath>
 
 #include "client/trainers/rules/training_rules.h"
+#include "comms/topologies/gossip.h"
 #include "compression/model_codec.h"
 #include "compression/trial.h"
 #include "core/cohort/cohort_size.h"

@@ -5,6 +5,7 @@
 
 #include "client/descriptions.h"
 #include "comms/topologies/topology.h"
+#include "comms/topologies/tree.h"
 #include "core/error.h"
 #include "core/options.h"
 #include "engine/rules/combinations.h"

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "compression/compressor.h"
 #include "compression/method.h"
 #include "core/buffers.h"
 

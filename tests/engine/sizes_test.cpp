@@ -3,6 +3,7 @@
 
 #include "client/updates/journey.h"
 #include "compression/method.h"
+#include "compression/methods.h"
 #include "compression/sparse_floats.h"
 #include "core/error.h"
 #include "server/sums/secure_sums.h"

@@ -1,4 +1,4 @@
-"""Scripts, runs and includes that worked with the released commits still work. Their files are in tests/released."""
+"""Scripts and runs that worked with the released commits still work. Their files are in tests/released."""
 import functools
 import importlib.util
 import inspect
@@ -61,12 +61,6 @@ class Release:
     @unittest.skipUnless(importlib.util.find_spec("flwr"), "flwr is not installed")
     def test_the_names_for_flower_keep_their_arguments(self):
         self.check_names("flwr")
-
-    def test_the_headers_are_still_listed(self):
-        """tests/scripts/headers_test.sh checks that the listed headers are the installed ones."""
-        listed = {f"gossamer/{line}" for path in ROOT.glob("cmake/headers/*.txt") for line in lines_of(path)}
-        listed |= {path.name for path in ROOT.glob("engine/c/gossamer.h")}
-        self.assertEqual(set(lines_of(self.stored / "headers.txt")) - listed, set())
 
     def check_names(self, package):
         names = {name: arguments for name, arguments in released_names(self.stored).items()

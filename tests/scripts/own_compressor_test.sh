@@ -20,7 +20,11 @@ if [[ $how == installed ]]; then
   printf '%s\n' 'cmake_minimum_required(VERSION 3.25)' 'project(older NONE)' 'find_package(Gossamer 0.1 REQUIRED)' \
     >"$work/older/CMakeLists.txt"
   cmake -S "$work/older" -B "$work/older/build" -G Ninja "${options[@]}" || fail "a project that asks for 0.1 is refused"
-  printf '%s\n' '#include <gossamer/core/model.h>' 'at::Tensor best(const at::Tensor& x) { return x.argmax(1); }' \
+  headers=$(cd "$work/prefix/include" && find . -type f -not -path './gossamer/detail/*' -printf '%P\n' | LC_ALL=C sort | xargs)
+  [[ $headers == 'gossamer.h gossamer/cli/program.h gossamer/compression/add_compressor.h gossamer/torch.h' ]] ||
+    fail "the public headers are $headers"
+  (($(find "$work/prefix/include/gossamer" -type f | wc -l) <= 20)) || fail "more than 20 C++ headers are installed"
+  printf '%s\n' '#include <ATen/core/Tensor.h>' 'at::Tensor best(const at::Tensor& x) { return x.argmax(1); }' \
     >>"$work/example/main.cpp"  # links only with libtorch
   cmake -S "$source/examples/c_client" -B "$work/c_build" -G Ninja "${options[@]}"
   cmake --build "$work/c_build"

@@ -5,6 +5,7 @@
 #include <stdexcept>
 
 #include "comms/collectives/in_process_link.h"
+#include "core/rng.h"
 #include "sync_sgd_support.h"
 
 namespace gossamer {

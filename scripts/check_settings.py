@@ -1,9 +1,7 @@
 #!/usr/bin/python3
 """Refuses code that compares a central setting with a literal, since a forgotten or misspelt case would go unnoticed.
 
-    scripts/check_settings.py COMMIT
-
-It checks all sources outside tests/. A file may keep the comparisons that it had in COMMIT.
+It checks all sources outside tests/. A file of scripts/exempt_files.sh may keep the comparisons that it had.
 """
 from __future__ import annotations
 
@@ -43,24 +41,26 @@ def setting_comparisons(source: str) -> list[tuple[int, str, str]]:
     return sorted(found)
 
 
-def new_comparison_findings(name: str, commit: str) -> list[str]:
+def new_comparison_findings(name: str, exempt: dict[str, str]) -> list[str]:
     source = Path(name).read_text()
     found = setting_comparisons(source)
-    before = setting_comparisons(git("show", f"{commit}:{name}")) if found else []
+    before = setting_comparisons(git("show", exempt[name])) if found and name in exempt else []
     added = Counter(one[1:] for one in found) - Counter(one[1:] for one in before)
     predicates = PYTHON_PREDICATES if name.endswith(".py") else CPP_PREDICATES
     return [f'{name}:{len(source[:offset + 1].splitlines())}: {setting} is compared with "{value}"; '
             f"use a predicate of {predicates}" for offset, setting, value in found if (setting, value) in added]
 
 
-def main(commit: str) -> int:
+def main() -> int:
+    listed = subprocess.check_output(["scripts/exempt_files.sh"], text=True)
+    exempt = dict(line.split("\t") for line in listed.splitlines())
     names = git("ls-files", "--cached", "--others", "--exclude-standard", "*.h", "*.cpp", "*.cu", "python/*.py",
                 ":!tests", f":!{CPP_PREDICATES}", f":!{PYTHON_PREDICATES}").splitlines()
-    lines = [line for name in names if Path(name).is_file() for line in new_comparison_findings(name, commit)]
+    lines = [line for name in names if Path(name).is_file() for line in new_comparison_findings(name, exempt)]
     for line in lines:
         print(line)
     return 1 if lines else 0
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1]) if len(sys.argv) == 2 else __doc__)
+    sys.exit(main() if len(sys.argv) == 1 else __doc__)

@@ -18,6 +18,6 @@ case ${1:-} in
     exit 2
     ;;
 esac
-exempt=$(git ls-tree -r --name-only "$(sed -n 's/^before=//p' scripts/lint.sh)")
+exempt=$(scripts/exempt_files.sh | cut -f 1)
 git ls-files --cached --others --exclude-standard '*.h' '*.c' '*.cpp' '*.cu' | grep -vxFf <(echo "$exempt") |
   xargs -d '\n' clang-format "${action[@]}"

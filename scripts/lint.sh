@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs clang-format, clang-tidy, shellcheck, flake8 and (tests left out) mypy over the files that the commit below does
-# not have; its own are exempt. It also runs scripts/check_settings.py. It ends with 1 if a check finds something.
+# Runs clang-format, clang-tidy, shellcheck, flake8 and (tests left out) mypy over all files but those of
+# scripts/exempt_files.sh. It also runs scripts/check_settings.py. It ends with 1 if a check finds something.
 #
 #   scripts/lint.sh [--all | --quick | --tidy] [PRESET=release]
 #
@@ -9,7 +9,6 @@
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
 
-before=1699ff9969e11fdd85d5d46015f56d08e93064c2
 all=() quick=true tidy=true
 case ${1:-} in
   --all) all=(--all) && shift ;;
@@ -31,10 +30,9 @@ PATH=/usr/bin:$PATH
 for tool in clang-format "$(command -v clang-tidy-22 || echo clang-tidy)" shellcheck flake8 mypy; do
   command -v "$tool" >/dev/null || fail "$tool was not found. Install it with: scripts/install_deps.sh --ci"
 done
-git cat-file -e "$before^{tree}" 2>/dev/null || git fetch --quiet --depth=1 origin "$before" 2>/dev/null ||
-  fail "commit $before, whose files are exempt, is not in this clone. Fetch it with: git fetch --unshallow"
+exempt=$(scripts/exempt_files.sh) || exit 1
 
-mapfile -t files < <(LC_ALL=C comm -13 <(git ls-tree -r --name-only "$before" | LC_ALL=C sort) \
+mapfile -t files < <(LC_ALL=C comm -13 <(cut -f 1 <<<"$exempt" | LC_ALL=C sort) \
   <(git ls-files --cached --others --exclude-standard | LC_ALL=C sort))
 cpp=() headers=() shell=() python=() typed=()
 for file in "${files[@]}"; do
@@ -57,7 +55,7 @@ if $quick; then
   ((${#shell[@]} == 0)) || shellcheck --external-sources "${shell[@]}" || status=1
   ((${#python[@]} == 0)) || flake8 --max-line-length 120 "${python[@]}" || status=1
   ((${#typed[@]} == 0)) || mypy --ignore-missing-imports --no-error-summary "${typed[@]}" || status=1
-  scripts/check_settings.py "$before" || status=1
+  scripts/check_settings.py || status=1
 fi
 if $tidy && ((${#cpp[@]})); then
   [[ -f build/$preset/compile_commands.json ]] || cmake --preset "$preset" >/dev/null || exit 1

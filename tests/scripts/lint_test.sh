@@ -16,9 +16,13 @@ fail() {
 
 git clone --quiet --shared --no-checkout "$source" "$work/tree" 2>"$work/log" || fail "$(cat "$work/log")"
 cd "$work/tree"
-exempt=$(sed -n 's/^before=//p' "$source/scripts/lint.sh")
+exempt=$(sed -n 's/^before=//p' "$source/scripts/exempt_files.sh")
 git checkout --quiet "$exempt"
-cp "$source/scripts/lint.sh" "$source/scripts/tidy.py" "$source/scripts/check_settings.py" scripts/
+cp "$source"/scripts/{lint.sh,exempt_files.sh,tidy.py,check_settings.py} scripts/
+# A moved file stays exempt, with its comparisons of settings.
+mkdir privacy/moved
+mv privacy/privacy_plan.cpp privacy/moved/
+echo 's,^privacy/(privacy_plan.cpp),privacy/moved/\1,' >scripts/moved.sed
 mkdir -p build/release
 printf '[{\n  "command": "c++ -std=c++20 -I%s -c core/new.cpp",\n  "file": "%s"\n}]\n' \
   "$PWD" "$PWD/core/new.cpp" >build/release/compile_commands.json
@@ -65,14 +69,14 @@ expect core/new.h 'bool is = options.text("privacy.mechanism") != "none";\n' "co
 expect core/new.h 'auto name = o->text("sync.pull");\nbool is = name == "x";\n' 'core/new.h:2: sync.pull' --quick
 mkdir python
 expect python/new.py 'print(dict(a=1)["privacy.mechanism"] == "none")\n' "python/new.py:1: $compared" --quick
-echo 'bool is = "none" == options.text("privacy.mechanism");' >>privacy/privacy_plan.cpp
+echo 'bool is = "none" == options.text("privacy.mechanism");' >>privacy/moved/privacy_plan.cpp
 if scripts/lint.sh --quick >"$work/log" 2>&1; then fail "an exempt file may get a new comparison"; fi
-grep -q "^privacy/privacy_plan.cpp:.* $compared" "$work/log" || fail "it says: $(cat "$work/log")"
+grep -q "^privacy/moved/privacy_plan.cpp:.* $compared" "$work/log" || fail "it says: $(cat "$work/log")"
 
 # Without that commit, here nor where the clone came from, it says what is missing.
 git init --quiet "$work/other"
 cd "$work/other"
 mkdir scripts
-cp "$source/scripts/lint.sh" scripts/
+cp "$source"/scripts/{lint.sh,exempt_files.sh} scripts/
 if scripts/lint.sh >"$work/log" 2>&1; then fail "it takes a clone without the exempt commit for clean"; fi
 grep -q "commit $exempt, .* is not in this clone" "$work/log" || fail "it says: $(cat "$work/log")"

@@ -6,7 +6,7 @@ include(GossamerPage)
 
 set(sources
   account.cpp
-  bench.cpp
+  bench/bench.cpp
   command_line.cpp
   help/completion.cpp
   run/dry_run.cpp
@@ -104,7 +104,7 @@ gossamer_library(gossamer_cli SHARED SETUP
         gossamer_engine gossamer_export gossamer_split
   PACKAGES Boost::program_options gossamer_page_files ${CMAKE_DL_LIBS})
 target_sources(gossamer_cli PRIVATE $<TARGET_OBJECTS:gossamer_compat>)  # the linker would drop them from a library
-set_source_files_properties(bench.cpp fleet/status_server.cpp help/version.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+set_source_files_properties(bench/bench.cpp fleet/status_server.cpp help/version.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 foreach(part HAVE_MPI HAVE_ZMQ HAVE_CUDA HAVE_ONNX WITH_BENCHMARKS)
   string(REGEX REPLACE "^(HAVE|WITH)" GOSSAMER_BUILT name ${part})
   set_property(SOURCE help/version.cpp APPEND PROPERTY COMPILE_DEFINITIONS "${name}=$<IF:$<BOOL:${GOSSAMER_${part}}>,true,false>")
@@ -139,32 +139,32 @@ else()
   include(GossamerEmptyLibraries)
 endif()
 
-# A library of their own, so that adding them to a build compiles only bench.cpp and version.cpp again.
+# A library of their own, so that adding them to a build compiles only bench/bench.cpp and version.cpp again.
 if(GOSSAMER_WITH_BENCHMARKS)
-  set(sources bench_aggregation.cpp bench_clipping.cpp bench_compression.cpp bench_privacy.cpp bench_secagg.cpp
-              bench_server.cpp bench_train.cpp bench_virtual_time.cpp)
+  set(sources bench/aggregation.cpp bench/clipping.cpp bench/compression.cpp bench/privacy.cpp bench/secagg.cpp
+              bench/server.cpp bench/train.cpp bench/virtual_time.cpp)
   if(GOSSAMER_HAVE_MPI)
-    list(APPEND sources bench_allreduce.cpp bench_ddp.cpp bench_job.cpp bench_sockets.cpp)
+    list(APPEND sources bench/allreduce.cpp bench/ddp.cpp bench/job.cpp bench/sockets.cpp)
   endif()
   if(GOSSAMER_HAVE_ZMQ)
-    list(APPEND sources bench_transfer.cpp)
+    list(APPEND sources bench/transfer.cpp)
   endif()
   gossamer_library(gossamer_bench SOURCES ${sources}
     LINKS gossamer_simulation gossamer_engine gossamer_compression_bench gossamer_secure_sum
     PACKAGES Boost::program_options)
   if(GOSSAMER_HAVE_GLOO)
-    target_sources(gossamer_bench PRIVATE bench_gloo.cpp)
+    target_sources(gossamer_bench PRIVATE bench/gloo.cpp)
     target_link_libraries(gossamer_bench PUBLIC gloo)
     target_compile_definitions(gossamer_bench PRIVATE GOSSAMER_HAVE_GLOO)
   endif()
   # Each benchmark has its own words for much the same things.
-  set_source_files_properties(bench_aggregation.cpp bench_allreduce.cpp bench_clipping.cpp bench_compression.cpp
-    bench_ddp.cpp bench_privacy.cpp bench_secagg.cpp bench_train.cpp bench_transfer.cpp bench_virtual_time.cpp
+  set_source_files_properties(bench/aggregation.cpp bench/allreduce.cpp bench/clipping.cpp bench/compression.cpp
+    bench/ddp.cpp bench/privacy.cpp bench/secagg.cpp bench/train.cpp bench/transfer.cpp bench/virtual_time.cpp
     PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   target_link_libraries(gossamer_cli PRIVATE gossamer_bench)
-  set_source_files_properties(bench.cpp PROPERTIES COMPILE_DEFINITIONS GOSSAMER_HAVE_BENCHMARKS)
+  set_source_files_properties(bench/bench.cpp PROPERTIES COMPILE_DEFINITIONS GOSSAMER_HAVE_BENCHMARKS)
   # What `gossamer bench train` compares with: a program of its own that links libtorch and nothing of ours.
-  add_executable(gossamer-bench-reference bench_reference.cpp)
+  add_executable(gossamer-bench-reference bench/reference.cpp)
   target_link_libraries(gossamer-bench-reference PRIVATE gossamer_flags gossamer_torch)
   set_target_properties(gossamer-bench-reference PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
   gossamer_search_path(gossamer-bench-reference ${torch_folder})

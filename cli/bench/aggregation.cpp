@@ -2,7 +2,7 @@
 #include <cstdio>
 #include <optional>
 
-#include "cli/bench_server_parts.h"
+#include "cli/bench/server_parts.h"
 #include "comms/codec.h"
 #include "compression/compressor.h"
 #include "core/error.h"

@@ -1,4 +1,4 @@
-#include "cli/bench_allreduce.h"
+#include "cli/bench/allreduce.h"
 #include "core/checksum.h"
 
 #include <mpi.h>
@@ -20,10 +20,10 @@
 #include <thread>
 #include <vector>
 
-#include "cli/bench_gloo.h"
-#include "cli/bench_job.h"
-#include "cli/bench_parts.h"
-#include "cli/bench_sockets.h"
+#include "cli/bench/gloo.h"
+#include "cli/bench/job.h"
+#include "cli/bench/parts.h"
+#include "cli/bench/sockets.h"
 #include "comms/collectives/mpi_link.h"
 #ifdef GOSSAMER_HAVE_ZMQ
 #include "comms/collectives/zmq_link.h"

@@ -1,4 +1,4 @@
-#include "cli/bench_train.h"
+#include "cli/bench/train.h"
 
 #include <sys/wait.h>
 #include <unistd.h>
@@ -18,8 +18,8 @@
 #include <thread>
 #include <vector>
 
-#include "cli/bench_clipping.h"
-#include "cli/bench_parts.h"
+#include "cli/bench/clipping.h"
+#include "cli/bench/parts.h"
 #include "client/datasets/example_sets.h"
 #include "client/models/models.h"
 #include "client/trainers/trainer.h"

@@ -1,4 +1,4 @@
-#include "cli/bench_gloo.h"
+#include "cli/bench/gloo.h"
 
 #include <gloo/allreduce.h>
 #include <gloo/math.h>

@@ -3,7 +3,7 @@
 #include <nlohmann/json.hpp>
 #include <vector>
 
-#include "cli/bench_parts.h"
+#include "cli/bench/parts.h"
 #include "core/buffers.h"
 #include "core/options.h"
 

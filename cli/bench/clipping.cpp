@@ -1,4 +1,4 @@
-#include "cli/bench_clipping.h"
+#include "cli/bench/clipping.h"
 
 #include <ATen/ops/empty.h>
 
@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "cli/bench_parts.h"
+#include "cli/bench/parts.h"
 #include "client/models/models.h"
 #include "client/optimizers/client_optimizer.h"
 #include "client/trainers/clipped_gradients.h"

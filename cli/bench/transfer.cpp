@@ -8,7 +8,7 @@
 #include <thread>
 #include <zmq.hpp>
 
-#include "cli/bench_server_parts.h"
+#include "cli/bench/server_parts.h"
 #include "comms/codec.h"
 #include "comms/security/curve_keys.h"
 #include "comms/zmq_transport.h"

@@ -8,7 +8,7 @@
 #include <tuple>
 #include <utility>
 
-#include "cli/bench_server_parts.h"
+#include "cli/bench/server_parts.h"
 #include "comms/codec.h"
 #include "compression/compressor.h"
 #include "core/error.h"

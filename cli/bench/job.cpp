@@ -1,9 +1,9 @@
-#include "cli/bench_job.h"
+#include "cli/bench/job.h"
 
 #include <cstdio>
 #include <exception>
 
-#include "cli/bench_parts.h"
+#include "cli/bench/parts.h"
 #include "core/error.h"
 
 namespace gossamer {

@@ -1,4 +1,4 @@
-#include "cli/bench_privacy.h"
+#include "cli/bench/privacy.h"
 
 #include <algorithm>
 #include <chrono>
@@ -7,7 +7,7 @@
 #include <nlohmann/json.hpp>
 #include <vector>
 
-#include "cli/bench_parts.h"
+#include "cli/bench/parts.h"
 #include "core/buffers.h"
 #include "privacy/noise/noise.h"
 

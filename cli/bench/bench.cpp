@@ -1,13 +1,13 @@
 // gossamer bench WHAT: measurements, each beside what it is compared with in the same run.
 #ifdef GOSSAMER_HAVE_BENCHMARKS
 #ifdef GOSSAMER_HAVE_MPI
-#include "cli/bench_allreduce.h"
-#include "cli/bench_ddp.h"
+#include "cli/bench/allreduce.h"
+#include "cli/bench/ddp.h"
 #endif
-#include "cli/bench_compression.h"
-#include "cli/bench_privacy.h"
-#include "cli/bench_server.h"
-#include "cli/bench_train.h"
+#include "cli/bench/compression.h"
+#include "cli/bench/privacy.h"
+#include "cli/bench/server.h"
+#include "cli/bench/train.h"
 #endif
 #include "cli/commands.h"
 #include "core/error.h"

@@ -1,6 +1,6 @@
-#include "cli/bench_server.h"
+#include "cli/bench/server.h"
 
-#include "cli/bench_server_parts.h"
+#include "cli/bench/server_parts.h"
 
 namespace gossamer {
 

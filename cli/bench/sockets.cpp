@@ -1,4 +1,4 @@
-#include "cli/bench_sockets.h"
+#include "cli/bench/sockets.h"
 
 #include <arpa/inet.h>
 #include <fcntl.h>

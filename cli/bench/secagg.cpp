@@ -6,8 +6,8 @@
 #include <nlohmann/json.hpp>
 #include <numeric>
 
-#include "cli/bench_parts.h"
-#include "cli/bench_privacy.h"
+#include "cli/bench/parts.h"
+#include "cli/bench/privacy.h"
 #include "cli/flags.h"
 #include "core/error.h"
 #include "privacy/secure_sum/sum_client.h"

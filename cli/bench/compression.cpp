@@ -1,4 +1,4 @@
-#include "cli/bench_compression.h"
+#include "cli/bench/compression.h"
 
 #include <torch/types.h>
 #include <torch/utils.h>
@@ -6,7 +6,7 @@
 #include <iostream>
 #include <nlohmann/json.hpp>
 
-#include "cli/bench_parts.h"
+#include "cli/bench/parts.h"
 #include "compression/bench.h"
 #include "core/error.h"
 

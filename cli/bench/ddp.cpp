@@ -1,4 +1,4 @@
-#include "cli/bench_ddp.h"
+#include "cli/bench/ddp.h"
 #include "core/checksum.h"
 
 #include <mpi.h>
@@ -14,9 +14,9 @@
 #include <fstream>
 #include <nlohmann/json.hpp>
 
-#include "cli/bench_job.h"
-#include "cli/bench_parts.h"
-#include "cli/bench_train.h"
+#include "cli/bench/job.h"
+#include "cli/bench/parts.h"
+#include "cli/bench/train.h"
 #include "client/models/models.h"
 #include "client/models/native_model.h"
 #include "client/trainers/gradient_exchange.h"

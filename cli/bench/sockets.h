@@ -2,7 +2,7 @@
 
 #include <functional>
 
-#include "cli/bench_gloo.h"
+#include "cli/bench/gloo.h"
 
 namespace gossamer {
 

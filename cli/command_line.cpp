@@ -14,7 +14,7 @@
 #include "core/settings/config_file.h"
 #include "core/settings/derived_values.h"
 #include "core/settings/key_hint.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -13,8 +13,8 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/metrics/measures.h"
-#include "core/text.h"
 #include "core/text/printable.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

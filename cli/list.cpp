@@ -12,7 +12,7 @@
 #include "core/settings/config_file.h"
 #include "core/settings/key_hint.h"
 #include "core/settings/key_scope.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "engine/rules/feature_pairs.h"
 
 namespace gossamer {

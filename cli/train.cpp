@@ -22,8 +22,8 @@
 #include "client/evaluator.h"
 #include "client/participant.h"
 #include "client/trainers/federated_model.h"
-#include "comms/mpi_broadcast.h"
-#include "comms/mpi_transport.h"
+#include "comms/mpi/mpi_broadcast.h"
+#include "comms/mpi/mpi_transport.h"
 #include "comms/split_transport.h"
 #include "comms/topologies/topology.h"
 #include "core/checksum.h"
@@ -36,9 +36,9 @@
 #include "engine/coordinators.h"
 #include "engine/fleet/emulated_network.h"
 #include "engine/settings/limits.h"
+#include "server/driver/transport_driver.h"
 #include "server/driver/update_store.h"
-#include "server/shard_process.h"
-#include "server/transport_driver.h"
+#include "server/shards/shard_process.h"
 
 namespace gossamer {
 namespace {

@@ -4,7 +4,7 @@
 #include "client/device.h"
 #include "comms/codec.h"
 #include "comms/collectives/mpi_link.h"
-#include "comms/mpi_transport.h"
+#include "comms/mpi/mpi_transport.h"
 #include "core/error.h"
 #include "engine/fleet/emulated_network.h"
 #include "engine/settings/limits.h"

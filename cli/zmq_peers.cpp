@@ -1,5 +1,5 @@
 // gossamer client, if the clients are peers.
-#include "comms/zmq_peers.h"
+#include "comms/zmq/zmq_peers.h"
 
 #include <deque>
 

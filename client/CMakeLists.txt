@@ -12,8 +12,8 @@ gossamer_library(gossamer_descriptions
           optimizers/adagrad.cpp optimizers/adam.cpp optimizers/adamw.cpp optimizers/registry.cpp
           optimizers/rmsprop.cpp optimizers/sgd.cpp optimizers/adadelta.cpp optimizers/adamax.cpp
           optimizers/amsgrad.cpp optimizers/nadam.cpp device_choice.cpp
-          trainers/client_options.cpp trainers/rules/descriptions.cpp
-          trainers/rules/elastic_rules.cpp trainers/rules/learning_rate.cpp trainers/rules/line_search_rules.cpp trainers/presets.cpp
+          trainers/rules/client_options.cpp trainers/rules/descriptions.cpp
+          trainers/rules/elastic_rules.cpp trainers/rules/learning_rate.cpp trainers/rules/line_search_rules.cpp trainers/rules/presets.cpp
           trainers/rules/training_checks.cpp trainers/vectors.cpp optimizers/selective_decay.cpp
           models/char_lstm.cpp models/cnn.cpp models/dp_cnn.cpp models/easgd_cnn.cpp models/lenet.cpp
           models/logistic.cpp models/mlp.cpp models/resnet18.cpp
@@ -27,8 +27,8 @@ set_source_files_properties(optimizers/adam.cpp optimizers/rmsprop.cpp optimizer
 # A client without its training loop, and without libtorch.
 gossamer_library(gossamer_session
   SOURCES
-    session/answer_book.cpp session/client_host.cpp session/client_session.cpp client_states.cpp updates/journey.cpp session/mailbox.cpp received_models.cpp
-    saved_states.cpp state_folder.cpp state_keeper.cpp state_spill.cpp loop_state.cpp
+    session/answer_book.cpp session/client_host.cpp session/client_session.cpp state/client_states.cpp updates/journey.cpp session/mailbox.cpp updates/received_models.cpp
+    state/saved_states.cpp state/state_folder.cpp state/state_keeper.cpp state/state_spill.cpp state/loop_state.cpp
     sums/site_sums.cpp sums/sum_folder.cpp updates/update_encoder.cpp updates/model_decoder.cpp session/copy_routes.cpp
     attacks/alie.cpp attacks/forgery.cpp attacks/gaussian.cpp attacks/ipm.cpp attacks/sign_flip.cpp
     session/turn_guard.cpp
@@ -104,55 +104,55 @@ if(GOSSAMER_WITH_TORCH)
       phase_handlers.cpp
       principal_components.cpp
       replica.cpp
-      trainers/adaptive_tau.cpp
-      trainers/augmentation.cpp
-      trainers/autograd_gradients.cpp
-      trainers/batch_room.cpp
+      trainers/algorithms/adaptive_tau.cpp
+      trainers/batches/augmentation.cpp
+      trainers/gradients/autograd_gradients.cpp
+      trainers/batches/batch_room.cpp
       trainers/objective/class_weights.cpp
-      trainers/client_batches.cpp
+      trainers/batches/client_batches.cpp
       trainers/client_training.cpp
-      trainers/clipped_gradients.cpp
-      trainers/clipped_lot.cpp
-      trainers/codistillation.cpp
-      trainers/downpour.cpp trainers/eamsgd.cpp
+      trainers/clipping/clipped_gradients.cpp
+      trainers/clipping/clipped_lot.cpp
+      trainers/algorithms/codistillation.cpp
+      trainers/algorithms/downpour.cpp trainers/algorithms/eamsgd.cpp
       trainers/device_trainer.cpp
-      trainers/dp_sgd.cpp
-      trainers/easgd.cpp
-      trainers/elastic.cpp
-      trainers/example_kernels.cpp
-      trainers/factor_rule.cpp
-      trainers/fedavg.cpp
+      trainers/algorithms/dp_sgd.cpp
+      trainers/algorithms/easgd.cpp
+      trainers/algorithms/elastic.cpp
+      trainers/clipping/example_kernels.cpp
+      trainers/clipping/factor_rule.cpp
+      trainers/algorithms/fedavg.cpp
       trainers/federated_model.cpp
-      trainers/feddyn.cpp
-      trainers/fednova.cpp
-      trainers/fedprox.cpp
+      trainers/algorithms/feddyn.cpp
+      trainers/algorithms/fednova.cpp
+      trainers/algorithms/fedprox.cpp
       trainers/full_gradient.cpp
-      trainers/compressed/gradient_compression.cpp
-      trainers/gradient_exchange.cpp
-      trainers/layer_products.cpp
-      trainers/layer_tracer.cpp
+      trainers/exchange/gradient_compression.cpp
+      trainers/exchange/gradient_exchange.cpp
+      trainers/clipping/layer_products.cpp
+      trainers/clipping/layer_tracer.cpp
       trainers/trials/layer_trial.cpp
       trainers/local_work.cpp
       trainers/local_work_common_steps.cpp
-      trainers/minibatches.cpp
-      trainers/one_by_one_gradients.cpp
+      trainers/batches/minibatches.cpp
+      trainers/clipping/one_by_one_gradients.cpp
       trainers/personal_layers.cpp
-      trainers/poisson_lots.cpp
-      trainers/private_steps.cpp
+      trainers/batches/poisson_lots.cpp
+      trainers/clipping/private_steps.cpp
       trainers/registry.cpp
-      trainers/scaffold.cpp
-      trainers/stack_gradients.cpp
-      trainers/stack_kernels.cpp
-      trainers/stack_pass.cpp
-      trainers/sync_sgd.cpp
+      trainers/algorithms/scaffold.cpp
+      trainers/gradients/stack_gradients.cpp
+      trainers/gradients/stack_kernels.cpp
+      trainers/gradients/stack_pass.cpp
+      trainers/algorithms/sync_sgd.cpp
       models/networks/calibration.cpp trainers/objective/objective.cpp trainers/objective/teacher.cpp
       models/stages/lazy_module.cpp models/stages/model_stage.cpp
       models/stages/part_weights.cpp models/stages/script_sequence.cpp models/stages/script_source.cpp
       models/stages/stage_models.cpp
-      models/on_device.cpp models/torchscript/script_devices.cpp trainers/device_gradients.cpp trainers/trials/trial_step.cpp
+      models/on_device.cpp models/torchscript/script_devices.cpp trainers/gradients/device_gradients.cpp trainers/trials/trial_step.cpp
       models/exported/exported_archive.cpp models/exported/exported_graph.cpp models/exported/exported_module.cpp
       models/exported/exported_passes.cpp models/exported/exported_program.cpp models/exported/exported_guards.cpp
-      models/torchscript/script_guards.cpp trainers/early_gradients.cpp
+      models/torchscript/script_guards.cpp trainers/gradients/early_gradients.cpp
     LINKS gossamer_core gossamer_model gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets gossamer_session
     PACKAGES PkgConfig::HWY)
   if(GOSSAMER_HAVE_CUDA)

@@ -2,8 +2,8 @@
 
 #include <memory>
 
-#include "client/client_states.h"
 #include "client/replica.h"
+#include "client/state/client_states.h"
 #include "client/updates/journey.h"
 #include "core/evaluator.h"
 

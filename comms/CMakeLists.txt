@@ -39,18 +39,18 @@ set(comms_sources
   payloads/payload_place.cpp)
 set(comms_packages PkgConfig::XXHASH cereal::cereal)
 if(GOSSAMER_HAVE_ZMQ)
-  list(APPEND comms_sources security/admitted_keys.cpp security/curve_keys.cpp liveness/tcp_watch.cpp zmq_hub.cpp zmq_peers.cpp zmq_socket.cpp security/zap_handler.cpp zmq_transport.cpp zmq_dealer.cpp zmq_frames.cpp zmq_outbox.cpp zmq_router.cpp collectives/zmq_link.cpp
-       zmq_session.cpp zmq_session_wire.cpp zmq_greeting.cpp zmq_route.cpp joining/link_check.cpp collectives/zmq_link_source.cpp
+  list(APPEND comms_sources security/admitted_keys.cpp security/curve_keys.cpp liveness/tcp_watch.cpp zmq/zmq_hub.cpp zmq/zmq_peers.cpp zmq/zmq_socket.cpp security/zap_handler.cpp zmq/zmq_transport.cpp zmq/zmq_dealer.cpp zmq/zmq_frames.cpp zmq/zmq_outbox.cpp zmq/zmq_router.cpp collectives/zmq_link.cpp
+       zmq/zmq_session.cpp zmq/zmq_session_wire.cpp zmq/zmq_greeting.cpp zmq/zmq_route.cpp joining/link_check.cpp collectives/zmq_link_source.cpp
        collectives/shared_lane.cpp collectives/zmq_channels.cpp)
   list(APPEND comms_packages PkgConfig::LIBZMQ)
   add_subdirectory(web)
   set(comms_links gossamer_web)
 endif()
 if(GOSSAMER_HAVE_MPI)
-  list(APPEND comms_sources mpi_broadcast.cpp mpi_transport.cpp mpi_watch.cpp collectives/mpi_link.cpp)
+  list(APPEND comms_sources mpi/mpi_broadcast.cpp mpi/mpi_transport.cpp mpi/mpi_watch.cpp collectives/mpi_link.cpp)
   list(APPEND comms_packages MPI::MPI_C)
   # In a group they would bring libmpi to whatever needs another file of it, such as libgossamer.so.
-  set_source_files_properties(mpi_broadcast.cpp mpi_transport.cpp mpi_watch.cpp collectives/mpi_link.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  set_source_files_properties(mpi/mpi_broadcast.cpp mpi/mpi_transport.cpp mpi/mpi_watch.cpp collectives/mpi_link.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 endif()
 
 gossamer_library(gossamer_comms SOURCES ${comms_sources} LINKS gossamer_core ${comms_links} PACKAGES ${comms_packages})

@@ -4,7 +4,7 @@
 
 #include "core/metrics/emulation_note.h"
 #include "core/metrics/time_spent.h"
-#include "core/tau_report.h"
+#include "core/notes/tau_report.h"
 
 namespace gossamer {
 namespace {

@@ -9,8 +9,8 @@
 
 #include "comms/frame.h"
 #include "core/notes/peer_note.h"
+#include "core/notes/search_report.h"
 #include "core/result.h"
-#include "core/search_report.h"
 #include "core/update.h"
 
 namespace gossamer {

@@ -4,7 +4,7 @@
 #include <set>
 #include <vector>
 
-#include "core/feature_sums.h"
+#include "core/notes/feature_sums.h"
 #include "server/phases/phase.h"
 #include "server/phases/scaling.h"
 #include "server/wrapping_coordinator.h"

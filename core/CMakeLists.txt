@@ -3,14 +3,14 @@ set(sources
   checkpoint.cpp
   checksum.cpp
   system/control_groups.cpp
-  feature_sums.cpp
+  notes/feature_sums.cpp
   files.cpp
-  ini.cpp
+  settings/ini.cpp
   settings/key_hint.cpp
   layout.cpp
   logging.cpp
   system/memory.cpp
-  metrics.cpp
+  metrics/metrics.cpp
   notes/notes.cpp
   options.cpp
   system/processors.cpp
@@ -20,7 +20,7 @@ set(sources
   rng.cpp
   run_folder.cpp
   shard_plan.cpp
-  text.cpp
+  text/text.cpp
   tuning.cpp
   system/launcher.cpp
   system/folder_lock.cpp

@@ -7,11 +7,11 @@
 #include <stdexcept>
 
 #include "core/error.h"
-#include "core/ini.h"
+#include "core/settings/ini.h"
 #include "core/settings/key_hint.h"
 #include "core/settings/key_scope.h"
-#include "core/text.h"
 #include "core/text/parsing.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

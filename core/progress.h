@@ -4,7 +4,7 @@
 #include <iosfwd>
 #include <string>
 
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 
 namespace gossamer {
 

@@ -7,9 +7,9 @@
 #include "core/checkpoint.h"
 #include "core/error.h"
 #include "core/files.h"
-#include "core/ini.h"
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 #include "core/resumed_folder.h"
+#include "core/settings/ini.h"
 #include "core/settings/run_kind.h"
 #include "core/system/folder_lock.h"
 

@@ -7,7 +7,7 @@
 #include "core/logging.h"
 #include "core/settings/strategy_rules.h"
 #include "server/phases/registry.h"
-#include "server/sharded_coordinator.h"
+#include "server/shards/sharded_coordinator.h"
 
 namespace gossamer {
 

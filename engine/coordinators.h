@@ -3,8 +3,8 @@
 #include <memory>
 
 #include "engine/run_setup.h"
-#include "server/remote_shards.h"
-#include "server/tree_coordinator.h"
+#include "server/shards/remote_shards.h"
+#include "server/tree/tree_coordinator.h"
 
 namespace gossamer {
 

@@ -4,7 +4,7 @@
 #include <optional>
 
 #include "core/layout.h"
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 #include "core/run_folder.h"
 
 // Keeps run.resume from replacing the results of a finished run.

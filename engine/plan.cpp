@@ -11,12 +11,12 @@
 #include "compression/model_codec.h"
 #include "compression/summed_form.h"
 #include "core/cohort/cohort_size.h"
+#include "core/notes/subtree_report.h"
 #include "core/settings/pruning_plan.h"
 #include "core/settings/run_kind.h"
-#include "core/subtree_report.h"
 #include "core/tensors/narrow_form.h"
 #include "privacy/fixed_point/round_encoding.h"
-#include "server/edge_aggregator.h"
+#include "server/tree/edge_aggregator.h"
 #include "simulation/device_model.h"
 
 namespace gossamer {

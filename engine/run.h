@@ -7,7 +7,7 @@
 #include "comms/messages/final_model.h"
 #include "core/versioned_model.h"
 #include "engine/run_setup.h"
-#include "server/run_keeper.h"
+#include "server/keeper/run_keeper.h"
 
 namespace gossamer {
 

@@ -11,7 +11,7 @@
 
 #include "core/evaluator.h"
 #include "core/layout.h"
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 #include "core/metrics/spent_epsilons.h"
 #include "core/options.h"
 #include "core/run_folder.h"

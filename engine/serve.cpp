@@ -6,7 +6,7 @@
 #include "comms/codec.h"
 #include "comms/joining/describing.h"
 #include "comms/topologies/topology.h"
-#include "comms/zmq_hub.h"
+#include "comms/zmq/zmq_hub.h"
 #include "compression/shrunk.h"
 #include "core/error.h"
 #include "core/logging.h"
@@ -29,13 +29,13 @@
 #include "peers/coordinator/meeting_point.h"
 #include "server/copies/holder_process.h"
 #include "server/copies/replicated_shards.h"
+#include "server/driver/intervals.h"
+#include "server/driver/transport_driver.h"
 #include "server/driver/update_store.h"
-#include "server/intervals.h"
 #include "server/journal/journal.h"
-#include "server/parent_link.h"
-#include "server/shard_process.h"
-#include "server/sharded_coordinator.h"
-#include "server/transport_driver.h"
+#include "server/shards/shard_process.h"
+#include "server/shards/sharded_coordinator.h"
+#include "server/tree/parent_link.h"
 
 namespace gossamer {
 namespace {

@@ -3,7 +3,7 @@
 #include <string>
 #include <utility>
 
-#include "client/saved_states.h"
+#include "client/state/saved_states.h"
 #include "core/error.h"
 #include "core/settings/pruning_plan.h"
 #include "core/settings/run_kind.h"

@@ -4,8 +4,8 @@
 
 #include "client/descriptions.h"
 #include "client/optimizers/client_optimizer.h"
-#include "client/trainers/compressed/gradient_parts.h"
-#include "client/trainers/gradient_flow.h"
+#include "client/trainers/exchange/gradient_parts.h"
+#include "client/trainers/gradients/gradient_flow.h"
 #include "client/trainers/rules/training_rules.h"
 #include "compression/model_codec.h"
 #include "compression/state_migration.h"

@@ -5,7 +5,7 @@
 
 #include "core/checksum.h"
 #include "core/error.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 

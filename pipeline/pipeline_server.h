@@ -7,7 +7,7 @@
 #include "pipeline/served_range.h"
 #include "pipeline/stage_group.h"
 #include "server/coordinator.h"
-#include "server/run_keeper.h"
+#include "server/keeper/run_keeper.h"
 
 // Dean et al.: "Large scale distributed deep networks", NeurIPS 2012: each worker of a parameter server is a
 // model on several machines.

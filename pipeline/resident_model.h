@@ -6,7 +6,7 @@
 
 #include "core/versioned_model.h"
 #include "pipeline/stage_group.h"
-#include "server/run_keeper.h"
+#include "server/keeper/run_keeper.h"
 
 namespace gossamer {
 

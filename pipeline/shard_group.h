@@ -3,7 +3,7 @@
 #include <vector>
 
 #include "pipeline/stage_group.h"
-#include "server/shard_port.h"
+#include "server/shards/shard_port.h"
 
 namespace gossamer {
 

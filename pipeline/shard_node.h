@@ -7,7 +7,7 @@
 
 #include "pipeline/served_range.h"
 #include "pipeline/stage_inbox.h"
-#include "server/shard.h"
+#include "server/shards/shard.h"
 
 // Chilimbi et al.: "Project Adam: building an efficient and scalable deep learning training system", OSDI
 // 2014: each machine of a model replica talks to the shards that hold its weights.

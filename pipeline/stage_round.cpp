@@ -6,7 +6,7 @@
 
 #include "core/checksum.h"
 #include "core/error.h"
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 #include "pipeline/no_gradient.h"
 
 namespace gossamer {

@@ -6,13 +6,13 @@
 
 #include "comms/peer_codec.h"
 #include "comms/security/curve_keys.h"
-#include "comms/zmq_hub.h"
+#include "comms/zmq/zmq_hub.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/settings/agreed_digest.h"
 #include "peers/peer_registration.h"
 #include "server/driver/connections.h"
-#include "server/intervals.h"
+#include "server/driver/intervals.h"
 #include "server/shards/shard_role.h"
 
 namespace gossamer {

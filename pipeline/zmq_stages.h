@@ -5,7 +5,7 @@
 #include <memory>
 #include <optional>
 
-#include "comms/zmq_transport.h"
+#include "comms/zmq/zmq_transport.h"
 #include "pipeline/stage_router.h"
 
 // Pipelines over ZeroMQ. The leader introduces the stages, which then connect to their neighbours and to the

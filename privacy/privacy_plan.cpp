@@ -9,7 +9,7 @@
 
 #include "core/error.h"
 #include "core/settings/run_kind.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "privacy/accountants/search.h"
 #include "privacy/adaptive_clip.h"
 #include "privacy/clipper.h"

@@ -7,8 +7,8 @@
 #include <tuple>
 #include <utility>
 
-#include "core/feature_sums.h"
 #include "core/metrics/site_report.h"
+#include "core/notes/feature_sums.h"
 #include "core/work_terms.h"
 #include "privacy/fixed_point/wide_totals.h"
 #include "privacy/summed_notes.h"

@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "core/checksum.h"
-#include "core/step_report.h"
+#include "core/notes/step_report.h"
 #include "privacy/fixed_point/wide_totals.h"
 #include "privacy/privacy_plan.h"
 

@@ -6,25 +6,25 @@ gossamer_library(gossamer_server
     aggregators/sorted_values.cpp aggregators/trimmed_mean.cpp aggregators/whole_rounds.cpp
     driver/claims.cpp cohort/listening_sampler.cpp cohort/poisson.cpp cohort/power_of_choice.cpp cohort/registry.cpp
     cohort/uniform.cpp cohort/utility.cpp
-    edge_aggregator.cpp events.cpp
+    tree/edge_aggregator.cpp events.cpp
     filters/gaia.cpp filters/none.cpp filters/registry.cpp filters/sparse.cpp
     flow_coordinator.cpp journal/journal.cpp driver/lobby.cpp lockstep_coordinator.cpp members.cpp model_stream.cpp
     optimizers/adagrad.cpp optimizers/adam.cpp optimizers/momentum.cpp optimizers/registry.cpp optimizers/sgd.cpp
     optimizers/yogi.cpp
-    guards/outlier_guard.cpp parent_link.cpp phases/phase.cpp
-    journal/replay.cpp run_keeper.cpp run_privacy.cpp server.cpp server_coordinator.cpp server_options.cpp shard.cpp shard_gate.cpp shard_process.cpp
-    sharded_coordinator.cpp remote_shards.cpp
+    guards/outlier_guard.cpp tree/parent_link.cpp phases/phase.cpp
+    journal/replay.cpp keeper/run_keeper.cpp run_privacy.cpp server.cpp server_coordinator.cpp server_options.cpp shards/shard.cpp shards/shard_gate.cpp shards/shard_process.cpp
+    shards/sharded_coordinator.cpp shards/remote_shards.cpp
     staleness/constant.cpp staleness/delay_compensation.cpp staleness/hinge.cpp staleness/mixing.cpp
     staleness/polynomial.cpp staleness/registry.cpp
     sync/async.cpp sync/bsp.cpp sync/buffered.cpp sync/registry.cpp sync/ssp.cpp
     terms/adaptive_tau.cpp terms/clip_norm.cpp terms/compression_method.cpp terms/local_steps.cpp terms/method_choice.cpp
     terms/registry.cpp
-    driver/status_board.cpp tree_coordinator.cpp coordinator.cpp
+    driver/status_board.cpp tree/tree_coordinator.cpp coordinator.cpp
     keeper/privacy_limits.cpp staleness/value_staleness.cpp terms/effective_steps.cpp
     keeper/time_book.cpp keeper/straggler_watch.cpp keeper/run_checkpoints.cpp
     keeper/best_round.cpp keeper/changed_keys.cpp driver/site_wait.cpp staleness/stale_statistics.cpp
     driver/client_actions.cpp driver/client_events.cpp driver/connections.cpp driver/journaled_run.cpp
-    driver/local_queue.cpp driver/remote_states.cpp driver/farewell.cpp shards/shard_relay.cpp transport_driver.cpp
+    driver/local_queue.cpp driver/remote_states.cpp driver/farewell.cpp shards/shard_relay.cpp driver/transport_driver.cpp
     optimizers/search_directions.cpp optimizers/step_search.cpp optimizers/line_search.cpp
     phases/answer_bundle.cpp phases/briefing.cpp phases/evaluation.cpp phases/line_search.cpp phases/phase_runner.cpp
     phases/question_relay.cpp phases/registry.cpp phases/scaling.cpp phases/column_units.cpp

@@ -6,7 +6,7 @@
 #include <variant>
 #include <vector>
 
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 #include "core/types.h"
 #include "core/update.h"
 #include "core/work_terms.h"

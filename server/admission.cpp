@@ -6,7 +6,7 @@
 
 #include "comms/joining/run_description.h"
 #include "core/settings/agreed_digest.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

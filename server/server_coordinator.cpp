@@ -7,8 +7,8 @@
 
 #include "core/cohort/turn_list.h"
 #include "core/metrics/reported_loss.h"
+#include "core/notes/subtree_report.h"
 #include "core/settings/pruning_plan.h"
-#include "core/subtree_report.h"
 #include "server/flow_coordinator.h"
 #include "server/lockstep_coordinator.h"
 #include "server/sums/secure_sums.h"

@@ -18,7 +18,7 @@
 #include "core/rng.h"
 #include "core/settings/pasted_text.h"
 #include "core/straggler.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

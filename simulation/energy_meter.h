@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "core/checkpoint.h"
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 #include "server/coordinator.h"
 #include "simulation/device_model.h"
 #include "simulation/virtual_clients.h"

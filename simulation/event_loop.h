@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "server/coordinator.h"
-#include "server/run_keeper.h"
+#include "server/keeper/run_keeper.h"
 #include "simulation/device_model.h"
 #include "simulation/shared_line.h"
 #include "simulation/virtual_clients.h"

@@ -12,7 +12,7 @@
 #include <variant>
 #include <vector>
 
-#include "client/trainers/gradient_exchange.h"
+#include "client/trainers/exchange/gradient_exchange.h"
 #include "peers/coordinator/peer_recorder.h"
 #include "peers/peer_protocol.h"
 #include "simulation/peer_wires.h"

@@ -5,7 +5,7 @@
 #include <memory>
 #include <vector>
 
-#include "client/trainers/gradient_exchange.h"
+#include "client/trainers/exchange/gradient_exchange.h"
 #include "simulation/trainer_pool.h"
 #include "simulation/virtual_peers.h"
 

@@ -8,7 +8,7 @@
 #include "comms/topologies/tree.h"
 #include "core/options.h"
 #include "core/types.h"
-#include "server/tree_coordinator.h"
+#include "server/tree/tree_coordinator.h"
 
 namespace gossamer {
 

@@ -6,7 +6,7 @@
 #include <optional>
 #include <utility>
 
-#include "client/client_states.h"
+#include "client/state/client_states.h"
 #include "core/shard_plan.h"
 #include "simulation/event_loop.h"
 #include "simulation/virtual_clients.h"

@@ -4,10 +4,10 @@
 #include <memory>
 #include <string>
 
-#include "client/client_states.h"
+#include "client/state/client_states.h"
 #include "core/evaluator.h"
 #include "server/coordinator.h"
-#include "server/run_keeper.h"
+#include "server/keeper/run_keeper.h"
 #include "simulation/event_loop.h"
 #include "simulation/pool_evaluator.h"
 #include "simulation/trainer_pool.h"

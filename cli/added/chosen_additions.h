@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "core/settings/added_methods.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 

@@ -21,7 +21,7 @@
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/run_kind.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -10,7 +10,7 @@
 #include "cli/added/module_model.h"
 #include "cli/added/thread_generator.h"
 #include "cli/added/torch.h"
-#include "client/trainers/batch_room.h"
+#include "client/trainers/batches/batch_room.h"
 #include "client/trainers/rules/learning_rate.h"
 #include "client/trainers/trainer.h"
 #include "core/metrics/metric_reductions.h"

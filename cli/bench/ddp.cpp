@@ -19,7 +19,7 @@
 #include "cli/bench/train.h"
 #include "client/models/models.h"
 #include "client/models/native_model.h"
-#include "client/trainers/gradient_exchange.h"
+#include "client/trainers/exchange/gradient_exchange.h"
 #include "client/trainers/local_work.h"
 #include "comms/collectives/mpi_link.h"
 #include "comms/collectives/paced_link.h"

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "cli/command_line.h"
-#include "comms/mpi_transport.h"
+#include "comms/mpi/mpi_transport.h"
 
 namespace gossamer {
 

@@ -11,7 +11,7 @@
 #include "cli/bench/server_parts.h"
 #include "comms/codec.h"
 #include "comms/security/curve_keys.h"
-#include "comms/zmq_transport.h"
+#include "comms/zmq/zmq_transport.h"
 #include "core/error.h"
 
 namespace gossamer {

@@ -13,7 +13,7 @@
 #include "compression/compressor.h"
 #include "core/error.h"
 #include "engine/settings/configuration.h"
-#include "server/run_keeper.h"
+#include "server/keeper/run_keeper.h"
 #include "simulation/event_loop.h"
 
 namespace gossamer {

@@ -8,8 +8,8 @@
 #include "cli/drawing/plot_fields.h"
 #include "core/error.h"
 #include "core/files.h"
-#include "core/ini.h"
 #include "core/run_folder.h"
+#include "core/settings/ini.h"
 #include "core/text/plain_text.h"
 
 namespace gossamer {

@@ -7,12 +7,12 @@
 
 #include "comms/topologies/topology.h"
 #include "core/error.h"
-#include "core/ini.h"
 #include "core/metrics/followed_metric.h"
 #include "core/metrics/measures.h"
 #include "core/run_folder.h"
+#include "core/settings/ini.h"
 #include "core/settings/key_hint.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 
 namespace gossamer {
 

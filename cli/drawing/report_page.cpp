@@ -13,7 +13,7 @@
 #include "cli/drawing/series_style.h"
 #include "core/error.h"
 #include "core/files.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

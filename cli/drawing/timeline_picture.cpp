@@ -6,7 +6,7 @@
 
 #include "cli/drawing/label_text.h"
 #include "cli/drawing/series_style.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -6,7 +6,7 @@
 #include "cli/experiment/words.h"
 #include "core/error.h"
 #include "core/files.h"
-#include "core/ini.h"
+#include "core/settings/ini.h"
 
 namespace gossamer::experiment {
 namespace {

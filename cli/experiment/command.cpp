@@ -19,8 +19,8 @@
 #include "core/files.h"
 #include "core/logging.h"
 #include "core/system/processors.h"
-#include "core/text.h"
 #include "core/text/printable.h"
+#include "core/text/text.h"
 #include "engine/settings/configuration.h"
 
 namespace gossamer::experiment {

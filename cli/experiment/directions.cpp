@@ -4,7 +4,7 @@
 #include "cli/experiment/checks.h"
 #include "core/error.h"
 #include "core/files.h"
-#include "core/ini.h"
+#include "core/settings/ini.h"
 #include "core/system/folder_lock.h"
 
 namespace gossamer::experiment {

@@ -7,7 +7,7 @@
 #include "cli/experiment/words.h"
 #include "core/error.h"
 #include "core/files.h"
-#include "core/ini.h"
+#include "core/settings/ini.h"
 #include "core/settings/key_hint.h"
 #include "core/text/plain_text.h"
 

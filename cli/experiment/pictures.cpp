@@ -5,7 +5,7 @@
 #include "cli/experiment/results.h"
 #include "cli/experiment/selection.h"
 #include "cli/experiment/words.h"
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 #include "core/run_folder.h"
 
 namespace gossamer::experiment {

@@ -9,7 +9,7 @@
 #include "cli/experiment/words.h"
 #include "core/error.h"
 #include "core/settings/run_kind.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer::experiment {
 namespace {

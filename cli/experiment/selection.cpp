@@ -4,8 +4,8 @@
 #include <map>
 
 #include "cli/experiment/words.h"
-#include "core/text.h"
 #include "core/text/parsing.h"
+#include "core/text/text.h"
 
 namespace gossamer::experiment {
 namespace {

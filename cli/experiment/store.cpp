@@ -13,9 +13,9 @@
 #include "core/error.h"
 #include "core/errors/failure.h"
 #include "core/files.h"
-#include "core/ini.h"
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 #include "core/run_folder.h"
+#include "core/settings/ini.h"
 #include "core/settings/key_scope.h"
 
 namespace gossamer::experiment {

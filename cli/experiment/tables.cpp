@@ -7,8 +7,8 @@
 #include "cli/experiment/results.h"
 #include "cli/experiment/words.h"
 #include "cli/prediction/csv_field.h"
-#include "core/text.h"
 #include "core/text/printable.h"
+#include "core/text/text.h"
 
 namespace gossamer::experiment {
 namespace {

@@ -4,8 +4,8 @@
 #include <cmath>
 
 #include "core/settings/key_hint.h"
-#include "core/text.h"
 #include "core/text/parsing.h"
+#include "core/text/text.h"
 
 namespace gossamer::experiment {
 

@@ -16,7 +16,7 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "privacy/privacy_plan.h"
 
 namespace gossamer {

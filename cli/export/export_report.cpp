@@ -7,8 +7,8 @@
 #include "client/evaluator.h"
 #include "client/models/networks/network_model.h"
 #include "core/metrics/measures.h"
-#include "core/text.h"
 #include "core/text/printable.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

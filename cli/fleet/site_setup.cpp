@@ -9,7 +9,7 @@
 #include "cli/fleet/table_doubts.h"
 #include "client/datasets/preparation/data_description.h"
 #include "client/datasets/tables/feature_columns.h"
-#include "comms/zmq_socket.h"
+#include "comms/zmq/zmq_socket.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/settings/run_kind.h"

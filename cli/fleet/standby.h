@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "comms/codec.h"
-#include "comms/zmq_transport.h"
+#include "comms/zmq/zmq_transport.h"
 
 // The state that a client with client.standby keeps while it waits for its first model without libtorch. Its
 // hello describes the model, which takes libtorch to build, and libtorch cannot be unloaded. So the client

@@ -8,7 +8,7 @@
 
 #include "cli/fleet/status_chart.h"
 #include "core/progress.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

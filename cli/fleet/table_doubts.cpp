@@ -7,9 +7,9 @@
 #include "client/datasets/preparation/preparation.h"
 #include "client/datasets/tables/feature_columns.h"
 #include "client/datasets/tables/missing.h"
-#include "core/feature_sums.h"
+#include "core/notes/feature_sums.h"
 #include "core/settings/pooled_data.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "server/phases/column_units.h"
 
 namespace gossamer {

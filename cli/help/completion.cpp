@@ -1,6 +1,6 @@
 #include "cli/help/help.h"
 
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

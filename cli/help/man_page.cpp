@@ -1,5 +1,5 @@
 #include "cli/help/help.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

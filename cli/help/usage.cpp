@@ -3,7 +3,7 @@
 #include <array>
 
 #include "cli/help/help.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -11,7 +11,7 @@
 #include "client/datasets/tables/categories.h"
 #include "client/datasets/tables/feature_columns.h"
 #include "core/error.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer::init {
 namespace {

@@ -27,7 +27,7 @@
 #include "client/models/exported/exported_archive.h"
 #include "core/error.h"
 #include "core/settings/added_methods.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer::init {
 namespace {

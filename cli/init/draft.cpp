@@ -4,9 +4,9 @@
 #include <functional>
 #include <utility>
 
-#include "core/ini.h"
-#include "core/text.h"
+#include "core/settings/ini.h"
 #include "core/text/printable.h"
+#include "core/text/text.h"
 #include "engine/rules/guesses.h"
 
 namespace gossamer::init {

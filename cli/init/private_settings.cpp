@@ -15,7 +15,7 @@
 #include "core/settings/added_methods.h"
 #include "core/settings/config_file.h"
 #include "core/settings/run_kind.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "engine/rules/forecast.h"
 
 namespace gossamer::init {

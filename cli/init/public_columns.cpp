@@ -6,8 +6,8 @@
 
 #include "client/datasets/tables/feature_columns.h"
 #include "core/error.h"
-#include "core/text.h"
 #include "core/text/parsing.h"
+#include "core/text/text.h"
 
 namespace gossamer::init {
 namespace {

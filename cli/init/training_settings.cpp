@@ -14,7 +14,7 @@
 #include "core/evaluator.h"
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer::init {
 namespace {

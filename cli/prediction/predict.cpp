@@ -19,8 +19,8 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
-#include "core/text.h"
 #include "core/text/printable.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

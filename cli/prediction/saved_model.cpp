@@ -13,7 +13,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -12,10 +12,10 @@
 #include "client/datasets/preparation/new_examples.h"
 #include "client/datasets/splits/content_split.h"
 #include "core/error.h"
-#include "core/ini.h"
 #include "core/logging.h"
 #include "core/run_folder.h"
-#include "core/text.h"
+#include "core/settings/ini.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -10,7 +10,7 @@
 #include "client/models/files/weight_names.h"
 #include "core/error.h"
 #include "core/settings/added_methods.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -10,7 +10,7 @@
 #include "client/models/files/described_model.h"
 #include "core/logging.h"
 #include "core/run_folder.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -7,7 +7,7 @@
 #include <string>
 #include <utility>
 
-#include "comms/mpi_broadcast.h"
+#include "comms/mpi/mpi_broadcast.h"
 #include "core/logging.h"
 #include "core/system/log_sink.h"
 #include "core/text/printable.h"

@@ -2,7 +2,7 @@
 
 #include <functional>
 
-#include "comms/mpi_transport.h"
+#include "comms/mpi/mpi_transport.h"
 
 namespace gossamer {
 

@@ -12,7 +12,7 @@
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/not_covered.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "privacy/privacy_plan.h"
 
 namespace gossamer {

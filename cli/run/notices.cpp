@@ -6,10 +6,10 @@
 #include <cstdio>
 #include <stdexcept>
 
-#include "client/trainers/clipped_gradients.h"
+#include "client/trainers/clipping/clipped_gradients.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 #include "core/settings/line_search.h"
 #include "engine/rules/notices.h"
 #include "privacy/noise/noise.h"

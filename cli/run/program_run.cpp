@@ -13,7 +13,7 @@
 #include "core/settings/pooled_data.h"
 #include "core/settings/run_kind.h"
 #include "core/system/launcher.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "engine/coordinators.h"
 #include "engine/fleet/emulated_network.h"
 #include "engine/settings/configuration.h"

@@ -11,7 +11,7 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/tensors/safetensors.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 

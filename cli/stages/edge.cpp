@@ -6,7 +6,7 @@
 #include "cli/stop_signal.h"
 #include "client/intervals.h"
 #include "comms/liveness/link_news.h"
-#include "comms/zmq_socket.h"
+#include "comms/zmq/zmq_socket.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "engine/fleet/emulated_network.h"

@@ -13,7 +13,7 @@
 #include "cli/stages/cut_prediction.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "simulation/device_model.h"
 
 namespace gossamer {

@@ -10,7 +10,7 @@
 #include "core/tuning.h"
 #include "engine/fleet/emulated_network.h"
 #ifdef GOSSAMER_HAVE_MPI
-#include "comms/mpi_transport.h"
+#include "comms/mpi/mpi_transport.h"
 #endif
 
 namespace gossamer {

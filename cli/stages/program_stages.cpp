@@ -13,8 +13,8 @@
 #include "client/models/losses.h"
 #include "client/models/stages/stage_models.h"
 #include "client/models/torch_reason.h"
-#include "client/trainers/augmentation.h"
-#include "client/trainers/client_batches.h"
+#include "client/trainers/batches/augmentation.h"
+#include "client/trainers/batches/client_batches.h"
 #include "client/trainers/objective/class_weights.h"
 
 namespace gossamer {

@@ -2,13 +2,13 @@
 #include <utility>
 
 #include "cli/stages/split_run.h"
-#include "comms/mpi_transport.h"
+#include "comms/mpi/mpi_transport.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "engine/coordinators.h"
 #include "engine/fleet/emulated_network.h"
 #include "engine/settings/limits.h"
-#include "server/transport_driver.h"
+#include "server/driver/transport_driver.h"
 
 namespace gossamer {
 namespace {

@@ -19,13 +19,13 @@
 #include "core/logging.h"
 #include "core/resumed_folder.h"
 #include "core/system/launcher.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/simulate.h"
 #include "pipeline/split/coordinator.h"
 #include "pipeline/split/cut_choice.h"
 #include "pipeline/split/simulated_devices.h"
-#include "server/tree_coordinator.h"
+#include "server/tree/tree_coordinator.h"
 #include "simulation/trainer_pool.h"
 
 namespace gossamer {

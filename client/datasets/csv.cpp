@@ -20,7 +20,7 @@
 #include "client/datasets/tables/table_text.h"
 #include "core/error.h"
 #include "core/system/input_memory.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

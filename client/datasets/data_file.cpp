@@ -13,8 +13,8 @@
 #include "core/error.h"
 #include "core/progress.h"
 #include "core/system/input_memory.h"
-#include "core/text.h"
 #include "core/text/printable.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -33,7 +33,7 @@
 #include "core/settings/pooled_data.h"
 #include "core/settings/run_kind.h"
 #include "core/system/input_memory.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -19,7 +19,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/settings/run_kind.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

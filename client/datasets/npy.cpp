@@ -16,7 +16,7 @@
 #include "client/datasets/data_file.h"
 #include "core/checksum.h"
 #include "core/system/input_memory.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

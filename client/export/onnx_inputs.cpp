@@ -10,7 +10,7 @@
 #include "client/datasets/arrays/array_inputs.h"
 #include "client/datasets/tables/feature_columns.h"
 #include "client/models/networks/network.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

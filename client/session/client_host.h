@@ -8,7 +8,7 @@
 #include <set>
 
 #include "client/session/answer_book.h"
-#include "client/state_keeper.h"
+#include "client/state/state_keeper.h"
 #include "client/updates/journey.h"
 #include "comms/codec.h"
 #include "core/metrics/stopwatch.h"

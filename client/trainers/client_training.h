@@ -5,7 +5,7 @@
 #include <optional>
 #include <span>
 
-#include "client/trainers/augmentation.h"
+#include "client/trainers/batches/augmentation.h"
 #include "client/trainers/trainer.h"
 #include "core/result.h"
 

@@ -5,14 +5,14 @@
 #include <algorithm>
 
 #include "client/models/files/described_model.h"
-#include "client/trainers/augmentation.h"
+#include "client/trainers/batches/augmentation.h"
 #include "client/trainers/objective/class_weights.h"
 #include "client/trainers/objective/objective.h"
 #include "client/trainers/trainer.h"
 #include "core/error.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/line_search.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "client/optimizers/selective_decay.h"
-#include "client/trainers/client_batches.h"
-#include "client/trainers/device_gradients.h"
+#include "client/trainers/batches/client_batches.h"
+#include "client/trainers/gradients/device_gradients.h"
 #include "client/trainers/methods.h"
 
 namespace gossamer {

@@ -9,9 +9,9 @@
 #include <utility>
 
 #include "client/optimizers/selective_decay.h"
-#include "client/trainers/device_gradients.h"
-#include "client/trainers/example_kernels.h"
+#include "client/trainers/clipping/example_kernels.h"
 #include "client/trainers/foreign_state.h"
+#include "client/trainers/gradients/device_gradients.h"
 #include "client/trainers/vectors.h"
 #include "core/error.h"
 #include "core/logging.h"

@@ -6,11 +6,11 @@
 #include <span>
 #include <vector>
 
-#include "client/trainers/client_batches.h"
-#include "client/trainers/gradient_exchange.h"
-#include "client/trainers/gradients.h"
-#include "client/trainers/minibatches.h"
-#include "client/trainers/private_steps.h"
+#include "client/trainers/batches/client_batches.h"
+#include "client/trainers/batches/minibatches.h"
+#include "client/trainers/clipping/private_steps.h"
+#include "client/trainers/exchange/gradient_exchange.h"
+#include "client/trainers/gradients/gradients.h"
 #include "client/trainers/rules/learning_rate.h"
 #include "client/trainers/trainer.h"
 

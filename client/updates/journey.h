@@ -7,8 +7,8 @@
 #include <string>
 #include <variant>
 
-#include "client/client_state.h"
-#include "client/received_models.h"
+#include "client/state/client_state.h"
+#include "client/updates/received_models.h"
 #include "comms/parcel.h"
 #include "compression/device_encoder.h"
 #include "core/shard_plan.h"

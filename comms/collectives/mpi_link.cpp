@@ -14,7 +14,7 @@
 
 #include "comms/collectives/segment_queue.h"
 #include "comms/collectives/shared_memory.h"
-#include "comms/mpi_communicator.h"
+#include "comms/mpi/mpi_communicator.h"
 #include "core/buffers.h"
 #include "core/logging.h"
 #include "core/system/processors.h"

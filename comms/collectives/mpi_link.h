@@ -4,7 +4,7 @@
 
 #include "comms/collectives/all_reduce.h"
 #include "comms/collectives/link.h"
-#include "comms/mpi_transport.h"
+#include "comms/mpi/mpi_transport.h"
 
 namespace gossamer {
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "comms/collectives/link.h"
-#include "comms/zmq_transport.h"
+#include "comms/zmq/zmq_transport.h"
 
 namespace gossamer {
 

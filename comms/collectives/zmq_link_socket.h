@@ -5,8 +5,8 @@
 #include "comms/collectives/zmq_link.h"
 #include "comms/liveness/tcp_watch.h"
 #include "comms/security/zap_handler.h"
-#include "comms/zmq_route.h"
-#include "comms/zmq_socket.h"
+#include "comms/zmq/zmq_route.h"
+#include "comms/zmq/zmq_socket.h"
 #include "core/error.h"
 
 namespace gossamer {

@@ -1,8 +1,8 @@
 #include "comms/joining/link_check.h"
 
 #include "comms/security/curve_keys.h"
-#include "comms/zmq_greeting.h"
-#include "comms/zmq_route.h"
+#include "comms/zmq/zmq_greeting.h"
+#include "comms/zmq/zmq_route.h"
 
 namespace gossamer {
 namespace {

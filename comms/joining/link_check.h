@@ -3,7 +3,7 @@
 #include <optional>
 
 #include "comms/web/relay.h"
-#include "comms/zmq_transport.h"
+#include "comms/zmq/zmq_transport.h"
 
 namespace gossamer {
 

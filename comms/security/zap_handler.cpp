@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "comms/security/curve_keys.h"
-#include "comms/zmq_socket.h"
+#include "comms/zmq/zmq_socket.h"
 
 namespace gossamer {
 namespace {

@@ -4,7 +4,7 @@
 
 #include "comms/security/admitted_keys.h"
 #include "comms/security/throttled_warning.h"
-#include "comms/zmq_transport.h"
+#include "comms/zmq/zmq_transport.h"
 
 namespace gossamer {
 

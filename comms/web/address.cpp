@@ -8,8 +8,8 @@
 #include <cstdlib>
 
 #include "core/error.h"
-#include "core/text.h"
 #include "core/text/parsing.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "core/error.h"
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 #include "core/run_folder.h"
 
 namespace gossamer {

@@ -3,7 +3,7 @@
 #include <optional>
 #include <string>
 
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 #include "core/options.h"
 
 namespace gossamer {

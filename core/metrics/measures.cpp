@@ -6,7 +6,7 @@
 #include <cstdio>
 
 #include "core/metrics/class_scores.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

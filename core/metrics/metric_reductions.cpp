@@ -11,7 +11,7 @@
 #include "core/metrics/site_value.h"
 #include "core/notes/notes.h"
 #include "core/settings/added_methods.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 #include "core/metrics/named_metrics.h"
 #include "core/options.h"
 #include "core/update.h"

@@ -1,7 +1,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 #include "core/metrics/recorder_state.h"
 
 namespace gossamer {

@@ -5,9 +5,9 @@
 #include <span>
 #include <string>
 
-#include "core/accuracy_report.h"
 #include "core/buffers.h"
 #include "core/evaluator.h"
+#include "core/notes/accuracy_report.h"
 #include "core/result.h"
 
 namespace gossamer {

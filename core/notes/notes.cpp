@@ -4,16 +4,16 @@
 #include <stdexcept>
 #include <string>
 
-#include "core/accuracy_report.h"
-#include "core/clip_report.h"
 #include "core/metrics/emulation_note.h"
 #include "core/metrics/named_metrics.h"
 #include "core/metrics/time_spent.h"
+#include "core/notes/accuracy_report.h"
+#include "core/notes/clip_report.h"
 #include "core/notes/partial_note.h"
 #include "core/notes/peer_note.h"
-#include "core/step_report.h"
-#include "core/subtree_report.h"
-#include "core/tau_report.h"
+#include "core/notes/step_report.h"
+#include "core/notes/subtree_report.h"
+#include "core/notes/tau_report.h"
 #include "core/work_terms.h"
 
 namespace gossamer {

@@ -6,8 +6,8 @@
 
 #include "core/error.h"
 #include "core/files.h"
-#include "core/ini.h"
 #include "core/settings/derived_values.h"
+#include "core/settings/ini.h"
 #include "core/settings/not_covered.h"
 #include "core/settings/run_kind.h"
 #include "core/text/plain_text.h"

@@ -4,8 +4,8 @@
 #include <string_view>
 #include <vector>
 
-#include "core/ini.h"
 #include "core/options.h"
+#include "core/settings/ini.h"
 
 namespace gossamer {
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "core/options.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 // data.derived lists the settings that gossamer init or an earlier run may have taken from the examples. A
 // private run does not take their values for public ones.

@@ -6,7 +6,7 @@
 #include <tuple>
 #include <utility>
 
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

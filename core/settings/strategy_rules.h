@@ -7,7 +7,7 @@
 
 #include "core/layout.h"
 #include "core/options.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 // The setting that tells all processes which parts the server's strategy has (docs/strategies.md).
 namespace gossamer {

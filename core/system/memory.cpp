@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <fstream>
 
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 #include "core/system/control_groups.h"
 
 namespace gossamer {

@@ -9,7 +9,7 @@
 #include <stdexcept>
 
 #include "core/simd.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

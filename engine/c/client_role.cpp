@@ -6,15 +6,15 @@
 #include <utility>
 
 #include "client/attacks/forgery.h"
-#include "client/loop_state.h"
 #include "client/session/client_session.h"
+#include "client/state/loop_state.h"
 #include "comms/messages/final_model.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/notes/skip.h"
 #include "core/settings/sync_kind.h"
 #include "core/tensors/narrow_form.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "engine/c/questions.h"
 #include "engine/c/role.h"
 #include "engine/fleet/emulated_network.h"

@@ -4,7 +4,7 @@
 #include <stdexcept>
 #include <utility>
 
-#include "client/loop_state.h"
+#include "client/state/loop_state.h"
 #include "core/error.h"
 #include "core/notes/skip.h"
 #include "core/system/processors.h"

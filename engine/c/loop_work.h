@@ -7,7 +7,7 @@
 #include <span>
 
 #include "client/attacks/forgery.h"
-#include "client/client_states.h"
+#include "client/state/client_states.h"
 #include "engine/c/request_queue.h"
 
 namespace gossamer {

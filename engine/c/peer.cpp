@@ -7,7 +7,7 @@
 #include "core/error.h"
 #include "core/overloaded.h"
 #include "core/settings/run_kind.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "engine/c/peer_options.h"
 #include "engine/c/tensors.h"
 #include "engine/fleet/security.h"

@@ -8,7 +8,7 @@
 #include <memory>
 
 #include "comms/web/address.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
 #include "engine/settings/limits.h"

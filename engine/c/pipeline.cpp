@@ -4,9 +4,9 @@
 #include <string>
 
 #include "core/error.h"
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 #include "core/run_folder.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "engine/c/called_stages.h"
 #include "engine/c/calls.h"
 #include "engine/settings/configuration.h"

@@ -10,7 +10,7 @@
 #include "core/metrics/site_report.h"
 #include "core/settings/run_kind.h"
 #include "core/tensors/narrow_form.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "engine/c/loop_update.h"
 #include "engine/c/update_parts.h"
 #include "engine/rules/notices.h"

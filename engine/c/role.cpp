@@ -1,6 +1,6 @@
 #include "engine/c/role.h"
 
-#include "client/loop_state.h"
+#include "client/state/loop_state.h"
 #include "client/trainers/rules/learning_rate.h"
 #include "core/metrics/site_report.h"
 #include "core/rng.h"

@@ -35,7 +35,7 @@ struct LoopRequest {
   std::int64_t steps = 0;
   std::uint64_t seed = 0;
   std::int64_t examples = 0;  // the client's declared number, used if the result gives none
-  std::string state{};        // the client's saved state (client/loop_state.h)
+  std::string state{};        // the client's saved state (client/state/loop_state.h)
   std::string folder{};       // the run folder; later requests repeat it
   std::uint64_t ticket = 0;   // the role's own id for this request
   std::shared_ptr<const Mask> mask{};

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/loop_state.h"
+#include "client/state/loop_state.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/metrics/site_report.h"

@@ -12,7 +12,7 @@
 #include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 #include "core/tensors/narrow_form.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "server/aggregators/aggregator.h"
 #include "server/journal/journal.h"
 

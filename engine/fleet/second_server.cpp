@@ -12,7 +12,7 @@
 #include "comms/liveness/link_news.h"
 #include "comms/security/curve_keys.h"
 #include "comms/security/throttled_warning.h"
-#include "comms/zmq_socket.h"
+#include "comms/zmq/zmq_socket.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"

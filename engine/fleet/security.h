@@ -2,7 +2,7 @@
 
 #include <optional>
 
-#include "comms/zmq_transport.h"
+#include "comms/zmq/zmq_transport.h"
 #include "core/options.h"
 
 namespace gossamer {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "comms/zmq_hub.h"
+#include "comms/zmq/zmq_hub.h"
 #include "engine/fleet/emulated_network.h"
 
 namespace gossamer {

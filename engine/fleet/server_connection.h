@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "comms/zmq_transport.h"
+#include "comms/zmq/zmq_transport.h"
 #include "core/options.h"
 
 namespace gossamer {

@@ -3,8 +3,8 @@
 #include <vector>
 
 #include "engine/rules/configuration_checks.h"
-#include "server/edge_aggregator.h"
 #include "server/sync/sync_policy.h"
+#include "server/tree/edge_aggregator.h"
 
 namespace gossamer {
 namespace {

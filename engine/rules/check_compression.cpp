@@ -8,14 +8,14 @@
 #include "core/resumed_folder.h"
 #include "core/settings/pruning_plan.h"
 #include "core/settings/run_kind.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/notices.h"
 #include "engine/settings/configuration.h"
 #include "peers/means/summed_mean.h"
-#include "server/edge_aggregator.h"
 #include "server/phases/registry.h"
 #include "server/pruning/mask_choice.h"
+#include "server/tree/edge_aggregator.h"
 
 namespace gossamer {
 namespace {

@@ -1,8 +1,8 @@
 #include <algorithm>
 #include <cmath>
 
-#include "client/client_states.h"
 #include "client/datasets/splits/content_split.h"
+#include "client/state/client_states.h"
 #include "client/trainers/rules/training_rules.h"
 #include "compression/compressor.h"
 #include "core/resumed_folder.h"
@@ -10,8 +10,8 @@
 #include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 #include "engine/rules/configuration_checks.h"
-#include "server/edge_aggregator.h"
 #include "server/run_privacy.h"
+#include "server/tree/edge_aggregator.h"
 
 namespace gossamer {
 namespace {

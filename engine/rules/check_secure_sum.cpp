@@ -5,8 +5,8 @@
 #include "core/resumed_folder.h"
 #include "engine/rules/configuration_checks.h"
 #include "privacy/secure_sum/settings.h"
-#include "server/edge_aggregator.h"
 #include "server/phases/registry.h"
+#include "server/tree/edge_aggregator.h"
 
 namespace gossamer {
 namespace {

@@ -1,12 +1,12 @@
 #include <algorithm>
 #include <cmath>
 
-#include "client/trainers/presets.h"
+#include "client/trainers/rules/presets.h"
 #include "core/cohort/cohort_size.h"
 #include "core/resumed_folder.h"
 #include "core/settings/kept_momentum.h"
 #include "core/settings/run_kind.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "engine/rules/configuration_checks.h"
 #include "server/sync/sync_policy.h"
 

@@ -1,4 +1,4 @@
-#include "client/trainers/presets.h"
+#include "client/trainers/rules/presets.h"
 #include "comms/copies/copy_codec.h"
 #include "comms/topologies/gossip.h"
 #include "comms/topologies/route_checks.h"
@@ -9,8 +9,8 @@
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
 #include "engine/settings/configuration.h"
-#include "server/edge_aggregator.h"
-#include "server/sharded_coordinator.h"
+#include "server/shards/sharded_coordinator.h"
+#include "server/tree/edge_aggregator.h"
 
 namespace gossamer {
 

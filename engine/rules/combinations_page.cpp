@@ -3,7 +3,7 @@
 #include <set>
 #include <utility>
 
-#include "core/text.h"
+#include "core/text/text.h"
 #include "engine/rules/combinations.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/feature_pairs.h"

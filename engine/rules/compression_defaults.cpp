@@ -13,7 +13,7 @@
 #include "core/settings/kept_momentum.h"
 #include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/notices.h"
 #include "pipeline/plan.h"

@@ -6,7 +6,7 @@
 #include "core/logging.h"
 #include "core/settings/run_kind.h"
 #include "core/settings/split_learning.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "engine/rules/notices.h"
 #include "pipeline/plan.h"
 

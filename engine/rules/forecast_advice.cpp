@@ -7,7 +7,7 @@
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/run_kind.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
 #include "engine/rules/forecast.h"

@@ -12,7 +12,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/settings/kept_momentum.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "engine/coordinators.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/notices.h"

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "core/layout.h"
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 #include "core/options.h"
 
 // Warnings and notes about a resolved configuration that is valid.

@@ -3,12 +3,12 @@
 #include <cmath>
 
 #include "core/logging.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "engine/rules/notices.h"
 #include "privacy/noise_shares.h"
 #include "privacy/privacy_plan.h"
 #include "server/keeper/privacy_limits.h"
-#include "server/run_keeper.h"
+#include "server/keeper/run_keeper.h"
 
 namespace gossamer {
 namespace {

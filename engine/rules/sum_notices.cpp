@@ -7,7 +7,7 @@
 #include "core/logging.h"
 #include "engine/rules/notices.h"
 #include "privacy/secure_sum/settings.h"
-#include "server/edge_aggregator.h"
+#include "server/tree/edge_aggregator.h"
 
 namespace gossamer {
 namespace {

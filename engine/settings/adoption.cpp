@@ -11,7 +11,7 @@
 #include "core/settings/agreed_digest.h"
 #include "core/settings/key_scope.h"
 #include "core/settings/pooled_data.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "engine/fleet/security.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/settings/limits.h"

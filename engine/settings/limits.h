@@ -5,7 +5,7 @@
 #include <functional>
 #include <string>
 
-#include "comms/zmq_transport.h"
+#include "comms/zmq/zmq_transport.h"
 #include "engine/run_setup.h"
 
 namespace gossamer {

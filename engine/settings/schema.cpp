@@ -3,7 +3,7 @@
 #include "client/descriptions.h"
 #include "client/models/model_options.h"
 #include "client/optimizers/client_optimizer.h"
-#include "client/trainers/client_options.h"
+#include "client/trainers/rules/client_options.h"
 #include "comms/topologies/topology.h"
 #include "compression/compressor.h"
 #include "core/settings/pruning_plan.h"

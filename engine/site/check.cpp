@@ -2,7 +2,7 @@
 #include <array>
 
 #include "comms/joining/link_check.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "engine/fleet/security.h"
 #include "engine/settings/adoption.h"
 #include "engine/settings/limits.h"

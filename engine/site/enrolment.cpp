@@ -7,10 +7,10 @@
 
 #include "comms/security/curve_keys.h"
 #include "comms/web/address.h"
-#include "comms/zmq_socket.h"
-#include "core/ini.h"
+#include "comms/zmq/zmq_socket.h"
+#include "core/settings/ini.h"
 #include "core/settings/pasted_text.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "engine/fleet/key_folder.h"
 #include "engine/fleet/security.h"
 #include "engine/site/commands.h"

@@ -5,11 +5,11 @@
 
 #include "comms/security/curve_keys.h"
 #include "core/cohort/cohort_size.h"
-#include "core/ini.h"
 #include "core/metrics/spent_epsilons.h"
+#include "core/settings/ini.h"
 #include "core/settings/run_kind.h"
 #include "core/settings/strategy_rules.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "engine/fleet/security.h"
 #include "server/phases/evaluation.h"
 #include "server/run_privacy.h"

@@ -4,13 +4,13 @@
 #include <thread>
 #include <utility>
 
-#include "comms/zmq_transport.h"
+#include "comms/zmq/zmq_transport.h"
 #include "core/logging.h"
 #include "core/metrics/spent_epsilons.h"
 #include "core/settings/run_kind.h"
 #include "core/settings/split_learning.h"
 #include "core/tensors/narrow_form.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "engine/fleet/security.h"
 #include "engine/rules/notices.h"
 #include "engine/settings/adoption.h"

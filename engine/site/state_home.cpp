@@ -8,7 +8,7 @@
 #include <filesystem>
 #include <system_error>
 
-#include "client/state_folder.h"
+#include "client/state/state_folder.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"

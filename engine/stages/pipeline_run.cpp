@@ -14,7 +14,7 @@
 #include "pipeline/pipeline_server.h"
 #include "pipeline/resident_model.h"
 #include "pipeline/shard_group.h"
-#include "server/sharded_coordinator.h"
+#include "server/shards/sharded_coordinator.h"
 
 namespace gossamer {
 namespace {

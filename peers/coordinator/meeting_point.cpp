@@ -9,7 +9,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/overloaded.h"
-#include "server/intervals.h"
+#include "server/driver/intervals.h"
 #include "server/keeper/time_book.h"
 
 namespace gossamer {

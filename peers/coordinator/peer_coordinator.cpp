@@ -11,7 +11,7 @@
 #include "peers/peer_search.h"
 #include "privacy/privacy_plan.h"
 #include "server/admission.h"
-#include "server/run_keeper.h"
+#include "server/keeper/run_keeper.h"
 #include "server/terms/model_round.h"
 
 namespace gossamer {

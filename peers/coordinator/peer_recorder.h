@@ -5,7 +5,7 @@
 #include <string>
 
 #include "peers/coordinator/peer_coordinator.h"
-#include "server/run_keeper.h"
+#include "server/keeper/run_keeper.h"
 
 namespace gossamer {
 

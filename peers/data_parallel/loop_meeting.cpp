@@ -8,8 +8,8 @@
 #include "core/logging.h"
 #include "core/overloaded.h"
 #include "core/settings/agreed_digest.h"
-#include "core/text.h"
 #include "core/text/printable.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -11,7 +11,7 @@
 #include "core/checksum.h"
 #include "core/error.h"
 #include "core/settings/run_kind.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -4,7 +4,7 @@
 #include <memory>
 #include <thread>
 
-#include "comms/zmq_transport.h"
+#include "comms/zmq/zmq_transport.h"
 #include "core/options.h"
 
 namespace gossamer {

@@ -4,7 +4,7 @@
 #include <memory>
 #include <vector>
 
-#include "server/run_keeper.h"
+#include "server/keeper/run_keeper.h"
 
 namespace gossamer {
 

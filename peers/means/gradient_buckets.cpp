@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "client/trainers/compressed/gradient_parts.h"
+#include "client/trainers/exchange/gradient_parts.h"
 #include "compression/methods.h"
 #include "compression/state_migration.h"
 #include "core/settings/gradient_exchange.h"

@@ -5,7 +5,7 @@
 #include <memory>
 #include <vector>
 
-#include "client/trainers/compressed/gradient_means.h"
+#include "client/trainers/exchange/gradient_means.h"
 #include "peers/means/compressed_mean.h"
 
 namespace gossamer {

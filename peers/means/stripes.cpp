@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "client/trainers/compressed/gradient_parts.h"
+#include "client/trainers/exchange/gradient_parts.h"
 #include "compression/matrix.h"
 #include "compression/one_bit_matrix.h"
 #include "core/settings/run_kind.h"

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "client/client.h"
-#include "client/trainers/gradient_exchange.h"
+#include "client/trainers/exchange/gradient_exchange.h"
 #include "comms/collectives/all_reduce.h"
 #include "comms/collectives/message_exchange.h"
 #include "comms/peer_network.h"

@@ -1,6 +1,6 @@
 #include "peers/process/peer_process_exchange.h"
 
-#include "client/trainers/compressed/gradient_compression.h"
+#include "client/trainers/exchange/gradient_compression.h"
 
 namespace gossamer {
 

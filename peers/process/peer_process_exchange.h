@@ -2,7 +2,7 @@
 
 #include <vector>
 
-#include "client/trainers/gradient_exchange.h"
+#include "client/trainers/exchange/gradient_exchange.h"
 #include "core/model.h"
 #include "peers/means/gradient_buckets.h"
 

@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/trainers/compressed/gradient_compression.h"
+#include "client/trainers/exchange/gradient_compression.h"
 #include "comms/codec.h"
 #include "core/checksum.h"
 #include "core/logging.h"

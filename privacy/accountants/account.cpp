@@ -10,7 +10,7 @@
 #include <optional>
 
 #include "core/error.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "privacy/accountants/distributed_gaussian.h"
 #include "privacy/accountants/search.h"
 

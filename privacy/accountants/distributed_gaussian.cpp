@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "core/error.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

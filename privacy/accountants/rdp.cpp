@@ -4,7 +4,7 @@
 #include <cmath>
 #include <limits>
 
-#include "core/text.h"
+#include "core/text/text.h"
 #include "privacy/accountants/methods.h"
 #include "privacy/accountants/renyi.h"
 

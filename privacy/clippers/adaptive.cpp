@@ -3,7 +3,7 @@
 // privacy/adaptive_clip.h.)
 #include <cmath>
 
-#include "core/clip_report.h"
+#include "core/notes/clip_report.h"
 #include "privacy/clip.h"
 #include "privacy/methods.h"
 #include "privacy/privacy_plan.h"

@@ -4,7 +4,7 @@
 #include <cmath>
 #include <stdexcept>
 
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "core/error.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer::secure_sum {
 namespace {

@@ -7,7 +7,7 @@
 #include <optional>
 
 #include "comms/copies/copy_codec.h"
-#include "server/shard.h"
+#include "server/shards/shard.h"
 
 namespace gossamer {
 

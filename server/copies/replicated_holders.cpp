@@ -3,9 +3,9 @@
 
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "server/copies/replicated_shards.h"
-#include "server/intervals.h"
+#include "server/driver/intervals.h"
 
 namespace gossamer {
 namespace {

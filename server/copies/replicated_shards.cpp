@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "core/error.h"
-#include "server/intervals.h"
+#include "server/driver/intervals.h"
 
 namespace gossamer {
 namespace {

@@ -11,8 +11,8 @@
 #include "comms/messages/final_model.h"
 #include "server/copies/copy_gate.h"
 #include "server/copies/order_log.h"
-#include "server/run_keeper.h"
-#include "server/shard_port.h"
+#include "server/keeper/run_keeper.h"
+#include "server/shards/shard_port.h"
 #include "server/shards/shard_registry.h"
 
 namespace gossamer {

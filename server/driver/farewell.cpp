@@ -7,8 +7,8 @@
 #include "comms/codec.h"
 #include "core/logging.h"
 #include "core/settings/agreed_digest.h"
-#include "core/text.h"
-#include "server/intervals.h"
+#include "core/text/text.h"
+#include "server/driver/intervals.h"
 
 namespace gossamer {
 

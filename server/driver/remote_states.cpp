@@ -6,7 +6,7 @@
 
 #include "comms/codec.h"
 #include "core/checkpoint.h"
-#include "server/intervals.h"
+#include "server/driver/intervals.h"
 
 namespace gossamer {
 

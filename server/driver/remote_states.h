@@ -7,8 +7,8 @@
 
 #include "core/checkpoint_schedule.h"
 #include "server/driver/connections.h"
-#include "server/parent_link.h"
-#include "server/remote_shards.h"
+#include "server/shards/remote_shards.h"
+#include "server/tree/parent_link.h"
 
 namespace gossamer {
 

@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
-#include "core/metrics.h"
 #include "core/metrics/followed_metric.h"
+#include "core/metrics/metrics.h"
 
 namespace gossamer {
 

@@ -17,7 +17,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/settings/run_kind.h"
-#include "server/edge_aggregator.h"
+#include "server/tree/edge_aggregator.h"
 
 namespace gossamer {
 namespace {

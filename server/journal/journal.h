@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "core/files.h"
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 #include "core/options.h"
 #include "server/events.h"
 

@@ -5,7 +5,7 @@
 
 #include "server/coordinator.h"
 #include "server/journal/journal.h"
-#include "server/run_keeper.h"
+#include "server/keeper/run_keeper.h"
 
 namespace gossamer {
 

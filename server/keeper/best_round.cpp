@@ -9,7 +9,7 @@
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/pruning_plan.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 

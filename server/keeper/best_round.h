@@ -4,8 +4,8 @@
 #include <string>
 
 #include "core/checkpoint.h"
-#include "core/metrics.h"
 #include "core/metrics/followed_metric.h"
+#include "core/metrics/metrics.h"
 #include "core/options.h"
 
 namespace gossamer {

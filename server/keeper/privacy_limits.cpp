@@ -4,7 +4,7 @@
 #include <cmath>
 
 #include "core/settings/not_covered.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "privacy/privacy_plan.h"
 #include "server/run_privacy.h"
 

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "core/checksum.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "core/layout.h"
+#include "core/notes/search_report.h"
 #include "core/options.h"
-#include "core/search_report.h"
 #include "server/optimizers/search_directions.h"
 #include "server/optimizers/step_search.h"
 

@@ -2,8 +2,8 @@
 
 #include <cstdint>
 
+#include "core/notes/subtree_report.h"
 #include "core/result.h"
-#include "core/subtree_report.h"
 #include "server/phases/round_phase.h"
 
 namespace gossamer {

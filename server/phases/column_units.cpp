@@ -5,8 +5,8 @@
 #include <sstream>
 #include <vector>
 
-#include "core/feature_sums.h"
-#include "core/text.h"
+#include "core/notes/feature_sums.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

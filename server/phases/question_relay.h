@@ -2,7 +2,7 @@
 
 #include <optional>
 
-#include "core/subtree_report.h"
+#include "core/notes/subtree_report.h"
 #include "server/members.h"
 #include "server/phases/phase.h"
 

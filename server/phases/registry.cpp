@@ -4,13 +4,13 @@
 #include <utility>
 
 #include "core/error.h"
-#include "core/feature_sums.h"
 #include "core/metrics/site_report.h"
+#include "core/notes/feature_sums.h"
 #include "core/settings/line_search.h"
 #include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 #include "core/tensors/value_range.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "server/phases/answer_bundle.h"
 #include "server/phases/evaluation.h"
 #include "server/phases/scaling.h"

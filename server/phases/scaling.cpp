@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "core/error.h"
-#include "core/feature_sums.h"
+#include "core/notes/feature_sums.h"
 #include "core/settings/run_kind.h"
 #include "server/phases/registry.h"
 

@@ -7,8 +7,8 @@
 #include "comms/peer_codec.h"
 #include "core/logging.h"
 #include "server/admission.h"
-#include "server/intervals.h"
-#include "server/remote_shards.h"
+#include "server/driver/intervals.h"
+#include "server/shards/remote_shards.h"
 #include "server/shards/shard_role.h"
 
 namespace gossamer {

@@ -8,8 +8,8 @@
 #include "server/driver/connections.h"
 #include "server/driver/journaled_run.h"
 #include "server/driver/local_queue.h"
-#include "server/remote_shards.h"
-#include "server/shard_gate.h"
+#include "server/shards/remote_shards.h"
+#include "server/shards/shard_gate.h"
 
 namespace gossamer {
 

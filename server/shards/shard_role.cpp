@@ -6,8 +6,8 @@
 #include "core/errors/run_ended.h"
 #include "core/overloaded.h"
 #include "core/settings/agreed_digest.h"
-#include "server/intervals.h"
-#include "server/remote_shards.h"
+#include "server/driver/intervals.h"
+#include "server/shards/remote_shards.h"
 
 namespace gossamer {
 

@@ -9,7 +9,7 @@
 #include "core/checkpoint.h"
 #include "core/error.h"
 #include "core/layout.h"
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 #include "core/update.h"
 
 namespace gossamer {

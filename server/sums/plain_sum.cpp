@@ -4,7 +4,7 @@
 #include <map>
 #include <utility>
 
-#include "core/text.h"
+#include "core/text/text.h"
 #include "server/guards/outlier_guard.h"
 #include "server/sums/round_sum.h"
 

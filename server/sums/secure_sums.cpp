@@ -10,7 +10,7 @@
 #include "core/settings/added_methods.h"
 #include "core/settings/line_search.h"
 #include "core/settings/run_kind.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "privacy/privacy_plan.h"
 #include "privacy/secure_sum/messages.h"
 #include "privacy/secure_sum/two_servers.h"

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "core/checkpoint.h"
-#include "core/tau_report.h"
+#include "core/notes/tau_report.h"
 #include "core/types.h"
 
 namespace gossamer {

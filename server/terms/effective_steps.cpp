@@ -1,9 +1,9 @@
-// The server's part of FedNova (client/trainers/fednova.cpp). With n examples and a steps behind an update,
-// and N examples in the round, the model moves by (sum of n a / N) times (sum of n update / (a N)). Updates
-// come with the weight n / a, so their weighted sum is divided by N^2 / (sum of n a).
+// The server's part of FedNova (client/trainers/algorithms/fednova.cpp). With n examples and a steps behind
+// an update, and N examples in the round, the model moves by (sum of n a / N) times (sum of n update / (a
+// N)). Updates come with the weight n / a, so their weighted sum is divided by N^2 / (sum of n a).
 #include <utility>
 
-#include "core/step_report.h"
+#include "core/notes/step_report.h"
 #include "server/terms/round_terms.h"
 
 namespace gossamer {

@@ -7,7 +7,7 @@
 
 #include "core/checkpoint.h"
 #include "core/layout.h"
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 #include "core/options.h"
 #include "core/update.h"
 #include "core/work_terms.h"

@@ -9,7 +9,7 @@
 #include "cli/drawing/report_page.h"
 #include "core/error.h"
 #include "core/files.h"
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 
 namespace gossamer {
 namespace {

@@ -1,5 +1,5 @@
 // What clients keep, in memory and beyond its budget in a file: the same in both.
-#include "client/client_states.h"
+#include "client/state/client_states.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,5 +1,5 @@
 // What clients keep on a disk of their own.
-#include "client/state_folder.h"
+#include "client/state/state_folder.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

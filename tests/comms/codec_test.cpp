@@ -8,8 +8,8 @@
 #include <stdexcept>
 #include <string>
 
+#include "core/notes/tau_report.h"
 #include "core/shard_plan.h"
-#include "core/tau_report.h"
 #include "tests/comms/travel.h"
 
 namespace gossamer {

@@ -13,7 +13,7 @@
 #include <sstream>
 #include <string>
 
-#include "core/clip_report.h"
+#include "core/notes/clip_report.h"
 #include "core/rng.h"
 #include "tests/support/folders.h"
 

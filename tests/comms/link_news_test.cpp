@@ -4,7 +4,7 @@
 
 #include "comms/joining/handshake.h"
 #include "comms/payloads/long_payloads.h"
-#include "comms/zmq_hub.h"
+#include "comms/zmq/zmq_hub.h"
 #include "tests/comms/example_frames.h"
 #include "tests/comms/expect_frames.h"
 #include "tests/comms/faulty_line.h"

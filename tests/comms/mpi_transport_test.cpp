@@ -1,5 +1,5 @@
 // Run by mpirun at several rank counts; every rank runs every test, in the same order.
-#include "comms/mpi_transport.h"
+#include "comms/mpi/mpi_transport.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

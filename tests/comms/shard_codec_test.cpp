@@ -10,7 +10,7 @@
 
 #include "comms/codec.h"
 #include "comms/parcel.h"
-#include "core/tau_report.h"
+#include "core/notes/tau_report.h"
 
 namespace gossamer {
 namespace {

@@ -13,7 +13,7 @@
 #include <thread>
 
 #include "comms/security/curve_keys.h"
-#include "comms/zmq_transport.h"
+#include "comms/zmq/zmq_transport.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "tests/comms/transport_conformance.h"

@@ -9,7 +9,7 @@
 #include "comms/joining/link_check.h"
 #include "comms/web/address.h"
 #include "comms/web/relay.h"
-#include "comms/zmq_transport.h"
+#include "comms/zmq/zmq_transport.h"
 #include "core/error.h"
 
 namespace gossamer {

@@ -1,5 +1,5 @@
 // Several connections as one transport.
-#include "comms/zmq_hub.h"
+#include "comms/zmq/zmq_hub.h"
 
 #include <gtest/gtest.h>
 

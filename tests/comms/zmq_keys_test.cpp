@@ -2,8 +2,8 @@
 #include <gmock/gmock.h>
 
 #include "comms/security/curve_keys.h"
-#include "comms/zmq_greeting.h"
-#include "comms/zmq_transport.h"
+#include "comms/zmq/zmq_greeting.h"
+#include "comms/zmq/zmq_transport.h"
 #include "core/error.h"
 #include "tests/comms/transport_conformance.h"
 #include "tests/core/temporary_folder.h"

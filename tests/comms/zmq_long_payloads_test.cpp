@@ -6,7 +6,7 @@
 #include <string>
 
 #include "comms/payloads/long_payloads.h"
-#include "comms/zmq_transport.h"
+#include "comms/zmq/zmq_transport.h"
 #include "tests/comms/slow_line.h"
 #include "tests/comms/transport_conformance.h"
 

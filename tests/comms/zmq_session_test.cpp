@@ -7,7 +7,7 @@
 
 #include "comms/payloads/long_payloads.h"
 #include "comms/security/curve_keys.h"
-#include "comms/zmq_transport.h"
+#include "comms/zmq/zmq_transport.h"
 #include "tests/comms/example_frames.h"
 #include "tests/comms/expect_frames.h"
 #include "tests/comms/faulty_line.h"

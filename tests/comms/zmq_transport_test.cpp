@@ -1,4 +1,4 @@
-#include "comms/zmq_transport.h"
+#include "comms/zmq/zmq_transport.h"
 
 #include <arpa/inet.h>
 #include <gmock/gmock.h>
@@ -18,7 +18,7 @@
 #include "comms/payloads/long_payloads.h"
 #include "comms/peer_codec.h"
 #include "comms/security/curve_keys.h"
-#include "comms/zmq_peers.h"
+#include "comms/zmq/zmq_peers.h"
 #include "core/error.h"
 #include "tests/comms/slow_line.h"
 #include "tests/comms/transport_conformance.h"

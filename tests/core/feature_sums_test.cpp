@@ -1,4 +1,4 @@
-#include "core/feature_sums.h"
+#include "core/notes/feature_sums.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

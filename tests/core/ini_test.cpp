@@ -1,4 +1,4 @@
-#include "core/ini.h"
+#include "core/settings/ini.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -6,9 +6,9 @@
 #include <cmath>
 #include <vector>
 
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 #include "core/notes/notes.h"
-#include "core/subtree_report.h"
+#include "core/notes/subtree_report.h"
 
 namespace gossamer {
 namespace {

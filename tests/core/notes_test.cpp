@@ -6,10 +6,10 @@
 #include <cmath>
 #include <limits>
 
-#include "core/accuracy_report.h"
-#include "core/clip_report.h"
-#include "core/subtree_report.h"
-#include "core/tau_report.h"
+#include "core/notes/accuracy_report.h"
+#include "core/notes/clip_report.h"
+#include "core/notes/subtree_report.h"
+#include "core/notes/tau_report.h"
 #include "core/work_terms.h"
 
 namespace gossamer {

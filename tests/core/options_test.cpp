@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "core/error.h"
-#include "core/ini.h"
+#include "core/settings/ini.h"
 
 namespace gossamer {
 namespace {

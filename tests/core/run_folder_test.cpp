@@ -7,7 +7,7 @@
 
 #include "core/error.h"
 #include "core/files.h"
-#include "core/ini.h"
+#include "core/settings/ini.h"
 #include "tests/core/temporary_folder.h"
 
 namespace gossamer {

@@ -10,7 +10,7 @@
 
 #include "core/checkpoint.h"
 #include "core/files.h"
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 #include "core/tensors/safetensors.h"
 #include "tests/core/temporary_folder.h"
 #include "tests/engine/c_loop.h"

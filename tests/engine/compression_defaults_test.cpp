@@ -4,7 +4,7 @@
 #include <fstream>
 
 #include "core/error.h"
-#include "core/ini.h"
+#include "core/settings/ini.h"
 #include "engine/rules/configuration_checks.h"
 #include "peers/means/compressed_mean.h"
 #include "tests/core/temporary_folder.h"

@@ -8,8 +8,8 @@
 #include <string>
 
 #include "client/descriptions.h"
-#include "core/ini.h"
 #include "core/settings/described_registry.h"
+#include "core/settings/ini.h"
 #include "tests/engine/configured.h"
 
 namespace gossamer {

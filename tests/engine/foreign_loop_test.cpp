@@ -7,7 +7,7 @@
 #include <set>
 #include <string>
 
-#include "core/text.h"
+#include "core/text/text.h"
 #include "tests/engine/configured.h"
 
 namespace gossamer {

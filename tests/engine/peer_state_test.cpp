@@ -5,7 +5,7 @@
 
 #include <map>
 
-#include "client/state_folder.h"
+#include "client/state/state_folder.h"
 #include "engine/settings/configuration.h"
 #include "tests/core/temporary_folder.h"
 

@@ -11,7 +11,7 @@
 
 #include "comms/codec.h"
 #include "comms/security/curve_keys.h"
-#include "comms/zmq_transport.h"
+#include "comms/zmq/zmq_transport.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "privacy/secure_sum/key_files.h"

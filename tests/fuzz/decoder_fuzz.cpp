@@ -13,11 +13,11 @@
 #include "comms/joining/run_description.h"
 #include "comms/peer_codec.h"
 #include "comms/shard_codec.h"
-#include "core/feature_sums.h"
 #include "core/metrics/named_metrics.h"
 #include "core/metrics/site_value.h"
+#include "core/notes/feature_sums.h"
 #include "core/notes/notes.h"
-#include "core/subtree_report.h"
+#include "core/notes/subtree_report.h"
 #include "server/filters/methods.h"
 #include "tests/fuzz/require.h"
 

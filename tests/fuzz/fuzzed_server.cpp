@@ -5,11 +5,11 @@
 #include <sstream>
 
 #include "comms/codec.h"
-#include "core/accuracy_report.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "server/transport_driver.h"
-#include "server/tree_coordinator.h"
+#include "core/notes/accuracy_report.h"
+#include "server/driver/transport_driver.h"
+#include "server/tree/tree_coordinator.h"
 #include "tests/comms/scripted_transport.h"
 #include "tests/fuzz/fuzz_folder.h"
 #include "tests/fuzz/require.h"

@@ -4,8 +4,8 @@
 #include <string_view>
 
 #include "core/error.h"
-#include "core/ini.h"
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
+#include "core/settings/ini.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string_view text(reinterpret_cast<const char*>(data), size);

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "comms/codec.h"
-#include "comms/zmq_session.h"
+#include "comms/zmq/zmq_session.h"
 #include "tests/fuzz/require.h"
 
 namespace {

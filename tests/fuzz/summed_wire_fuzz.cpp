@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "core/checksum.h"
-#include "core/feature_sums.h"
 #include "core/metrics/site_report.h"
+#include "core/notes/feature_sums.h"
 #include "core/text/printable.h"
 #include "privacy/sum_wire.h"
 #include "privacy/summed_answers.h"

@@ -7,7 +7,7 @@
 #include <memory>
 #include <sstream>
 
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 #include "integration/fleet.h"
 #include "integration/said.h"
 #include "support/tcp_counters.h"

@@ -143,7 +143,7 @@ def connect(port: int, clients: range, hello: Hello) -> list[socket.socket]:
 
 
 def answer_with_libzmq(port: int, frame: bytes) -> None:
-    """A ROUTER with the options of comms/zmq_frames.cpp, and nothing else."""
+    """A ROUTER with the options of comms/zmq/zmq_frames.cpp, and nothing else."""
     zmq = ctypes.CDLL("libzmq.so.5")
     zmq.zmq_ctx_new.restype = zmq.zmq_socket.restype = ctypes.c_void_p
     context = ctypes.c_void_p(zmq.zmq_ctx_new())

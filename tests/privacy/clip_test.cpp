@@ -7,8 +7,8 @@
 #include <algorithm>
 #include <limits>
 
-#include "core/clip_report.h"
-#include "core/tau_report.h"
+#include "core/notes/clip_report.h"
+#include "core/notes/tau_report.h"
 #include "privacy/clipper.h"
 #include "tests/privacy/private_options.h"
 

@@ -5,8 +5,8 @@
 #include <cmath>
 #include <cstring>
 
-#include "core/feature_sums.h"
 #include "core/metrics/site_report.h"
+#include "core/notes/feature_sums.h"
 #include "core/work_terms.h"
 
 namespace gossamer {

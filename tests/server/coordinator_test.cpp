@@ -8,7 +8,7 @@
 #include <random>
 
 #include "coordinator_support.h"
-#include "core/tau_report.h"
+#include "core/notes/tau_report.h"
 
 namespace gossamer {
 namespace {

@@ -9,8 +9,8 @@
 #include "core/logging.h"
 #include "engine/settings/configuration.h"
 #include "server/copies/replicated_shards.h"
-#include "server/sharded_coordinator.h"
-#include "server/transport_driver.h"
+#include "server/driver/transport_driver.h"
+#include "server/shards/sharded_coordinator.h"
 
 namespace gossamer::copies {
 namespace {

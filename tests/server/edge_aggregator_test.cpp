@@ -1,12 +1,12 @@
 // An aggregator, driven by hand: what it asks of its children and says to its parent.
-#include "server/edge_aggregator.h"
+#include "server/tree/edge_aggregator.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "coordinator_support.h"
 #include "core/error.h"
-#include "core/subtree_report.h"
+#include "core/notes/subtree_report.h"
 
 namespace gossamer {
 namespace {

@@ -5,7 +5,7 @@
 #include <limits>
 
 #include "coordinator_support.h"
-#include "core/step_report.h"
+#include "core/notes/step_report.h"
 #include "server/lockstep_coordinator.h"
 
 namespace gossamer {

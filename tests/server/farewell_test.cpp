@@ -4,7 +4,7 @@
 #include <gmock/gmock.h>
 
 #include "comms/codec.h"
-#include "comms/zmq_transport.h"
+#include "comms/zmq/zmq_transport.h"
 #include "tests/comms/slow_line.h"
 #include "tests/server/coordinator_support.h"
 

@@ -8,7 +8,7 @@
 #include "comms/codec.h"
 #include "core/error.h"
 #include "core/files.h"
-#include "server/transport_driver.h"
+#include "server/driver/transport_driver.h"
 #include "tests/comms/scripted_transport.h"
 #include "tests/core/temporary_folder.h"
 #include "tests/server/coordinator_support.h"

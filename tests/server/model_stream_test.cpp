@@ -11,8 +11,8 @@
 #include "core/checksum.h"
 #include "core/error.h"
 #include "core/rng.h"
-#include "server/edge_aggregator.h"
 #include "server/lockstep_coordinator.h"
+#include "server/tree/edge_aggregator.h"
 
 namespace gossamer {
 namespace {

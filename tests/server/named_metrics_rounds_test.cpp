@@ -4,7 +4,7 @@
 
 #include "coordinator_support.h"
 #include "core/metrics/named_metrics.h"
-#include "server/tree_coordinator.h"
+#include "server/tree/tree_coordinator.h"
 
 namespace gossamer {
 namespace {

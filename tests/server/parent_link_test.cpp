@@ -1,5 +1,5 @@
 // An aggregator between two transports that follow a script.
-#include "server/parent_link.h"
+#include "server/tree/parent_link.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -7,8 +7,8 @@
 #include "comms/codec.h"
 #include "coordinator_support.h"
 #include "core/error.h"
-#include "core/subtree_report.h"
-#include "server/transport_driver.h"
+#include "core/notes/subtree_report.h"
+#include "server/driver/transport_driver.h"
 #include "tests/comms/scripted_transport.h"
 
 namespace gossamer {

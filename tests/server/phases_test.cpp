@@ -7,13 +7,13 @@
 #include "compat/evaluating_coordinator.h"
 #include "compat/scaling_coordinator.h"
 #include "core/error.h"
-#include "core/feature_sums.h"
 #include "core/metrics/site_report.h"
+#include "core/notes/feature_sums.h"
 #include "core/rng.h"
 #include "server/phases/answer_bundle.h"
 #include "server/phases/append.h"
 #include "server/phases/registry.h"
-#include "server/tree_coordinator.h"
+#include "server/tree/tree_coordinator.h"
 #include "tests/server/coordinator_support.h"
 
 namespace gossamer {

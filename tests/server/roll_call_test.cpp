@@ -5,7 +5,7 @@
 #include "compat/evaluating_coordinator.h"
 #include "compat/scaling_coordinator.h"
 #include "compression/model_codec.h"
-#include "core/clip_report.h"
+#include "core/notes/clip_report.h"
 #include "core/rng.h"
 #include "tests/server/coordinator_support.h"
 

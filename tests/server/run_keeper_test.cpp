@@ -1,5 +1,5 @@
 // What a run's folder has beside its metrics, and when the keeper ends a run.
-#include "server/run_keeper.h"
+#include "server/keeper/run_keeper.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // Shard 0 and the others, each over a transport that follows a script; and who waits for whom.
-#include "server/shard_process.h"
+#include "server/shards/shard_process.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -7,8 +7,8 @@
 #include "comms/codec.h"
 #include "coordinator_support.h"
 #include "core/error.h"
-#include "server/remote_shards.h"
-#include "server/shard_gate.h"
+#include "server/shards/remote_shards.h"
+#include "server/shards/shard_gate.h"
 #include "tests/comms/scripted_transport.h"
 
 namespace gossamer {

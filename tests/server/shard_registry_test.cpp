@@ -6,7 +6,7 @@
 #include "core/error.h"
 #include "server/copies/holder_process.h"
 #include "server/copies/replicated_shards.h"
-#include "server/remote_shards.h"
+#include "server/shards/remote_shards.h"
 #include "tests/comms/scripted_transport.h"
 #include "tests/server/driver_parts.h"
 

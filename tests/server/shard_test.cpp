@@ -7,8 +7,8 @@
 
 #include "coordinator_support.h"
 #include "core/error.h"
-#include "server/shard.h"
-#include "server/sharded_coordinator.h"
+#include "server/shards/shard.h"
+#include "server/shards/sharded_coordinator.h"
 #include "tests/core/temporary_folder.h"
 
 namespace gossamer {

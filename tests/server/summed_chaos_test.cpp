@@ -9,8 +9,8 @@
 
 #include "core/cohort/cohort_size.h"
 #include "core/cohort/turn_list.h"
-#include "core/feature_sums.h"
 #include "core/metrics/site_report.h"
+#include "core/notes/feature_sums.h"
 #include "core/rng.h"
 #include "tests/server/summed_fleet.h"
 

@@ -3,8 +3,8 @@
 
 #include <array>
 
-#include "core/feature_sums.h"
 #include "core/metrics/site_report.h"
+#include "core/notes/feature_sums.h"
 #include "tests/server/summed_fleet.h"
 
 namespace gossamer {

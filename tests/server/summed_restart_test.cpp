@@ -5,7 +5,7 @@
 
 #include "comms/codec.h"
 #include "core/settings/agreed_digest.h"
-#include "server/transport_driver.h"
+#include "server/driver/transport_driver.h"
 #include "tests/comms/scripted_transport.h"
 #include "tests/server/summed_fleet.h"
 

@@ -2,8 +2,8 @@
 #include <gmock/gmock.h>
 
 #include "comms/codec.h"
+#include "core/notes/step_report.h"
 #include "core/rng.h"
-#include "core/step_report.h"
 #include "privacy/sum_wire.h"
 #include "server/sums/secure_sums.h"
 #include "tests/server/coordinator_support.h"

@@ -1,5 +1,5 @@
 // The driver over a transport that follows a script: who is admitted, and how a run ends.
-#include "server/transport_driver.h"
+#include "server/driver/transport_driver.h"
 
 #include <gtest/gtest.h>
 

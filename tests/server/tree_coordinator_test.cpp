@@ -1,5 +1,5 @@
 // A whole tree in one process, driven by hand.
-#include "server/tree_coordinator.h"
+#include "server/tree/tree_coordinator.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -5,7 +5,7 @@
 #include <filesystem>
 
 #include "core/error.h"
-#include "core/ini.h"
+#include "core/settings/ini.h"
 #include "engine/rules/combinations.h"
 #include "tests/simulation/simulated_peers.h"
 #include "tests/support/folders.h"

@@ -3,7 +3,7 @@
 
 #include "comms/codec.h"
 #include "core/metrics/emulation_note.h"
-#include "core/tau_report.h"
+#include "core/notes/tau_report.h"
 #include "engine/fleet/emulated_network.h"
 #include "server/flow_coordinator.h"
 #include "tests/simulation/simulated.h"

@@ -1,5 +1,5 @@
 // What a process holds of a stream of models, and what it says where that does not fit.
-#include "client/received_models.h"
+#include "client/updates/received_models.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

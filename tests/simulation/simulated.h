@@ -10,7 +10,7 @@
 #include "core/error.h"
 #include "engine/settings/configuration.h"
 #include "server/optimizers/server_optimizer.h"
-#include "server/tree_coordinator.h"
+#include "server/tree/tree_coordinator.h"
 #include "simulation/shared_line.h"
 #include "simulation/simulation.h"
 #include "tests/core/temporary_folder.h"

@@ -4,7 +4,7 @@
 
 #include <cmath>
 
-#include "core/subtree_report.h"
+#include "core/notes/subtree_report.h"
 #include "tests/simulation/simulated_peers.h"
 
 namespace gossamer {

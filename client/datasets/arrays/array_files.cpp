@@ -6,7 +6,7 @@
 
 #include "client/datasets/data_file.h"
 #include "core/error.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

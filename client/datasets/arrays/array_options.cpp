@@ -11,7 +11,7 @@
 #include "client/datasets/data_options.h"
 #include "core/error.h"
 #include "core/settings/added_methods.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 

@@ -26,8 +26,8 @@
 #include "client/datasets/tables/missing.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/text.h"
 #include "core/text/parsing.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

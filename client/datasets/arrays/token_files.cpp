@@ -19,7 +19,7 @@
 #include "client/datasets/splits/content_split.h"
 #include "core/errors/data_error.h"
 #include "core/logging.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

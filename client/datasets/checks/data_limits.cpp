@@ -15,7 +15,7 @@
 #include "core/settings/not_covered.h"
 #include "core/settings/pooled_data.h"
 #include "core/settings/run_kind.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -4,7 +4,7 @@
 #include <cctype>
 
 #include "core/logging.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 

@@ -19,7 +19,7 @@
 #include "client/datasets/methods.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -8,8 +8,8 @@
 #include "client/datasets/files/part_names.h"
 #include "client/datasets/tables/table_text.h"
 #include "core/error.h"
-#include "core/text.h"
 #include "core/text/plain_text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -10,7 +10,7 @@
 #include "client/datasets/pictures/label_tables.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -16,8 +16,8 @@
 #include "core/logging.h"
 #include "core/system/input_memory.h"
 #include "core/system/launcher.h"
-#include "core/text.h"
 #include "core/text/plain_text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -18,7 +18,7 @@
 #include "client/datasets/tables/table_reading.h"
 #include "core/error.h"
 #include "core/settings/run_kind.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -6,7 +6,7 @@
 #include "client/datasets/tables/feature_columns.h"
 #include "client/datasets/tables/table_text.h"
 #include "core/error.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -13,7 +13,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/system/input_memory.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -15,11 +15,11 @@
 #include "client/datasets/wrappers/mapped_examples.h"
 #include "core/checksum.h"
 #include "core/error.h"
-#include "core/feature_sums.h"
 #include "core/logging.h"
+#include "core/notes/feature_sums.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/run_kind.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -4,7 +4,7 @@
 
 #include "client/datasets/preparation/shared_scale.h"
 #include "core/error.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 

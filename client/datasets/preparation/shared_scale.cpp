@@ -16,7 +16,7 @@
 #include "client/datasets/wrappers/mapped_examples.h"
 #include "client/datasets/wrappers/wrapped_data.h"
 #include "core/error.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

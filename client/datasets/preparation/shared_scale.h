@@ -5,7 +5,7 @@
 #include <string>
 
 #include "client/datasets/dataset.h"
-#include "core/feature_sums.h"
+#include "core/notes/feature_sums.h"
 
 namespace gossamer {
 

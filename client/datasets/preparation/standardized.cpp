@@ -5,7 +5,7 @@
 
 #include "client/datasets/example_sets.h"
 #include "client/datasets/wrappers/mapped_examples.h"
-#include "core/feature_sums.h"
+#include "core/notes/feature_sums.h"
 
 namespace gossamer {
 

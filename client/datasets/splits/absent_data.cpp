@@ -11,7 +11,7 @@
 #include "core/settings/added_methods.h"
 #include "core/settings/pooled_data.h"
 #include "core/settings/run_kind.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -12,10 +12,10 @@
 #include "core/checksum.h"
 #include "core/error.h"
 #include "core/files.h"
-#include "core/ini.h"
 #include "core/resumed_folder.h"
 #include "core/rng.h"
 #include "core/settings/derived_values.h"
+#include "core/settings/ini.h"
 #include "core/settings/run_kind.h"
 #include "core/settings/split_learning.h"
 

@@ -9,7 +9,7 @@
 #include "client/datasets/data_file.h"
 #include "client/datasets/tables/feature_columns.h"
 #include "core/error.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

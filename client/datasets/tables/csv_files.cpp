@@ -27,8 +27,8 @@
 #include "client/datasets/wrappers/wrapped_data.h"
 #include "core/error.h"
 #include "core/logging.h"
-#include "core/text.h"
 #include "core/text/plain_text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

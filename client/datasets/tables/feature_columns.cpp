@@ -7,8 +7,8 @@
 #include <span>
 #include <utility>
 
-#include "core/text.h"
 #include "core/text/parsing.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

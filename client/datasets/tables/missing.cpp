@@ -12,7 +12,7 @@
 #include "client/datasets/tables/feature_columns.h"
 #include "client/datasets/wrappers/mapped_examples.h"
 #include "core/error.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -10,8 +10,8 @@
 #include "client/datasets/data_file.h"
 #include "client/datasets/tables/csv_files.h"
 #include "client/datasets/tables/table_text.h"
-#include "core/text.h"
 #include "core/text/plain_text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -18,8 +18,8 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/system/input_memory.h"
-#include "core/text.h"
 #include "core/text/plain_text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

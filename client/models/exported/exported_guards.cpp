@@ -5,7 +5,7 @@
 #include <cmath>
 #include <functional>
 
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer::exported {
 namespace {

@@ -16,8 +16,8 @@
 #include "client/models/torchscript/script_graph.h"
 #include "core/error.h"
 #include "core/system/input_memory.h"
-#include "core/text.h"
 #include "core/text/printable.h"
+#include "core/text/text.h"
 
 namespace gossamer::exported {
 namespace {

@@ -16,7 +16,7 @@
 #include "core/error.h"
 #include "core/system/file_mapping.h"
 #include "core/tensors/safetensors.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "client/models/networks/network_model.h"
-#include "client/trainers/batch_room.h"
+#include "client/trainers/batches/batch_room.h"
 #include "core/error.h"
 
 namespace gossamer {

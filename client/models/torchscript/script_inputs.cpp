@@ -10,7 +10,7 @@
 #include "client/datasets/arrays/array_options.h"
 #include "client/datasets/preparation/normalised.h"
 #include "core/error.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -13,7 +13,7 @@
 #include "core/checksum.h"
 #include "core/metrics/named_metrics.h"
 #include "core/settings/run_kind.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 

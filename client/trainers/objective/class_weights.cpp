@@ -11,7 +11,7 @@
 #include "core/logging.h"
 #include "core/settings/run_kind.h"
 #include "core/settings/split_learning.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

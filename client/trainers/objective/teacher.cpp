@@ -13,7 +13,7 @@
 #include "core/checksum.h"
 #include "core/error.h"
 #include "core/run_folder.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -1,5 +1,5 @@
 #include "client/descriptions.h"
-#include "client/trainers/presets.h"
+#include "client/trainers/rules/presets.h"
 #include "client/trainers/rules/training_rules.h"
 #include "core/error.h"
 #include "core/settings/added_methods.h"

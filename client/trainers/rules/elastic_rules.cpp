@@ -1,7 +1,7 @@
-#include "client/trainers/presets.h"
+#include "client/trainers/rules/presets.h"
 #include "core/error.h"
 #include "core/settings/sync_kind.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

@@ -2,9 +2,9 @@
 #include <string>
 #include <vector>
 
-#include "client/trainers/presets.h"
+#include "client/trainers/rules/presets.h"
 #include "core/error.h"
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {

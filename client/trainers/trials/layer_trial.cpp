@@ -9,9 +9,9 @@
 
 #include "client/models/torch_reason.h"
 #include "client/models/torchscript/script_comparison.h"
-#include "client/trainers/layer_products.h"
-#include "client/trainers/layer_tracer.h"
-#include "client/trainers/stack_pass.h"
+#include "client/trainers/clipping/layer_products.h"
+#include "client/trainers/clipping/layer_tracer.h"
+#include "client/trainers/gradients/stack_pass.h"
 
 namespace gossamer {
 namespace {

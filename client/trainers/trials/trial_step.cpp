@@ -10,7 +10,7 @@
 #include "client/machine_fault.h"
 #include "client/models/on_device.h"
 #include "client/models/torch_reason.h"
-#include "client/trainers/client_batches.h"
+#include "client/trainers/batches/client_batches.h"
 #include "core/error.h"
 
 namespace gossamer {

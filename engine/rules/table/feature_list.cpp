@@ -4,7 +4,7 @@
 #include <iterator>
 #include <sstream>
 
-#include "core/text.h"
+#include "core/text/text.h"
 
 namespace gossamer::table {
 

@@ -11,7 +11,7 @@
 #include "client/models/torchscript/module_checksum.h"
 #include "core/error.h"
 #include "core/run_folder.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "tests/client/models/support.h"
 #include "tests/core/temporary_folder.h"
 #include "tests/support/folders.h"

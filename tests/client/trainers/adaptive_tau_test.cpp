@@ -3,7 +3,7 @@
 #include <cmath>
 
 #include "core/error.h"
-#include "core/tau_report.h"
+#include "core/notes/tau_report.h"
 #include "support.h"
 
 namespace gossamer {

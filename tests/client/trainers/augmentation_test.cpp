@@ -1,4 +1,4 @@
-#include "client/trainers/augmentation.h"
+#include "client/trainers/batches/augmentation.h"
 
 #include <gtest/gtest.h>
 

@@ -5,7 +5,7 @@
 
 #include <cmath>
 
-#include "client/trainers/clipped_gradients.h"
+#include "client/trainers/clipping/clipped_gradients.h"
 #include "tests/client/models/support.h"
 #include "tests/core/temporary_folder.h"
 

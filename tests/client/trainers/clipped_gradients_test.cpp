@@ -1,4 +1,4 @@
-#include "client/trainers/clipped_gradients.h"
+#include "client/trainers/clipping/clipped_gradients.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -11,8 +11,8 @@
 #include <limits>
 #include <stdexcept>
 
-#include "client/trainers/example_kernels.h"
-#include "client/trainers/gradients.h"
+#include "client/trainers/clipping/example_kernels.h"
+#include "client/trainers/gradients/gradients.h"
 #include "core/error.h"
 #include "tests/client/models/support.h"
 

@@ -8,7 +8,7 @@
 
 #include "client/device.h"
 #include "client/models/models.h"
-#include "client/trainers/minibatches.h"
+#include "client/trainers/batches/minibatches.h"
 #include "support.h"
 
 namespace gossamer {

@@ -1,8 +1,8 @@
 #include <gtest/gtest.h>
 
 #include "client/models/models.h"
-#include "client/trainers/gradients.h"
-#include "client/trainers/minibatches.h"
+#include "client/trainers/batches/minibatches.h"
+#include "client/trainers/gradients/gradients.h"
 #include "client/trainers/trainer.h"
 #include "core/rng.h"
 #include "support.h"

@@ -1,4 +1,4 @@
-#include "client/trainers/dp_sgd.h"
+#include "client/trainers/algorithms/dp_sgd.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -9,8 +9,8 @@
 #include <stdexcept>
 #include <type_traits>
 
-#include "client/trainers/gradients.h"
-#include "client/trainers/poisson_lots.h"
+#include "client/trainers/batches/poisson_lots.h"
+#include "client/trainers/gradients/gradients.h"
 #include "privacy/noise/noise.h"
 #include "support.h"
 

@@ -3,7 +3,7 @@
 
 #include <atomic>
 
-#include "client/trainers/gradients.h"
+#include "client/trainers/gradients/gradients.h"
 #include "sync_sgd_support.h"
 
 namespace gossamer {

@@ -1,5 +1,5 @@
 // Peers that step together and compress their gradients.
-#include "client/trainers/compressed/gradient_compression.h"
+#include "client/trainers/exchange/gradient_compression.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "client/trainers/gradients.h"
+#include "client/trainers/gradients/gradients.h"
 
 #include <gtest/gtest.h>
 #include <torch/torch.h>

@@ -1,4 +1,4 @@
-#include "client/trainers/minibatches.h"
+#include "client/trainers/batches/minibatches.h"
 
 #include <gtest/gtest.h>
 #include <pthread.h>

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 #include <torch/torch.h>
 
-#include "client/trainers/dp_sgd.h"
+#include "client/trainers/algorithms/dp_sgd.h"
 #include "privacy/accountants/search.h"
 #include "support.h"
 #include "tests/privacy/audit.h"

@@ -10,7 +10,7 @@
 
 #include "client/models/models.h"
 #include "client/optimizers/client_optimizer.h"
-#include "client/trainers/client_options.h"
+#include "client/trainers/rules/client_options.h"
 #include "client/trainers/trainer.h"
 #include "core/rng.h"
 

@@ -4,8 +4,8 @@
 
 #include <thread>
 
-#include "client/trainers/compressed/gradient_compression.h"
-#include "client/trainers/gradient_exchange.h"
+#include "client/trainers/exchange/gradient_compression.h"
+#include "client/trainers/exchange/gradient_exchange.h"
 #include "comms/topologies/topology.h"
 #include "support.h"
 

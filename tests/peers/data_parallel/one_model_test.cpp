@@ -7,7 +7,7 @@
 
 #include "core/checksum.h"
 #include "core/logging.h"
-#include "core/text.h"
+#include "core/text/text.h"
 #include "peers/data_parallel/loop_meeting.h"
 #include "peers/elastic/member.h"
 #include "tests/comms/scripted_transport.h"

@@ -1,0 +1,92 @@
+#include "client/state/saved_states.h"
+
+#include <algorithm>
+#include <numeric>
+#include <set>
+
+#include "client/trainers/rules/training_rules.h"
+#include "compression/compressor.h"
+#include "core/logging.h"
+#include "core/settings/run_kind.h"
+
+namespace gossamer {
+namespace {
+
+// Checkpoint sections: the clients that have trained (ClientStates::save()), and all clients of a rank.
+constexpr const char* kWorkedSection = "clients";
+constexpr const char* kResidentSection = "resident clients";
+
+std::filesystem::path rank_states_path(const std::filesystem::path& folder, Round round, ClientId first) {
+  return client_checkpoint_path(folder, round, "of-" + std::to_string(first));
+}
+
+void restore_missing_states(const CheckpointReader& file, std::set<ClientId>& missing, ClientStates& states) {
+  if (!file.has(kWorkedSection)) return;
+  const auto covered = file.array<ClientId>(file.has(kResidentSection) ? kResidentSection : kWorkedSection);
+  if (std::ranges::none_of(covered, [&](ClientId client) { return missing.contains(client); })) return;
+  ClientStates stored;
+  stored.load(file);
+  for (const ClientId client : covered) {
+    if (missing.erase(client) > 0) states.put(client, std::move(stored.borrow(client)));
+  }
+}
+
+}  // namespace
+
+bool clients_keep_state(const Options& options) {
+  return trainer_keeps_state(options) || keeps_state(options);
+}
+
+void save_rank_states(const std::filesystem::path& folder, Round round, std::span<const ClientId> clients,
+                      const ClientStates& states) {
+  CheckpointWriter writer;
+  writer.add_array(kResidentSection, clients);
+  states.save(writer);
+  writer.commit(rank_states_path(folder, round, clients.front()));
+}
+
+std::vector<ClientId> restore_states(const std::filesystem::path& folder, Round round,
+                                     std::span<const ClientId> clients, ClientStates& states) {
+  if (clients.empty()) return {};
+  std::vector<std::filesystem::path> files = client_checkpoint_files(folder, round);
+  // Reads this rank's own file first: with as many ranks as before, it is the only one needed.
+  const auto own = std::ranges::find(files, rank_states_path(folder, round, clients.front()));
+  if (own != files.end()) std::iter_swap(files.begin(), own);
+  files.push_back(checkpoint_path(folder, round));
+  std::set<ClientId> missing(clients.begin(), clients.end());
+  for (const std::filesystem::path& file : files) {
+    if (!missing.empty()) restore_missing_states(CheckpointReader(file), missing, states);
+  }
+  return {missing.begin(), missing.end()};
+}
+
+void restore_simulated_states(const Options& options, const CheckpointReader& checkpoint,
+                              const std::filesystem::path& folder, Round round, ClientStates& states) {
+  const auto count = static_cast<std::size_t>(options.integer("data.clients"));
+  if (client_checkpoint_files(folder, round).empty()) {
+    if (checkpoint.has(kWorkedSection)) return states.load(checkpoint);
+    return warn_of_lost_states(options, 0, count - 1);
+  }
+  std::vector<ClientId> clients(count);
+  std::iota(clients.begin(), clients.end(), ClientId{0});
+  const std::vector<ClientId> missing = restore_states(folder, round, clients, states);
+  if (!missing.empty()) warn_of_lost_states(options, missing.front(), missing.size() - 1);
+}
+
+void warn_of_lost_states(const Options& options, ClientId client, std::size_t others) {
+  const std::string who = "client " + std::to_string(client) +
+                          (others > 0 ? " and " + std::to_string(others) + " more start" : " starts");
+  if (pulls_on_request(options))
+    return log_warning(who +
+                       " at the server's model: with sync.pull = on_request, run.resume does not restore the "
+                       "clients' own models and states");
+  const std::string& folder = options.text("client.state_dir");
+  log_warning(who +
+              " with an empty state in a run that has begun; any earlier state (of the algorithm, the "
+              "optimizer, personal layers or compression) is lost, which changes the result; " +
+              (folder.empty() || !options.given("client.state_dir")
+                   ? "client.id and client.state_dir keep every state, also beyond a run's end"
+                   : "client.state_dir = " + folder + " has no file of it"));
+}
+
+}  // namespace gossamer

@@ -1,0 +1,31 @@
+#pragma once
+
+#include <filesystem>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "client/state/client_states.h"
+
+// Client states in checkpoints: a simulation stores them in the coordinator's file, and a run under mpirun in
+// one file per rank. Either kind can be resumed as the other, with any number of ranks.
+namespace gossamer {
+
+bool clients_keep_state(const Options& options);
+
+// Writes the checkpoint file of the rank that has `clients`, which must not be empty. Throws RunError.
+void save_rank_states(const std::filesystem::path& folder, Round round, std::span<const ClientId> clients,
+                      const ClientStates& states);
+
+// Restores the states of `clients`. Returns the clients that no file of the round covers. Throws FileError.
+std::vector<ClientId> restore_states(const std::filesystem::path& folder, Round round,
+                                     std::span<const ClientId> clients, ClientStates& states);
+
+// Restores all clients of a simulation, whose coordinator has read `checkpoint`. Warns of lost states.
+void restore_simulated_states(const Options& options, const CheckpointReader& checkpoint,
+                              const std::filesystem::path& folder, Round round, ClientStates& states);
+
+// Warns that `client` and `others` more clients continue a run without their earlier states.
+void warn_of_lost_states(const Options& options, ClientId client, std::size_t others);
+
+}  // namespace gossamer

@@ -99,7 +99,7 @@ list(APPEND sources added/app_settings.cpp added/dataset_examples.cpp added/exch
 # The program is a library that the executable opens once it has settled the environment (load.cpp).
 gossamer_library(gossamer_cli SHARED SETUP
   SOURCES ${sources}
-  LINKS gossamer_core gossamer_model gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets
+  LINKS gossamer_core gossamer_models gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets
         gossamer_client gossamer_server gossamer_peers gossamer_peer_process gossamer_simulation
         gossamer_engine gossamer_export gossamer_split
   PACKAGES Boost::program_options gossamer_page_files ${CMAKE_DL_LIBS})

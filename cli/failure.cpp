@@ -3,10 +3,10 @@
 #include <cstdio>
 
 #include "client/device.h"
-#include "client/machine_fault.h"
-#include "client/models/torch_reason.h"
 #include "core/error.h"
 #include "core/text/printable.h"
+#include "models/machine_fault.h"
+#include "models/torch_reason.h"
 
 namespace gossamer {
 namespace {

@@ -4,10 +4,10 @@
 #include <memory>
 
 #include "cli/run/program_run.h"
-#include "client/datasets/data_options.h"
-#include "client/datasets/dataset.h"
-#include "client/models/files/model_description.h"
-#include "client/models/models.h"
+#include "datasets/data_options.h"
+#include "datasets/dataset.h"
+#include "models/files/model_description.h"
+#include "models/models.h"
 
 namespace gossamer {
 

@@ -7,15 +7,15 @@
 #include "cli/commands.h"
 #include "cli/export/directions_file.h"
 #include "cli/flags.h"
-#include "client/datasets/checks/data_limits.h"
-#include "client/datasets/data_options.h"
-#include "client/datasets/npy.h"
-#include "client/datasets/preparation/shared_scale.h"
 #include "client/principal_components.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/settings/not_covered.h"
 #include "core/text/text.h"
+#include "datasets/arrays/npy.h"
+#include "datasets/checks/data_limits.h"
+#include "datasets/data_options.h"
+#include "datasets/preparation/shared_scale.h"
 
 namespace gossamer {
 namespace {

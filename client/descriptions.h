@@ -12,10 +12,8 @@
 namespace gossamer {
 
 // The names, settings and rules of the clients' methods, for checking a configuration without linking
-// libtorch or a data reader. Each folder has a descriptions.cpp; its registry.cpp adds the factories.
+// libtorch. Each folder has a descriptions.cpp; its registry.cpp adds the factories.
 
-MethodGroup dataset_descriptions();
-MethodGroup model_descriptions();
 MethodGroup algorithm_descriptions();
 MethodGroup attack_descriptions();
 
@@ -55,10 +53,6 @@ int choose_gpu(const Options& options, int visible);
 
 // Declares the setting run.device.
 void add_device_option(OptionSchema& schema);
-// The choices of model.loss: cross_entropy (of logits), nll (of log-probabilities), mse (against one-hot
-// labels, mean over labels and classes), squared_error (against numbers), binary_cross_entropy (of one
-// logit).
-std::vector<std::string> loss_names();
 // Declares attack.name, the settings of each attack, and attack.clients.
 void add_attack_options(OptionSchema& schema);
 

@@ -7,10 +7,7 @@
 #include <numeric>
 #include <stdexcept>
 
-#include "client/datasets/preparation/preparation.h"
 #include "client/gathering.h"
-#include "client/models/losses.h"
-#include "client/models/on_device.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/metrics/class_scores.h"
@@ -20,6 +17,9 @@
 #include "core/settings/added_methods.h"
 #include "core/settings/run_kind.h"
 #include "core/text/text.h"
+#include "datasets/preparation/preparation.h"
+#include "models/losses.h"
+#include "models/on_device.h"
 
 namespace gossamer {
 namespace {

@@ -9,9 +9,9 @@
 #include <utility>
 #include <vector>
 
-#include "client/datasets/dataset.h"
-#include "client/models/models.h"
 #include "core/evaluator.h"
+#include "datasets/dataset.h"
+#include "models/models.h"
 
 namespace gossamer {
 

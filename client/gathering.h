@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <span>
 
-#include "client/datasets/dataset.h"
+#include "datasets/dataset.h"
 
 namespace gossamer {
 

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <limits>
 
-#include "client/datasets/checks/data_changes.h"
 #include "client/intervals.h"
-#include "client/machine_fault.h"
 #include "client/trainers/federated_model.h"
+#include "datasets/checks/data_changes.h"
+#include "models/machine_fault.h"
 
 namespace gossamer {
 

@@ -3,9 +3,9 @@
 #include <utility>
 #include <vector>
 
-#include "client/datasets/preparation/shared_scale.h"
 #include "client/replica.h"
 #include "core/settings/line_search.h"
+#include "datasets/preparation/shared_scale.h"
 
 namespace gossamer {
 namespace {

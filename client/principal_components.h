@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "client/datasets/dataset.h"
+#include "datasets/dataset.h"
 #include "privacy/noise/noise_source.h"
 
 namespace gossamer {

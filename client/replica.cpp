@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "client/attacks/attack.h"
+#include "client/calibration.h"
 #include "client/device.h"
 #include "client/evaluator.h"
-#include "client/models/networks/calibration.h"
 #include "client/trainers/objective/objective.h"
 #include "client/trainers/trials/trial_step.h"
 

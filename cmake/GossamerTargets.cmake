@@ -1,10 +1,10 @@
 # One library a folder (two where a part needs libtorch and a part does not), linked only downwards:
 #
-#   core <- compression, privacy, comms <- client, server <- peers <- simulation <- pipeline <- engine <- cli
+#   core <- compression, privacy, comms, datasets <- models <- client, server <- peers <- simulation <- pipeline
+#        <- engine <- cli
 #
 # The table says what each may link; anything else ends the configuration.
 set(GOSSAMER_MAY_LINK_gossamer_core "")
-set(GOSSAMER_MAY_LINK_gossamer_model gossamer_core)
 set(GOSSAMER_MAY_LINK_gossamer_compression gossamer_core)
 set(GOSSAMER_MAY_LINK_gossamer_compression_cuda gossamer_core gossamer_compression)
 set(GOSSAMER_MAY_LINK_gossamer_compression_bench gossamer_core gossamer_compression gossamer_compression_cuda)
@@ -12,13 +12,16 @@ set(GOSSAMER_MAY_LINK_gossamer_privacy gossamer_core gossamer_secure_sum)
 set(GOSSAMER_MAY_LINK_gossamer_secure_sum gossamer_core)
 set(GOSSAMER_MAY_LINK_gossamer_web gossamer_core)
 set(GOSSAMER_MAY_LINK_gossamer_comms gossamer_core gossamer_web)
-set(GOSSAMER_MAY_LINK_gossamer_descriptions gossamer_core gossamer_compression gossamer_comms)
-set(GOSSAMER_MAY_LINK_gossamer_datasets gossamer_core gossamer_descriptions)
-set(GOSSAMER_MAY_LINK_gossamer_export gossamer_core gossamer_descriptions gossamer_datasets)
+set(GOSSAMER_MAY_LINK_gossamer_dataset_descriptions gossamer_core)
+set(GOSSAMER_MAY_LINK_gossamer_datasets gossamer_core gossamer_dataset_descriptions)
+set(GOSSAMER_MAY_LINK_gossamer_model_descriptions gossamer_core gossamer_dataset_descriptions)
+set(GOSSAMER_MAY_LINK_gossamer_export gossamer_core gossamer_datasets gossamer_model_descriptions)
+set(GOSSAMER_MAY_LINK_gossamer_models ${GOSSAMER_MAY_LINK_gossamer_export} gossamer_compression)
+set(GOSSAMER_MAY_LINK_gossamer_descriptions gossamer_core gossamer_compression gossamer_comms gossamer_model_descriptions)
 set(GOSSAMER_MAY_LINK_gossamer_session
     gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_descriptions)
 set(GOSSAMER_MAY_LINK_gossamer_client
-    ${GOSSAMER_MAY_LINK_gossamer_session} gossamer_session gossamer_model gossamer_datasets)
+    ${GOSSAMER_MAY_LINK_gossamer_session} gossamer_session gossamer_models gossamer_datasets)
 set(GOSSAMER_MAY_LINK_gossamer_server gossamer_core gossamer_compression gossamer_privacy gossamer_comms)
 set(GOSSAMER_MAY_LINK_gossamer_peers ${GOSSAMER_MAY_LINK_gossamer_server} gossamer_descriptions gossamer_server)
 set(GOSSAMER_MAY_LINK_gossamer_peer_process
@@ -37,7 +40,7 @@ set(GOSSAMER_MAY_LINK_gossamer_bench
 set(GOSSAMER_MAY_LINK_gossamer_cli ${GOSSAMER_MAY_LINK_gossamer_simulation} gossamer_export gossamer_split
     gossamer_peer_process gossamer_simulation gossamer_engine gossamer_bench)
 set(GOSSAMER_TORCH_TARGETS
-    gossamer_model gossamer_client gossamer_peer_process gossamer_simulation gossamer_bench gossamer_cli)
+    gossamer_models gossamer_client gossamer_peer_process gossamer_simulation gossamer_bench gossamer_cli)
 
 # Nearly every group reads these. Not with clang, whose precompiled headers name their clone.
 if(GOSSAMER_BUILD_ONCE AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
@@ -173,8 +176,8 @@ macro(gossamer_compile_as kind file)
     # This check needs the type information of classes in libtorch's inline code, and c10::DynamicType's is not exported.
     set_property(SOURCE ${file} APPEND PROPERTY COMPILE_OPTIONS -fno-sanitize=vptr)
   endif()
-  # Reading the precompiled torch header takes longer than compiling most groups without it. gossamer_model writes it.
-  if(name IN_LIST GOSSAMER_TORCH_TARGETS AND NOT "${kind}" STREQUAL "torch" AND NOT name STREQUAL "gossamer_model")
+  # Reading the precompiled torch header takes longer than compiling most groups without it.
+  if(name IN_LIST GOSSAMER_TORCH_TARGETS AND NOT "${kind}" STREQUAL "torch")
     set_source_files_properties(${file} PROPERTIES SKIP_PRECOMPILE_HEADERS ON)
   endif()
 endmacro()
@@ -185,10 +188,10 @@ function(gossamer_precompile_torch name)
   if(GOSSAMER_BUILD_ONCE)
     return()
   endif()
-  if(name STREQUAL "gossamer_model")
+  if(name STREQUAL "gossamer_models")
     target_precompile_headers(${name} PRIVATE <torch/torch.h>)
   else()
-    target_precompile_headers(${name} REUSE_FROM gossamer_model)
+    target_precompile_headers(${name} REUSE_FROM gossamer_models)
   endif()
 endfunction()
 

@@ -64,7 +64,3 @@ gossamer_library(gossamer_core
   SOURCES ${sources}
   PACKAGES PkgConfig::SODIUM PkgConfig::XXHASH nlohmann_json::nlohmann_json)
 target_link_libraries(gossamer_core PRIVATE spdlog::spdlog)
-
-if(GOSSAMER_WITH_TORCH)
-  gossamer_library(gossamer_model SOURCES model.cpp LINKS gossamer_core)
-endif()

@@ -16,6 +16,6 @@ gossamer_library(gossamer_peers SOURCES ${sources}
 if(GOSSAMER_WITH_TORCH)
   gossamer_library(gossamer_peer_process
     SOURCES process/peer_process.cpp process/peer_process_exchange.cpp process/peer_process_members.cpp
-    LINKS gossamer_core gossamer_model gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets
+    LINKS gossamer_core gossamer_models gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets
           gossamer_client gossamer_server gossamer_peers)
 endif()

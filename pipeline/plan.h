@@ -5,10 +5,10 @@
 #include <string>
 #include <vector>
 
-#include "client/models/stages/cuts.h"
 #include "core/options.h"
 #include "core/registry.h"
 #include "core/types.h"
+#include "models/stages/cuts.h"
 #include "pipeline/schedule.h"
 
 namespace gossamer {

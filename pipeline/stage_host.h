@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "client/models/stages/cuts.h"
-#include "client/models/stages/stage.h"
 #include "core/types.h"
+#include "models/stages/cuts.h"
+#include "models/stages/stage.h"
 
 namespace gossamer {
 

@@ -63,7 +63,7 @@ def build_for_file(file: str, builds: dict[str, CompileSettings], folder: Path) 
     if file.endswith(".c"):  # a C file includes only gossamer.h
         return CompileSettings(file, ("-std=c99", f"-I{ROOT}/engine/c"))
     if file.startswith("examples/"):  # a separate project, which includes the library's headers
-        torch = (flag for flag in builds["core/model.cpp"].flags if not flag.startswith("-I"))
+        torch = (flag for flag in builds["models/model.cpp"].flags if not flag.startswith("-I"))
         return CompileSettings(file, (*torch, f"-I{folder}/include", *TORCH_FIRST))
     if file.startswith(("tests/fuzz/", "engine/c/highway_targets")):  # compiled by the preset asan, or for a wheel
         return CompileSettings(file, ("-std=c++20", f"-I{ROOT}"))

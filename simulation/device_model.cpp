@@ -11,7 +11,6 @@
 #include <utility>
 #include <vector>
 
-#include "client/datasets/tables/table_text.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
@@ -19,6 +18,7 @@
 #include "core/settings/pasted_text.h"
 #include "core/straggler.h"
 #include "core/text/text.h"
+#include "datasets/tables/table_text.h"
 
 namespace gossamer {
 namespace {

@@ -8,8 +8,8 @@
 #include <string>
 
 #include "cli/added/module_calls.h"
-#include "client/datasets/dataset.h"
 #include "comms/topologies/topology.h"
+#include "datasets/dataset.h"
 #include "server/sync/sync_policy.h"
 
 namespace gossamer {

@@ -11,17 +11,17 @@
 #include "cli/added/test_overlap.h"
 #include "cli/added/thread_generator.h"
 #include "cli/added/users_code.h"
-#include "client/datasets/arrays/array_inputs.h"
-#include "client/datasets/arrays/array_options.h"
-#include "client/datasets/data_options.h"
-#include "client/datasets/labelled_data.h"
-#include "client/models/losses.h"
-#include "client/models/torchscript/script_dropout.h"
 #include "core/checksum.h"
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/run_kind.h"
 #include "core/text/text.h"
+#include "datasets/arrays/array_inputs.h"
+#include "datasets/arrays/array_options.h"
+#include "datasets/data_options.h"
+#include "datasets/labelled_data.h"
+#include "models/losses.h"
+#include "models/torchscript/script_dropout.h"
 
 namespace gossamer {
 namespace {

@@ -7,13 +7,13 @@
 
 #include "cli/added/thread_generator.h"
 #include "cli/added/users_code.h"
-#include "client/datasets/arrays/array_options.h"
-#include "client/models/files/weight_files.h"
-#include "client/models/on_device.h"
-#include "client/models/torchscript/script_dropout.h"
-#include "client/models/torchscript/script_state.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/run_kind.h"
+#include "datasets/arrays/array_options.h"
+#include "models/files/weight_files.h"
+#include "models/on_device.h"
+#include "models/torchscript/script_dropout.h"
+#include "models/torchscript/script_state.h"
 
 namespace gossamer {
 namespace {

@@ -6,7 +6,7 @@
 #include "cli/added/adapters.h"
 #include "cli/added/dataset_examples.h"
 #include "cli/added/module_tensors.h"
-#include "client/models/trial/users_module.h"
+#include "models/trial/users_module.h"
 
 namespace gossamer {
 

@@ -7,14 +7,14 @@
 
 #include "cli/added/torch.h"
 #include "cli/added/users_code.h"
-#include "client/models/files/described_model.h"
-#include "client/models/files/weight_files.h"
-#include "client/models/model_file.h"
-#include "client/models/torchscript/script_file.h"
-#include "client/models/torchscript/script_state.h"
 #include "core/checksum.h"
 #include "core/logging.h"
 #include "core/run_folder.h"
+#include "models/files/described_model.h"
+#include "models/files/model_file.h"
+#include "models/files/weight_files.h"
+#include "models/torchscript/script_file.h"
+#include "models/torchscript/script_state.h"
 
 namespace gossamer {
 namespace {

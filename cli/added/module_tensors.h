@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "core/model.h"
+#include "models/model.h"
 
 namespace gossamer {
 

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "client/datasets/dataset.h"
+#include "datasets/dataset.h"
 
 namespace gossamer {
 

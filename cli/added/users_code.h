@@ -2,9 +2,9 @@
 
 #include <string>
 
-#include "client/machine_fault.h"
-#include "client/models/torch_reason.h"
 #include "core/error.h"
+#include "models/machine_fault.h"
+#include "models/torch_reason.h"
 
 namespace gossamer {
 

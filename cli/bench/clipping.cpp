@@ -13,7 +13,6 @@
 #include <vector>
 
 #include "cli/bench/parts.h"
-#include "client/models/models.h"
 #include "client/optimizers/client_optimizer.h"
 #include "client/trainers/algorithms/dp_sgd.h"
 #include "client/trainers/clipping/clipped_gradients.h"
@@ -21,6 +20,7 @@
 #include "core/error.h"
 #include "core/rng.h"
 #include "engine/settings/configuration.h"
+#include "models/models.h"
 
 namespace gossamer {
 namespace {

@@ -17,14 +17,14 @@
 #include "cli/bench/job.h"
 #include "cli/bench/parts.h"
 #include "cli/bench/train.h"
-#include "client/models/models.h"
-#include "client/models/native_model.h"
 #include "client/trainers/exchange/gradient_exchange.h"
 #include "client/trainers/local_work.h"
 #include "comms/collectives/mpi_link.h"
 #include "comms/collectives/paced_link.h"
 #include "core/error.h"
 #include "engine/settings/configuration.h"
+#include "models/models.h"
+#include "models/native_model.h"
 
 namespace gossamer {
 namespace {

@@ -20,12 +20,12 @@
 
 #include "cli/bench/clipping.h"
 #include "cli/bench/parts.h"
-#include "client/datasets/example_sets.h"
-#include "client/models/models.h"
 #include "client/trainers/trainer.h"
 #include "core/error.h"
 #include "core/rng.h"
+#include "datasets/example_sets.h"
 #include "engine/settings/configuration.h"
+#include "models/models.h"
 
 namespace gossamer {
 namespace {

@@ -1,8 +1,8 @@
 #pragma once
 
 #include "cli/command_line.h"
-#include "client/datasets/dataset.h"
 #include "core/rng.h"
+#include "datasets/dataset.h"
 
 namespace gossamer {
 

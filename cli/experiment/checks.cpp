@@ -6,9 +6,9 @@
 #include "cli/experiment/pictures.h"
 #include "cli/experiment/results.h"
 #include "cli/federation.h"
-#include "client/datasets/data_options.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "datasets/data_options.h"
 #include "engine/settings/configuration.h"
 
 namespace gossamer::experiment {

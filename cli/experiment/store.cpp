@@ -7,7 +7,6 @@
 #include <sstream>
 
 #include "cli/added/chosen_additions.h"
-#include "client/datasets/data_options.h"
 #include "comms/topologies/topology.h"
 #include "core/checksum.h"
 #include "core/error.h"
@@ -17,6 +16,7 @@
 #include "core/run_folder.h"
 #include "core/settings/ini.h"
 #include "core/settings/key_scope.h"
+#include "datasets/data_options.h"
 
 namespace gossamer::experiment {
 namespace {

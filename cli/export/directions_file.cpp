@@ -2,10 +2,10 @@
 
 #include <cstring>
 
-#include "client/models/files/model_description.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/tensors/safetensors.h"
+#include "models/files/model_description.h"
 
 namespace gossamer {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <filesystem>
 
-#include "client/export/onnx_model.h"
+#include "models/export/onnx_model.h"
 
 // The file in which gossamer pca leaves its projection for gossamer export.
 namespace gossamer {

@@ -10,13 +10,13 @@
 #include "cli/export/export_report.h"
 #include "cli/flags.h"
 #include "cli/run/model_files.h"
-#include "client/export/onnx_file.h"
-#include "client/models/networks/calibration.h"
-#include "client/models/networks/network_model.h"
+#include "client/calibration.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
 #include "core/text/text.h"
+#include "models/export/onnx_file.h"
+#include "models/networks/network_model.h"
 #include "privacy/privacy_plan.h"
 
 namespace gossamer {

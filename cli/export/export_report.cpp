@@ -5,10 +5,10 @@
 #include <cstdio>
 
 #include "client/evaluator.h"
-#include "client/models/networks/network_model.h"
 #include "core/metrics/measures.h"
 #include "core/text/printable.h"
 #include "core/text/text.h"
+#include "models/networks/network_model.h"
 
 namespace gossamer {
 namespace {

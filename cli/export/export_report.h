@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "cli/prediction/test_sets.h"
-#include "client/export/integer_network.h"
-#include "client/export/onnx_graph.h"
+#include "models/export/integer_network.h"
+#include "models/export/onnx_graph.h"
 
 namespace gossamer {
 

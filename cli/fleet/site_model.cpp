@@ -6,12 +6,12 @@
 
 #include "cli/run/model_files.h"
 #include "cli/run/trained_start.h"
-#include "client/models/files/described_model.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
 #include "core/resumed_folder.h"
 #include "core/settings/run_kind.h"
+#include "models/files/described_model.h"
 
 namespace gossamer {
 namespace {

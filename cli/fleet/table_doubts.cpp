@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <cmath>
 
-#include "client/datasets/example_sets.h"
-#include "client/datasets/preparation/preparation.h"
-#include "client/datasets/tables/feature_columns.h"
-#include "client/datasets/tables/missing.h"
 #include "core/notes/feature_sums.h"
 #include "core/settings/pooled_data.h"
 #include "core/text/text.h"
+#include "datasets/example_sets.h"
+#include "datasets/preparation/preparation.h"
+#include "datasets/tables/feature_columns.h"
+#include "datasets/tables/missing.h"
 #include "server/phases/column_units.h"
 
 namespace gossamer {

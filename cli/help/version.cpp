@@ -2,7 +2,7 @@
 
 #include "cli/drawing/report_page.h"
 #include "cli/help/help.h"
-#include "client/datasets/pictures/formats/stb.h"
+#include "datasets/pictures/formats/stb.h"
 
 #ifdef GOSSAMER_HAVE_MPI
 #include <mpi.h>

@@ -7,11 +7,11 @@
 #include <utility>
 
 #include "cli/init/draft.h"
-#include "client/datasets/data_file.h"
-#include "client/datasets/tables/categories.h"
-#include "client/datasets/tables/feature_columns.h"
 #include "core/error.h"
 #include "core/text/text.h"
+#include "datasets/files/data_file.h"
+#include "datasets/tables/categories.h"
+#include "datasets/tables/feature_columns.h"
 
 namespace gossamer::init {
 namespace {

@@ -14,13 +14,13 @@
 #include "cli/init/module_trial.h"
 #include "cli/init/settings.h"
 #include "cli/run/initial_model.h"
-#include "client/datasets/data_options.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
 #include "core/settings/config_file.h"
 #include "core/settings/run_kind.h"
 #include "core/text/printable.h"
+#include "datasets/data_options.h"
 #include "engine/settings/configuration.h"
 
 namespace gossamer::init {

@@ -12,22 +12,22 @@
 #include <utility>
 #include <vector>
 
-#include "client/datasets/arrays/array_files.h"
-#include "client/datasets/arrays/array_inputs.h"
-#include "client/datasets/arrays/array_options.h"
-#include "client/datasets/arrays/stored_examples.h"
-#include "client/datasets/arrays/token_files.h"
-#include "client/datasets/arrays/token_layouts.h"
-#include "client/datasets/data_file.h"
-#include "client/datasets/files/data_kind.h"
-#include "client/datasets/methods.h"
-#include "client/datasets/npy.h"
-#include "client/datasets/pictures/formats/raster.h"
-#include "client/datasets/pictures/picture_folders.h"
-#include "client/models/exported/exported_archive.h"
 #include "core/error.h"
 #include "core/settings/added_methods.h"
 #include "core/text/text.h"
+#include "datasets/arrays/array_files.h"
+#include "datasets/arrays/array_inputs.h"
+#include "datasets/arrays/array_options.h"
+#include "datasets/arrays/npy.h"
+#include "datasets/arrays/stored_examples.h"
+#include "datasets/arrays/token_files.h"
+#include "datasets/arrays/token_layouts.h"
+#include "datasets/files/data_file.h"
+#include "datasets/files/data_kind.h"
+#include "datasets/methods.h"
+#include "datasets/pictures/formats/raster.h"
+#include "datasets/pictures/picture_folders.h"
+#include "models/exported/exported_archive.h"
 
 namespace gossamer::init {
 namespace {

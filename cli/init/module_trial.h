@@ -1,7 +1,7 @@
 #pragma once
 
-#include "client/datasets/dataset.h"
 #include "core/options.h"
+#include "datasets/dataset.h"
 
 // Tries the model before gossamer init writes a file. Both functions throw ConfigError and FileError, as a
 // run would.

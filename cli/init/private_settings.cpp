@@ -9,13 +9,13 @@
 
 #include "cli/init/public_columns.h"
 #include "cli/init/settings.h"
-#include "client/datasets/data_options.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/config_file.h"
 #include "core/settings/run_kind.h"
 #include "core/text/text.h"
+#include "datasets/data_options.h"
 #include "engine/rules/forecast.h"
 
 namespace gossamer::init {

@@ -4,10 +4,10 @@
 #include <optional>
 #include <string_view>
 
-#include "client/datasets/tables/feature_columns.h"
 #include "core/error.h"
 #include "core/text/parsing.h"
 #include "core/text/text.h"
+#include "datasets/tables/feature_columns.h"
 
 namespace gossamer::init {
 namespace {

@@ -4,7 +4,7 @@
 #include <filesystem>
 
 #include "cli/init/draft.h"
-#include "client/datasets/dataset.h"
+#include "datasets/dataset.h"
 
 // The steps of gossamer init, in the files *_settings.cpp.
 namespace gossamer::init {

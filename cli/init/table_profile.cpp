@@ -6,15 +6,15 @@
 #include <set>
 #include <utility>
 
-#include "client/datasets/csv.h"
-#include "client/datasets/data_file.h"
-#include "client/datasets/tables/column_kinds.h"
-#include "client/datasets/tables/feature_columns.h"
-#include "client/datasets/tables/missing.h"
-#include "client/datasets/tables/table_header.h"
-#include "client/datasets/tables/table_text.h"
 #include "core/error.h"
 #include "core/text/plain_text.h"
+#include "datasets/files/data_file.h"
+#include "datasets/tables/column_kinds.h"
+#include "datasets/tables/csv.h"
+#include "datasets/tables/feature_columns.h"
+#include "datasets/tables/missing.h"
+#include "datasets/tables/table_header.h"
+#include "datasets/tables/table_text.h"
 
 namespace gossamer::init {
 namespace {

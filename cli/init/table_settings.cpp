@@ -6,12 +6,12 @@
 #include "cli/init/column_roles.h"
 #include "cli/init/settings.h"
 #include "cli/init/table_profile.h"
-#include "client/datasets/data_file.h"
-#include "client/datasets/tables/csv_files.h"
-#include "client/datasets/tables/feature_columns.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/text/text.h"
+#include "datasets/files/data_file.h"
+#include "datasets/tables/csv_files.h"
+#include "datasets/tables/feature_columns.h"
 
 namespace gossamer::init {
 namespace {

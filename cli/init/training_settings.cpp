@@ -7,14 +7,14 @@
 #include <vector>
 
 #include "cli/init/module_trial.h"
-#include "client/datasets/arrays/array_options.h"
-#include "client/datasets/data_options.h"
-#include "client/datasets/on_demand/passes.h"
-#include "client/datasets/preparation/preparation.h"
 #include "core/evaluator.h"
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
 #include "core/text/text.h"
+#include "datasets/arrays/array_options.h"
+#include "datasets/data_options.h"
+#include "datasets/on_demand/passes.h"
+#include "datasets/preparation/preparation.h"
 
 namespace gossamer::init {
 namespace {

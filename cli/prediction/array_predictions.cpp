@@ -4,9 +4,9 @@
 #include <cmath>
 #include <limits>
 
-#include "client/datasets/npy.h"
 #include "core/error.h"
 #include "core/text/text.h"
+#include "datasets/arrays/npy.h"
 
 namespace gossamer {
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "client/datasets/preparation/data_description.h"
+#include "datasets/preparation/data_description.h"
 
 namespace gossamer {
 

@@ -12,8 +12,6 @@
 #include "cli/prediction/csv_field.h"
 #include "cli/prediction/saved_model.h"
 #include "cli/stages/cut_prediction.h"
-#include "client/datasets/preparation/new_examples.h"
-#include "client/datasets/tables/missing.h"
 #include "client/device.h"
 #include "client/evaluator.h"
 #include "core/error.h"
@@ -21,6 +19,8 @@
 #include "core/logging.h"
 #include "core/text/printable.h"
 #include "core/text/text.h"
+#include "datasets/preparation/new_examples.h"
+#include "datasets/tables/missing.h"
 
 namespace gossamer {
 namespace {

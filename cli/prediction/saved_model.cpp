@@ -7,13 +7,13 @@
 #include <utility>
 
 #include "cli/run/model_files.h"
-#include "client/datasets/example_sets.h"
-#include "client/datasets/splits/absent_data.h"
-#include "client/models/files/described_model.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
 #include "core/text/text.h"
+#include "datasets/example_sets.h"
+#include "datasets/splits/absent_data.h"
+#include "models/files/described_model.h"
 
 namespace gossamer {
 namespace {

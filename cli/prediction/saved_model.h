@@ -4,7 +4,7 @@
 #include <string>
 
 #include "cli/federation.h"
-#include "client/models/files/model_description.h"
+#include "models/files/model_description.h"
 
 namespace gossamer {
 

@@ -4,18 +4,18 @@
 #include <filesystem>
 #include <utility>
 
-#include "client/datasets/arrays/array_inputs.h"
-#include "client/datasets/arrays/array_options.h"
-#include "client/datasets/checks/data_changes.h"
-#include "client/datasets/example_sets.h"
-#include "client/datasets/pictures/pictures.h"
-#include "client/datasets/preparation/new_examples.h"
-#include "client/datasets/splits/content_split.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/run_folder.h"
 #include "core/settings/ini.h"
 #include "core/text/text.h"
+#include "datasets/arrays/array_inputs.h"
+#include "datasets/arrays/array_options.h"
+#include "datasets/checks/data_changes.h"
+#include "datasets/example_sets.h"
+#include "datasets/pictures/pictures.h"
+#include "datasets/preparation/new_examples.h"
+#include "datasets/splits/content_split.h"
 
 namespace gossamer {
 namespace {

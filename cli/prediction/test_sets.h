@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "cli/prediction/saved_model.h"
-#include "client/datasets/preparation/preparation.h"
+#include "datasets/preparation/preparation.h"
 
 namespace gossamer {
 

@@ -6,10 +6,10 @@
 #include "cli/peers.h"
 #include "cli/stages/pipelines.h"
 #include "cli/stages/split_run.h"
-#include "client/models/files/described_model.h"
 #include "compression/model_codec.h"
 #include "core/settings/sync_kind.h"
 #include "engine/rules/notices.h"
+#include "models/files/described_model.h"
 #include "simulation/device_model.h"
 
 namespace gossamer {

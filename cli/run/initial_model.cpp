@@ -4,13 +4,13 @@
 
 #include "cli/run/initial_scale.h"
 #include "cli/run/model_files.h"
-#include "client/datasets/arrays/array_options.h"
-#include "client/datasets/preparation/shared_scale.h"
-#include "client/models/files/described_model.h"
-#include "client/models/files/weight_names.h"
 #include "core/error.h"
 #include "core/settings/added_methods.h"
 #include "core/text/text.h"
+#include "datasets/arrays/array_options.h"
+#include "datasets/preparation/shared_scale.h"
+#include "models/files/described_model.h"
+#include "models/files/weight_names.h"
 
 namespace gossamer {
 namespace {

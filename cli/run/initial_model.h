@@ -2,9 +2,9 @@
 
 #include <optional>
 
-#include "client/datasets/data_options.h"
-#include "core/model.h"
 #include "core/options.h"
+#include "datasets/data_options.h"
+#include "models/model.h"
 
 // model.initial: the file from which a run begins (docs/model_file.md).
 namespace gossamer {

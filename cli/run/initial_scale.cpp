@@ -5,12 +5,12 @@
 #include <filesystem>
 
 #include "cli/run/model_files.h"
-#include "client/datasets/preparation/normalised.h"
-#include "client/datasets/preparation/shared_scale.h"
-#include "client/models/files/described_model.h"
 #include "core/logging.h"
 #include "core/run_folder.h"
 #include "core/text/text.h"
+#include "datasets/preparation/normalised.h"
+#include "datasets/preparation/shared_scale.h"
+#include "models/files/described_model.h"
 
 namespace gossamer {
 namespace {

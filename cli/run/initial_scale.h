@@ -3,7 +3,7 @@
 #include <optional>
 #include <string>
 
-#include "client/models/files/model_description.h"
+#include "models/files/model_description.h"
 
 namespace gossamer {
 

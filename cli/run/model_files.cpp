@@ -3,9 +3,6 @@
 #include <algorithm>
 #include <cmath>
 
-#include "client/datasets/data_options.h"
-#include "client/datasets/preparation/shared_scale.h"
-#include "client/models/files/described_model.h"
 #include "client/trainers/personal_layers.h"
 #include "core/error.h"
 #include "core/files.h"
@@ -13,6 +10,9 @@
 #include "core/settings/added_methods.h"
 #include "core/settings/not_covered.h"
 #include "core/text/text.h"
+#include "datasets/data_options.h"
+#include "datasets/preparation/shared_scale.h"
+#include "models/files/described_model.h"
 #include "privacy/privacy_plan.h"
 
 namespace gossamer {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "cli/federation.h"
-#include "client/models/files/described_model.h"
+#include "models/files/described_model.h"
 
 // The model files that a run leaves (docs/model_file.md).
 namespace gossamer {

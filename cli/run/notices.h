@@ -1,10 +1,10 @@
 #pragma once
 
-#include "client/datasets/dataset.h"
 #include "core/layout.h"
-#include "core/model.h"
 #include "core/options.h"
 #include "core/run_folder.h"
+#include "datasets/dataset.h"
+#include "models/model.h"
 
 namespace gossamer {
 

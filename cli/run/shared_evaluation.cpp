@@ -6,9 +6,9 @@
 #include <cereal/types/map.hpp>
 #include <utility>
 
-#include "client/models/torch_reason.h"
 #include "comms/messages/control_message.h"
 #include "core/logging.h"
+#include "models/torch_reason.h"
 
 namespace gossamer {
 

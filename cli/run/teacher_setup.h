@@ -2,9 +2,9 @@
 
 #include <optional>
 
-#include "client/datasets/dataset.h"
-#include "client/models/files/model_description.h"
 #include "core/options.h"
+#include "datasets/dataset.h"
+#include "models/files/model_description.h"
 
 namespace gossamer {
 

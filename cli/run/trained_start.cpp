@@ -7,13 +7,13 @@
 #include <vector>
 
 #include "cli/run/initial_model.h"
-#include "client/datasets/example_sets.h"
 #include "client/device.h"
 #include "client/evaluator.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/not_covered.h"
+#include "datasets/example_sets.h"
 #include "engine/rules/configuration_checks.h"
 
 namespace gossamer {

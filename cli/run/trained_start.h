@@ -2,10 +2,10 @@
 
 #include <memory>
 
-#include "client/datasets/dataset.h"
 #include "core/metrics/measures.h"
-#include "core/model.h"
 #include "core/options.h"
+#include "datasets/dataset.h"
+#include "models/model.h"
 
 namespace gossamer {
 

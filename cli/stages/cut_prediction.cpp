@@ -7,14 +7,14 @@
 #include <utility>
 
 #include "cli/stages/program_stages.h"
-#include "client/models/losses.h"
-#include "client/models/native_model.h"
-#include "client/models/stages/stage_models.h"
 #include "core/checksum.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
 #include "core/text/printable.h"
+#include "models/losses.h"
+#include "models/native_model.h"
+#include "models/stages/stage_models.h"
 
 namespace gossamer {
 namespace {

@@ -5,13 +5,13 @@
 #include <cstring>
 #include <utility>
 
-#include "client/models/networks/network_model.h"
-#include "client/models/stages/stage_models.h"
 #include "core/checksum.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/tensors/safetensors.h"
 #include "core/text/text.h"
+#include "models/networks/network_model.h"
+#include "models/stages/stage_models.h"
 
 namespace gossamer {
 

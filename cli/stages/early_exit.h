@@ -6,7 +6,7 @@
 #include <span>
 #include <string>
 
-#include "client/models/stages/stage.h"
+#include "models/stages/stage.h"
 #include "pipeline/split/plan.h"
 
 namespace gossamer {

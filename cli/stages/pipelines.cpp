@@ -4,11 +4,11 @@
 
 #include "cli/stages/program_stages.h"
 #include "client/evaluator.h"
-#include "client/models/losses.h"
-#include "client/models/stages/stage_models.h"
 #include "client/trainers/federated_model.h"
 #include "core/tuning.h"
 #include "engine/fleet/emulated_network.h"
+#include "models/losses.h"
+#include "models/stages/stage_models.h"
 #ifdef GOSSAMER_HAVE_MPI
 #include "comms/mpi/mpi_transport.h"
 #endif

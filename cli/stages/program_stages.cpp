@@ -9,13 +9,13 @@
 #include "cli/drawing/timeline_picture.h"
 #include "cli/run/model_files.h"
 #include "client/evaluator.h"
-#include "client/machine_fault.h"
-#include "client/models/losses.h"
-#include "client/models/stages/stage_models.h"
-#include "client/models/torch_reason.h"
 #include "client/trainers/batches/augmentation.h"
 #include "client/trainers/batches/client_batches.h"
 #include "client/trainers/objective/class_weights.h"
+#include "models/losses.h"
+#include "models/machine_fault.h"
+#include "models/stages/stage_models.h"
+#include "models/torch_reason.h"
 
 namespace gossamer {
 namespace {

@@ -5,10 +5,10 @@
 #include <set>
 #include <span>
 
-#include "client/datasets/dataset.h"
 #include "core/buffers.h"
 #include "core/registry.h"
 #include "core/rng.h"
+#include "datasets/dataset.h"
 
 // The part of the attacks that needs no trainer, so that a user's own training loop can use it too.
 namespace gossamer {

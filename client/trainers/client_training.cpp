@@ -4,12 +4,12 @@
 #include <string>
 #include <utility>
 
-#include "client/datasets/splits/content_split.h"
-#include "client/machine_fault.h"
-#include "client/models/torch_reason.h"
 #include "client/updates/journey.h"
 #include "core/checksum.h"
 #include "core/logging.h"
+#include "datasets/splits/content_split.h"
+#include "models/machine_fault.h"
+#include "models/torch_reason.h"
 #include "privacy/privacy_plan.h"
 
 namespace gossamer {

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "client/device.h"
-#include "client/models/on_device.h"
 #include "client/optimizers/selective_decay.h"
 #include "client/trainers/batches/client_batches.h"
 #include "client/trainers/foreign_state.h"
@@ -14,6 +13,7 @@
 #include "compression/compressor.h"
 #include "core/error.h"
 #include "core/settings/kept_momentum.h"
+#include "models/on_device.h"
 
 namespace gossamer {
 namespace {

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 
-#include "client/models/files/described_model.h"
 #include "client/trainers/batches/augmentation.h"
 #include "client/trainers/objective/class_weights.h"
 #include "client/trainers/objective/objective.h"
@@ -13,6 +12,7 @@
 #include "core/settings/added_methods.h"
 #include "core/settings/line_search.h"
 #include "core/text/text.h"
+#include "models/files/described_model.h"
 
 namespace gossamer {
 namespace {

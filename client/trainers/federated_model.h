@@ -1,6 +1,6 @@
 #pragma once
 
-#include "client/models/models.h"
+#include "models/models.h"
 
 namespace gossamer {
 

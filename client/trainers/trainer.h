@@ -6,13 +6,13 @@
 #include <string>
 #include <vector>
 
-#include "client/datasets/dataset.h"
-#include "client/models/models.h"
 #include "client/trainers/rules/algorithm_traits.h"
 #include "client/trainers/training_state.h"
 #include "core/error.h"
 #include "core/registry.h"
 #include "core/update.h"
+#include "datasets/dataset.h"
+#include "models/models.h"
 
 namespace gossamer {
 

@@ -7,14 +7,14 @@
 #include <set>
 #include <utility>
 
-#include "client/models/stages/gathered_weights.h"
-#include "client/models/stages/weight_stash.h"
 #include "core/error.h"
 #include "core/run_folder.h"
 #include "core/text/printable.h"
 #include "engine/c/calls.h"
 #include "engine/c/tensors.h"
 #include "engine/tensors/tensor_file.h"
+#include "models/stages/gathered_weights.h"
+#include "models/stages/weight_stash.h"
 #include "pipeline/no_gradient.h"
 #include "pipeline/plan.h"
 

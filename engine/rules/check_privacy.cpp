@@ -1,7 +1,6 @@
 #include <algorithm>
 #include <cmath>
 
-#include "client/datasets/splits/content_split.h"
 #include "client/state/client_states.h"
 #include "client/trainers/rules/training_rules.h"
 #include "compression/compressor.h"
@@ -9,6 +8,7 @@
 #include "core/settings/not_covered.h"
 #include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
+#include "datasets/splits/content_split.h"
 #include "engine/rules/configuration_checks.h"
 #include "server/run_privacy.h"
 #include "server/tree/edge_aggregator.h"

@@ -3,7 +3,7 @@
 #include <vector>
 
 #include "client/trainers/exchange/gradient_exchange.h"
-#include "core/model.h"
+#include "models/model.h"
 #include "peers/means/gradient_buckets.h"
 
 namespace gossamer {

@@ -8,8 +8,8 @@
 #include <span>
 #include <vector>
 
-#include "client/models/stages/stage.h"
 #include "comms/frame.h"
+#include "models/stages/stage.h"
 #include "pipeline/split/plan.h"
 
 namespace gossamer {

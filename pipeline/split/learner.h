@@ -3,9 +3,9 @@
 #include <memory>
 #include <span>
 
-#include "client/models/stages/stage.h"
 #include "client/optimizers/client_optimizer.h"
 #include "client/trainers/rules/learning_rate.h"
+#include "models/stages/stage.h"
 #include "pipeline/split/plan.h"
 
 namespace gossamer {

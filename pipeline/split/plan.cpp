@@ -4,9 +4,9 @@
 #include <numeric>
 #include <utility>
 
-#include "client/models/networks/network_builder.h"
 #include "core/error.h"
 #include "core/settings/run_kind.h"
+#include "models/networks/network_builder.h"
 #include "pipeline/virtual_stages.h"
 
 namespace gossamer {

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "client/models/stages/cuts.h"
+#include "models/stages/cuts.h"
 #include "pipeline/plan.h"
 
 // Split learning (Gupta, Raskar 2018) for many devices (SplitFed; Thapa et al. 2022): docs/split_learning.md.

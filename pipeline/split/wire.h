@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "client/datasets/dataset.h"
 #include "comms/frame.h"
+#include "datasets/dataset.h"
 #include "pipeline/cut_codec.h"
 
 // The frames between a device and its edge (docs/internals/wire_format.md). The device asks, and the edge

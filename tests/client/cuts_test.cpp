@@ -1,10 +1,10 @@
-#include "client/models/stages/cuts.h"
+#include "models/stages/cuts.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "client/models/networks/networks.h"
 #include "core/error.h"
+#include "models/networks/networks.h"
 
 namespace gossamer {
 namespace {

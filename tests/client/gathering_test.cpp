@@ -9,8 +9,8 @@
 #include <string>
 #include <thread>
 
-#include "client/datasets/on_demand/file_examples.h"
 #include "core/error.h"
+#include "datasets/on_demand/file_examples.h"
 
 namespace gossamer {
 namespace {

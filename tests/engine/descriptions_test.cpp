@@ -4,7 +4,8 @@
 #include <gtest/gtest.h>
 
 #include "client/attacks/attack.h"
-#include "client/models/losses.h"
+#include "models/descriptions.h"
+#include "models/losses.h"
 #include "tests/engine/configured.h"
 
 namespace gossamer {

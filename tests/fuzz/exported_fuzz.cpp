@@ -4,9 +4,9 @@
 #include <sstream>
 #include <string>
 
-#include "client/models/exported/exported_archive.h"
-#include "client/models/exported/exported_guards.h"
 #include "core/error.h"
+#include "models/exported/exported_archive.h"
+#include "models/exported/exported_guards.h"
 #include "tests/fuzz/require.h"
 
 namespace {

@@ -1,3 +1,3 @@
 gossamer_fuzzer(model_file_fuzz
-  SOURCES model_file_fuzz.cpp ${PROJECT_SOURCE_DIR}/client/models/files/model_description.cpp
+  SOURCES model_file_fuzz.cpp ${PROJECT_SOURCE_DIR}/models/files/model_description.cpp
   LINKS gossamer_datasets)

@@ -4,9 +4,9 @@
 #include <cstdlib>
 #include <string>
 
-#include "client/models/files/model_description.h"
 #include "core/error.h"
 #include "core/tensors/safetensors.h"
+#include "models/files/model_description.h"
 
 namespace {
 

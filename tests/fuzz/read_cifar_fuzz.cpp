@@ -2,8 +2,8 @@
 #include <cstdint>
 #include <span>
 
-#include "client/datasets/cifar.h"
 #include "core/error.h"
+#include "datasets/cifar.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const auto bytes = std::as_bytes(std::span(data, size));

@@ -2,10 +2,10 @@
 #include <cstdint>
 #include <string>
 
-#include "client/datasets/csv.h"
-#include "client/datasets/tables/feature_columns.h"
 #include "core/error.h"
 #include "core/text/plain_text.h"
+#include "datasets/tables/csv.h"
+#include "datasets/tables/feature_columns.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string text = gossamer::plain_text({reinterpret_cast<const char*>(data), size});

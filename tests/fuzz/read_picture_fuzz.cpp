@@ -1,10 +1,10 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "client/datasets/pictures/crops.h"
-#include "client/datasets/pictures/fast_scaler.h"
-#include "client/datasets/pictures/formats/raster.h"
 #include "core/error.h"
+#include "datasets/pictures/crops.h"
+#include "datasets/pictures/fast_scaler.h"
+#include "datasets/pictures/formats/raster.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   constexpr int kMostExtent = 512;

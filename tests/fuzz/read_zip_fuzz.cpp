@@ -3,8 +3,8 @@
 #include <sstream>
 #include <string>
 
-#include "client/datasets/files/zip_file.h"
 #include "core/error.h"
+#include "datasets/files/zip_file.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   std::istringstream in(std::string(reinterpret_cast<const char*>(data), size));

@@ -5,7 +5,7 @@
 #include <span>
 #include <stdexcept>
 
-#include "client/models/state_dict.h"
+#include "models/files/state_dict.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   std::vector<gossamer::PickledTensor> tensors;

@@ -45,7 +45,7 @@ LONGER_TESTS = {
     "GOSSAMER_PROJECT=examples/own_module CONFIG=examples/own_module/stripes.ini scripts/fleet.sh 4":
         ("docker/test.sh", "GOSSAMER_PROJECT=$example CONFIG=$example/stripes.ini"),
     "scripts/get_data.sh cifar10_fifth data/cifar10":
-        ("tests/client/datasets/get_data_test.sh", '"$script" cifar10_fifth'),
+        ("tests/datasets/get_data_test.sh", '"$script" cifar10_fifth'),
     "experiments/fedavg_vs_easgd.sh --only curves": (USES, 'command("experiments/fedavg_vs_easgd.sh")'),
     "scripts/build_wheel.sh": (WHEEL, '"$source/scripts/build_wheel.sh"'),
     "scripts/install_deps.sh --python": ("scripts/build_wheel.sh", "scripts/install_deps.sh --python"),
@@ -60,7 +60,7 @@ LONGER_TESTS = {
     "scripts/arm64_sysroot.sh": (ARM64, "scripts/arm64_sysroot.sh"),
     "cmake --preset arm64": (ARM64, "cmake --preset arm64"),
     "cmake --build --preset arm64": (ARM64, "cmake --build --preset arm64"),
-    "scripts/get_data.sh mnist data/mnist": ("tests/client/datasets/get_data_test.sh", '"$script" "$dataset"'),
+    "scripts/get_data.sh mnist data/mnist": ("tests/datasets/get_data_test.sh", '"$script" "$dataset"'),
     "python examples/python/cnn.py data/mnist run.rounds=4":
         ("tests/python/examples_slow_test.py", '"cnn", self.data("mnist"), "run.rounds=4"'),
     ". .venv/bin/activate": (WHEEL, ". .venv/bin/activate"),

@@ -5,9 +5,9 @@
 #include <cmath>
 #include <sstream>
 
-#include "client/datasets/data_options.h"
 #include "client/trainers/federated_model.h"
 #include "core/error.h"
+#include "datasets/data_options.h"
 #include "engine/settings/configuration.h"
 #include "server/optimizers/server_optimizer.h"
 #include "server/tree/tree_coordinator.h"

@@ -7,11 +7,11 @@
 #include <utility>
 
 #include "client/device.h"
-#include "client/models/on_device.h"
 #include "client/trainers/local_work.h"
 #include "client/trainers/methods.h"
 #include "compression/compressor.h"
 #include "core/logging.h"
+#include "models/on_device.h"
 
 namespace gossamer {
 namespace {

@@ -6,11 +6,11 @@
 #include <utility>
 #include <vector>
 
-#include "client/datasets/pictures/crops.h"
-#include "client/datasets/splits/content_split.h"
 #include "core/checksum.h"
 #include "core/error.h"
 #include "core/rng.h"
+#include "datasets/pictures/crops.h"
+#include "datasets/splits/content_split.h"
 
 namespace gossamer {
 namespace {

@@ -3,9 +3,9 @@
 #include <cstdint>
 #include <memory>
 
-#include "client/datasets/preparation/normalised.h"
 #include "client/trainers/rules/client_options.h"
 #include "client/trainers/trainer.h"
+#include "datasets/preparation/normalised.h"
 
 namespace gossamer {
 

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <span>
 
-#include "client/datasets/dataset.h"
+#include "datasets/dataset.h"
 
 namespace gossamer {
 

@@ -4,7 +4,7 @@
 
 #include "client/trainers/batches/minibatches.h"
 #include "client/trainers/trainer.h"
-#include "core/model.h"
+#include "models/model.h"
 
 namespace gossamer {
 

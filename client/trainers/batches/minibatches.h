@@ -6,9 +6,9 @@
 #include <future>
 #include <vector>
 
-#include "client/datasets/dataset.h"
 #include "client/trainers/batches/batch_room.h"
 #include "core/rng.h"
+#include "datasets/dataset.h"
 
 namespace gossamer {
 

@@ -9,8 +9,8 @@
 #include <span>
 #include <vector>
 
-#include "client/datasets/dataset.h"
 #include "client/trainers/batches/batch_room.h"
+#include "datasets/dataset.h"
 
 namespace gossamer {
 

@@ -8,12 +8,12 @@
 #include <string>
 #include <utility>
 
-#include "client/models/torch_reason.h"
 #include "client/trainers/clipping/layer_products.h"
 #include "client/trainers/clipping/layer_tracer.h"
 #include "client/trainers/trials/layer_trial.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "models/torch_reason.h"
 #include "privacy/clip.h"
 
 namespace gossamer {

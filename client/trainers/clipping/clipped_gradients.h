@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "client/trainers/clipping/clipped_lot.h"
-#include "core/model.h"
+#include "models/model.h"
 
 namespace gossamer {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "compression/compressor.h"
-#include "core/model.h"
+#include "models/model.h"
 
 namespace gossamer {
 namespace {

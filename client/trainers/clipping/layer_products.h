@@ -8,7 +8,7 @@
 
 #include "client/trainers/clipping/example_kernels.h"
 #include "core/buffers.h"
-#include "core/model.h"
+#include "models/model.h"
 
 namespace gossamer {
 

@@ -7,7 +7,6 @@
 #include <optional>
 #include <utility>
 
-#include "client/models/torch_reason.h"
 #include "client/trainers/clipping/clipped_gradients.h"
 #include "client/trainers/clipping/example_kernels.h"
 #include "client/trainers/gradients/gradients.h"
@@ -15,6 +14,7 @@
 #include "core/buffers.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "models/torch_reason.h"
 
 namespace gossamer {
 namespace {

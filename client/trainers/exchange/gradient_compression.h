@@ -10,8 +10,8 @@
 #include "client/trainers/rules/training_rules.h"
 #include "client/trainers/training_state.h"
 #include "compression/compressor.h"
-#include "core/model.h"
 #include "core/options.h"
+#include "models/model.h"
 
 namespace gossamer {
 

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/models/on_device.h"
 #include "client/trainers/gradients/device_gradients.h"
 #include "client/trainers/gradients/early_gradients.h"
 #include "client/trainers/gradients/gradients.h"
 #include "client/trainers/objective/objective.h"
+#include "models/on_device.h"
 
 namespace gossamer {
 namespace {

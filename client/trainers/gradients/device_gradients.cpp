@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "client/device.h"
-#include "client/models/on_device.h"
+#include "models/on_device.h"
 
 namespace gossamer {
 namespace {

@@ -2,9 +2,9 @@
 
 #include <memory>
 
-#include "client/precision.h"
 #include "client/trainers/gradients/gradients.h"
 #include "core/options.h"
+#include "models/precision.h"
 
 namespace gossamer {
 

@@ -5,7 +5,7 @@
 #include <optional>
 
 #include "client/trainers/gradients/gradient_flow.h"
-#include "core/model.h"
+#include "models/model.h"
 
 namespace gossamer {
 

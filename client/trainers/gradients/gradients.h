@@ -8,7 +8,7 @@
 
 #include "client/optimizers/client_optimizer.h"
 #include "client/trainers/gradients/gradient_flow.h"
-#include "core/model.h"
+#include "models/model.h"
 
 namespace gossamer {
 

@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
-#include "client/models/kernels/pooled_kernels.h"
-#include "client/models/layers.h"
 #include "client/trainers/gradients/stack_kernels.h"
+#include "models/kernels/pooled_kernels.h"
+#include "models/layers.h"
 
 namespace gossamer {
 

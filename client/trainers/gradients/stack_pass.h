@@ -7,9 +7,9 @@
 #include <utility>
 #include <vector>
 
-#include "client/models/kernels/pooled_convolution.h"
 #include "client/trainers/gradients/gradient_flow.h"
-#include "core/model.h"
+#include "models/kernels/pooled_convolution.h"
+#include "models/model.h"
 
 namespace gossamer {
 

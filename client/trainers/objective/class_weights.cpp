@@ -6,12 +6,12 @@
 #include <string>
 #include <utility>
 
-#include "client/datasets/on_demand/passes.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/settings/run_kind.h"
 #include "core/settings/split_learning.h"
 #include "core/text/text.h"
+#include "datasets/on_demand/passes.h"
 
 namespace gossamer {
 namespace {

@@ -3,8 +3,8 @@
 #include <map>
 #include <vector>
 
-#include "client/datasets/dataset.h"
 #include "core/options.h"
+#include "datasets/dataset.h"
 
 namespace gossamer {
 

@@ -6,8 +6,8 @@
 #include <string>
 #include <utility>
 
-#include "client/models/losses.h"
-#include "client/models/networks/calibration.h"
+#include "client/calibration.h"
+#include "models/losses.h"
 
 namespace gossamer {
 

@@ -5,8 +5,8 @@
 #include <memory>
 
 #include "client/trainers/objective/teacher.h"
-#include "core/model.h"
 #include "core/options.h"
+#include "models/model.h"
 
 namespace gossamer {
 

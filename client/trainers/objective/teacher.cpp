@@ -6,14 +6,14 @@
 #include <filesystem>
 #include <vector>
 
-#include "client/models/files/described_model.h"
-#include "client/models/losses.h"
-#include "client/models/on_device.h"
-#include "client/models/torchscript/module_checksum.h"
 #include "core/checksum.h"
 #include "core/error.h"
 #include "core/run_folder.h"
 #include "core/text/text.h"
+#include "models/files/described_model.h"
+#include "models/losses.h"
+#include "models/on_device.h"
+#include "models/torchscript/module_checksum.h"
 
 namespace gossamer {
 namespace {

@@ -6,9 +6,9 @@
 #include <optional>
 #include <string>
 
-#include "client/models/files/model_description.h"
-#include "core/model.h"
 #include "core/options.h"
+#include "models/files/model_description.h"
+#include "models/model.h"
 
 namespace gossamer {
 

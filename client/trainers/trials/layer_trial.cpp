@@ -7,11 +7,11 @@
 #include <unordered_map>
 #include <vector>
 
-#include "client/models/torch_reason.h"
-#include "client/models/torchscript/script_comparison.h"
 #include "client/trainers/clipping/layer_products.h"
 #include "client/trainers/clipping/layer_tracer.h"
 #include "client/trainers/gradients/stack_pass.h"
+#include "models/torch_reason.h"
+#include "models/torchscript/script_comparison.h"
 
 namespace gossamer {
 namespace {

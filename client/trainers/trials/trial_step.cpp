@@ -7,11 +7,11 @@
 #include <vector>
 
 #include "client/device.h"
-#include "client/machine_fault.h"
-#include "client/models/on_device.h"
-#include "client/models/torch_reason.h"
 #include "client/trainers/batches/client_batches.h"
 #include "core/error.h"
+#include "models/machine_fault.h"
+#include "models/on_device.h"
+#include "models/torch_reason.h"
 
 namespace gossamer {
 namespace {

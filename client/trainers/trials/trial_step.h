@@ -5,10 +5,10 @@
 #include <cstdint>
 #include <string>
 
-#include "client/datasets/dataset.h"
-#include "client/precision.h"
-#include "core/model.h"
 #include "core/options.h"
+#include "datasets/dataset.h"
+#include "models/model.h"
+#include "models/precision.h"
 
 namespace gossamer {
 

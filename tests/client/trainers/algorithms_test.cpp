@@ -3,9 +3,9 @@
 
 #include <cmath>
 
-#include "client/models/models.h"
 #include "core/error.h"
 #include "core/straggler.h"
+#include "models/models.h"
 #include "support.h"
 
 namespace gossamer {

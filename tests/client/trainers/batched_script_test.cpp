@@ -6,8 +6,8 @@
 #include <cmath>
 
 #include "client/trainers/clipping/clipped_gradients.h"
-#include "tests/client/models/support.h"
 #include "tests/core/temporary_folder.h"
+#include "tests/models/support.h"
 
 namespace gossamer {
 namespace {

@@ -14,7 +14,7 @@
 #include "client/trainers/clipping/example_kernels.h"
 #include "client/trainers/gradients/gradients.h"
 #include "core/error.h"
-#include "tests/client/models/support.h"
+#include "tests/models/support.h"
 
 namespace gossamer {
 namespace {

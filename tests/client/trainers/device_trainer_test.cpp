@@ -7,8 +7,8 @@
 #include <cmath>
 
 #include "client/device.h"
-#include "client/models/models.h"
 #include "client/trainers/batches/minibatches.h"
+#include "models/models.h"
 #include "support.h"
 
 namespace gossamer {

@@ -1,10 +1,10 @@
 #include <gtest/gtest.h>
 
-#include "client/models/models.h"
 #include "client/trainers/batches/minibatches.h"
 #include "client/trainers/gradients/gradients.h"
 #include "client/trainers/trainer.h"
 #include "core/rng.h"
+#include "models/models.h"
 #include "support.h"
 
 namespace gossamer {

@@ -9,7 +9,7 @@
 #include <set>
 #include <thread>
 
-#include "client/datasets/on_demand/file_examples.h"
+#include "datasets/on_demand/file_examples.h"
 #include "support.h"
 
 namespace gossamer {

@@ -2,10 +2,10 @@
 
 #include <torch/torch.h>
 
-#include "client/datasets/preparation/normalised.h"
 #include "client/device.h"
-#include "client/models/model_options.h"
 #include "compression/compressor.h"
+#include "datasets/preparation/normalised.h"
+#include "models/model_options.h"
 #include "privacy/privacy_plan.h"
 
 namespace gossamer::testing {

@@ -8,11 +8,11 @@
 #include <utility>
 #include <vector>
 
-#include "client/models/models.h"
 #include "client/optimizers/client_optimizer.h"
 #include "client/trainers/rules/client_options.h"
 #include "client/trainers/trainer.h"
 #include "core/rng.h"
+#include "models/models.h"
 
 namespace gossamer::testing {
 

@@ -1,0 +1,124 @@
+#include "datasets/files/data_kind.h"
+
+#include <algorithm>
+#include <array>
+#include <initializer_list>
+#include <string_view>
+#include <vector>
+
+#include "core/error.h"
+#include "core/logging.h"
+#include "core/settings/added_methods.h"
+#include "core/text/text.h"
+#include "datasets/arrays/token_files.h"
+#include "datasets/files/data_file.h"
+#include "datasets/tables/csv_files.h"
+
+namespace gossamer {
+namespace {
+
+bool has_file_ending(const std::filesystem::path& folder, std::initializer_list<std::string_view> endings) {
+  std::error_code ignored;
+  for (const auto& entry : std::filesystem::directory_iterator(folder, ignored)) {
+    if (std::ranges::find(endings, ending_of(entry.path())) != endings.end()) return true;
+  }
+  return false;
+}
+
+// Returns whether `folder` has pictures at most `depth` levels below it.
+bool has_picture_folders(const std::filesystem::path& folder, int depth) {
+  std::error_code ignored;
+  for (const auto& entry : std::filesystem::directory_iterator(folder, ignored)) {
+    if (has_file_ending(entry.path(), {".png", ".jpg", ".jpeg", ".bmp", ".gif", ".pgm", ".ppm", ".pnm",
+                                       ".tif", ".tiff", ".webp"}) ||
+        (depth > 1 && has_picture_folders(entry.path(), depth - 1)))
+      return true;
+  }
+  return false;
+}
+
+// Returns the kinds of data set that fit a folder. Tables beside train's class folders do not count as csv,
+// since they describe the images.
+std::vector<std::string> dataset_kinds_in_folder(const std::filesystem::path& place) {
+  std::vector<std::string> kinds;
+  const bool has_tokens = !has_file_ending(place, {".npz"}) && has_token_files(place);
+  if (has_file_ending(place, {".npy", ".npz"}) && !has_tokens) kinds.emplace_back("npy");
+  if (has_file_ending(place / "train", {".json"}) || has_file_ending(place / "data" / "train", {".json"}))
+    kinds.emplace_back("leaf");
+  const bool has_classes =
+      std::ranges::any_of(std::array{"train", "Train", "training", "Training"},
+                          [&](const char* name) { return has_picture_folders(place / name, 2); });
+  if (has_classes || has_picture_folders(place, 1)) kinds.emplace_back("pictures");
+  if (!has_classes && !find_tables(place).train.empty()) kinds.emplace_back("csv");
+  if (has_tokens && kinds.size() == 1)
+    log_warning(place.string() + ": read as data.dataset = " + kinds.front() + ", but tokens would fit too");
+  if (has_tokens && kinds.empty()) kinds.emplace_back("tokens");
+  return kinds;
+}
+
+}  // namespace
+
+std::optional<std::string> dataset_at(const std::filesystem::path& place) {
+  std::error_code ignored;
+  if (!std::filesystem::is_directory(place, ignored)) {
+    if (ending_of(place) == ".npz") return "npy";
+    if (ending_of(place) == ".csv" || looks_like_table(place)) return "csv";
+    if (has_token_files(place)) return "tokens";
+    return std::nullopt;
+  }
+  const std::vector<std::string> kinds = dataset_kinds_in_folder(place);
+  return kinds.size() == 1 ? std::optional(kinds.front()) : std::nullopt;
+}
+
+std::optional<std::filesystem::path> class_folders_below(const std::filesystem::path& place) {
+  if (has_file_ending(place, {".csv", ".npy", ".npz"}) || has_picture_folders(place, 1)) return std::nullopt;
+  std::vector<std::filesystem::path> with_pictures;
+  std::error_code ignored;
+  for (const auto& entry : std::filesystem::directory_iterator(place, ignored)) {
+    if (has_picture_folders(entry.path(), 2)) with_pictures.push_back(entry.path());
+  }
+  if (with_pictures.size() != 1 || in_lower_case(with_pictures[0].filename().string()) != "images")
+    return std::nullopt;
+  return with_pictures[0];
+}
+
+void refuse_several_kinds(const std::filesystem::path& place) {
+  if (const std::vector<std::string> kinds = dataset_kinds_in_folder(place); kinds.size() > 1)
+    throw ConfigError(place.string() +
+                      ": has data of several kinds; give data.dataset = " + joined(kinds, " or "));
+}
+
+void settle_dataset(Options& options) {
+  if (is_added(options, "data.dataset") && !options.given("data.dataset") && options.changed("data.path"))
+    log_info("data.path is read by this executable's data.dataset = " + options.text("data.dataset") +
+             "; for a built-in reader, such as csv, set data.dataset");
+  if (options.text("data.dataset") != "digits") return;
+  const bool has_path = !options.text("data.path").empty();
+  const std::string key = has_path ? "data.path" : "data.test_path";
+  const std::string& path = options.text(key);
+  if (options.given("data.dataset")) {
+    // Only a warning, since the config.ini of an earlier run may have both settings.
+    if (has_path)
+      log_warning("data.path = " + path +
+                  ": not read, since data.dataset = digits generates synthetic examples; " +
+                  "data.dataset = " + dataset_at(path).value_or("KIND") + " trains on it");
+    return;
+  }
+  if (path.empty()) {
+    // A server without data infers csv from data.columns; its sites find the kind by their own paths.
+    if (options.flag("data.own") && !options.text("data.columns").empty()) options.set("data.dataset", "csv");
+    return;
+  }
+  const std::optional<std::string> kind = dataset_at(path);
+  if (!kind) {
+    if (std::error_code ignored; !std::filesystem::exists(path, ignored))
+      throw FileError(key + " = " + path + ": no such file or folder");
+    refuse_several_kinds(path);
+    throw ConfigError(key + " = " + path + ": the kind of its data is not clear; give data.dataset = csv, " +
+                      "npy, pictures, tokens, leaf, shakespeare, mnist, fashion_mnist, emnist or cifar10");
+  }
+  log_info("data.dataset = " + *kind + ", judging by " + key + " = " + path);
+  options.set("data.dataset", *kind);
+}
+
+}  // namespace gossamer

@@ -1,0 +1,190 @@
+#include "datasets/pictures/picture_folders.h"
+
+#include <algorithm>
+#include <array>
+#include <span>
+#include <string_view>
+
+#include "core/error.h"
+#include "core/logging.h"
+#include "core/text/text.h"
+#include "datasets/files/part_names.h"
+#include "datasets/pictures/formats/raster.h"
+#include "datasets/pictures/label_tables.h"
+
+namespace gossamer {
+namespace {
+
+constexpr auto kTrainFolders = std::to_array<std::string_view>({"train", "training"});
+
+bool has_hidden_name(const std::filesystem::path& path) { return path.filename().string().starts_with('.'); }
+
+// Returns whether this is a hidden file that is not a picture, such as macOS's ._NAME.png.
+bool is_hidden_non_picture(const std::filesystem::path& path) {
+  std::error_code ignored;
+  if (!has_hidden_name(path) || std::filesystem::is_directory(path, ignored)) return false;
+  return path.filename().string().starts_with("._") || !is_picture_file(path);
+}
+
+bool is_picture_folder(const std::filesystem::path& path) {
+  std::error_code ignored;
+  return std::filesystem::is_directory(path, ignored) && !has_hidden_name(path);
+}
+
+// Directory entries cache their type, which spares a shared file system one request per file.
+using FolderEntries = std::vector<std::filesystem::directory_entry>;
+
+FolderEntries sorted_entries(const std::filesystem::path& folder) {
+  FolderEntries found;
+  std::error_code failed;
+  for (std::filesystem::directory_iterator entry(folder, failed), end; !failed && entry != end;
+       entry.increment(failed))
+    found.push_back(*entry);
+  if (failed) throw FileError(folder.string() + ": " + failed.message());
+  std::ranges::sort(found, {}, [](const auto& entry) { return std::string_view(entry.path().native()); });
+  return found;
+}
+
+// Adds the files below `found` to `list`. `above` has its ancestors, to detect cycles of links.
+void add_files(const std::filesystem::directory_entry& found, PictureList& list,
+               std::vector<std::filesystem::path>& above) {
+  const std::filesystem::path& path = found.path();
+  std::error_code ignored;
+  if (!found.is_directory(ignored)) {
+    if (!has_hidden_name(path) && is_picture_file(path)) {
+      list.pictures.push_back(path.string());
+    } else if (!is_hidden_non_picture(path)) {
+      list.left_out.push_back(path);
+    }
+    return;
+  }
+  const auto is_this = [&](const auto& folder) { return std::filesystem::equivalent(folder, path, ignored); };
+  if (has_hidden_name(path) || std::ranges::any_of(above, is_this)) {
+    list.left_out.push_back(path);
+    return;
+  }
+  above.push_back(path);
+  for (const auto& entry : sorted_entries(path)) add_files(entry, list, above);
+  above.pop_back();
+}
+
+PictureList files_below(const std::filesystem::path& folder, std::vector<std::filesystem::path> above) {
+  PictureList list;
+  above.push_back(folder);
+  for (const auto& entry : sorted_entries(folder)) add_files(entry, list, above);
+  return list;
+}
+
+// Returns whether a folder is the split `name`, such as train. "Train" or "testing" may also be a class, so a
+// folder with such a name must have subfolders.
+bool is_split_folder(const std::filesystem::path& folder, std::string_view name) {
+  const std::string own = folder.filename().string();
+  if (in_lower_case(own) != name || !is_picture_folder(folder)) return false;
+  return (own == name && name != "testing") || std::ranges::any_of(sorted_entries(folder), is_picture_folder);
+}
+
+std::filesystem::path find_split_folder(const FolderEntries& entries,
+                                        std::span<const std::string_view> names) {
+  for (const std::string_view name : names) {
+    for (const std::filesystem::path& entry : entries) {
+      if (is_split_folder(entry, name)) return entry;
+    }
+  }
+  return {};
+}
+
+void record_ignored(const std::filesystem::path& entry, PictureFolders& all) {
+  if (!is_hidden_non_picture(entry)) all.left_out.push_back(entry);
+}
+
+std::vector<ClassFolder> class_folders(const FolderEntries& entries, const std::filesystem::path& place,
+                                       PictureFolders& all) {
+  std::vector<ClassFolder> classes;
+  for (const std::filesystem::path& entry : entries) {
+    if (!is_picture_folder(entry)) {
+      record_ignored(entry, all);
+      continue;
+    }
+    PictureList list = files_below(entry, {place, entry.parent_path()});
+    all.left_out.insert(all.left_out.end(), list.left_out.begin(), list.left_out.end());
+    classes.push_back({entry, std::move(list.pictures)});
+  }
+  return classes;
+}
+
+// Returns whether the images lie in the folder itself, or in one subfolder that is not named as a class.
+bool lacks_class_folders(const std::filesystem::path& part, const std::vector<ClassFolder>& train) {
+  constexpr auto kNoClasses =
+      std::to_array<std::string_view>({"images", "imgs", "unknown", "unlabeled", "unlabelled"});
+  return std::ranges::all_of(sorted_entries(part), [&](const std::filesystem::directory_entry& entry) {
+    if (std::error_code ignored; !entry.is_directory(ignored) || has_hidden_name(entry)) return true;
+    const std::filesystem::path name = entry.path().filename();
+    return (name == part.filename() || std::ranges::count(kNoClasses, in_lower_case(name.string())) > 0) &&
+           std::ranges::none_of(train, [&](const ClassFolder& one) { return one.folder.filename() == name; });
+  });
+}
+
+// Finds the first test split that has labels. Class folders rank before tables, which may be misread.
+void find_test_split(const FolderEntries& entries, const std::filesystem::path& place, PictureFolders& all) {
+  std::vector<std::filesystem::path> flat;
+  for (const std::string_view name : kTestNames) {
+    const std::filesystem::path part = find_split_folder(entries, {&name, 1});
+    if (part.empty()) continue;
+    if (!lacks_class_folders(part, all.train)) {
+      all.test_place = part;
+      all.test = class_folders(sorted_entries(part), place, all);
+      return;
+    }
+    flat.push_back(part);
+  }
+  for (const std::filesystem::path& part : flat) {
+    const PictureList list = files_below(part, {place});
+    std::optional<TableLabels> labels = labels_from_table(part, list.pictures, all.train);
+    if (!labels) continue;
+    all.test_place = part;
+    all.test = std::move(labels->classes);
+    all.test_table = labels->table;
+    all.left_out.insert(all.left_out.end(), list.left_out.begin(), list.left_out.end());
+    return;
+  }
+}
+
+}  // namespace
+
+PictureList list_pictures(const std::filesystem::path& folder) { return files_below(folder, {}); }
+
+PictureFolders find_picture_folders(const std::filesystem::path& place) {
+  const FolderEntries entries = sorted_entries(place);
+  const std::filesystem::path train_part = find_split_folder(entries, kTrainFolders);
+  PictureFolders all;
+  all.train_place = train_part.empty() ? place : train_part;
+  FolderEntries train_entries, others;
+  for (const auto& entry : entries) {
+    if (entry.path() != train_part)
+      (train_part.empty() && find_split_folder({entry}, kTestNames).empty() ? train_entries : others)
+          .push_back(entry);
+  }
+  all.train = class_folders(train_part.empty() ? train_entries : sorted_entries(train_part), place, all);
+  find_test_split(others, place, all);
+  for (const auto& entry : others) {
+    if (entry.path() != all.test_place) record_ignored(entry, all);
+  }
+  std::erase_if(all.left_out, [&](const auto& file) { return file.lexically_normal() == all.test_table; });
+  return all;
+}
+
+void warn_of_skipped_files(const std::vector<std::filesystem::path>& files) {
+  if (files.empty()) return;
+  // The warning names a folder if there is one, or else a picture, or else any file.
+  auto weighty = std::ranges::find_if(files, is_picture_folder);
+  if (weighty == files.end())
+    weighty =
+        std::ranges::find_if(files, [](const std::filesystem::path& file) { return is_picture_file(file); });
+  log_warning((weighty == files.end() ? files.front() : *weighty).string() +
+              (files.size() == 1
+                   ? " is"
+                   : " and " + std::to_string(files.size() - 1) + " more files or folders are") +
+              " left out: not an image, hidden, or outside the folders of the classes");
+}
+
+}  // namespace gossamer

@@ -1,0 +1,23 @@
+#pragma once
+
+#include <cstdint>
+
+#include "core/options.h"
+#include "datasets/pictures/formats/raster.h"
+
+namespace gossamer {
+
+// data.pictures.scaler. Both shrink with Mitchell's cubic filter and enlarge with Catmull-Rom's, but they
+// round differently, and checksums and splits by content hash the pixels.
+enum class Scaler : std::uint8_t { stb, fast };
+
+// Returns Scaler::stb if the build has stb, or else Scaler::fast.
+Scaler default_scaler();
+Scaler chosen_scaler(const Options& options);
+// Replaces data.pictures.scaler = auto by the actual scaler, so that the run records it.
+void settle_scaler(Options& options);
+
+// Resizes a raster of 1 or 3 channels. Throws ConfigError if the build lacks the scaler.
+Raster resize_raster(const Raster& raster, int width, int height, Scaler scaler);
+
+}  // namespace gossamer

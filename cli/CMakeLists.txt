@@ -103,7 +103,6 @@ gossamer_library(gossamer_cli SHARED SETUP
         gossamer_client gossamer_server gossamer_peers gossamer_peer_process gossamer_simulation
         gossamer_engine gossamer_export gossamer_split
   PACKAGES Boost::program_options gossamer_page_files ${CMAKE_DL_LIBS})
-target_sources(gossamer_cli PRIVATE $<TARGET_OBJECTS:gossamer_compat>)  # the linker would drop them from a library
 set_source_files_properties(bench/bench.cpp fleet/status_server.cpp help/version.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 foreach(part HAVE_MPI HAVE_ZMQ HAVE_CUDA HAVE_ONNX WITH_BENCHMARKS)
   string(REGEX REPLACE "^(HAVE|WITH)" GOSSAMER_BUILT name ${part})

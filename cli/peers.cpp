@@ -8,7 +8,8 @@
 #include "engine/simulate.h"
 #include "peers/means/compressed_mean.h"
 #include "peers/process/peer_process_exchange.h"
-#include "simulation/peer_simulation.h"
+#include "simulation/peer_wires.h"
+#include "simulation/pool_evaluator.h"
 #include "simulation/pooled_peers.h"
 
 namespace gossamer {

@@ -34,7 +34,6 @@ set(GOSSAMER_MAY_LINK_gossamer_pipeline ${GOSSAMER_MAY_LINK_gossamer_virtual_tim
 set(GOSSAMER_MAY_LINK_gossamer_split ${GOSSAMER_MAY_LINK_gossamer_pipeline} gossamer_pipeline)
 set(GOSSAMER_MAY_LINK_gossamer_engine ${GOSSAMER_MAY_LINK_gossamer_pipeline} gossamer_pipeline)
 set(GOSSAMER_MAY_LINK_gossamer_c gossamer_engine)
-set(GOSSAMER_MAY_LINK_gossamer_compat gossamer_server)
 set(GOSSAMER_MAY_LINK_gossamer_bench
     gossamer_simulation gossamer_engine gossamer_compression_bench gossamer_secure_sum)
 set(GOSSAMER_MAY_LINK_gossamer_cli ${GOSSAMER_MAY_LINK_gossamer_simulation} gossamer_export gossamer_split

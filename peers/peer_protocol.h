@@ -30,7 +30,7 @@ class PeerSearch;
 
 // The rules of a peer: when it trains, what it exchanges with others, how that changes its model, and what it
 // reports to the recorder. A state machine for all peers of one process: events go in, actions come out. Its
-// drivers are PeerProcess, over a network, and PeerSimulation, in virtual time. Deterministic; no I/O, no
+// drivers are PeerProcess, over a network, and PeerLoop, in virtual time. Deterministic; no I/O, no
 // clock. Not thread-safe.
 class PeerProtocol {
  public:

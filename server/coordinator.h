@@ -44,8 +44,6 @@ class Coordinator : public VersionedModel {
   // After a Commit: events that replace its Committed for a coordinator restored from a checkpoint of this
   // moment, so that it goes on exactly as this one.
   virtual std::vector<Event> roll_call() const;
-  // After a Commit: gives up the events that wait for its Committed, so that a wrapper can tell them again.
-  virtual std::vector<Event> take_held_events() { return {}; }
   // Before the first event, for a root in lockstep. `strategy` outlives this object.
   virtual void use(Strategy& strategy);
   // Before the first event. Without it, a robust aggregator keeps a round's decoded updates in memory.

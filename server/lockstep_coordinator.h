@@ -25,7 +25,6 @@ class LockstepCoordinator final : public ServerCoordinator, private RoundSum::Li
                       RoundPhases phases, std::unique_ptr<SecureSums> sums);
 
   Actions handle(Event event, Seconds now) override;
-  std::vector<Event> take_held_events() override { return phases_.take_held_events(); }
   void use(Strategy& strategy) override;
   void rebase(std::shared_ptr<const Parameters> model, Round version) override;
   std::vector<Event> roll_call() const override;

@@ -7,8 +7,7 @@ gossamer_library(gossamer_virtual_time
 
 if(GOSSAMER_WITH_TORCH)
   gossamer_library(gossamer_simulation
-    SOURCES peer_simulation.cpp pool_evaluator.cpp pooled_clients.cpp pooled_peers.cpp simulation.cpp
-          trainer_pool.cpp
+    SOURCES pool_evaluator.cpp pooled_clients.cpp pooled_peers.cpp trainer_pool.cpp
     LINKS gossamer_core gossamer_models gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets
           gossamer_client gossamer_server gossamer_peers gossamer_peer_process gossamer_virtual_time)
 endif()

@@ -7,6 +7,7 @@
 
 #include "client/descriptions.h"
 #include "comms/collectives/in_process_link.h"
+#include "core/error.h"
 #include "peers/process/peer_process_exchange.h"
 
 namespace gossamer {
@@ -15,6 +16,16 @@ namespace {
 constexpr int kBusyTurns = 64;  // polls before a trainer that waits for others yields
 
 }  // namespace
+
+int threads_for_peers(const Options& options, int wanted) {
+  if (!rules_of_algorithm(options).traits.exchanges_gradients) return wanted;
+  const std::int64_t peers = options.integer("data.clients");
+  if (peers > kMostTrainers)
+    throw ConfigError(
+        "data.clients = " + std::to_string(peers) + ": algorithm.name = " + options.text("algorithm.name") +
+        " trains all of them at once; in a simulation expected at most " + std::to_string(kMostTrainers));
+  return static_cast<int>(peers);
+}
 
 std::int64_t common_steps_per_round(const Options& options, const FederatedData& data) {
   if (const std::int64_t steps = options.integer("client.local_steps"); steps > 0) return steps;
@@ -29,7 +40,7 @@ PooledPeers::PooledPeers(const Options& options, const FederatedData& data, Trai
   const auto peers = static_cast<int>(options.integer("data.clients"));
   training_.resize(static_cast<std::size_t>(peers));
   if (!rules_of_algorithm(options).traits.exchanges_gradients) return;
-  if (pool.threads() < peers) throw std::logic_error("PeerSimulation: fewer threads than peers");
+  if (pool.threads() < peers) throw std::logic_error("PooledPeers: fewer threads than peers");
   const auto idle = [this](int turns) {
     if (broken_) throw WorkCalledOff();
     if (turns > kBusyTurns) std::this_thread::yield();

@@ -11,6 +11,10 @@
 
 namespace gossamer {
 
+// How many trainer threads a simulation of peers needs if `wanted` are at hand: peers that exchange gradients
+// all train at the same time. Throws ConfigError if they are too many.
+int threads_for_peers(const Options& options, int wanted);
+
 // Returns the steps per round of peers that exchange gradients, for plans and the virtual clock.
 std::int64_t common_steps_per_round(const Options& options, const FederatedData& data);
 

@@ -10,6 +10,7 @@
 #include "compression/model_codec.h"
 #include "core/error.h"
 #include "core/metrics/followed_metric.h"
+#include "core/metrics/metric_reductions.h"
 #include "core/metrics/site_report.h"
 #include "core/rng.h"
 #include "core/settings/run_kind.h"
@@ -64,6 +65,40 @@ void check_initial_evaluation(const Options& options) {
   require(has_root_server(options), "topology.name", "parameter_server");
   require(options.integer("server.shards") == 1, "server.shards", "1");
   require(options.raw("data.standardize") != "shared", "data.standardize", "true");
+}
+
+// Writes the answers of the `clients` that were asked into `metrics`. Adds a Refuse per invalid answer.
+void record_evaluations(const Answers& answers, std::int64_t clients, RoundMetrics& metrics, Actions& actions,
+                        const MetricReductions& reductions) {
+  Evaluation all;
+  metrics.absent_clients = clients;
+  for (const auto& [client, answer] : answers) {
+    if (!answer.info.notes.get<AccuracyReport>()) continue;  // the client skipped the evaluation
+    metrics.bytes_control += answer.content.payload.size();
+    const auto report =
+        SiteReport::decode(answer.info.notes.get_or_default<AccuracyReport>(), answer.content.payload.bytes);
+    if (!report) {
+      actions.emplace_back(Refuse{client, metrics.round, report.fault().reason});
+      continue;
+    }
+    --metrics.absent_clients;
+    const auto& [name, evaluation] = report.value();
+    if (evaluation.count == 0) continue;
+    all += evaluation;
+    const NamedMetrics named = named_metrics_of(answer.info.notes);
+    reductions.add(all.metrics, named);
+    keep_site_metrics(metrics.site_test_named, client, named, all.metrics);
+    if (evaluation.has_accuracy) metrics.client_accuracy[client] = evaluation.accuracy();
+    metrics.sites.push_back(
+        {name.empty() ? std::to_string(client) : printable(name), client, measures_of(evaluation)});
+  }
+  if (!all.metrics.empty())
+    for (const SiteMeasures& site : metrics.sites) metrics.site_test_named.try_emplace(site.client);
+  make_names_unique(metrics.sites);
+  if (all.count > 0) set_measures(metrics, all);
+  // Each client's R^2 is relative to its own variance, so their mean is not that of all rows.
+  if (const std::optional<double> r2 = metrics.measures.r2)
+    metrics.test_accuracy = std::isfinite(*r2) ? *r2 : 0;
 }
 
 class EvaluationPhase final : public RoundPhase {
@@ -189,39 +224,6 @@ void check_evaluation(const Options& options) {
   if (sends_differences(options))
     refuse("compression.down = " + options.text("compression.down") +
            " sends differences between models; use fp16, bf16, int8 or none");
-}
-
-void record_evaluations(const Answers& answers, std::int64_t clients, RoundMetrics& metrics, Actions& actions,
-                        const MetricReductions& reductions) {
-  Evaluation all;
-  metrics.absent_clients = clients;
-  for (const auto& [client, answer] : answers) {
-    if (!answer.info.notes.get<AccuracyReport>()) continue;  // the client skipped the evaluation
-    metrics.bytes_control += answer.content.payload.size();
-    const auto report =
-        SiteReport::decode(answer.info.notes.get_or_default<AccuracyReport>(), answer.content.payload.bytes);
-    if (!report) {
-      actions.emplace_back(Refuse{client, metrics.round, report.fault().reason});
-      continue;
-    }
-    --metrics.absent_clients;
-    const auto& [name, evaluation] = report.value();
-    if (evaluation.count == 0) continue;
-    all += evaluation;
-    const NamedMetrics named = named_metrics_of(answer.info.notes);
-    reductions.add(all.metrics, named);
-    keep_site_metrics(metrics.site_test_named, client, named, all.metrics);
-    if (evaluation.has_accuracy) metrics.client_accuracy[client] = evaluation.accuracy();
-    metrics.sites.push_back(
-        {name.empty() ? std::to_string(client) : printable(name), client, measures_of(evaluation)});
-  }
-  if (!all.metrics.empty())
-    for (const SiteMeasures& site : metrics.sites) metrics.site_test_named.try_emplace(site.client);
-  make_names_unique(metrics.sites);
-  if (all.count > 0) set_measures(metrics, all);
-  // Each client's R^2 is relative to its own variance, so their mean is not that of all rows.
-  if (const std::optional<double> r2 = metrics.measures.r2)
-    metrics.test_accuracy = std::isfinite(*r2) ? *r2 : 0;
 }
 
 }  // namespace gossamer

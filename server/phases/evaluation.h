@@ -4,7 +4,6 @@
 #include <memory>
 
 #include "compression/compressor.h"
-#include "core/metrics/metric_reductions.h"
 #include "core/options.h"
 #include "server/phases/round_phase.h"
 
@@ -18,10 +17,6 @@ std::unique_ptr<RoundPhase> make_evaluation_phase(const Options& options, const 
 std::int64_t evaluating_clients(const Options& options);
 // Throws ConfigError if the configuration does not allow evaluation by clients.
 void check_evaluation(const Options& options);
-
-// Writes the answers of the `clients` that were asked into `metrics`. Adds a Refuse per invalid answer.
-void record_evaluations(const Answers& answers, std::int64_t clients, RoundMetrics& metrics, Actions& actions,
-                        const MetricReductions& reductions = {});
 
 // Returns a question for all clients that carries the server's model, encoded by `down`.
 Question question_with_model(const Server& server, const Compressor& down, std::uint64_t seed);

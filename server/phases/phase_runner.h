@@ -43,13 +43,13 @@ class PhaseRunner {
 
   // Completes a Coordinator::roll_call(): adds the held events, and marks the clients that have the brief.
   void complete(std::vector<Event>& roll_call) const;
-  std::vector<Event> take_held_events() { return std::exchange(held_, {}); }
   // Takes only the held Joined and Left events, and only if a phase needs_current_members().
   std::vector<Event> take_comings_and_goings();
   void save(CheckpointWriter& writer) const;
   void restore(const CheckpointReader& reader);
 
  private:
+  std::vector<Event> take_held_events() { return std::exchange(held_, {}); }
   void open_poll(Poll poll, const Members& members, Seconds now, Actions& actions);
   Verdict close_poll(const Children& children, Actions& actions);
   std::vector<ClientId> connected_members(const Members& members) const;

@@ -12,6 +12,19 @@
 namespace gossamer {
 namespace {
 
+// Returns the scale of all clients' examples; empty if none. Adds a Refuse per invalid answer to `actions`.
+std::vector<float> pooled_scale(const Answers& answers, std::size_t features, Actions& actions) {
+  FeatureSums all(features);
+  for (const auto& [client, answer] : answers) {  // in client order, on which the sums depend
+    if (const auto sums = FeatureSums::decode(answer.content, features)) {
+      all.add(sums.value());
+    } else {
+      actions.emplace_back(Refuse{client, answer.info.round, sums.fault().reason});
+    }
+  }
+  return all.examples() > 0 ? all.scale() : std::vector<float>();
+}
+
 class ScalingPhase final : public RoundPhase {
  public:
   ScalingPhase(std::size_t features, std::vector<float> scale, NumericColumns columns)
@@ -26,7 +39,7 @@ class ScalingPhase final : public RoundPhase {
   Verdict close(const Answers& answers, RoundView& view) override {
     scale_ = pooled_scale(answers, features_, view.actions);
     if (scale_.empty()) {
-      view.note = kNoFeatureSums;
+      view.note = "no client has sent sums of its features, which data.standardize = shared needs";
       return Verdict::fail;
     }
     announce_scale(view, column_units_warning(answers, features_, columns_));
@@ -45,11 +58,19 @@ class ScalingPhase final : public RoundPhase {
   }
   std::optional<Brief> brief() const override {
     if (scale_.empty()) return std::nullopt;
-    return brief_of_scale(scale_);
+    ByteBuffer bytes(scale_.size() * sizeof(float));
+    std::memcpy(bytes.data(), scale_.data(), bytes.size());
+    return Brief{WorkTerms::kScale, {scale_.size(), SharedBytes::of(std::move(bytes))}};
   }
 
   void save(CheckpointWriter& writer) const override { writer.add_floats(kScaleSection, scale_); }
-  void restore(const CheckpointReader& reader) override { scale_ = saved_scale(reader, features_); }
+  void restore(const CheckpointReader& reader) override {
+    const auto scale = reader.floats(kScaleSection);
+    if (scale.size() != 2 * features_)
+      throw FileError("the checkpoint has a scale for " + std::to_string(scale.size() / 2) +
+                      " features; expected " + std::to_string(features_));
+    scale_.assign(scale.begin(), scale.end());
+  }
 
  private:
   void announce_scale(RoundView& view, std::string warning = {}) {
@@ -78,32 +99,6 @@ void check_scaling(const Options& options) {
         "run must not; use data.standardize = false, with public values in data.mean and data.deviation");
   check_round_phase(options, "data.standardize",
                     "data.standardize = true, or give data.mean and data.deviation in its place");
-}
-
-std::vector<float> pooled_scale(const Answers& answers, std::size_t features, Actions& actions) {
-  FeatureSums all(features);
-  for (const auto& [client, answer] : answers) {  // in client order, on which the sums depend
-    if (const auto sums = FeatureSums::decode(answer.content, features)) {
-      all.add(sums.value());
-    } else {
-      actions.emplace_back(Refuse{client, answer.info.round, sums.fault().reason});
-    }
-  }
-  return all.examples() > 0 ? all.scale() : std::vector<float>();
-}
-
-Brief brief_of_scale(const std::vector<float>& scale) {
-  ByteBuffer bytes(scale.size() * sizeof(float));
-  std::memcpy(bytes.data(), scale.data(), bytes.size());
-  return {WorkTerms::kScale, {scale.size(), SharedBytes::of(std::move(bytes))}};
-}
-
-std::vector<float> saved_scale(const CheckpointReader& reader, std::size_t features) {
-  const auto scale = reader.floats(kScaleSection);
-  if (scale.size() != 2 * features)
-    throw FileError("the checkpoint has a scale for " + std::to_string(scale.size() / 2) +
-                    " features; expected " + std::to_string(features));
-  return {scale.begin(), scale.end()};
 }
 
 }  // namespace gossamer

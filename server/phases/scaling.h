@@ -20,12 +20,4 @@ std::unique_ptr<RoundPhase> make_scaling_phase(std::size_t features, std::vector
 // Throws ConfigError if the configuration does not let clients agree on a scale.
 void check_scaling(const Options& options);
 
-// Returns the scale of all clients' examples; empty if none. Adds a Refuse per invalid answer to `actions`.
-std::vector<float> pooled_scale(const Answers& answers, std::size_t features, Actions& actions);
-Brief brief_of_scale(const std::vector<float>& scale);
-// Returns the checkpoint's scale. Throws FileError unless it covers `features` features.
-std::vector<float> saved_scale(const CheckpointReader& reader, std::size_t features);
-inline constexpr const char* kNoFeatureSums =
-    "no client has sent sums of its features, which data.standardize = shared needs";
-
 }  // namespace gossamer

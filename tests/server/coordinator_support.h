@@ -6,7 +6,10 @@
 #include <string>
 #include <vector>
 
+#include "server/phases/registry.h"
+#include "server/phases/scaling.h"
 #include "server/server_coordinator.h"
+#include "server/tree/tree_coordinator.h"
 #include "server_schema.h"
 
 namespace gossamer {
@@ -49,6 +52,16 @@ inline Actions join_all(ServerCoordinator& coordinator) {
   for (ClientId client = 0; client < coordinator.population(); ++client)
     actions = coordinator.joined(client, 0);
   return actions;
+}
+
+// Returns a server's coordinator with the phases that the options ask for. With `scale`, which is empty while it is
+// unknown, the clients also agree on the scale of one feature.
+inline std::unique_ptr<Coordinator> phased_coordinator(const Options& options,
+                                                       std::optional<std::vector<float>> scale = std::nullopt) {
+  const auto initial = model_of({0});
+  RoundPhases phases = make_round_phases(options, *initial->layout);
+  if (scale) phases.push_back(make_scaling_phase(1, *std::move(scale)));
+  return make_coordinator(options, initial, {}, std::move(phases));
 }
 
 }  // namespace gossamer

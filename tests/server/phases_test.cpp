@@ -2,10 +2,11 @@
 #include <gtest/gtest.h>
 
 #include <deque>
+#include <fstream>
+#include <iterator>
+#include <sstream>
 
 #include "comms/codec.h"
-#include "compat/evaluating_coordinator.h"
-#include "compat/scaling_coordinator.h"
 #include "core/error.h"
 #include "core/metrics/site_report.h"
 #include "core/notes/feature_sums.h"
@@ -15,6 +16,7 @@
 #include "server/phases/registry.h"
 #include "server/tree/tree_coordinator.h"
 #include "tests/server/coordinator_support.h"
+#include "tests/support/folders.h"
 
 namespace gossamer {
 namespace {
@@ -53,10 +55,7 @@ CompressedUpdate answer_to(const SendModel& send, ClientId client) {
 }
 
 std::unique_ptr<Coordinator> with_both_phases(const Options& options) {
-  const auto initial = model_of({0});
-  RoundPhases phases = make_round_phases(options, *initial->layout);
-  phases.push_back(make_scaling_phase(1, {}));
-  return make_coordinator(options, initial, {}, std::move(phases));
+  return phased_coordinator(options, std::vector<float>());
 }
 
 // Clients that answer in any order, leave, and are started again without the scale.
@@ -74,7 +73,6 @@ class PhasedFleet {
       sites_[client] = {};
       tell(Joined{client});
     } else if (what < 0.09 && client % 2 == 1 && sites_.erase(client) > 0) {
-      briefing_.erase(client);
       tell(Left{client, "gone"});
     } else {
       answer(client);
@@ -85,12 +83,8 @@ class PhasedFleet {
     if (site == sites_.end() || site->second.work.empty()) return false;
     const SendModel send = site->second.work.front();
     const std::int64_t task = send.terms.task;
-    if (task == WorkTerms::kEvaluate && evaluates_between_briefs && !briefing_.empty()) return false;
     site->second.work.pop_front();
-    if (task == WorkTerms::kScale) {
-      site->second.has_scale = true;
-      briefing_.erase(client);
-    }
+    if (task == WorkTerms::kScale) site->second.has_scale = true;
     if (task != WorkTerms::kMeasure && !site->second.has_scale) ++unscaled;
     tell(Arrived{answer_to(send, client)});
     return true;
@@ -116,7 +110,6 @@ class PhasedFleet {
   std::vector<RoundMetrics> rounds;
   std::vector<float> models, scale;
   int unscaled = 0;  // models that a client has worked on without the scale
-  bool evaluates_between_briefs = false;
   std::function<void()> on_commit = [] {};
 
  private:
@@ -131,7 +124,6 @@ class PhasedFleet {
     for (const Scaled& scaled : all_in<Scaled>(actions)) scale = scaled.scale;
     for (const SendModel& send : all_in<SendModel>(actions)) {
       for (const ClientId client : send.clients) {
-        if (send.terms.task == WorkTerms::kScale) briefing_.insert(client);
         if (sites_.contains(client)) sites_[client].work.push_back(send);
       }
     }
@@ -144,7 +136,6 @@ class PhasedFleet {
   }
 
   Rng rng_;
-  std::set<ClientId> briefing_;  // asked to acknowledge the scale
   std::map<ClientId, Site> sites_{{0, {}}, {1, {}}, {2, {}}, {3, {}}};
 };
 
@@ -201,22 +192,38 @@ TEST(Phases, ATreeGetsTheScaleAndTheEvaluationOfAllClients) {
   }
 }
 
-TEST(Phases, ReplayTheJournalsOfTheWrappingCoordinators) {
-  for (const char* evaluate : {"clients", "server"}) {
-    const Options options = fleet_options({{"server.evaluate", evaluate}});
-    std::size_t rounds = 0;
-    for (std::uint64_t seed = 1; seed <= 200; ++seed) {
-      auto trains = with_evaluation(options, make_server_coordinator(options, model_of({0})));
-      PhasedFleet fleet(std::make_unique<ScalingCoordinator>(1, std::vector<float>(), std::move(trains)),
-                        seed);
-      fleet.evaluates_between_briefs = true;  // the wrappers would lose such an answer
-      for (int step = 0; step < 200; ++step) fleet.step();
-      EXPECT_EQ(replayed(*with_both_phases(options), fleet.journal), fleet.models)
-          << "seed " << seed << fleet.story();
-      rounds += fleet.rounds.size();
+// Reads events of older_journals.txt up to the word "=".
+std::vector<Event> read_older_journal(std::istream& words) {
+  std::vector<Event> journal;
+  ClientId client = 0;
+  for (char kind = 0; words >> kind && kind != '=';) {
+    if (kind != '|') words >> client;
+    if (kind == 'a') {
+      SendModel send;
+      words >> send.terms.task >> send.round >> send.terms.steps;
+      journal.emplace_back(Arrived{answer_to(send, client)});
     }
-    EXPECT_GT(rounds, 800U) << "the wrappers hang in some stories, but not in most";
+    if (kind == 'j') journal.emplace_back(Joined{client});
+    if (kind == 'l') journal.emplace_back(Left{client, "gone"});
+    if (kind == '|') journal.emplace_back(Committed{});
   }
+  return journal;
+}
+
+TEST(Phases, ReplayTheJournalsOfOlderServers) {
+  std::ifstream file(source_folder() / "tests/server/older_journals.txt");
+  std::size_t rounds = 0;
+  for (std::string line, evaluate; std::getline(file, line);) {
+    if (line.starts_with('#')) continue;
+    std::istringstream words(line);
+    words >> evaluate;
+    const std::vector<Event> journal = read_older_journal(words);
+    const std::vector<float> models{std::istream_iterator<float>(words), {}};
+    EXPECT_EQ(replayed(*with_both_phases(fleet_options({{"server.evaluate", evaluate}})), journal), models)
+        << line;
+    rounds += models.size();
+  }
+  EXPECT_GT(rounds, 100U);
 }
 
 TEST(Phases, ACheckpointAndItsRollCallReplayTheRestOfTheJournal) {

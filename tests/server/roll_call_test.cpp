@@ -2,8 +2,6 @@
 // whatever the clients do next.
 #include <gtest/gtest.h>
 
-#include "compat/evaluating_coordinator.h"
-#include "compat/scaling_coordinator.h"
 #include "compression/model_codec.h"
 #include "core/notes/clip_report.h"
 #include "core/rng.h"
@@ -56,9 +54,7 @@ class Twins {
 
  private:
   std::unique_ptr<Coordinator> make() const {
-    auto coordinator = with_evaluation(options_, make_server_coordinator(options_, model_of({0})));
-    if (!scales_) return coordinator;
-    return std::make_unique<ScalingCoordinator>(1, std::vector<float>{0, 1}, std::move(coordinator));
+    return scales_ ? phased_coordinator(options_, std::vector<float>{0, 1}) : phased_coordinator(options_);
   }
 
   // Work that a checkpoint has is given out again, and left out here.

@@ -5,7 +5,6 @@
 
 #include <sstream>
 
-#include "compat/evaluating_coordinator.h"
 #include "coordinator_support.h"
 #include "core/error.h"
 #include "tests/core/temporary_folder.h"

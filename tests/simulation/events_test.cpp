@@ -43,13 +43,15 @@ TEST_P(Replay, OfARunsEventsEndsWithItsModel) {
   Log log;
   LoggingCoordinator coordinator(make_coordinator(options, initial, link_times(options)), log);
   TrainerPool pool(options, *data, 1);
-  Simulation simulation(options, *data, pool, ClientStates(client_state_budget(options), folder / "states"));
+  PooledClients clients(options, *data, pool, ClientStates(client_state_budget(options), folder / "states"));
+  PoolEvaluator evaluator(pool, data->test());
+  EventLoop loop(options, clients, update_lengths(options, clients.shards()));
   std::ostringstream out;
   ProgressPrinter progress(out, ProgressStyle::quiet, 3);
   RunKeeper keeper(options, RunFolder::create(options), "virtual", progress);
   keeper.resume(coordinator);
-  keeper.set_services(services_of(simulation));
-  ASSERT_EQ(simulation.run(coordinator, keeper, [] { return false; }), "rounds");
+  keeper.set_services(services_of(evaluator));
+  ASSERT_EQ(loop.run(coordinator, keeper, [] { return false; }), "rounds");
 
   const auto again = make_coordinator(options, initial, link_times(options));
   Actions last;

@@ -134,17 +134,19 @@ TEST(PeerSimulation, CodistillationKeepsEqualPeersWithEqualDataEqual) {
   resolve(options, RunsIn::simulation);
   const Twins twins(*data);
   TrainerPool pool(options, twins, 2);
-  PeerSimulation simulation(options, twins, pool);
+  PooledPeers peers(options, twins, pool);
+  PoolEvaluator evaluator(pool, twins.test());
   const auto initial = initial_parameters(options, data->shape());
+  PeerLoop loop(options, *initial->layout, peers);
   PeerCoordinator coordinator(options, initial);
   std::ostringstream out;
   ProgressPrinter progress(out, ProgressStyle::quiet, 4);
   RunKeeper keeper(options, RunFolder::create(options), "virtual", progress);
   keeper.resume(coordinator);
-  keeper.set_services(services_of(simulation));
-  simulation.run(coordinator, keeper, [] { return false; });
-  EXPECT_TRUE(std::ranges::equal(simulation.model_of(0).values(), simulation.model_of(1).values()));
-  EXPECT_FALSE(std::ranges::equal(simulation.model_of(0).values(), initial->values));
+  keeper.set_services(services_of(evaluator));
+  loop.run(coordinator, keeper, [] { return false; });
+  EXPECT_TRUE(std::ranges::equal(loop.model_of(0).values(), loop.model_of(1).values()));
+  EXPECT_FALSE(std::ranges::equal(loop.model_of(0).values(), initial->values));
 }
 
 // With one step a round the mean of the gradients is the mean of the updates.

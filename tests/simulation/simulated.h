@@ -11,8 +11,10 @@
 #include "engine/settings/configuration.h"
 #include "server/optimizers/server_optimizer.h"
 #include "server/tree/tree_coordinator.h"
+#include "simulation/event_loop.h"
+#include "simulation/pool_evaluator.h"
+#include "simulation/pooled_clients.h"
 #include "simulation/shared_line.h"
-#include "simulation/simulation.h"
 #include "tests/core/temporary_folder.h"
 
 namespace gossamer {
@@ -57,11 +59,10 @@ inline std::shared_ptr<const Parameters> initial_parameters(const Options& optio
   return initial;
 }
 
-// Evaluates, and saves nothing. The simulation outlives them.
-template <class Simulated>
-RunServices services_of(Simulated& simulation) {
+// Evaluates, and saves nothing. The evaluator outlives them.
+inline RunServices services_of(PoolEvaluator& evaluator) {
   RunServices services;
-  services.evaluate = [&simulation](const Parameters& version) { return simulation.evaluate(version); };
+  services.evaluate = [&evaluator](const Parameters& version) { return evaluator.evaluate(version); };
   services.save_model = [](const Parameters&, const std::filesystem::path&) {};
   return services;
 }
@@ -77,28 +78,28 @@ inline Outcome simulate_in(const TemporaryFolder& folder, const std::map<std::st
   const auto initial = initial_parameters(options, data->shape());
 
   TrainerPool pool(options, *data, threads);
-  Simulation simulation(options, *data, pool,
-                        ClientStates(client_state_budget(options), folder / "client_states"));
-  if (lengths == Lengths::unknown) simulation.expect_any_length();
+  PooledClients clients(options, *data, pool, ClientStates(client_state_budget(options), folder / "client_states"));
+  PoolEvaluator evaluator(pool, data->test());
+  EventLoop loop(options, clients,
+                 lengths == Lengths::known ? update_lengths(options, clients.shards()) : EventLoop::Lengths{});
   const auto made = make_coordinator(options, initial, link_times(options));
   Coordinator& coordinator = *made;
   std::ostringstream out;
   ProgressPrinter progress(out, ProgressStyle::quiet, options.integer("run.rounds"));
   RunKeeper keeper(options, RunFolder::create(options), "virtual", progress);
   const auto checkpoint = keeper.resume(coordinator);
-  RunServices services = services_of(simulation);
+  RunServices services = services_of(evaluator);
   if (saves_client_state(options, true)) {
-    services.save_clients = [&](CheckpointWriter& writer) { simulation.states().save(writer); };
-    if (checkpoint) simulation.states().load(*checkpoint);
+    services.save_clients = [&](CheckpointWriter& writer) { clients.states().save(writer); };
+    if (checkpoint) clients.states().load(*checkpoint);
   }
   keeper.set_services(std::move(services));
 
   Outcome outcome;
-  outcome.stopped_by =
-      simulation.run(coordinator, keeper, [&] { return coordinator.version() >= stop_after; });
+  outcome.stopped_by = loop.run(coordinator, keeper, [&] { return coordinator.version() >= stop_after; });
   outcome.rounds = read_metrics(keeper.folder().metrics());
   outcome.model = coordinator.model()->values;
-  outcome.spilled_bytes = simulation.states().spilled_bytes();
+  outcome.spilled_bytes = clients.states().spilled_bytes();
   return outcome;
 }
 

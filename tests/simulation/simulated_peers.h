@@ -4,7 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "simulation/peer_simulation.h"
+#include "simulation/peer_loop.h"
+#include "simulation/pooled_peers.h"
 #include "tests/simulation/simulated.h"
 
 namespace gossamer {
@@ -28,22 +29,23 @@ inline PeerOutcome simulate_peers_in(const TemporaryFolder& folder, const Keys& 
   const auto initial = initial_parameters(options, data->shape());
 
   TrainerPool pool(options, *data, threads_for_peers(options, threads));
-  PeerSimulation simulation(options, *data, pool);
+  PooledPeers peers(options, *data, pool);
+  PoolEvaluator evaluator(pool, data->test());
+  PeerLoop loop(options, *initial->layout, peers);
   PeerCoordinator coordinator(options, initial);
   std::ostringstream out;
   ProgressPrinter progress(out, ProgressStyle::quiet, options.integer("run.rounds"));
   RunKeeper keeper(options, RunFolder::create(options), "virtual", progress);
   keeper.resume(coordinator);
-  keeper.set_services(services_of(simulation));
+  keeper.set_services(services_of(evaluator));
 
   PeerOutcome outcome;
-  outcome.stopped_by =
-      simulation.run(coordinator, keeper, [&] { return coordinator.version() >= stop_after; });
+  outcome.stopped_by = loop.run(coordinator, keeper, [&] { return coordinator.version() >= stop_after; });
   keeper.finish(coordinator, outcome.stopped_by);
   outcome.rounds = read_metrics(keeper.folder().metrics());
   outcome.model = coordinator.model()->values;
   for (ClientId client = 0; client < options.integer("data.clients"); ++client) {
-    const auto values = simulation.model_of(client).values();
+    const auto values = loop.model_of(client).values();
     outcome.models.emplace_back(values.begin(), values.end());
   }
   return outcome;

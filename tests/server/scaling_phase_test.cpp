@@ -1,9 +1,8 @@
-#include "compat/scaling_coordinator.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "core/error.h"
+#include "core/notes/feature_sums.h"
 #include "tests/server/coordinator_support.h"
 
 namespace gossamer {
@@ -28,8 +27,7 @@ class Scaling : public ::testing::Test {
   static std::unique_ptr<Coordinator> make(std::vector<float> scale) {
     const Options options =
         server_options({{"data.clients", "3"}, {"cohort.size", "2"}, {"run.rounds", "3"}});
-    return std::make_unique<ScalingCoordinator>(1, std::move(scale),
-                                                make_server_coordinator(options, model_of({0})));
+    return phased_coordinator(options, std::move(scale));
   }
   void join_all(Seconds now = 0) {
     for (ClientId client = 0; client < 3; ++client) actions_ = coordinator_->joined(client, now);

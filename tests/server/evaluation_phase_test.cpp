@@ -1,10 +1,9 @@
-#include "compat/evaluating_coordinator.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "core/error.h"
 #include "core/metrics/site_report.h"
+#include "server/phases/evaluation.h"
 #include "tests/server/coordinator_support.h"
 
 namespace gossamer {
@@ -20,7 +19,7 @@ class Evaluating : public testing::Test {
   void start(std::map<std::string, std::string> more = {}) {
     more.insert(kByClients.begin(), kByClients.end());
     const Options options = server_options(more);
-    coordinator_ = with_evaluation(options, make_server_coordinator(options, model_of({0})));
+    coordinator_ = phased_coordinator(options);
     for (ClientId client = 0; client < 3; ++client) actions_ = coordinator_->joined(client, 0);
   }
   const SendModel& sent() const { return std::get<SendModel>(actions_.at(0)); }

@@ -36,7 +36,7 @@ if(GOSSAMER_WITH_TORCH)
       trainers/batches/poisson_lots.cpp trainers/client_training.cpp trainers/clipping/clipped_gradients.cpp
       trainers/clipping/clipped_lot.cpp trainers/clipping/example_kernels.cpp trainers/clipping/factor_rule.cpp
       trainers/clipping/layer_products.cpp trainers/clipping/layer_tracer.cpp trainers/clipping/one_by_one_gradients.cpp
-      trainers/clipping/private_steps.cpp trainers/device_trainer.cpp trainers/exchange/gradient_compression.cpp
+      trainers/clipping/private_steps.cpp trainers/device_trainer.cpp
       trainers/exchange/gradient_exchange.cpp trainers/federated_model.cpp trainers/full_gradient.cpp
       trainers/gradients/autograd_gradients.cpp trainers/gradients/device_gradients.cpp
       trainers/gradients/early_gradients.cpp trainers/gradients/stack_gradients.cpp trainers/gradients/stack_kernels.cpp

@@ -5,7 +5,6 @@
 #include "client/descriptions.h"
 #include "client/optimizers/client_optimizer.h"
 #include "client/trainers/exchange/gradient_parts.h"
-#include "client/trainers/gradients/gradient_flow.h"
 #include "client/trainers/rules/training_rules.h"
 #include "compression/model_codec.h"
 #include "compression/state_migration.h"
@@ -15,25 +14,17 @@
 #include "core/settings/sync_kind.h"
 #include "peers/gossip/gaia_centre.h"
 #include "peers/means/compressed_mean.h"
+#include "peers/means/gathered_residuals.h"
 #include "peers/peer_search.h"
 
 namespace gossamer {
 namespace {
 
-// Returns the most floats of residuals in GradientCompression (if no layer travels as factors) or
-// GradientMeans.
+// Returns the most floats of the stored residuals of gradients, in any format.
 std::size_t most_gradient_memory(const Options& options, const ParameterLayout& layout) {
-  const auto bucket =
-      static_cast<std::size_t>(options.integer("algorithm.sync_sgd.bucket_kb")) * 1024 / sizeof(float);
-  std::size_t floats = 0;
-  for (const TensorSpec& tensor : layout.tensors()) {
-    if (tensor.role != TensorRole::parameter) break;
-    for_parts(tensor, bucket, [&](std::size_t, std::size_t count) {
-      floats += up_compressors().make(options, layout_of_part(tensor, count))->state_floats();
-    });
-  }
-  floats = std::max(floats, up_compressors().make(options, layout)->state_floats());
-  return (floats / layout.parameter_count() + 1) * layout.parameter_count();
+  const std::size_t floats = std::max(gathered_residuals(options, layout.tensors(), {}, true).floats,
+                                      1 + up_compressors().make(options, layout)->state_floats());
+  return padded_memory(floats, layout.parameter_count());
 }
 
 std::size_t most_exchange_floats(const Options& options, const ParameterLayout& layout) {
@@ -112,7 +103,7 @@ FloatBuffer state_for_new_peer_count(const Options& options, const ParameterLayo
   // Their residuals are parts of one sum, which is divided among the new peers.
   const bool together = rules_of_algorithm(options).traits.exchanges_gradients;
   for (std::size_t i = layout.size(); i < state.size(); ++i) {
-    if (state[i] == kMigratedMark) continue;
+    if (state[i] == kShortPartsMark || state[i] == kBucketsMark) continue;
     double sum = 0;
     int holders = 0;
     for (const std::span<const float> one : states) {

@@ -123,13 +123,12 @@ void warn_of_uncompressed_companions(const Options& options) {
 }
 
 // Warns of a compressor that needs an all-gather or whole matrices, and so loses its gain among many peers.
-void announce_costly_all_reduce(const Options& options, const ParameterLayout& layout, bool has_own_loop) {
+void announce_costly_all_reduce(const Options& options, const ParameterLayout& layout) {
   const auto topology = topologies().make(options);
   const auto peers = static_cast<int>(options.integer("data.clients"));
   if (topology->kind() != TopologyKind::all_reduce || peers < 2 || is_pipelined(options)) return;
   const std::string& rule = options.text("compression.all_reduce");
-  const bool always_gathers = rule == "auto" && compresses_gradients(options) && !has_own_loop;
-  const MeanForm form = always_gathers ? MeanForm::gather : all_reduce_form(options, layout, *topology);
+  const MeanForm form = all_reduce_form(options, layout, *topology);
   const auto bytes = [&](MeanForm any) {
     return expected_bytes_of_mean(options, layout, *topology, peers, any);
   };
@@ -174,13 +173,13 @@ void announce_compression(const Options& options) {
   announce_compressed_gossip(options);
 }
 
-void warn_if_nothing_is_compressed(const Options& options, const ParameterLayout& layout, bool has_own_loop) {
+void warn_if_nothing_is_compressed(const Options& options, const ParameterLayout& layout) {
   announce_fitted_dgc_density(options, layout);
   const TensorWays ways(options);
   const auto is_compressed = [&](const TensorSpec& spec) { return ways.of(spec) == TensorWay::compressed; };
   if (!has_update_compressor(options)) return;
   if (std::ranges::any_of(layout.tensors(), is_compressed))
-    return announce_costly_all_reduce(options, layout, has_own_loop);
+    return announce_costly_all_reduce(options, layout);
   log_warning("compression.up = " + options.text("compression.up") +
               ": compresses nothing, since each parameter is in compression.skip or has fewer floats than "
               "compression.min_size = " +

@@ -37,6 +37,8 @@ class CompressedMean : public MessageHandler {
   // of a run, or a residual of the same length; anything else is `malformed`.
   std::span<const float> left_out() const noexcept { return leftovers_; }
   virtual Result<std::monostate> restore(std::span<const float> left_out);
+  // The restored residual is one of this rank's own vector, so the next mean counts it once in any form.
+  virtual void treat_residual_as_gathered() {}
   // Returns the parts of the vector to which the residual, left_out(), belongs.
   virtual std::vector<StatePiece> pieces() const { return {}; }
 

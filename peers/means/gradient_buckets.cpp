@@ -9,6 +9,7 @@
 #include "compression/methods.h"
 #include "compression/state_migration.h"
 #include "core/settings/gradient_exchange.h"
+#include "peers/means/gathered_residuals.h"
 
 namespace gossamer {
 namespace {
@@ -27,45 +28,54 @@ bool uses_momentum_factor_masking(const Options& options) {
 class BucketMeans final : public GradientMeans {
  public:
   BucketMeans(const Options& options, const ParameterLayout& layout, std::vector<GradientBucket> buckets,
-              const Topology& topology, Rank self, int world_size)
-      : parameters_(layout.parameter_count()),
+              std::vector<std::size_t> factored, const Topology& topology, Rank self, int world_size)
+      : options_(options),
+        tensors_(layout.tensors()),
+        parameters_(layout.parameter_count()),
+        factored_(std::move(factored)),
         peers_(static_cast<float>(world_size)),
         masks_(uses_momentum_factor_masking(options)) {
-    std::vector<StatePiece> pieces;
-    std::size_t kept = 0;
     for (GradientBucket& plan : buckets) {
       auto mean = make_compressed_mean(options, plan.layout, topology, self, world_size, plan.form);
       for (const StatePiece& piece : mean->pieces())
-        pieces.push_back({plan.offset + piece.begin, piece.size, kept + piece.state_begin, piece.state_size});
-      kept += mean->left_out().size();
+        pieces_.push_back(
+            {plan.offset + piece.begin, piece.size, kept_ + piece.state_begin, piece.state_size});
+      kept_ += mean->left_out().size();
       FloatBuffer values(plan.layout.size());
       buckets_.push_back({std::move(plan), std::move(mean), std::move(values)});
     }
     const auto whole = up_compressors().make(options, layout);
-    stored_floats_ = padded_memory(whole->state_floats(), parameters_);
-    loading_ = StateMigration(whole->state_pieces(), pieces, kept);
-    storing_ = StateMigration(pieces, whole->state_pieces(), stored_floats_);
+    is_marked_ = whole->state_floats() > 0 && options.text("compression.all_reduce") == "auto";
+    const std::size_t marks = is_marked_ ? 1 : 0;
+    std::vector<StatePiece> stored = whole->state_pieces();
+    for (StatePiece& piece : stored) piece.state_begin += marks;
+    stored_floats_ = padded_memory(marks + whole->state_floats(), parameters_);
+    loading_ = StateMigration(stored, pieces_, kept_);
+    storing_ = StateMigration(pieces_, stored, stored_floats_);
   }
 
   void begin_round(ClientId client, Round round, TrainingState& state) override {
     context_ = {.round = round};
-    FloatBuffer stored(stored_floats_, 0.0F);
-    if (!state.empty()) take_memory(state, stored, parameters_, client);
-    const FloatBuffer kept = loading_.convert(stored);
-    std::size_t at = 0;
-    for (const Bucket& bucket : buckets_) {
-      const std::size_t floats = bucket.mean->left_out().size();
-      if (!bucket.mean->restore(std::span(kept).subspan(at, floats)))
-        throw std::logic_error("GradientMeans: a residual of another length");
-      at += floats;
-    }
+    const auto take = [&](std::size_t floats) {
+      FloatBuffer stored(padded_memory(floats, parameters_), 0.0F);
+      if (!state.empty()) take_memory(state, stored, parameters_, client);
+      return stored;
+    };
+    if (!is_marked_ || state.empty() || state[0].empty() || state[0][0] == kBucketsMark)
+      return restore(loading_.convert(take(stored_floats_)));
+    const GatheredResiduals old =
+        gathered_residuals(options_, tensors_, factored_, state[0][0] == kShortPartsMark);
+    restore(StateMigration(old.pieces, pieces_, kept_).convert(take(old.floats)));
+    for (const Bucket& bucket : buckets_) bucket.mean->treat_residual_as_gathered();
   }
 
   void end_round(TrainingState& state) override {
     FloatBuffer kept;
     for (const Bucket& bucket : buckets_)
       kept.insert(kept.end(), bucket.mean->left_out().begin(), bucket.mean->left_out().end());
-    put_memory(state, storing_.convert(kept), parameters_);
+    FloatBuffer stored = storing_.convert(kept);
+    if (is_marked_) stored[0] = kBucketsMark;
+    put_memory(state, stored, parameters_);
   }
 
   std::span<float> room(std::size_t offset, std::size_t count) override {
@@ -110,6 +120,15 @@ class BucketMeans final : public GradientMeans {
     std::span<float> flags() { return std::span(values).subspan(floats()); }
   };
 
+  void restore(std::span<const float> kept) {
+    for (const Bucket& bucket : buckets_) {
+      const std::size_t floats = bucket.mean->left_out().size();
+      if (!bucket.mean->restore(kept.first(floats)))
+        throw std::logic_error("GradientMeans: a residual of another length");
+      kept = kept.subspan(floats);
+    }
+  }
+
   Bucket* bucket_at(std::size_t offset) {
     const auto found = std::ranges::upper_bound(buckets_, offset, {},
                                                 [](const Bucket& b) { return b.plan.offset + b.floats(); });
@@ -126,11 +145,16 @@ class BucketMeans final : public GradientMeans {
     }
   }
 
+  const Options options_;
+  const std::vector<TensorSpec> tensors_;
   const std::size_t parameters_;
+  const std::vector<std::size_t> factored_;
   const float peers_;
   const bool masks_;
   std::vector<Bucket> buckets_;
-  std::size_t stored_floats_ = 0;
+  std::vector<StatePiece> pieces_;  // of the buckets' residuals, which have kept_ floats in all
+  std::size_t kept_ = 0, stored_floats_ = 0;
+  bool is_marked_ = false;  // the stored residuals begin with kBucketsMark
   StateMigration loading_, storing_;
   MessageContext context_;
 };
@@ -175,8 +199,10 @@ std::vector<GradientBucket> gradient_buckets(const Options& options, const Param
 
 std::unique_ptr<GradientMeans> make_gradient_means(const Options& options, const ParameterLayout& layout,
                                                    std::vector<GradientBucket> buckets,
+                                                   std::vector<std::size_t> factored,
                                                    const Topology& topology, Rank self, int world_size) {
-  return std::make_unique<BucketMeans>(options, layout, std::move(buckets), topology, self, world_size);
+  return std::make_unique<BucketMeans>(options, layout, std::move(buckets), std::move(factored), topology,
+                                       self, world_size);
 }
 
 }  // namespace gossamer

@@ -29,8 +29,10 @@ std::vector<GradientBucket> gradient_buckets(const Options& options, const Param
                                              std::size_t floats_per_rank,
                                              const std::function<bool(const TensorSpec&)>& has_factors);
 
+// `factored` is as in gathered_residuals(), for a stored run.
 std::unique_ptr<GradientMeans> make_gradient_means(const Options& options, const ParameterLayout& layout,
                                                    std::vector<GradientBucket> buckets,
+                                                   std::vector<std::size_t> factored,
                                                    const Topology& topology, Rank self, int world_size);
 
 }  // namespace gossamer

@@ -87,13 +87,17 @@ Result<std::monostate> PayloadMean::restore(std::span<const float> stored) {
   const bool was_gathered = stored.size() + 1 == leftovers().size();
   if (!migration_->is_needed() || !(was_gathered || stored.size() == migration_->old_floats()))
     return CompressedMean::restore(stored);
-  for (Chunk& chunk : chunks_) chunk.was_gathered = was_gathered;
   if (was_gathered) {
+    treat_residual_as_gathered();
     std::ranges::copy(stored, leftovers().begin());
   } else {
     std::ranges::copy(migration_->convert(stored), leftovers().begin());
   }
   return std::monostate{};
+}
+
+void PayloadMean::treat_residual_as_gathered() {
+  for (Chunk& chunk : chunks_) chunk.was_gathered = true;
 }
 
 std::vector<StatePiece> PayloadMean::pieces() const {

@@ -31,6 +31,7 @@ class PayloadMean final : public CompressedMean {
   Result<std::monostate> take(std::size_t stage, const Receive& receive, SharedBytes message) override;
   Result<std::monostate> finish() override;
   Result<std::monostate> restore(std::span<const float> stored) override;
+  void treat_residual_as_gathered() override;
   std::vector<StatePiece> pieces() const override;
 
  private:

@@ -1,6 +1,6 @@
 #include "peers/process/peer_process_exchange.h"
 
-#include "client/trainers/exchange/gradient_compression.h"
+#include "client/trainers/rules/training_rules.h"
 
 namespace gossamer {
 
@@ -9,9 +9,8 @@ StepPlan::StepPlan(const Options& options, const Model& model, const Topology& t
       model_(model),
       topology_(topology),
       world_size_(world_size),
-      has_means_(compresses_gradients(options) && options.text("compression.all_reduce") != "auto"),
       settings_(exchange_settings(options)) {
-  if (!has_means_) return;
+  if (!compresses_gradients(options)) return;
   const ParameterLayout& layout = *model.layout();
   // Check the form for the whole group. A smaller group falls back to gather.
   form_of_compressed_mean(options_, layout, topology, static_cast<int>(options.integer("data.clients")));
@@ -19,8 +18,9 @@ StepPlan::StepPlan(const Options& options, const Model& model, const Topology& t
     return is_stack && settings_.factors.way_of(tensor) != DenseWay::gradient;
   };
   for (const TensorSpec& tensor : layout.tensors()) {
-    if (has_factors(tensor) && compression_beats_gathering(tensor))
-      settings_.factors.compressed.push_back(tensor.offset);
+    if (!has_factors(tensor)) continue;
+    factored_.push_back(tensor.offset);
+    if (compression_beats_gathering(tensor)) settings_.factors.compressed.push_back(tensor.offset);
   }
   buckets_ = gradient_buckets(options_, layout, topology, world_size, settings_.bucket_floats, has_factors);
 }
@@ -36,14 +36,14 @@ bool StepPlan::compression_beats_gathering(const TensorSpec& weight) const {
 }
 
 ExchangeSettings StepPlan::settings_of(Rank self) const {
-  if (!has_means_) return exchange_settings(options_, model_);
   ExchangeSettings settings = settings_;
-  settings.means = make_gradient_means(options_, *model_.layout(), buckets_, topology_, self, world_size_);
+  if (compresses_gradients(options_))
+    settings.means =
+        make_gradient_means(options_, *model_.layout(), buckets_, factored_, topology_, self, world_size_);
   return settings;
 }
 
 StepFloats StepPlan::floats() const {
-  if (!has_means_) return floats_of_step(options_, model_);
   StepFloats floats = floats_of_step(model_, settings_.factors);
   for (const GradientBucket& bucket : buckets_) floats.summed -= bucket.layout.parameter_count();
   return floats;

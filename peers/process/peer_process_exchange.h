@@ -27,9 +27,10 @@ class StepPlan {
   const Model& model_;
   const Topology& topology_;
   const int world_size_;
-  const bool has_means_;
   ExchangeSettings settings_;
   std::vector<GradientBucket> buckets_;
+  std::vector<std::size_t>
+      factored_;  // offsets of the weights that would travel as factors without compression
 };
 
 }  // namespace gossamer

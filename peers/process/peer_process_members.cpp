@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/trainers/exchange/gradient_compression.h"
+#include "client/trainers/exchange/gradient_means.h"
 #include "comms/codec.h"
 #include "core/checksum.h"
 #include "core/logging.h"
@@ -105,12 +105,11 @@ void PeerProcess::restart_from_model(const Frame& model) {
   if (model.header.sequence != kStateOfAnotherPeer) return;
   if (RepeatableMean* const mean = protocol_->repeatable_mean(self())) static_cast<void>(mean->restore({}));
   TrainingState& state = protocol_->state_of(self());
-  if (!compresses_gradients(options_)) return;
-  TrainingState zeros;
-  const auto all = static_cast<int>(options_.integer("data.clients"));
-  const ExchangeSettings fresh = StepPlan(options_, client_.model(), *topology_, all).settings_of(0);
-  fresh.means ? fresh.means->end_round(zeros) : fresh.compression->end_round(zeros);
-  if (state.size() >= zeros.size()) std::ranges::move(zeros, state.begin());
+  if (!compresses_gradients(options_) || state.empty()) return;
+  const StepPlan plan(options_, client_.model(), *topology_,
+                      static_cast<int>(options_.integer("data.clients")));
+  plan.settings_of(0).means->begin_round(self(), 0, state);  // takes the residuals out
+  plan.settings_of(0).means->end_round(state);               // puts zeros in
 }
 
 // Handles the frames that concern the membership. Returns whether the frame needs no further handling.

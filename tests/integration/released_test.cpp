@@ -29,7 +29,7 @@ struct StoredRun {
   bool is_sample() const {
     if (commit == "9c9de6eb" && (name == "server_dgc" || name == "gossip_dgc" || name == "init_arrays"))
       return true;
-    if (commit == "df956d1b" && name == "server_top_k") return true;
+    if (commit == "df956d1b" && (name == "server_top_k" || name == "sync_sgd_auto")) return true;
     return name == "table" || name == "private_seeded" || (name == "secure" && commit == "e41dd70c");
   }
 };
@@ -44,10 +44,11 @@ std::vector<StoredRun> stored_runs() {
        {"adaptive_clip", "adaptive_tau", "auto", "batch_norm", "buffered", "dgc_adam", "easgd", "gossip",
         "one_bit", "one_bit_down", "private", "private_seeded", "ring", "shards", "ssp", "tree"})
     runs.push_back({"1699ff9", name});
-  for (const char* name : {"codistillation", "diloco", "feddyn", "personal", "power_of_choice", "scaffold",
-                           "sync_one_bit", "table"})
+  for (const char* name :
+       {"codistillation", "diloco", "feddyn", "personal", "power_of_choice", "scaffold", "table"})
     runs.push_back({"caf5f53", name});
-  for (const char* name : {"adamw_kept", "centered", "fednova"}) runs.push_back({"caf5f53", name, true});
+  for (const char* name : {"adamw_kept", "centered", "fednova", "sync_one_bit"})
+    runs.push_back({"caf5f53", name, true});
   for (const char* name :
        {"filters", "lbfgs", "pipeline", "pipeline_reset", "pruned", "split", "table", "tree_of_peers"})
     runs.push_back({"1b86fe9", name});
@@ -65,12 +66,17 @@ std::vector<StoredRun> stored_runs() {
     runs.push_back({"df956d1b", name});
   }
   for (const char* name : {"buffered_momentum", "gossip_dgc", "gossip_terngrad", "init_arrays", "init_corpus",
-                           "ring_adamw", "ring_dgc", "server_dgc", "sync_sgd_one_bit", "sync_sgd_powersgd"}) {
+                           "ring_adamw", "ring_dgc", "server_dgc"}) {
     runs.push_back({"9c9de6eb", name});
     runs.push_back({"df956d1b", name});
   }
-  for (const char* name : {"async_momentum", "server_top_k", "sync_sgd_auto", "sync_sgd_dgc"})
+  for (const char* name : {"async_momentum", "server_top_k", "sync_sgd_dgc"})
     runs.push_back({"df956d1b", name});
+  for (const char* name : {"sync_sgd_one_bit", "sync_sgd_powersgd"}) {
+    runs.push_back({"9c9de6eb", name, true});
+    runs.push_back({"df956d1b", name});
+  }
+  runs.push_back({"df956d1b", "sync_sgd_auto", true});
   return runs;
 }
 

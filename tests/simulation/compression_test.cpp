@@ -244,9 +244,6 @@ TEST(SimulatedCompression, WhatCannotWorkIsRefused) {
   EXPECT_THAT(said({{"compression.down", "fp16"}, {"topology.name", "ring"}}),
               HasSubstr("topology.name = ring sends updates only"));
   EXPECT_THAT(said({{"compression.up", "auto"}, {"topology.name", "gossip"}}), HasSubstr("sends models"));
-  EXPECT_THAT(said({{"compression.up", "top_k"}, {"topology.name", "ring"}, {"algorithm.name", "sync_sgd"},
-                    {"compression.all_reduce", "auto"}}),
-              HasSubstr("messages of a fixed length"));
   EXPECT_THAT(said({{"compression.up", "int8"}, {"topology.name", "ring"},
                     {"compression.all_reduce", "shared_factors"}}),
               HasSubstr("needs compression.up = powersgd"));

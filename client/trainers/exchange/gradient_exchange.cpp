@@ -6,7 +6,6 @@
 #include <stdexcept>
 #include <utility>
 
-#include "client/trainers/exchange/gradient_compression.h"
 #include "client/trainers/exchange/gradient_means.h"
 #include "client/trainers/vectors.h"
 #include "core/metrics/stopwatch.h"
@@ -32,14 +31,6 @@ ExchangeSettings exchange_settings(const Options& options) {
   return {kib * 1024 / sizeof(float), factor_rule(options)};
 }
 
-ExchangeSettings exchange_settings(const Options& options, const Model& model) {
-  ExchangeSettings settings = exchange_settings(options);
-  if (compresses_gradients(options))
-    settings.compression =
-        std::make_shared<GradientCompression>(options, model, settings.factors, settings.bucket_floats);
-  return settings;
-}
-
 GradientExchange::GradientExchange(AllReduce& all_reduce, const Topology& topology, ExchangeSettings settings,
                                    Idle idle)
     : all_reduce_(all_reduce), topology_(topology), settings_(std::move(settings)), idle_(std::move(idle)) {
@@ -53,12 +44,10 @@ void GradientExchange::open(std::span<float> parameters, Step step) {
 }
 
 void GradientExchange::begin_round(ClientId client, Round round, TrainingState& state) const {
-  if (settings_.compression) settings_.compression->begin_round(client, round, state);
   if (settings_.means) settings_.means->begin_round(client, round, state);
 }
 
 void GradientExchange::end_round(TrainingState& state) const {
-  if (settings_.compression) settings_.compression->end_round(state);
   if (settings_.means) settings_.means->end_round(state);
 }
 
@@ -111,8 +100,7 @@ std::span<float> GradientExchange::part(std::size_t offset, std::size_t count) {
     free_slots_.push_back(slots_.size());
     slots_.emplace_back(settings_.bucket_floats);
   }
-  open_part_ = {settings_.compression ? Bucket::Kind::messages : Bucket::Kind::sum, offset, count,
-                free_slots_.back(), nullptr};
+  open_part_ = {Bucket::Kind::sum, offset, count, free_slots_.back(), nullptr};
   free_slots_.pop_back();
   return sum_of(open_part_);
 }
@@ -142,8 +130,6 @@ void GradientExchange::give_part(bool has_gradient) {
   } else if (open_part_.kind == Bucket::Kind::factors) {
     FloatBuffer& all = factors_.at(open_part_.offset);
     start_gather(all, all.size() / settings_.factors.peers);
-  } else if (open_part_.kind == Bucket::Kind::messages) {
-    start_messages(open_part_);
   } else {
     mark_gradient(sum_of(open_part_), has_gradient);
     start(sum_of(open_part_));
@@ -246,16 +232,6 @@ void GradientExchange::start_gather(std::span<float> values, std::size_t share) 
   all_reduce_.start_gather(values, share);
 }
 
-void GradientExchange::start_messages(const Bucket& bucket) {
-  const Stopwatch::During compressing(settings_.stopwatch, &TimeSpent::compress_s);
-  const std::size_t share = settings_.compression->message_floats(bucket.offset);
-  FloatBuffer& all = messages_[bucket.offset];
-  all.resize(share * static_cast<std::size_t>(world_size()));
-  const std::size_t own = share * static_cast<std::size_t>(all_reduce_.self());
-  settings_.compression->encode(bucket.offset, sum_of(bucket), std::span(all).subspan(own, share));
-  start_gather(all, share);
-}
-
 // False where nothing new is complete.
 bool GradientExchange::progress() {
   const Stopwatch::During exchanging(settings_.stopwatch, &TimeSpent::exchange_s);
@@ -269,13 +245,7 @@ bool GradientExchange::progress() {
 void GradientExchange::use(const Bucket& bucket) {
   if (bucket.kind == Bucket::Kind::mean) return use_mean(bucket);
   const Stopwatch::During training(settings_.stopwatch, &TimeSpent::train_s);
-  if (bucket.kind == Bucket::Kind::messages) {
-    const Stopwatch::During compressing(settings_.stopwatch, &TimeSpent::compress_s);
-    const auto summed =
-        settings_.compression->sum(bucket.offset, messages_.at(bucket.offset), sum_of(bucket));
-    if (!summed) throw ExchangeBroken(summed.fault());
-  }
-  if (bucket.kind == Bucket::Kind::sum || bucket.kind == Bucket::Kind::messages) {
+  if (bucket.kind == Bucket::Kind::sum) {
     if (has_any_gradient(sum_of(bucket))) step_.apply(bucket.offset, sum_of(bucket));
     free_slots_.push_back(bucket.slot);
   }

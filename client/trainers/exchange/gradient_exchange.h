@@ -30,22 +30,18 @@ class ExchangeBroken final : public Error {
   Fault fault_;
 };
 
-class GradientCompression;
 class GradientMeans;
 class Stopwatch;
 
 struct ExchangeSettings {
   std::size_t bucket_floats;  // at least 1
   FactorRule factors{};
-  std::shared_ptr<GradientCompression> compression{};  // of this peer; null: gradients travel as floats
-  Stopwatch* stopwatch = nullptr;                      // the trainer's
-  bool may_overlap = false;                            // another thread may call the collective
-  std::shared_ptr<GradientMeans> means{};              // if set, they replace `compression`
+  Stopwatch* stopwatch = nullptr;          // the trainer's
+  bool may_overlap = false;                // another thread may call the collective
+  std::shared_ptr<GradientMeans> means{};  // of this peer; null: gradients travel as floats
 };
 // `algorithm.sync_sgd.*`.
 ExchangeSettings exchange_settings(const Options& options);
-// The same for a peer with this model, whose gradients are gathered as compression.up says.
-ExchangeSettings exchange_settings(const Options& options, const Model& model);
 
 // Sums gradients over all peers while they are being computed: each part that the backward pass gives away
 // (from the last layer to the first) is a bucket, whose sum starts at once and which the optimizer gets when
@@ -86,8 +82,6 @@ class GradientExchange final : public GradientFlow {
 
   int world_size() const noexcept { return all_reduce_.world_size(); }
   Rank self() const noexcept { return all_reduce_.self(); }
-  // Null if gradients travel as floats.
-  GradientCompression* compression() const noexcept { return settings_.compression.get(); }
 
   // Around a round's steps: residuals come from the client's state, and go back there. Throws ForeignState.
   void begin_round(ClientId client, Round round, TrainingState& state) const;
@@ -118,10 +112,10 @@ class GradientExchange final : public GradientFlow {
 
  private:
   struct Bucket {
-    enum class Kind { sum, messages, mean, factors, rows };
+    enum class Kind { sum, mean, factors, rows };
     Kind kind = Kind::sum;
     std::size_t offset = 0, count = 0;   // of the parameters
-    std::size_t slot = 0;                // of a sum, also of messages
+    std::size_t slot = 0;                // of a sum
     const TensorSpec* weight = nullptr;  // of factors
   };
   void begin_step();
@@ -134,7 +128,6 @@ class GradientExchange final : public GradientFlow {
   void make_rows(const TensorSpec& weight);
   void start(std::span<float> values);
   void start_gather(std::span<float> values, std::size_t share);
-  void start_messages(const Bucket& bucket);
   bool progress();
   void wait_for(std::size_t buckets);
   void wait_for_all();
@@ -148,9 +141,8 @@ class GradientExchange final : public GradientFlow {
   // Memory of buckets. What was free last is taken first: it is still in a cache.
   std::vector<FloatBuffer> slots_;
   std::vector<std::size_t> free_slots_;
-  std::map<std::size_t, FloatBuffer> factors_;   // of all peers, by the weight's offset
-  std::map<std::size_t, FloatBuffer> messages_;  // the same of compressed gradients, by the part's offset
-  FloatBuffer values_;                           // of sum()
+  std::map<std::size_t, FloatBuffer> factors_;  // of all peers, by the weight's offset
+  FloatBuffer values_;                          // of sum()
 
   std::span<float> parameters_;
   Step step_;

@@ -13,9 +13,6 @@
 // The stored form of compressed gradients' residuals, for code without libtorch.
 namespace gossamer {
 
-// The first float of residuals whose stored format has changed; their padded length may not show the change.
-inline constexpr float kMigratedMark = -0x1.5a5a5ap127F;
-
 // Returns the layout of `count` floats of a tensor: whole rows if they divide evenly, or else a vector.
 inline ParameterLayout layout_of_part(const TensorSpec& tensor, std::size_t count) {
   TensorSpec part = tensor;

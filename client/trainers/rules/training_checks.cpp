@@ -3,7 +3,6 @@
 #include "client/trainers/rules/learning_rate.h"
 #include "client/trainers/rules/training_rules.h"
 #include "comms/topologies/topology.h"
-#include "compression/compressor.h"
 #include "compression/model_codec.h"
 #include "core/error.h"
 #include "core/settings/kept_momentum.h"
@@ -37,20 +36,6 @@ void check_momentum(const Options& options) {
                " checkpoints would have it from the peers without noise" + instead);
 }
 
-// Checks that messages have a fixed length under compression.all_reduce = auto, since peers all-gather them.
-// A run without compression is exempt, though its config.ini has that value too.
-void check_step_compression(const Options& options) {
-  const char* const key = "compression.all_reduce";
-  if (!compresses_gradients(options) || !options.given(key) || options.text(key) != "auto") return;
-  constexpr std::int64_t kSide = 512;  // large enough for every method
-  const ParameterLayout layout({{"weight", {kSide, kSide}, 0, kSide * kSide, TensorRole::parameter}});
-  if (!up_compressors().make(options, layout)->payload_bytes())
-    refuse(options, key,
-           "with algorithm.name = " + options.text("algorithm.name") +
-               " it needs messages of a fixed length, unlike those of compression.up = " +
-               options.text("compression.up") + "; use compression.all_reduce = fitted");
-}
-
 void check_clipping(const Options& options, const AlgorithmTraits& algorithm) {
   const char* const key = "client.clip_gradients";
   if (options.real(key) == 0) return;
@@ -82,7 +67,6 @@ void check_training(const Options& options, const AlgorithmTraits& algorithm) {
   check_rate_for_delay_compensation(options);
   check_clipping(options, algorithm);
   check_momentum(options);
-  check_step_compression(options);
   check_augmentation(options, algorithm);
 }
 

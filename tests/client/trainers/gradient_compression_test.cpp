@@ -1,13 +1,12 @@
 // Peers that step together and compress their gradients.
-#include "client/trainers/exchange/gradient_compression.h"
-
 #include <gtest/gtest.h>
 
 #include <thread>
 
-#include "client/trainers/rules/training_checks.h"
 #include "comms/collectives/in_process_link.h"
 #include "core/error.h"
+#include "peers/means/gathered_residuals.h"
+#include "peers/means/gradient_buckets.h"
 #include "sync_sgd_support.h"
 
 namespace gossamer {
@@ -19,81 +18,92 @@ using testing::Together;
 
 constexpr std::size_t kLongest = 3000;
 
-Options options_for(const std::string& method) {
-  return make_options({{"algorithm.name", "sync_sgd"}, {"compression.up", method}, {"model.name", "mlp"}});
-}
-
-class OnePeer {
- public:
-  explicit OnePeer(const std::string& method)
-      : options_(options_for(method)),
-        model_(make_model(options_, testing::patterns(1, 1)->shape())),
-        compression_(options_, *model_, {}, kLongest) {}
-
-  // The first part of the last tensor but one: the output layer's weight.
-  std::vector<float> message(float scale) {
-    const TensorSpec& weight = model_->layout()->tensors()[4];
-    std::vector<float> gradient(weight.size);
-    for (std::size_t i = 0; i < gradient.size(); ++i) gradient[i] = scale * std::sin(static_cast<float>(i));
-    std::vector<float> bytes(compression_.message_floats(weight.offset));
-    compression_.encode(weight.offset, gradient, bytes);
-    std::vector<float> decoded(gradient.size());
-    EXPECT_TRUE(compression_.sum(weight.offset, bytes, decoded));
-    return decoded;
+// The means of all peers of a ring, for an MLP whose tensor 4 is the output layer's weight, of 10 by 200.
+struct GradientPeers {
+  GradientPeers(int peers, const Settings& given, const std::vector<std::size_t>& factored = {})
+      : options(make_options({{"algorithm.name", "sync_sgd"}, {"model.name", "mlp"}})) {
+    for (const auto& [key, value] : given) options.set(key, value);
+    layout = make_model(options, testing::patterns(1, 1)->shape())->layout();
+    means.resize(static_cast<std::size_t>(peers));
+    if (!compresses_gradients(options)) return;
+    buckets =
+        gradient_buckets(options, *layout, *ring, peers, kLongest, [](const TensorSpec&) { return false; });
+    for (Rank rank = 0; rank < peers; ++rank)
+      means[static_cast<std::size_t>(rank)] =
+          make_gradient_means(options, *layout, buckets, factored, *ring, rank, peers);
   }
-  GradientCompression& compression() { return compression_; }
 
- private:
-  Options options_;
-  std::unique_ptr<Model> model_;
-  GradientCompression compression_;
+  // Returns the sum of a step in which value i of each peer's gradient is scale * sin(i).
+  FloatBuffer step(float scale) {
+    FloatBuffer total(layout->parameter_count(), 0.0F);
+    for (const GradientBucket& bucket : buckets) {
+      std::vector<Routes> routes;
+      std::vector<MessageHandler*> handlers;
+      for (const auto& peer : means) {
+        const std::span<float> room = peer->room(bucket.offset, bucket.layout.parameter_count());
+        for (std::size_t i = 0; i < room.size(); ++i)
+          room[i] = scale * std::sin(static_cast<float>(bucket.offset + i));
+        for (std::size_t i = bucket.layout.tensors().size() - 1; i-- > 0;) {
+          const auto collective = peer->written(bucket.offset + bucket.layout.tensors()[i].offset, true);
+          if (!collective) continue;
+          routes.push_back(collective->routes);
+          handlers.push_back(&collective->handler);
+        }
+      }
+      EXPECT_TRUE(exchange_in_process(
+          routes, handlers, [](Rank, Rank, std::size_t) {}, [] {}));
+      const auto use = [&](std::size_t offset, std::span<const float> sum) {
+        std::ranges::copy(sum, total.data() + offset);
+      };
+      for (const auto& peer : means) EXPECT_TRUE(peer->finish(bucket.offset, use, {}));
+    }
+    return total;
+  }
+
+  const std::unique_ptr<Topology> ring = testing::topology_named("ring");
+  Options options;
+  std::shared_ptr<const ParameterLayout> layout;
+  std::vector<GradientBucket> buckets;
+  std::vector<std::shared_ptr<GradientMeans>> means;
 };
 
-TEST(GradientCompression, TakesUpWhatMessagesHaveLeftOut) {
-  OnePeer peer("one_bit");
+TEST(GradientMeans, TakeUpWhatMessagesHaveLeftOut) {
+  GradientPeers peer(1, {{"compression.up", "one_bit"}});
   TrainingState state;
-  peer.compression().begin_round(0, 1, state);
-  std::vector<float> sum(2000);
+  peer.means[0]->begin_round(0, 1, state);
+  const TensorSpec& weight = peer.layout->tensors()[4];
+  std::vector<float> sum(weight.size);
   constexpr int kMessages = 100;
   for (int i = 0; i < kMessages; ++i) {
-    const auto decoded = peer.message(1);
-    ASSERT_EQ(decoded.size(), sum.size());
-    for (std::size_t j = 0; j < sum.size(); ++j) sum[j] += decoded[j];
+    const FloatBuffer decoded = peer.step(1);
+    for (std::size_t j = 0; j < sum.size(); ++j) sum[j] += decoded[weight.offset + j];
   }
   for (std::size_t j = 0; j < sum.size(); ++j)
-    ASSERT_NEAR(sum[j] / kMessages, std::sin(static_cast<float>(j)), 0.1F);
+    ASSERT_NEAR(sum[j] / kMessages, std::sin(static_cast<float>(weight.offset + j)), 0.1F);
 }
 
-TEST(GradientCompression, GoesOnFromTheClientsState) {
-  for (const char* method : {"one_bit", "terngrad", "powersgd"}) {
-    OnePeer whole(method), first(method), second(method);
-    TrainingState kept, handed;
-    whole.compression().begin_round(3, 1, kept);
-    first.compression().begin_round(3, 1, handed);
-    whole.message(1);
-    first.message(1);
-    whole.compression().end_round(kept);
-    first.compression().end_round(handed);
-    whole.compression().begin_round(3, 2, kept);
-    second.compression().begin_round(3, 2, handed);
-    EXPECT_TRUE(handed.empty());
-    EXPECT_EQ(whole.message(0.5), second.message(0.5)) << method;
+TEST(GradientMeans, GoOnFromTheClientsState) {
+  for (const char* method : {"one_bit", "terngrad", "powersgd", "top_k"}) {
+    for (const char* form : {"auto", "fitted"}) {
+      const Settings given{{"compression.up", method}, {"compression.all_reduce", form}};
+      GradientPeers whole(1, given), second(1, given);
+      TrainingState kept;
+      whole.means[0]->begin_round(3, 1, kept);
+      whole.step(1);
+      whole.means[0]->end_round(kept);
+      TrainingState handed = kept;
+      whole.means[0]->begin_round(3, 2, kept);
+      second.means[0]->begin_round(3, 2, handed);
+      EXPECT_TRUE(handed.empty());
+      EXPECT_EQ(whole.step(0.5), second.step(0.5)) << method << ' ' << form;
+    }
   }
 }
 
-TEST(GradientCompression, RefusesAnotherModelsState) {
-  OnePeer peer("one_bit");
-  TrainingState state{FloatBuffer(7)};
-  EXPECT_THROW(peer.compression().begin_round(0, 1, state), FileError);
-}
-
-TEST(GradientCompression, NeedsMessagesOfFixedLength) {
-  Options varying = options_for("top_k");
-  check_training(varying, *algorithms().make(varying));
-  varying.set("compression.all_reduce", "auto");
-  EXPECT_THROW(check_training(varying, *algorithms().make(varying)), ConfigError);
-  EXPECT_FALSE(compresses_gradients(options_for("none")));
-  EXPECT_TRUE(compresses_gradients(options_for("int8")));
+TEST(GradientMeans, RefuseAnotherModelsState) {
+  const GradientPeers peer(1, {{"compression.up", "one_bit"}});
+  TrainingState state{FloatBuffer(7, 0.0F)};
+  EXPECT_THROW(peer.means[0]->begin_round(0, 1, state), FileError);
 }
 
 TEST(SyncSgdCompressed, StaysCloseToPlainStepsAndTheSameEverywhere) {
@@ -102,14 +112,15 @@ TEST(SyncSgdCompressed, StaysCloseToPlainStepsAndTheSameEverywhere) {
     const Together together{
         .sizes = {6, 7, 5},
         .given = {{"model.name", "mlp"}, {"client.lr", "0.1"}, {"compression.up", method}}};
+    const GradientPeers peers(3, {{"compression.up", method}});
     std::vector<Update> updates(3);
     {
       std::vector<std::jthread> threads;
       for (auto& link : make_in_process_links(*topology, 3)) {
         threads.emplace_back([&, held = std::move(link)]() mutable {
           const auto all_reduce = make_all_reduce(*topology, std::move(held));
-          updates[static_cast<std::size_t>(all_reduce->self())] =
-              together.train_peer(*all_reduce, *topology, kLongest);
+          updates[static_cast<std::size_t>(all_reduce->self())] = together.train_peer(
+              *all_reduce, *topology, kLongest, peers.means[static_cast<std::size_t>(all_reduce->self())]);
         });
       }
     }
@@ -130,24 +141,50 @@ TEST(SyncSgdCompressed, StaysCloseToPlainStepsAndTheSameEverywhere) {
   }
 }
 
-// Parts of 1,800 floats leave one row of the output layer over, which is the first part in the memory.
-TEST(GradientCompression, CompressesAShortPartAndTakesAStoredMemoryWithoutIt) {
-  Options options = options_for("one_bit");
-  const auto model = make_model(options, testing::patterns(1, 1)->shape());
-  const auto& tensors = model->layout()->tensors();
-  options.set("compression.skip", tensors[0].name + "," + tensors[2].name);
-  GradientCompression compression(options, *model, {}, 1800);
-  EXPECT_LT(compression.message_floats(tensors[4].offset + 1800), 20U);
-
-  const FloatBuffer moment(model->layout()->parameter_count(), 7.0F);
-  TrainingState state{FloatBuffer(moment.size(), 0.0F), moment};
-  std::fill_n(state[0].begin(), 1800, 3.0F);
-  for (const Round round : {2, 3}) {
-    compression.begin_round(0, round, state);
-    EXPECT_EQ(state, TrainingState{moment});
-    compression.end_round(state);
-    for (std::size_t i = 0; i < 2100; ++i) ASSERT_EQ(state[0][1 + i], i >= 200 && i < 2000 ? 3 : 0) << i;
+// Parts of 7 KiB cut the output layer's weight after row 8, and its last part is stored first. The first two
+// weights have no residuals: one is skipped, and one travelled as factors.
+TEST(GatheredResiduals, KeepTheirPlacesInBothFormats) {
+  const auto tensors = GradientPeers(1, {}).layout->tensors();
+  const Settings given{{"compression.up", "one_bit"},
+                       {"compression.all_reduce", "auto"},
+                       {"compression.min_size", "512"},
+                       {"algorithm.sync_sgd.bucket_kb", "7"},
+                       {"compression.skip", tensors[0].name}};
+  for (const bool has_short_parts : {true, false}) {
+    GradientPeers peer(1, given, {tensors[2].offset});
+    const FloatBuffer moment(peer.layout->parameter_count(), 7.0F);
+    TrainingState state{FloatBuffer(moment.size(), 0.0F), moment};
+    if (has_short_parts) {
+      state[0][0] = kShortPartsMark;
+      std::fill_n(state[0].begin() + 1, 400, 2.0F);
+    }
+    std::fill_n(state[0].begin() + (has_short_parts ? 401 : 0), 1600, 3.0F);
+    for (const Round round : {2, 3}) {
+      peer.means[0]->begin_round(0, round, state);
+      EXPECT_EQ(state, TrainingState{moment});
+      peer.means[0]->end_round(state);
+      FloatBuffer expected(moment.size(), 0.0F);
+      expected[0] = kBucketsMark;
+      std::fill_n(expected.data() + 1 + tensors[2].size, 1600, 3.0F);
+      std::fill_n(expected.data() + 1 + tensors[2].size + 1600, 400, has_short_parts ? 2.0F : 0.0F);
+      EXPECT_EQ(state, (TrainingState{expected, moment})) << has_short_parts << ", round " << round;
+    }
   }
+}
+
+// A ring compresses partial means, in whose residual a value would count for up to six peers.
+TEST(GatheredResiduals, CountOnceInARing) {
+  GradientPeers peers(6, {{"compression.up", "fp16"},
+                          {"compression.error_feedback", "on"},
+                          {"compression.all_reduce", "auto"},
+                          {"compression.min_size", "1"}});
+  for (const GradientBucket& bucket : peers.buckets) ASSERT_EQ(bucket.form, MeanForm::reduce_scatter);
+  float residual = 0;
+  for (const auto& peer : peers.means) {
+    TrainingState state{FloatBuffer(peers.layout->parameter_count(), ++residual)};
+    peer->begin_round(0, 2, state);
+  }
+  for (const float sum : peers.step(0)) ASSERT_NEAR(sum, 1 + 2 + 3 + 4 + 5 + 6, 0.05);
 }
 
 }  // namespace

@@ -4,7 +4,6 @@
 
 #include <thread>
 
-#include "client/trainers/exchange/gradient_compression.h"
 #include "client/trainers/exchange/gradient_exchange.h"
 #include "comms/topologies/topology.h"
 #include "support.h"
@@ -81,17 +80,12 @@ struct Together {
   }
 
   // What this peer's update is; all peers call it at the same time.
-  Update train_peer(AllReduce& all_reduce, const Topology& topology, std::size_t bucket_floats) const {
+  Update train_peer(AllReduce& all_reduce, const Topology& topology, std::size_t bucket_floats,
+                    std::shared_ptr<GradientMeans> means = nullptr) const {
     const auto self = static_cast<std::size_t>(all_reduce.self());
     FactorRule rule;
     if (factors != "never") rule = {sizes.size(), static_cast<std::size_t>(batch_size), factors == "shorter"};
-    ExchangeSettings settings{bucket_floats, rule, {}};
-    Settings all = given;
-    all.emplace_back("algorithm.name", "sync_sgd");
-    if (const Options options = make_options(all); compresses_gradients(options)) {
-      const auto model = make_model(options, part(self)->shape());
-      settings.compression = std::make_shared<GradientCompression>(options, *model, rule, bucket_floats);
-    }
+    const ExchangeSettings settings{.bucket_floats = bucket_floats, .factors = rule, .means = std::move(means)};
     GradientExchange exchange(all_reduce, topology, settings, [](int turns) {
       if (turns > 100) std::this_thread::yield();
     });

@@ -1,4 +1,4 @@
-// What low_rank.cpp does that both processors and GPUs follow.
+// The shape and the random matrix of low_rank.cpp's payloads.
 #pragma once
 
 #include <cstddef>

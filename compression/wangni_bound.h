@@ -1,4 +1,4 @@
-// The search for the bound of wangni.cpp, which both processors and GPUs follow.
+// The search for the bound of wangni.cpp.
 #pragma once
 
 #include <cstddef>

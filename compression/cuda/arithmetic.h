@@ -21,7 +21,6 @@
 namespace gossamer::cuda {
 
 inline constexpr std::uint32_t kInfinityBits = 0x7F800000U;
-inline constexpr float kLargestFloat = 0x1.FFFFFEp127F;
 inline constexpr float kLeastScale = 0x1p-100F;  // below it a block counts as zeros: 1 / step would overflow
 
 GOSSAMER_DEVICE inline std::uint32_t bits_of(float x) {
@@ -105,17 +104,6 @@ GOSSAMER_DEVICE inline RandomWords philox(RandomWords c, std::uint32_t k0, std::
 GOSSAMER_DEVICE inline RandomWords random_words(std::uint64_t key, std::uint64_t counter) {
   return philox<7>({{static_cast<std::uint32_t>(counter), static_cast<std::uint32_t>(counter >> 32U), 0, 0}},
                    static_cast<std::uint32_t>(key), static_cast<std::uint32_t>(key >> 32U));
-}
-
-// The first uniform_float() of Rng(key, Purpose::compression, index) (core/rng.h).
-GOSSAMER_DEVICE inline float uniform_of_element(std::uint64_t key, std::uint64_t index) {
-  constexpr std::uint32_t kPurpose = 11, kMixed = 0x676f7373U;
-  const RandomWords name =
-      philox<10>({{static_cast<std::uint32_t>(index), static_cast<std::uint32_t>(index >> 32U), 0, 0}},
-                 static_cast<std::uint32_t>(key), static_cast<std::uint32_t>(key >> 32U));
-  const RandomWords mixed = philox<10>(name, kPurpose, kMixed);
-  const RandomWords first = philox<10>({{0, 0, mixed.at[2], mixed.at[3]}}, mixed.at[0], mixed.at[1]);
-  return static_cast<float>(first.at[0] >> 8U) * 0x1p-24F;
 }
 
 // How the words are dealt out (lanes-inl.h): of chunk c of kChunk elements those of counter 64 c + b belong

@@ -6,13 +6,8 @@
 
 namespace gossamer::cuda {
 
-EncodeScratch::EncodeScratch(std::size_t floats) : EncodeScratch(floats, most_workspace_bytes(floats)) {}
-
 EncodeScratch::EncodeScratch(const DeviceMethod& method, std::size_t floats)
-    : EncodeScratch(floats, workspace_bytes(method.plan_, floats)) {}
-
-EncodeScratch::EncodeScratch(std::size_t floats, std::size_t workspace)
-    : floats_(floats), answer_(1), copied_(1), workspace_(workspace) {}
+    : floats_(floats), answer_(1), copied_(1), workspace_(workspace_bytes(method.plan_, floats)) {}
 
 std::optional<std::size_t> EncodeScratch::finish(const Stream& stream) {
   copy(copied_.data(), answer_.data(), sizeof(Answer), stream);

@@ -19,9 +19,7 @@ class DeviceMethod;
 // floats at most.
 class EncodeScratch {
  public:
-  // For any method: about 14 bytes a float.
-  explicit EncodeScratch(std::size_t floats);
-  // For the one: of what sends few values, about 2 bytes a float.
+  // Of what sends few values, about 2 bytes a float.
   EncodeScratch(const DeviceMethod& method, std::size_t floats);
 
   // Of the last encode(), whose stream this waits for: the payload's length, or none where a value, or one
@@ -35,7 +33,6 @@ class EncodeScratch {
     std::uint64_t length;
     std::uint32_t refused;
   };
-  EncodeScratch(std::size_t floats, std::size_t workspace);
 
   std::size_t floats_;
   std::optional<std::size_t> fixed_length_;  // of the last payload

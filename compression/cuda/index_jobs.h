@@ -12,17 +12,14 @@ namespace gossamer::cuda {
 
 // What a payload is made of.
 struct SparseLayout {
-  enum Tail { floats, signs, nothing };
+  enum Tail { floats, signs };
 
-  bool has_count;                        // 32 bits, at its beginning
-  Tail tail;                             // behind the codes
-  const std::uint64_t* codes = nullptr;  // where they begin, if more is before them than the count
+  bool has_count;  // 32 bits, at its beginning
+  Tail tail;       // behind the codes
 
-  GOSSAMER_DEVICE std::size_t begin() const {
-    return codes != nullptr ? *codes : has_count ? sizeof(std::uint32_t) : 0;
-  }
+  GOSSAMER_DEVICE std::size_t begin() const { return has_count ? sizeof(std::uint32_t) : 0; }
   GOSSAMER_DEVICE std::size_t tail_bytes(std::size_t count) const {
-    return tail == signs ? (count + 7) / 8 : tail == floats ? count * sizeof(float) : 0;
+    return tail == signs ? (count + 7) / 8 : count * sizeof(float);
   }
 };
 
@@ -357,7 +354,6 @@ struct TailValues {
 };
 
 // sum += weight * decoded.
-template <class Values>
 struct AddSparse {
   static constexpr unsigned kThreads = kTeamChunks;
   struct Shared {
@@ -368,7 +364,7 @@ struct AddSparse {
   CodedIndices codes;
   const CodeStep* begins;
   float weight;
-  Values values;
+  TailValues values;
   float* sum;
 
   std::size_t teams() const { return codes.most_teams(); }

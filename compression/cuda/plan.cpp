@@ -4,7 +4,6 @@
 #include <cmath>
 #include <stdexcept>
 
-#include "compression/bounded_error.h"
 #include "compression/methods.h"
 #include "compression/one_bit_matrix.h"
 #include "compression/qsgd_schedule.h"
@@ -45,10 +44,6 @@ std::optional<Plan> plan_of(const std::string& method, const Options& options,
     plan.kind = Plan::Kind::adacomp;
     plan.density = options.real("compression.adacomp.density");
     plan.divides = options.flag("compression.adacomp.divide_by_wait");
-  } else if (method == "esgd") {
-    plan.kind = Plan::Kind::esgd;
-    plan.density = options.real("compression.esgd.density");
-    plan.momentum = static_cast<float>(options.real("compression.esgd.momentum"));
   } else if (method == "threshold") {
     plan.kind = Plan::Kind::threshold;
     plan.tau = static_cast<float>(options.real("compression.threshold.tau"));
@@ -57,24 +52,6 @@ std::optional<Plan> plan_of(const std::string& method, const Options& options,
     plan.density = options.real("compression." + method + ".density");
     plan.masks = method == "random_mask";
     plan.scaled = !plan.masks && options.text("compression.error_feedback") != "on";
-  } else if (method == "bounded_error") {
-    plan.kind = Plan::Kind::bounded_error;
-    plan.step = bounded_error_step(options.real("compression.bounded_error.bound"));
-  } else if (method == "sketched") {
-    plan.kind = Plan::Kind::sketched;
-    plan.bits = std::stoi(options.text("compression.sketched.bits"));
-    plan.density = options.real("compression.sketched.density");
-    plan.rotated = options.flag("compression.sketched.rotation");
-    plan.scaled = options.text("compression.error_feedback") != "on";
-  } else if (method == "wangni") {
-    plan.kind = Plan::Kind::wangni;
-    plan.density = options.real("compression.wangni.density");
-    plan.scaled = options.text("compression.error_feedback") != "on";
-  } else if (method == "low_rank") {
-    plan.kind = Plan::Kind::low_rank;
-    plan.matrix = MatrixShape(shape);
-    plan.rank = static_cast<std::size_t>(options.integer("compression.low_rank.rank"));
-    plan.projects = options.text("compression.error_feedback") != "off";
   } else if (method == "powersgd") {
     plan.kind = Plan::Kind::powersgd;
     plan.matrix = MatrixShape(shape);
@@ -92,9 +69,7 @@ std::optional<Plan> plan_of(const std::string& method, const Options& options,
   return plan;
 }
 
-bool depends_on_shape(const Plan& plan) {
-  return plan.kind == Plan::Kind::low_rank || plan.kind == Plan::Kind::powersgd;
-}
+bool depends_on_shape(const Plan& plan) { return plan.kind == Plan::Kind::powersgd; }
 
 std::unique_ptr<Method> host_method_of(const Plan& plan, const Options& options) {
   const std::int64_t shape[] = {static_cast<std::int64_t>(plan.matrix.rows),
@@ -118,20 +93,10 @@ std::unique_ptr<Method> host_method_of(const Plan& plan, const Options& options)
       return make_dgc(options);
     case Plan::Kind::adacomp:
       return make_adacomp(options);
-    case Plan::Kind::esgd:
-      return make_esgd(options);
     case Plan::Kind::threshold:
       return make_threshold(options);
     case Plan::Kind::random_k:
       return plan.masks ? make_random_mask(options) : make_random_k(options);
-    case Plan::Kind::bounded_error:
-      return make_bounded_error(options);
-    case Plan::Kind::sketched:
-      return make_sketched(options);
-    case Plan::Kind::wangni:
-      return make_wangni(options);
-    case Plan::Kind::low_rank:
-      return make_low_rank(options, shape);
     case Plan::Kind::powersgd:
       return make_powersgd(options, shape);
   }
@@ -142,9 +107,7 @@ std::size_t sent_of(const Plan& plan, std::size_t n, std::int64_t round) {
   switch (plan.kind) {
     case Plan::Kind::top_k:
     case Plan::Kind::adacomp:
-    case Plan::Kind::esgd:
     case Plan::Kind::random_k:
-    case Plan::Kind::sketched:
       return kept_values(plan.density, n);
     case Plan::Kind::dgc:
       return kept_values(plan.schedule.density_in(round), n);
@@ -166,43 +129,8 @@ SparseRoom::SparseRoom(std::uint8_t* begin, const Plan& plan, std::size_t n) {
   code_bits = take<std::uint64_t>(begin, parts_of(most_chosen, kTeamCodes));
   scale = take<float>(begin, 1);
   square_sums = take<double>(begin, parts_of(n, SquareSums::kPart));
-  stay = take<std::uint32_t>(begin, 1);
-  ranks = take<float>(begin, plan.kind == Plan::Kind::esgd ? n : 0);
   code_maps = take<CodeMap>(begin, teams);
   code_begins = take<CodeStep>(begin, teams);
-}
-
-BoundedRoom::BoundedRoom(std::uint8_t* begin, std::size_t n) {
-  const std::size_t blocks = BoundedLayout{n}.blocks();
-  const std::size_t parts = parts_of(blocks * kMostBoundedBytes, kBoundedPart);
-  begins = take<std::uint64_t>(begin, blocks);
-  maps = take<BoundedMap>(begin, parts);
-  entries = take<BoundedEntry>(begin, parts);
-}
-
-WangniRoom::WangniRoom(std::uint8_t* begin, std::size_t n) {
-  const std::size_t segments = parts_of(n, kSegment), blocks = parts_of(n, kSplitFloats);
-  const std::size_t teams = parts_of(IndexCode::most_bytes(n), kTeamCodeBytes);
-  totals = take<SplitTotal>(begin, blocks);
-  search = take<BoundSearch>(begin, 1);
-  travel = take<std::uint32_t>(begin, segments * DrawTravellers::kWords);
-  counts = take<std::uint64_t>(begin, segments);
-  choosing = take<Choosing>(begin, 1);
-  chosen = {take<std::uint32_t>(begin, n), take<float>(begin, n)};
-  certain = take<std::uint64_t>(begin, parts_of(n, kFlagGroup));
-  parts = take<WangniParts>(begin, 1);
-  code_bits = take<std::uint64_t>(begin, parts_of(n, kTeamCodes));
-  code_maps = take<CodeMap>(begin, teams);
-  code_begins = take<CodeStep>(begin, teams);
-}
-
-LowRankRoom::LowRankRoom(std::uint8_t* begin, const LowRankShape& shape)
-    : sums{shape, nullptr, nullptr, nullptr, nullptr, nullptr} {
-  const std::size_t blocks = sums.blocks();
-  sums.rows = take<std::uint32_t>(begin, shape.rows);
-  sums.ends = take<std::uint32_t>(begin, blocks * shape.rank);
-  sums.more = take<float>(begin, (blocks - 1) * shape.rank * shape.columns);
-  sums.overflowed = take<std::uint32_t>(begin, sums.panels());
 }
 
 PowerSgdRoom::PowerSgdRoom(std::uint8_t* begin, const PowerSgdShape& shape)
@@ -213,8 +141,6 @@ PowerSgdRoom::PowerSgdRoom(std::uint8_t* begin, const PowerSgdShape& shape)
 
 PowerSgdShape powersgd_of(const Plan& plan) { return {plan.matrix.rows, plan.matrix.columns, plan.rank}; }
 
-LowRankShape low_rank_of(const Plan& plan) { return {plan.matrix.rows, plan.matrix.columns, plan.rank}; }
-
 std::size_t workspace_bytes(const Plan& plan, std::size_t n) {
   switch (plan.kind) {
     case Plan::Kind::terngrad:
@@ -223,18 +149,8 @@ std::size_t workspace_bytes(const Plan& plan, std::size_t n) {
     case Plan::Kind::top_k:
     case Plan::Kind::dgc:
     case Plan::Kind::adacomp:
-    case Plan::Kind::esgd:
     case Plan::Kind::threshold:
       return n == 0 ? 0 : SparseRoom(nullptr, plan, n).bytes();
-    case Plan::Kind::bounded_error:
-      return BoundedRoom(nullptr, n).bytes();
-    case Plan::Kind::wangni:
-      return n == 0 ? 0 : WangniRoom(nullptr, n).bytes();
-    case Plan::Kind::low_rank:
-      // Of other lengths than the matrix's, no factors are made.
-      return low_rank_of(plan).factorizes(plan.matrix.floats()) && n >= plan.matrix.floats()
-                 ? LowRankRoom(nullptr, low_rank_of(plan)).bytes()
-                 : 0;
     case Plan::Kind::powersgd:
       return powersgd_of(plan).factorizes(plan.matrix.floats()) && n >= plan.matrix.floats()
                  ? PowerSgdRoom(nullptr, powersgd_of(plan)).bytes()
@@ -243,19 +159,6 @@ std::size_t workspace_bytes(const Plan& plan, std::size_t n) {
       return 0;
   }
 }
-
-std::size_t most_workspace_bytes(std::size_t n) {
-  Plan esgd;  // of a density of 1
-  esgd.kind = Plan::Kind::esgd;
-  Plan terngrad;
-  terngrad.kind = Plan::Kind::terngrad;
-  Plan bounded_error;
-  bounded_error.kind = Plan::Kind::bounded_error;
-  return std::max(
-      {workspace_bytes(esgd, n), workspace_bytes(terngrad, n), workspace_bytes(bounded_error, n)});
-}
-
-SketchLayout sketch_layout_of(const Plan& plan, std::size_t n) { return {n, sent_of(plan, n, 0), plan.bits}; }
 
 SparseLayout layout_of(const Plan& plan) {
   const bool has_signs = plan.kind == Plan::Kind::threshold;

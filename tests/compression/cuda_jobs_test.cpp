@@ -318,35 +318,6 @@ void expect_the_same_of_matrices(const std::string& method, const std::vector<Ma
   }
 }
 
-TEST(CudaLowRank, GivesTheSameBitsOfAnyShape) {
-  // Blocks of 64 rows a rank, panels of 8,192 columns over it, and parts of both.
-  expect_the_same_of_matrices("low_rank", {{"1", 2, 20},
-                                           {"1", 5, 8192},
-                                           {"1", 65, 8193},
-                                           {"1", 1000, 3},
-                                           {"2", 128, 33},
-                                           {"2", 10, 4097},
-                                           {"3", 401, 20},
-                                           {"4", 3000, 17},
-                                           {"7", 900, 130},
-                                           {"256", 300, 70},
-                                           {"255", 20'000, 3}});
-}
-
-// Sums beyond the largest float in some panels only.
-TEST(CudaLowRank, ScalesThePanelsThatOverflow) {
-  const DeviceCase one{"low_rank", {{"compression.low_rank.rank", "4"}}};
-  const DeviceMethods methods(one, std::vector<std::int64_t>{300, 2100});
-  FloatBuffer values = device_values(300 * 2100, Content::normal, 1);
-  for (std::size_t i = 0; i < values.size(); ++i) {
-    if (i % 2100 == 2070) values[i] = std::copysign(3e38F, SignMatrix(300, 4, 11).sign(i / 2100));
-  }
-  const FloatBuffer state(values.size(), 0.0F);
-  const Encoded written = expect_the_same(methods, values, state, {11});
-  ASSERT_FALSE(written.refused);
-  expect_the_same_sum(methods, written.payload, values);
-}
-
 TEST(CudaPowerSgd, GivesTheSameBitsOfAnyShape) {
   // Blocks of 256 rows, panels of 8,192 columns over the rank, tiles of four rows and ranks, and parts of
   // them; norms of 4,096 rows.
@@ -374,56 +345,7 @@ TEST(CudaPowerSgd, RefusesAStateThatIsNoNumber) {
   }
 }
 
-// Of values of which each is larger than all that are smaller take a bound for nearly each.
-TEST(CudaWangni, FindsABoundThatTakesManySteps) {
-  for (const char* const density : {"0.02", "0.025"}) {
-    const DeviceCase one{"wangni", {{"compression.wangni.density", density}}};
-    const DeviceMethods methods(one, 0);
-    constexpr std::size_t kLength = 9001;
-    FloatBuffer values(kLength, 0.0F);
-    for (std::size_t i = 0; i < 246; ++i)
-      values[i * 36 + 3] = std::ldexp(i % 3 == 0 ? -1.0F : 1.0F, 120 - static_cast<int>(i));
-    const double kept = BoundSearch::kept_of(methods.plan.density, kLength);
-    BoundSearch search;
-    int steps = 0;
-    while (search.found == 0) {
-      MagnitudeSplit now;
-      for (const float x : values) {
-        if (std::abs(x) < search.bound) {
-          now.below += static_cast<double>(std::abs(x));
-        } else {
-          ++now.above;
-        }
-      }
-      search.take(now, methods.plan.density, kept);
-      ++steps;
-    }
-    EXPECT_GT(steps, 2 * kBoundSteps);
-    for (const FloatBuffer& state : {FloatBuffer{}, FloatBuffer(kLength, 0.0F)}) {
-      const Encoded written = expect_the_same(methods, values, state, {5});
-      ASSERT_FALSE(written.refused);
-      expect_the_same_sum(methods, written.payload, values);
-    }
-  }
-}
-
-// Where the first 16 bits of a probability do not say whether a value travels.
-TEST(CudaWangni, DrawsTheOtherBitsOfAProbability) {
-  const DeviceCase one{"wangni", {{"compression.wangni.density", "0.00001"}}};
-  const DeviceMethods methods(one, 0);
-  const FloatBuffer values(200'000, 1.0F);
-  std::uint32_t sent = 0;
-  for (std::uint64_t key = 1; key < 6; ++key) {
-    const Encoded written = expect_the_same(methods, values, {}, {key * 0x9E3779B97F4A7C15U});
-    std::uint32_t count;
-    std::memcpy(&count, written.payload.data(), sizeof count);
-    sent += count;
-    expect_the_same_sum(methods, written.payload, values);
-  }
-  EXPECT_GT(sent, 0U);
-}
-
-// A workspace does for whatever is shorter, and one for any method for each.
+// A workspace does for whatever is shorter.
 TEST(CudaPlan, WorkspacesGrow) {
   for (const DeviceCase& one : device_cases()) {
     const Plan plan = DeviceMethods(one, 9000).plan;
@@ -431,32 +353,16 @@ TEST(CudaPlan, WorkspacesGrow) {
     for (std::size_t n = 0; n < 20'000; n += 1 + n / 40) {
       const std::size_t bytes = workspace_bytes(plan, n);
       EXPECT_GE(bytes, before) << name_of(one) << ' ' << n;
-      EXPECT_GE(most_workspace_bytes(n), bytes) << name_of(one) << ' ' << n;
       before = bytes;
-    }
-  }
-}
-
-// Also where most of it is due to the shape.
-TEST(CudaPlan, WorkspacesOfMatricesAreNoLargerThanThoseOfAnyMethod) {
-  for (const char* const method : {"low_rank", "powersgd"}) {
-    for (const char* const rank : {"1", "4", "256"}) {
-      const DeviceCase one{method, {{std::string("compression.") + method + ".rank", rank}}};
-      for (const std::int64_t rows : {2, 40, 257, 5000, 300'000}) {
-        for (const std::int64_t columns : {1, 2, 40, 257, 9000}) {
-          const DeviceMethods methods(one, std::vector<std::int64_t>{rows, columns});
-          const std::size_t floats = methods.plan.matrix.floats();
-          EXPECT_GE(most_workspace_bytes(floats), workspace_bytes(methods.plan, floats)) << rows << columns;
-        }
-      }
     }
   }
 }
 
 // What there are no kernels for.
 TEST(CudaPlan, LeavesOutOtherMethods) {
-  for (const char* const method : {"none", "auto"}) EXPECT_FALSE(plan_of(method, options_of({method, {}})));
-  for (const char* const method : {"fp16", "wangni", "low_rank", "powersgd"}) {
+  for (const char* const method : {"none", "auto", "bounded_error", "esgd", "low_rank", "sketched", "wangni"})
+    EXPECT_FALSE(plan_of(method, options_of({method, {}})));
+  for (const char* const method : {"fp16", "powersgd"}) {
     const DeviceCase one{method, {{"compression.momentum_correction", "on"}}};
     EXPECT_FALSE(plan_of(one.method, options_of(one)));
   }

@@ -128,7 +128,7 @@ TEST_P(Cuda, GivesThemMessageAfterMessage) {
 
 TEST_P(Cuda, DoesNothingToNothing) {
   const auto device = make_device_method(one().method, options_of(one()));
-  EncodeScratch scratch(0);
+  EncodeScratch scratch(*device, 0);
   const DeviceBuffer<std::byte> payload(64);
   device->encode(nullptr, nullptr, 0, {1}, payload.data(), scratch, *stream_);
   device->add({payload.data(), 0}, 1, nullptr, 0, scratch, *stream_);

@@ -21,6 +21,7 @@ dependencies:
   - spdlog
   - nlohmann_json
   - xxhash
+  - libutf8proc
   - libhwy
   - libsodium
   - openssl

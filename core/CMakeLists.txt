@@ -62,5 +62,5 @@ endif()
 
 gossamer_library(gossamer_core
   SOURCES ${sources}
-  PACKAGES PkgConfig::SODIUM PkgConfig::XXHASH nlohmann_json::nlohmann_json)
-target_link_libraries(gossamer_core PRIVATE spdlog::spdlog)
+  PACKAGES PkgConfig::SODIUM PkgConfig::XXHASH PkgConfig::UTF8PROC nlohmann_json::nlohmann_json)
+target_link_libraries(gossamer_core PRIVATE spdlog::spdlog Iconv::Iconv)

@@ -113,7 +113,7 @@ MethodGroup built_in_datasets() {
             text_option(
                 "data.pictures.scaler", "auto",
                 "the code that resizes images, whose results differ in their rounding; auto: that of the "
-                "resumed run, else stb if the build has it")
+                "resumed run, else fast")
                 .one_of({"auto", "stb", "fast"})
                 .newer(),
             text_option("data.pictures.channels", "auto",

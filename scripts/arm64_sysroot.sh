@@ -8,7 +8,7 @@ root=$PWD/build/arm64_sysroot
 
 packages=(
   libtorch-dev libopenblas0-pthread libzmq3-dev cppzmq-dev libssl-dev libcereal-dev libboost-program-options-dev libspdlog-dev
-  nlohmann-json3-dev libxxhash-dev libhwy-dev libsodium-dev zlib1g-dev libstdc++-12-dev
+  nlohmann-json3-dev libxxhash-dev libutf8proc-dev libhwy-dev libsodium-dev zlib1g-dev libstdc++-12-dev
   libstb-dev libpng-dev libjpeg-dev libtiff-dev libwebp-dev libonnx-dev
 )
 

@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 archive=build/gpu_packages.tar.gz
 
-packages=(libsodium-dev libxxhash-dev zlib1g-dev libstb-dev libhwy-dev libspdlog-dev libfmt-dev nlohmann-json3-dev
+packages=(libsodium-dev libxxhash-dev libutf8proc-dev zlib1g-dev libstb-dev libhwy-dev libspdlog-dev libfmt-dev nlohmann-json3-dev
   libcereal-dev libgtest-dev libgmock-dev pkgconf-bin libpng-dev libjpeg62-turbo-dev libwebp-dev
   libtiff-dev libdeflate-dev libjbig-dev liblerc-dev liblzma-dev libzstd-dev)
 # These have a version in their names.

@@ -23,7 +23,7 @@ packages=(
   g++ cmake ninja-build ccache pkg-config ca-certificates curl dpkg-dev file
   libtorch-dev libopenblas0-pthread libopenmpi-dev openmpi-bin libzmq3-dev cppzmq-dev libcereal-dev
   libboost-program-options-dev libgtest-dev libgmock-dev libbenchmark-dev libspdlog-dev nlohmann-json3-dev
-  libxxhash-dev libhwy-dev libsodium-dev libssl-dev libboost-dev zlib1g-dev gnuplot-nox libjs-chart.js
+  libxxhash-dev libutf8proc-dev libhwy-dev libsodium-dev libssl-dev libboost-dev zlib1g-dev gnuplot-nox libjs-chart.js
   libstb-dev libpng-dev libjpeg-dev libtiff-dev libwebp-dev libonnx-dev libprotobuf-dev
 )
 short_test_packages=(lld python3-torch python3-numpy python3-cloudpickle)
@@ -38,7 +38,7 @@ ci_packages=(clang libclang-rt-dev libgloo-dev clang-format clang-tidy shellchec
   python3-distributed python3-mpi4py iproute2 hostname)
 slow_packages=(debootstrap slurm-wlm munge g++-aarch64-linux-gnu qemu-user-static chromium nginx-light tinyproxy-bin)
 # One line, which cmake/GossamerWheel.cmake reads. pip brings CMake and Ninja.
-wheel_packages=(g++ pkg-config libzmq3-dev cppzmq-dev libsodium-dev libssl-dev libboost-dev libxxhash-dev libhwy-dev libspdlog-dev nlohmann-json3-dev libcereal-dev)
+wheel_packages=(g++ pkg-config libzmq3-dev cppzmq-dev libsodium-dev libssl-dev libboost-dev libxxhash-dev libutf8proc-dev libhwy-dev libspdlog-dev nlohmann-json3-dev libcereal-dev)
 
 fail() {
   echo "install_deps.sh: $*" >&2

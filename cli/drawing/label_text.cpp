@@ -1,8 +1,9 @@
 #include "cli/drawing/label_text.h"
 
+#include <utf8proc.h>
+
 #include <algorithm>
 
-#include "core/text/plain_text.h"
 #include "core/text/printable.h"
 
 namespace gossamer {
@@ -10,28 +11,21 @@ namespace {
 
 struct LabelLetter {
   std::string_view bytes;
-  char32_t code;
+  utf8proc_int32_t code;
 
-  // Returns the width in Latin letters: 0 for combining accents, and 2 for East Asian scripts and emoji.
-  std::size_t width() const {
-    if (code >= 0x300 && code < 0x370) return 0;
-    return code >= 0x2E80 ? 2 : 1;
-  }
+  std::size_t width() const { return static_cast<std::size_t>(utf8proc_charwidth(code)); }
 };
 
 constexpr LabelLetter kUnprintable{"\xEF\xBF\xBD", 0xFFFD};
 
 // Removes and returns the first UTF-8 character of `text`, or its first byte if that is invalid.
 LabelLetter take_letter(std::string_view& text) {
-  const auto first = static_cast<unsigned char>(text.front());
-  const std::size_t length = first < 0xC0 ? 1 : first < 0xE0 ? 2 : first < 0xF0 ? 3 : 4;
-  const std::string_view bytes = text.substr(0, length);
-  const bool valid = is_utf8(bytes) && bytes.size() == length;
-  text.remove_prefix(valid ? length : 1);
-  if (!valid) return kUnprintable;
-  char32_t code = length == 1 ? first : first & (0x7FU >> length);
-  for (const char c : bytes.substr(1)) code = code << 6U | (static_cast<unsigned char>(c) & 0x3FU);
-  if (control_length(bytes) > 0 || code == 0xFFFE || code == 0xFFFF) return kUnprintable;
+  utf8proc_int32_t code = 0;
+  const auto length =
+      utf8proc_iterate(reinterpret_cast<const utf8proc_uint8_t*>(text.data()), std::ssize(text), &code);
+  const std::string_view bytes = text.substr(0, length < 0 ? 1 : static_cast<std::size_t>(length));
+  text.remove_prefix(bytes.size());
+  if (length < 0 || control_length(bytes) > 0 || code == 0xFFFE || code == 0xFFFF) return kUnprintable;
   return {bytes, code};
 }
 

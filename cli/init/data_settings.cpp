@@ -285,7 +285,6 @@ void choose_picture_settings(Draft& draft, const fs::path& place) {
     for (std::size_t i = 1; i < kSampled; ++i) sample.add(files[i * files.size() / kSampled]);
     if (!draft.options().given("data.pictures.channels"))
       draft.guess("data.pictures.channels", sample.has_colour ? "3" : "1");
-    draft.guess("data.pictures.scaler", "fast");
   } else {
     // Read every picture's size, since a run refuses mixed sizes unless data.pictures.size is set. Stop at a
     // side longer than kLargestPicture: all pictures are then scaled, so the other sizes do not matter.

@@ -1,54 +1,44 @@
 #include "core/text/plain_text.h"
 
+#include <iconv.h>
+#include <utf8proc.h>
+
 #include <algorithm>
 #include <array>
 #include <cctype>
 #include <cstdint>
+#include <memory>
 #include <string_view>
 #include <utility>
+#include <vector>
 
+#include "core/error.h"
 #include "core/settings/pasted_text.h"
 
 namespace gossamer {
 namespace {
 
-void append_utf8(std::string& text, std::uint32_t code) {
-  const auto add = [&](std::uint32_t byte) { text += static_cast<char>(byte); };
-  if (code < 0x80) {
-    add(code);
-  } else if (code < 0x800) {
-    add(0xC0 | code >> 6U);
-    add(0x80 | (code & 0x3FU));
-  } else if (code < 0x10000) {
-    add(0xE0 | code >> 12U);
-    add(0x80 | (code >> 6U & 0x3FU));
-    add(0x80 | (code & 0x3FU));
-  } else {
-    add(0xF0 | code >> 18U);
-    add(0x80 | (code >> 12U & 0x3FU));
-    add(0x80 | (code >> 6U & 0x3FU));
-    add(0x80 | (code & 0x3FU));
-  }
+const utf8proc_uint8_t* unsigned_bytes(std::string_view text) {
+  return reinterpret_cast<const utf8proc_uint8_t*>(text.data());
 }
 
 std::string from_utf16(std::string_view bytes, bool big_endian) {
-  const auto unit = [&](std::size_t at) {
-    const auto first = static_cast<unsigned char>(bytes[at]),
-               second = static_cast<unsigned char>(bytes[at + 1]);
-    return static_cast<std::uint32_t>(big_endian ? first << 8U | second : second << 8U | first);
-  };
-  constexpr std::uint32_t kNoCharacter = 0xFFFD;
+  const std::unique_ptr<void, int (*)(iconv_t)> decoder(
+      iconv_open("UTF-8", big_endian ? "UTF-16BE" : "UTF-16LE"), iconv_close);
+  if (reinterpret_cast<std::intptr_t>(decoder.get()) == -1)
+    throw FileError("this system cannot read UTF-16; save the file as UTF-8");
   std::string text;
-  text.reserve(bytes.size() / 2);
-  for (std::size_t at = 0; at + 1 < bytes.size(); at += 2) {
-    std::uint32_t code = unit(at);
-    if (code >= 0xD800 && code < 0xDC00 && at + 3 < bytes.size() && (unit(at + 2) & 0xFC00U) == 0xDC00) {
-      code = 0x10000 + ((code - 0xD800) << 10U) + (unit(at + 2) - 0xDC00);
-      at += 2;
-    } else if (code >= 0xD800 && code < 0xE000) {
-      code = kNoCharacter;
-    }
-    append_utf8(text, code);
+  std::array<char, 4096> piece{};
+  char* in = const_cast<char*>(bytes.data());
+  for (std::size_t left = bytes.size(); left >= 2;) {
+    char* out = piece.data();
+    std::size_t room = piece.size();
+    iconv(decoder.get(), &in, &left, &out, &room);
+    text.append(piece.data(), out);
+    if (out > piece.data()) continue;
+    text += "\uFFFD";  // half of a surrogate pair
+    in += 2;
+    left -= 2;
   }
   return text;
 }
@@ -62,57 +52,31 @@ std::string_view with_cr_as_newline(std::string_view text, std::string& converte
   return converted;
 }
 
-// A combining accent, with pairs of letters: each base letter, followed by its accented form.
-struct Accent {
-  std::uint32_t mark;
-  std::u16string_view letters;
-};
-constexpr std::array kAccents{
-    Accent{0x300, u"AÀEÈIÌOÒUÙaàeèiìoòuù"},
-    Accent{0x301, u"AÁEÉIÍOÓUÚYÝCĆLĹNŃRŔSŚZŹaáeéiíoóuúyýcćlĺnńrŕsśzź"},
-    Accent{0x302, u"AÂEÊIÎOÔUÛaâeêiîoôuû"},
-    Accent{0x303, u"AÃNÑOÕaãnñoõ"},
-    Accent{0x306, u"AĂGĞUŬaăgğuŭИЙий"},
-    Accent{0x307, u"EĖIİZŻeėzż"},
-    Accent{0x308, u"AÄEËIÏOÖUÜYŸaäeëiïoöuüyÿЕЁеёІЇії"},
-    Accent{0x30A, u"AÅUŮaåuů"},
-    Accent{0x30B, u"OŐUŰoőuű"},
-    Accent{0x30C, u"CČDĎEĚNŇRŘSŠTŤZŽcčdďeěnňrřsštťzž"},
-    Accent{0x327, u"CÇSŞTŢcçsştţ"},
-    Accent{0x328, u"AĄEĘIĮUŲaąeęiįuų"},
-};
-
-// Returns the code point of the text's last character if it has one or two bytes; otherwise 0.
-std::uint32_t last_code_point(std::string_view text) {
-  const auto byte = [&](std::size_t back) { return static_cast<unsigned char>(text[text.size() - back]); };
-  if (!text.empty() && byte(1) < 0x80) return byte(1);
-  const bool two = text.size() >= 2 && (byte(1) & 0xC0U) == 0x80 && (byte(2) & 0xE0U) == 0xC0;
-  return two ? (byte(2) & 0x1FU) << 6U | (byte(1) & 0x3FU) : 0;
-}
-
-std::string_view with_composed_accents(std::string_view text, std::string& converted) {
-  constexpr char kFirst = '\xCC';  // the first byte of the accents U+0300 to U+033F
-  if (text.find(kFirst) == std::string_view::npos) return text;
+// Composes as Unicode's NFC does, but decomposes nothing first: that would turn a Greek question mark into a
+// semicolon, which separates fields. Words in a legacy code page keep their bytes.
+std::string_view with_composed_letters(std::string_view text, std::string& converted) {
+  const auto is_ascii = [](char c) { return static_cast<unsigned char>(c) < 0x80; };
   std::string whole;
-  whole.reserve(text.size());
-  for (std::size_t at = 0; at < text.size(); ++at) {
-    const std::uint32_t second = at + 1 < text.size() ? static_cast<unsigned char>(text[at + 1]) : 0;
-    const auto accent = std::ranges::find(kAccents, 0x300 + (second & 0x3FU), &Accent::mark);
-    const std::uint32_t letter = last_code_point(whole);
-    std::size_t pair = std::u16string_view::npos;
-    if (text[at] == kFirst && (second & 0xC0U) == 0x80 && accent != kAccents.end()) {
-      for (std::size_t i = 0; i < accent->letters.size(); i += 2)
-        pair = accent->letters[i] == letter ? i : pair;
-    }
-    if (pair == std::u16string_view::npos) {
-      whole += text[at];
-      continue;
-    }
-    whole.resize(whole.size() - (letter < 0x80 ? 1 : 2));
-    append_utf8(whole, accent->letters[pair + 1]);
-    ++at;
+  std::vector<utf8proc_int32_t> codes;
+  const char* copied = text.begin();
+  for (const char* end = copied; (end = std::find_if_not(end, text.end(), is_ascii)) != text.end();) {
+    const char* const begin = end == text.begin() ? end : end - 1;  // the letter before may get an accent
+    end = std::find_if(end, text.end(), is_ascii);
+    const std::string_view word(begin, end);
+    codes.resize(word.size() + 1);
+    const auto count =
+        utf8proc_decompose(unsigned_bytes(word), std::ssize(word), codes.data(), std::ssize(codes), {});
+    if (count < 0) continue;
+    const auto length = utf8proc_reencode(codes.data(), count,
+                                          static_cast<utf8proc_option_t>(UTF8PROC_COMPOSE | UTF8PROC_STABLE));
+    const std::string_view composed(reinterpret_cast<const char*>(codes.data()),
+                                    static_cast<std::size_t>(length));
+    if (composed == word) continue;
+    whole.append(copied, begin).append(composed);
+    copied = end;
   }
-  converted = std::move(whole);
+  if (whole.empty()) return text;
+  converted = std::move(whole.append(copied, text.end()));
   return converted;
 }
 
@@ -185,26 +149,17 @@ std::string_view decoded_by_bom(std::string_view bytes, std::string& converted) 
 }  // namespace
 
 bool is_utf8(std::string_view text) noexcept {
-  for (std::size_t at = 0; at < text.size();) {
-    const auto first = static_cast<unsigned char>(text[at]);
-    const std::size_t length = first < 0x80   ? 1
-                               : first < 0xC2 ? 0
-                               : first < 0xE0 ? 2
-                               : first < 0xF0 ? 3
-                               : first < 0xF5 ? 4
-                                              : 0;
-    if (length == 0 || length > text.size() - at) return false;
-    for (std::size_t i = 1; i < length; ++i) {
-      if ((static_cast<unsigned char>(text[at + i]) & 0xC0U) != 0x80) return false;
-    }
-    // Reject overlong forms, UTF-16 surrogates, and code points beyond U+10FFFF.
-    const int second = length > 2 ? static_cast<unsigned char>(text[at + 1]) : 0;
-    if ((first == 0xE0 && second < 0xA0) || (first == 0xED && second > 0x9F) ||
-        (first == 0xF0 && second < 0x90) || (first == 0xF4 && second > 0x8F))
-      return false;
-    at += length;
+  for (utf8proc_int32_t code = 0; !text.empty();) {
+    const auto length = utf8proc_iterate(unsigned_bytes(text), std::ssize(text), &code);
+    if (length < 0) return false;
+    text.remove_prefix(static_cast<std::size_t>(length));
   }
   return true;
+}
+
+std::string composed_text(std::string_view text) {
+  std::string converted;
+  return std::string(with_composed_letters(text, converted));
 }
 
 std::string decoded_text(std::string_view bytes) {
@@ -214,7 +169,7 @@ std::string decoded_text(std::string_view bytes) {
 
 std::string_view plain_view(std::string_view bytes, std::string& converted) {
   const std::string_view text =
-      with_composed_accents(without_inner_boms(decoded_by_bom(bytes, converted), converted), converted);
+      with_composed_letters(without_inner_boms(decoded_by_bom(bytes, converted), converted), converted);
   return without_full_width_letters(with_plain_blanks(text, converted), converted);
 }
 

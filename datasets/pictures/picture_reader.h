@@ -15,7 +15,7 @@ struct PictureReadOptions {
   // An extent of 0 is taken from the pictures: colour if any has colour, and the size of the first.
   int channels = 0, height = 0, width = 0;
   bool scales = false;  // resize pictures of another size instead of refusing them
-  Scaler scaler = default_scaler();
+  Scaler scaler = Scaler::fast;
   std::shared_ptr<CacheBudget> budget = std::make_shared<CacheBudget>(0);
   std::shared_ptr<PassResults> passes = std::make_shared<PassResults>();
 };

@@ -14,19 +14,15 @@ constexpr const char* kScalerKey = "data.pictures.scaler";
 
 }  // namespace
 
-Scaler default_scaler() { return has_stb() ? Scaler::stb : Scaler::fast; }
-
 Scaler chosen_scaler(const Options& options) {
-  const std::string& name = options.text(kScalerKey);
-  if (name == "auto") return default_scaler();
-  return name == "stb" ? Scaler::stb : Scaler::fast;
+  return options.text(kScalerKey) == "stb" ? Scaler::stb : Scaler::fast;
 }
 
 void settle_scaler(Options& options) {
   if (options.text("data.dataset") != "pictures" || options.integer("data.pictures.size") == 0) return;
   std::string name = options.text(kScalerKey);
   const auto stored = stored_setting(options, kScalerKey, "stb");
-  if (name == "auto") name = stored.value_or(has_stb() ? "stb" : "fast");
+  if (name == "auto") name = stored.value_or("fast");
   // A stored `auto` means that the run scaled nothing; a changed size is refused elsewhere.
   if (stored && stored != name && stored != "auto")
     throw ConfigError("data.pictures.scaler = " + name + ": the run was begun with " + *stored +

@@ -11,8 +11,6 @@ namespace gossamer {
 // round differently, and checksums and splits by content hash the pixels.
 enum class Scaler : std::uint8_t { stb, fast };
 
-// Returns Scaler::stb if the build has stb, or else Scaler::fast.
-Scaler default_scaler();
 Scaler chosen_scaler(const Options& options);
 // Replaces data.pictures.scaler = auto by the actual scaler, so that the run records it.
 void settle_scaler(Options& options);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/error.h"
+#include "core/text/plain_text.h"
 #include "core/text/text.h"
 #include "datasets/data_options.h"
 #include "datasets/tables/feature_columns.h"
@@ -50,7 +51,7 @@ MergedClasses::MergedClasses(const std::string& text) {
     for (const std::string& label : labels) {
       if (label.empty()) refuse("class " + name + " has no label");
       const auto number = static_cast<std::int32_t>(names_.size());
-      if (!classes_.emplace(plain_category(label, numbers.number(label)), number).second)
+      if (!classes_.emplace(plain_category(composed_text(label), numbers.number(label)), number).second)
         refuse("label " + label + " comes twice");
     }
     names_.push_back(name);

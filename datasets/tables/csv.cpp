@@ -11,6 +11,7 @@
 
 #include "core/error.h"
 #include "core/system/input_memory.h"
+#include "core/text/plain_text.h"
 #include "core/text/text.h"
 #include "datasets/data_options.h"
 #include "datasets/files/data_file.h"
@@ -35,7 +36,9 @@ constexpr std::size_t kRowsBeforeRoom = 1000;  // after so many, the number of a
 class Parser {
  public:
   Parser(std::string_view file, const CsvColumns& wanted)
-      : file_(file), wanted_(wanted), merged_(wanted.merges) {}
+      : file_(file), wanted_(wanted), merged_(wanted.merges) {
+    for (std::string& name : wanted_.classes) name = composed_text(name);  // as the table's text is
+  }
 
   CsvTable parse(std::string_view text) {
     TableText rows(text);
@@ -385,7 +388,7 @@ class Parser {
   }
 
   std::string_view file_;
-  const CsvColumns& wanted_;
+  CsvColumns wanted_;
   MergedClasses merged_;
   bool named_ = false;
   DecimalMarks marks_;

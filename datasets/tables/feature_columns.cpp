@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "core/text/parsing.h"
+#include "core/text/plain_text.h"
 #include "core/text/text.h"
 
 namespace gossamer {
@@ -70,7 +71,10 @@ class CategoricalExamples final : public ExampleSet {
 
 }  // namespace
 
-FeatureColumn parse_column(std::string_view text) {
+FeatureColumn parse_column(std::string_view written) {
+  const std::string composed =
+      composed_text(written);  // as the tables are; a stored model may have other forms
+  const std::string_view text = composed;
   const std::size_t equals = std::min(text.find('='), text.size());
   FeatureColumn column{plain_column_name(text.substr(0, equals))};
   for (std::string_view rest = text.substr(std::min(equals + 1, text.size())); !rest.empty();) {
@@ -88,7 +92,7 @@ std::string column_text(const FeatureColumn& column) {
 }
 
 std::string plain_column_name(std::string_view name) {
-  std::string plain(trimmed(separators_to_blanks(name, ",=|"), " "));
+  std::string plain(trimmed(separators_to_blanks(composed_text(name), ",=|"), " "));
   std::ranges::transform(plain, plain.begin(),
                          [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
   return plain;

@@ -27,6 +27,23 @@ TEST(PlainText, AccentsArePartsOfTheirLetters) {
   EXPECT_EQ(plain_text("\xCC\x88"), "\xCC\x88");
 }
 
+TEST(PlainText, ComposesGreekKoreanJapaneseAndVietnamese) {
+  EXPECT_EQ(plain_text("\u03B1\u0301,\u1112\u1161\u11AB,\u304B\u3099,e\u0323\u0302"),
+            "\u03AC,\uD55C,\u304C,\u1EC7");
+  EXPECT_EQ(plain_text("K\xF6ln,e\u0301"), "K\xF6ln,\u00E9") << "beside a legacy code page";
+  EXPECT_EQ(plain_text("\u03C4\u03B9\u037E;1"), "\u03C4\u03B9\u037E;1")
+      << "the question mark is no separator";
+}
+
+TEST(PlainText, LongUtf16KeepsEveryCharacter) {
+  std::string utf16 = "\xFF\xFE", utf8;
+  for (int i = 0; i < 5000; ++i) {
+    utf16 += "a\0\xAC\x20\x3D\xD8\x00\xDE"s;
+    utf8 += "a\u20AC\U0001F600";
+  }
+  EXPECT_EQ(plain_text(utf16), utf8);
+}
+
 TEST(PlainText, BlanksArePlain) {
   EXPECT_EQ(plain_text("lr =\xC2\xA0"
                        "0.1\xC2\xA0\n"),

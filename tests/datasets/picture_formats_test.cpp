@@ -84,7 +84,7 @@ TEST(PictureFormats, OthersAreRefusedByTheirName) {
 
 TEST(PictureFormats, ScalingAndGreyKeep16Bits) {
   const Raster grey =
-      resize_raster(to_grey(picture_in("x", "P3 1 1 65535 1000 2000 3000")), 2, 3, default_scaler());
+      resize_raster(to_grey(picture_in("x", "P3 1 1 65535 1000 2000 3000")), 2, 3, Scaler::fast);
   ASSERT_EQ(grey.samples(), 6U);
   EXPECT_NEAR(grey.at(5), 0.299 * 1000 + 0.587 * 2000 + 0.114 * 3000, 4);
 }

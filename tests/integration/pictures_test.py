@@ -121,7 +121,7 @@ class Pictures(Runs):
 
     def test_a_site_takes_the_scaler_of_its_server(self):
         keys = f"{self.scaled_run()} --run.rounds 1"
-        for chosen, settled in (("auto", "fast" if lacks("stb") else "stb"), ("fast", "fast")):
+        for chosen, settled in (("auto", "fast"), ("fast", "fast") if lacks("stb") else ("stb", "stb")):
             address, served, simulated = address_of(self.free_port()), self.new_path(), self.new_path()
             run = f"{keys} --data.pictures.scaler {chosen} --run.out"
             self.finish(self.launch(f"client {keys} --server.connect {address}"),

@@ -3,6 +3,8 @@
 
 import json
 import random
+import re
+import unicodedata
 import unittest
 
 import fleets
@@ -86,6 +88,27 @@ class Tables(fleets.Runs):
         by_position, by_site = start_both("--run.rounds 3 --run.resume --data.checksum new")
         self.assertIn("the examples have changed", self.finish(by_position, code=2))
         self.assertIn("goes on with the new ones", self.finish(by_site))
+
+    def test_names_from_macos_match_and_a_run_that_stored_them_goes_on(self):
+        cities, kinds = ("Αθήνα", "서울", "ながさき"), ("건강", "がん")
+        rows = "city,kind\n" + "".join(f"{cities[row % 3]},{kinds[row % 3 == 1]}\n" for row in range(90))
+        models = []
+        for of_table, of_names in ("NFC", "NFC"), ("NFD", "NFC"), ("NFC", "NFD"):
+            file, out = self.top / f"{of_table}.csv", self.new_path()
+            file.write_text(unicodedata.normalize(of_table, rows), encoding="utf-8")
+            names = f"--data.columns city={'|'.join(cities)} --data.classes {','.join(kinds)}"
+            keys = f"--data.dataset csv --data.path {file} --data.clients 2 --model.name logistic --run.rounds 2"
+            self.finish(self.start("simulate", f"{keys} {unicodedata.normalize(of_names, names)} --run.out {out}"))
+            # Released versions wrote Korean and Japanese without escapes.
+            config = out / "config.ini"
+            config.write_bytes(re.sub(rb'"\\x(..)"', lambda byte: bytes.fromhex(byte[1].decode()), config.read_bytes()))
+            self.finish(self.start("simulate", f"{config} --run.resume --run.rounds 30"))
+            summary = json.loads((out / "summary.json").read_text())
+            self.assertEqual((summary["rounds"], summary["best_test_accuracy"]), (30, 1))
+            models.append(summary["model_sha256"])
+            said = self.finish(self.start("evaluate", f"--model {out}/model.safetensors --input {file}"))
+            self.assertNotIn("warning", said)
+        self.assertEqual(models, [models[0]] * 3)
 
     def test_a_server_with_personal_layers_reads_a_file_only_if_it_is_given_one(self):
         file = self.top / "rows.csv"

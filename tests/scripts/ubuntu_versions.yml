@@ -21,6 +21,7 @@ dependencies:
   - fmt=9.1.0
   - nlohmann_json=3.11.3
   - xxhash=0.8.2
+  - libutf8proc=2.9.0
   - libhwy=1.1.0
   - libsodium=1.0.18
   - openssl=3

@@ -45,7 +45,6 @@ set(sources
   init/data_settings.cpp
   init/draft.cpp
   init/module_trial.cpp
-  init/plain_guesses.cpp
   init/private_settings.cpp
   init/public_columns.cpp
   init/table_profile.cpp

@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "cli/help/help.h"
-#include "cli/init/plain_guesses.h"
 #include "core/error.h"
 #include "core/run_folder.h"
 #include "core/settings/config_file.h"
@@ -273,12 +272,8 @@ CommandLine parse_command_line(const std::vector<std::string>& arguments,
       for (std::string& warning : read_config_file(configs[i], options))
         line.warnings.push_back(std::move(warning));
     }
-    const Options of_file = options;
     for (const auto& [key, value] : keys) set_by_flag(options, key, value);
     const bool keeps_run = line.command == "simulate" || line.command == "train" || line.command == "server";
-    if (i < configs.size() && keeps_run) {
-      if (auto warning = init::outdated_guesses(configs[i], of_file, options)) line.warnings.push_back(std::move(*warning));
-    }
     const bool names_run = std::ranges::any_of(keys, [](const auto& key) { return key.first == "run.name"; });
     if (i < configs.size() && keeps_run && !names_run && schema->find("run.resume") != nullptr)
       resume_in_folder_of(configs[i], options);

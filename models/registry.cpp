@@ -39,29 +39,4 @@ std::unique_ptr<Model> make_model(const Options& options, const ExampleShape& sh
   return is_added(options, "model.name") ? models().make(options, shape) : make_script_model(options, shape);
 }
 
-std::unique_ptr<Model> make_logistic(const Options& options, const ExampleShape& shape) {
-  return make_named("logistic", options, shape);
-}
-std::unique_ptr<Model> make_mlp(const Options& options, const ExampleShape& shape) {
-  return make_named("mlp", options, shape);
-}
-std::unique_ptr<Model> make_cnn(const Options& options, const ExampleShape& shape) {
-  return make_named("cnn", options, shape);
-}
-std::unique_ptr<Model> make_lenet(const Options& options, const ExampleShape& shape) {
-  return make_named("lenet", options, shape);
-}
-std::unique_ptr<Model> make_dp_cnn(const Options& options, const ExampleShape& shape) {
-  return make_named("dp_cnn", options, shape);
-}
-std::unique_ptr<Model> make_easgd_cnn(const Options& options, const ExampleShape& shape) {
-  return make_named("easgd_cnn", options, shape);
-}
-std::unique_ptr<Model> make_char_lstm(const Options& options, const ExampleShape& shape) {
-  return make_named("char_lstm", options, shape);
-}
-std::unique_ptr<Model> make_resnet18(const Options& options, const ExampleShape& shape) {
-  return make_named("resnet18", options, shape);
-}
-
 }  // namespace gossamer

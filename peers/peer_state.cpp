@@ -82,11 +82,6 @@ bool peers_show_more(const Options& options) {
                                                                     : keeps_state(options);
 }
 
-std::size_t most_peer_floats(const Options& options, std::size_t floats) {
-  const TensorSpec all{"weight", {static_cast<std::int64_t>(floats)}, 0, floats, TensorRole::parameter};
-  return most_peer_floats(options, ParameterLayout({all}));
-}
-
 FloatBuffer state_for_new_peer_count(const Options& options, const ParameterLayout& layout,
                                      const std::vector<std::span<const float>>& states) {
   FloatBuffer state(states.back().begin(), states.back().end());

@@ -18,10 +18,8 @@ std::size_t optimizer_floats(const Options& options, const ParameterLayout& layo
 std::size_t most_peer_floats(const Options& options, const ParameterLayout& layout);
 
 // Returns whether a peer's state has more than its model: momentum, residuals, or in gossip of differences
-// its neighbours' copy of its model. This and the next function are public API, through peer_coordinator.h.
+// its neighbours' copy of its model.
 bool peers_show_more(const Options& options);
-// Returns the largest number of floats in the state of a peer whose model is one tensor of `floats`.
-std::size_t most_peer_floats(const Options& options, std::size_t floats);
 
 // Merges the `states` of a checkpoint with another number of peers into the state with which each of
 // data.clients peers resumes. Throws FileError if they do not fit.

@@ -31,8 +31,6 @@ class PredictionTable {
   PredictionTable(const CommandLine& line, const SavedModel& saved, std::vector<std::string> files)
       : data_(saved.description.data),
         files_(std::move(files)),
-        // Keep four decimals for models of earlier releases, so that scripts find the same text.
-        decimals_(saved.is_described ? 7 : 4),
         has_all_classes_(line.extra.contains("probabilities")),
         is_for_terminal_(!line.extra.contains("out") && ::isatty(STDOUT_FILENO) != 0) {
     const bool numbers = data_.shape.has_numbers();
@@ -60,7 +58,7 @@ class PredictionTable {
       double sum = 0;
       for (const float output : outputs) sum += share(output);
       char probability[32];
-      std::snprintf(probability, sizeof probability, ",%.*f", decimals_, 1 / sum);
+      std::snprintf(probability, sizeof probability, ",%.7f", 1 / sum);
       text_ += escaped_field(class_name(static_cast<std::size_t>(best - outputs.begin()))) + probability;
       for (const float output : outputs.first(classes()))
         text_ += ',' + shortest_float(static_cast<float>(share(output) / sum));
@@ -95,7 +93,6 @@ class PredictionTable {
 
   const DataDescription& data_;
   std::vector<std::string> files_;
-  int decimals_;
   bool has_all_classes_, is_for_terminal_;
   bool has_warned_ = false;
   std::string text_;

@@ -59,11 +59,6 @@ ModelDescription describe_model(const Federation& federation, std::optional<Clie
   description.is_torchscript = !options.text("model.file").empty();
   for (const OptionSpec& spec : options.schema().specs()) {
     if (!is_key_of_model_file(spec)) continue;
-    // Omit these settings at their defaults, so that earlier releases can read the file.
-    const bool is_newer = spec.key == "model.resnet18.channels" || spec.key == "model.arrays" ||
-                          spec.key == "data.inputs" || spec.key == "data.ignore_index" ||
-                          spec.key == "data.pictures.crop";
-    if (is_newer && !options.changed(spec.key)) continue;
     const std::string& chooser = spec.choosers.empty() ? spec.key : spec.choosers.front();
     if (description.is_torchscript && chooser == "model.name") continue;
     if (spec.choosers.empty() || options.raw(chooser) == spec.method)

@@ -10,8 +10,8 @@
 namespace gossamer {
 namespace {
 
-// Returns whether a setting, or its section (listed with a dot), is local even without OptionSpec::local(),
-// which older programs that link the library do not call. Do not add new settings here.
+// Returns whether a setting, or its section (listed with a dot), is local even without OptionSpec::local().
+// A new setting calls that.
 bool is_implicitly_local(const OptionSpec& spec) {
   constexpr auto kNames = std::to_array<std::string_view>({"client.id",
                                                            "client.listen",

@@ -17,8 +17,6 @@ namespace gossamer {
 
 struct SearchGoal;
 
-// Unused, and kept for programs that name it. most_peer_floats() has the bound.
-inline constexpr std::size_t kMostPeerVectors = 4;
 // Marks, as the base of a peer's first model, that the state after the model is another peer's.
 inline constexpr std::uint64_t kStateOfAnotherPeer = 1;
 

@@ -74,15 +74,15 @@ TEST(AnnouncedCheckpoints, KeepTheirStatesInAClientsFolder) {
   EXPECT_EQ(folder.before(4, 0), after(3));
 }
 
-TEST(PeerState, TheReleasedFunctionsKeepTheirNames) {
+TEST(PeerState, GrowsWithAKeptOptimizer) {
   Options options(full_schema());
   options.set("topology.name", "ring");
   EXPECT_FALSE(peers_show_more(options));
-  const std::size_t plain = most_peer_floats(options, kRingFloats);
+  const std::size_t plain = most_peer_floats(options, ring_matrix());
   options.set("client.momentum", "0.9");
   options.set("client.optimizer_state", "keep");
   EXPECT_TRUE(peers_show_more(options));
-  EXPECT_GE(most_peer_floats(options, kRingFloats), plain + kRingFloats);
+  EXPECT_GE(most_peer_floats(options, ring_matrix()), plain + kRingFloats);
 }
 
 }  // namespace

@@ -109,16 +109,12 @@ class Guesses(WithRows):
             shown_kb = float(re.search(r"round 4/4 .* (\S+) kB", said)[1])
             self.assertAlmostEqual(shown_kb * 1000 / (whole["bytes_up"] + whole["bytes_down"]), 1, delta=.05)
 
-    def test_a_file_of_an_earlier_init_keeps_its_meaning_with_a_warning(self):
+    def test_a_file_of_an_earlier_init_keeps_its_meaning(self):
         plain = "[data]\npath = rows.npz\nclients = 2\n[client]\nlr = 0.2\n[cohort]\nfraction = 1\n"
         for heading in "# Written by gossamer init. `gossamer simulate --help` explains every setting.\n", "":
             pathlib.Path("it.ini").write_text(heading + plain)
             self.assert_has(self.resolved("--client.optimizer", "adam", *RING),
                             {"client.lr": "0.2", "client.local_steps": "10"})
-            for finding in "client.lr = 0.2 was not guessed for client.optimizer = adam", "meant as epochs":
-                self.assertEqual(finding in self.said, bool(heading))
-            self.resolved("--client.optimizer", "adam", "--client.lr", "0.01", "--client.local_epochs", "1", *RING)
-            self.assertNotIn("warning", self.said)
 
     def test_an_experiment_takes_the_file(self):
         self.init("rows.npz", "--run.rounds", "1")

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 
 #include <algorithm>
+#include <iomanip>
 #include <sstream>
 
 #include "integration/fleet.h"
@@ -230,7 +231,16 @@ TEST_F(Released, ModelOfATablePredictsTheSame) {
                                           "--input", "new.csv", "--out", out.string()},
                   folder / "log");
   ASSERT_EQ(predict.wait(kLimit), 0) << predict.output();
-  expect_same_bits(read_file(out), read_file(stored / "table/predicted.csv"));
+  // That commit wrote four decimals.
+  std::istringstream lines(read_file(out));
+  std::ostringstream rounded;
+  rounded << std::fixed << std::setprecision(4);
+  std::string text;
+  std::getline(lines, text);
+  rounded << text << '\n';
+  for (double probability = 0; std::getline(lines >> std::ws, text, ',') >> probability;)
+    rounded << text << ',' << probability << '\n';
+  expect_same_bits(rounded.str(), read_file(stored / "table/predicted.csv"));
 }
 
 TEST_F(Released, ModelFileAlonePredictsTheSame) {

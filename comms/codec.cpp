@@ -178,12 +178,6 @@ Frame encode_text(FrameType type, std::uint64_t run_id, ClientId client, std::st
   return make_frame(header, SharedBytes::of(std::move(bytes)));
 }
 
-Frame encode_setting(std::uint64_t run_id, std::string_view setting) {
-  Frame frame = encode_text(FrameType::refuse, run_id, 0, setting);
-  frame.header.sequence = 1;
-  return frame;
-}
-
 Frame encode_saved(std::uint64_t run_id, ClientId client, Round version) {
   return encode_signal(FrameType::ready, run_id, client, version, 1);
 }

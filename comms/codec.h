@@ -68,9 +68,6 @@ Frame encode_text(FrameType type, std::uint64_t run_id, ClientId client, std::st
                   FailureCode code = {});
 Result<std::string> decode_text(const Frame& frame);
 inline FailureCode code_in(const Frame& text) { return static_cast<FailureCode>(text.header.samples); }
-// A refuse that has no reason yet, but KEY=VALUE. Only servers before protocol 7 send one.
-Frame encode_setting(std::uint64_t run_id, std::string_view setting);
-inline bool is_setting(const Frame& refusal) noexcept { return refusal.header.sequence == 1; }
 // A finish, whose text is the reason.
 Frame encode_finish(std::uint64_t run_id, ClientId client, std::string_view reason, bool success);
 inline bool is_failure(const Frame& finish) noexcept { return finish.header.sequence == 1; }

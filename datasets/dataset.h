@@ -106,16 +106,12 @@ class FederatedData {
   virtual std::int64_t examples(ClientId client) const = 0;  // n_k; cheap, nothing is loaded
   virtual std::shared_ptr<const ExampleSet> client(ClientId client) const = 0;
   virtual std::shared_ptr<const ExampleSet> test() const = 0;
-  // Examples from elsewhere, with their features scaled as here.
-  virtual std::shared_ptr<const ExampleSet> scaled_alike(std::shared_ptr<const ExampleSet> others) const {
-    return others;
-  }
   // data.standardize = shared: what the clients agree on. Null otherwise.
   virtual const SharedScale* shared_scale() const { return nullptr; }
   // The test examples of one client. Unless overridden, all clients together have those of test().
   virtual std::shared_ptr<const ExampleSet> test_of(ClientId client) const;
   // The steps from the values in the files to those of client() and test_of(); without a client, to those of
-  // test() and scaled_alike(). With data.standardize = shared it is complete once the scale is settled.
+  // test(). With data.standardize = shared it is complete once the scale is settled.
   virtual Preparation preparation(std::optional<ClientId> client) const;
   // The name of a natural client: its file without the ending, its value in data.client_column, its user.
   // Empty if the data has none.

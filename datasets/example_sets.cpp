@@ -208,11 +208,6 @@ DividedData::DividedData(std::shared_ptr<const ExampleSet> train, std::shared_pt
       division_(std::make_shared<const Division>(std::move(division))),
       scale_(std::move(scale)) {}
 
-std::shared_ptr<const ExampleSet> DividedData::scaled_alike(std::shared_ptr<const ExampleSet> others) const {
-  if (const auto& fill = shape().fill; !fill.empty()) others = filled(std::move(others), fill);
-  return scale_ ? standardized(std::move(others), scale_) : others;
-}
-
 Preparation DividedData::preparation(std::optional<ClientId>) const {
   Preparation steps{shape().fill};
   if (scale_) steps.scales.push_back(*scale_);

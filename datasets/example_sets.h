@@ -93,15 +93,9 @@ class DividedData final : public FederatedData {
   }
   std::shared_ptr<const ExampleSet> client(ClientId client) const override;
   std::shared_ptr<const ExampleSet> test() const override { return test_; }
-  std::shared_ptr<const ExampleSet> scaled_alike(std::shared_ptr<const ExampleSet> others) const override;
   Preparation preparation(std::optional<ClientId> client) const override;
 
-  // Whether the test examples were held out of the clients' own.
-  bool is_held_out() const noexcept { return held_out_; }
-  void note_held_out() noexcept { held_out_ = true; }
-
  private:
-  bool held_out_ = false;
   std::shared_ptr<const ExampleSet> train_;
   std::shared_ptr<const ExampleSet> test_;
   std::shared_ptr<const Division> division_;

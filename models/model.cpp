@@ -67,17 +67,6 @@ void Model::set_personal(const std::vector<std::string>& prefixes) {
       std::move(tensors), FloatBuffer(layout_->frozen().begin(), layout_->frozen().end()));
 }
 
-void Model::move_to(const at::Tensor& flat) {
-  const at::NoGradGuard no_grad;
-  for (std::size_t i = 0; i < tensors_.size(); ++i) {
-    const TensorSpec& spec = layout_->tensors()[i];
-    const auto offset = static_cast<std::int64_t>(spec.offset), size = static_cast<std::int64_t>(spec.size);
-    // A gradient would be of the other device.
-    if (tensors_[i].requires_grad()) tensors_[i].mutable_grad().reset();
-    tensors_[i].set_data(flat.narrow(0, offset, size).view(spec.shape));
-  }
-}
-
 void Model::return_to_values() {
   for (const at::Tensor& tensor : tensors_) {
     if (tensor.requires_grad()) tensor.mutable_grad().reset();

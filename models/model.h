@@ -77,10 +77,7 @@ class Model {
   // Tensors stay with each client if their name, or a part of it behind a dot, begins with one of these. Throws
   // ConfigError if one of them names no tensor.
   void set_personal(const std::vector<std::string>& prefixes);
-  // Parameters and float buffers become views into `flat`, layout().size() floats on any device, which hold
-  // what is there; until return_to_values(), after which they are views into values() again. Only forward(),
-  // loss() and parameters() may be used in between.
-  void move_to(const at::Tensor& flat);
+  // Parameters and float buffers become views into values() again, and lose their gradients.
   void return_to_values();
   // Parameters and float buffers become views into other floats, layout().size() of them; with values(), into
   // the model's own again. Gradients stay.

@@ -83,13 +83,6 @@ NativeModel::Layer NativeModel::dense_layer(const std::string& name, std::int64_
   return {weight, uniform(name + ".bias", {out}, bound)};
 }
 
-NativeModel::Layer NativeModel::convolution_layer(const std::string& name, std::int64_t in, std::int64_t out,
-                                                  std::int64_t kernel) {
-  const double bound = default_bound(in * kernel * kernel);
-  at::Tensor weight = uniform(name + ".weight", {out, in, kernel, kernel}, bound);
-  return {weight, uniform(name + ".bias", {out}, bound)};
-}
-
 at::Tensor NativeModel::forward_traced(const at::Tensor& features, std::vector<LayerTrace>& traces) {
   struct Scope {
     NativeModel& model;
@@ -131,11 +124,6 @@ at::Tensor NativeModel::apply_convolution(const at::Tensor& x, const Layer& laye
                .stride = stride,
                .input = x,
                .output = at::conv2d(x, layer.weight.detach(), layer.bias.detach(), stride, padding)});
-}
-
-at::Tensor NativeModel::apply_convolution_relu(const at::Tensor& x, const Layer& layer) const {
-  const at::Tensor y = apply_convolution(x, layer);
-  return tracing() ? y.relu() : y.relu_();  // a traced output stays as it is
 }
 
 at::Tensor NativeModel::apply_pooled_convolution(const at::Tensor& x, const Layer& layer,

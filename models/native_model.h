@@ -55,14 +55,12 @@ class NativeModel : public Model {
     at::Tensor weight, bias;
   };
   Layer dense_layer(const std::string& name, std::int64_t in, std::int64_t out);
-  Layer convolution_layer(const std::string& name, std::int64_t in, std::int64_t out, std::int64_t kernel);
 
   // How forward() applies its layers; see layers.h. Traced where forward_traced() calls it.
   at::Tensor apply_dense(const at::Tensor& x, const Layer& layer) const;
   at::Tensor apply_dense_relu(const at::Tensor& x, const Layer& layer) const;
   at::Tensor apply_convolution(const at::Tensor& x, const Layer& layer, std::int64_t padding = 0,
                                std::int64_t stride = 1) const;
-  at::Tensor apply_convolution_relu(const at::Tensor& x, const Layer& layer) const;
   // With a max-pool of 2x2 and a ReLU behind it.
   at::Tensor apply_pooled_convolution(const at::Tensor& x, const Layer& layer, std::int64_t padding = 0) const;
   // [n, tokens] indices -> [n, tokens, width].

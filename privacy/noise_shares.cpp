@@ -34,7 +34,7 @@ double binomial_tail(std::int64_t count, std::int64_t clients, double rate) {
 
 class FailedSumAccountant final : public PrivacyAccountant {
  public:
-  explicit FailedSumAccountant(MakeAccountant make) : make_(std::move(make)), inner_(make_()) {}
+  explicit FailedSumAccountant(const MakeAccountant& make) : inner_(make()) {}
 
   double epsilon(double delta) const override {
     return delta > failure_ ? inner_->epsilon(delta - failure_) : std::numeric_limits<double>::infinity();
@@ -49,12 +49,7 @@ class FailedSumAccountant final : public PrivacyAccountant {
     inner_->add(event);
     failure_ += kSumFailure * static_cast<double>(event.steps);
   }
-  void forget() override {
-    inner_ = make_();
-    failure_ = 0;
-  }
 
-  MakeAccountant make_;
   std::unique_ptr<PrivacyAccountant> inner_;
   double failure_ = 0;
 };

@@ -55,17 +55,6 @@ std::optional<std::string> refusal_of(const Hello& hello, const Options& options
   return std::nullopt;
 }
 
-std::vector<std::string> settings_of_sites(const Options& options) {
-  std::vector<std::string> settings;
-  for (const std::string key : {"data.columns", "data.classes"}) {
-    if (!have_own_data(options) || options.schema().find(key) == nullptr || options.text(key).empty())
-      continue;
-    std::string setting = key + '=' + options.text(key);
-    if (setting.size() <= kMaxTextBytes) settings.push_back(std::move(setting));
-  }
-  return settings;
-}
-
 std::optional<std::string> refusal_of_id(ClientId client, std::int64_t population, Children children) {
   const ClientId end = children.first + population;
   if (client >= children.first && client < end) return std::nullopt;

@@ -17,9 +17,6 @@ namespace gossamer {
 std::optional<std::string> refusal_of(const Hello& hello, const Options& options,
                                       const ParameterLayout& layout);
 
-// With data.own: columns, categories and classes, as KEY=VALUE. A RunDescription has them too.
-std::vector<std::string> settings_of_sites(const Options& options);
-
 // Why `client` is not the id of one of so many children; none where it is one.
 std::optional<std::string> refusal_of_id(ClientId client, std::int64_t population, Children children = {});
 

@@ -30,15 +30,6 @@ bool has_no_spare_request(const Options& options) {
 }  // namespace
 
 LockstepCoordinator::LockstepCoordinator(const Options& options, std::shared_ptr<const Parameters> initial,
-                                         Children children)
-    : LockstepCoordinator(options, std::move(initial), children, {}) {}
-
-LockstepCoordinator::LockstepCoordinator(const Options& options, std::shared_ptr<const Parameters> initial,
-                                         Children children, RoundPhases phases)
-    : LockstepCoordinator(options, initial, children, std::move(phases),
-                          children.are_aggregators ? nullptr : make_secure_sums(options, *initial->layout)) {}
-
-LockstepCoordinator::LockstepCoordinator(const Options& options, std::shared_ptr<const Parameters> initial,
                                          Children children, RoundPhases phases,
                                          std::unique_ptr<SecureSums> sums)
     : ServerCoordinator(options, std::move(initial), children),

@@ -8,6 +8,7 @@
 #include "server/server_coordinator.h"
 #include "server/strategy/round_plan.h"
 #include "server/sums/round_sum.h"
+#include "server/sums/secure_sums.h"
 #include "server/terms/round_terms.h"
 #include "server/guards/late_streaks.h"
 
@@ -16,13 +17,9 @@ namespace gossamer {
 // Rounds in lockstep: a cohort starts together, and its updates become a model when the policy is ready.
 class LockstepCoordinator final : public ServerCoordinator, private RoundSum::Listener {
  public:
-  LockstepCoordinator(const Options& options, std::shared_ptr<const Parameters> initial,
-                      Children children = {});
-  LockstepCoordinator(const Options& options, std::shared_ptr<const Parameters> initial, Children children,
-                      RoundPhases phases);
-  // `sums`: null for plain sums. The other constructors follow privacy.secure_aggregation.
-  LockstepCoordinator(const Options& options, std::shared_ptr<const Parameters> initial, Children children,
-                      RoundPhases phases, std::unique_ptr<SecureSums> sums);
+  // `sums`: null for plain sums.
+  LockstepCoordinator(const Options& options, std::shared_ptr<const Parameters> initial, Children children = {},
+                      RoundPhases phases = {}, std::unique_ptr<SecureSums> sums = nullptr);
 
   Actions handle(Event event, Seconds now) override;
   void use(Strategy& strategy) override;

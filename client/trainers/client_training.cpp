@@ -4,7 +4,6 @@
 #include <string>
 #include <utility>
 
-#include "client/updates/journey.h"
 #include "core/checksum.h"
 #include "core/logging.h"
 #include "datasets/splits/content_split.h"
@@ -61,16 +60,6 @@ Result<Update> ClientTraining::attempt(std::span<const float> global, const Trai
     if (!is_private_) check_finite(task, update);  // clipping turns a non-finite update into zeros
   });
   if (fault) return *fault;
-  return update;
-}
-
-Result<Update> ClientTraining::train(std::span<const float> global, const TrainTask& task) {
-  auto trained = attempt(global, task);
-  if (trained || !is_private_) return trained;
-  Update update = zeros_for(trained.fault(), global.size());
-  update.info.client = task.client;
-  update.info.round = task.round;
-  update.info.weight = static_cast<double>(task.examples->size());
   return update;
 }
 

@@ -23,8 +23,6 @@ class ClientTraining {
 
   // Trains, and returns any fault unchanged, for Journey::close(), which hides it in a private run.
   Result<Update> attempt(std::span<const float> global, const TrainTask& task);
-  // Trains, for callers without a Journey: in a private run a fault becomes the update of zeros_for().
-  Result<Update> train(std::span<const float> global, const TrainTask& task);
   // Continues training after the update was sent. Returns any fault; a private run only logs it.
   std::optional<Fault> go_on(const TrainTask& task);
 

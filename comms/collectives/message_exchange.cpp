@@ -13,7 +13,6 @@ class MessageExchange::State {
  public:
   explicit State(std::unique_ptr<Link> link) : link_(std::move(link)) {}
 
-  Link& link() noexcept { return *link_; }
   const ExchangeBytes& bytes() const noexcept { return bytes_; }
   void time_with(Stopwatch& stopwatch) noexcept { stopwatch_ = &stopwatch; }
 
@@ -56,8 +55,6 @@ MessageExchange::MessageExchange(std::unique_ptr<Link> link)
     : state_(std::make_unique<State>(std::move(link))) {}
 MessageExchange::~MessageExchange() = default;
 
-Rank MessageExchange::self() const noexcept { return state_->link().self(); }
-int MessageExchange::world_size() const noexcept { return state_->link().world_size(); }
 void MessageExchange::time_with(Stopwatch& stopwatch) noexcept { state_->time_with(stopwatch); }
 void MessageExchange::start(const Routes& routes, MessageHandler& handler) { state_->start(routes, handler); }
 Result<bool> MessageExchange::progress() { return state_->progress(); }

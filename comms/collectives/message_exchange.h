@@ -45,9 +45,6 @@ class MessageExchange {
   MessageExchange(const MessageExchange&) = delete;
   MessageExchange& operator=(const MessageExchange&) = delete;
 
-  Rank self() const noexcept;
-  int world_size() const noexcept;
-
   // The handlers' work counts there as compressing. It outlives this object.
   void time_with(Stopwatch& stopwatch) noexcept;
   // All ranks start the same collectives in the same order. Both references outlive it.

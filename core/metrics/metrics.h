@@ -176,7 +176,6 @@ class RunRecorder {
   // Returns once all rounds are on disk. Throws RunError.
   void sync() { file_.sync(); }
 
-  bool target_reached() const noexcept { return totals_.rounds_to_target.has_value(); }
   Round last_round() const noexcept { return last_round_; }
   std::int64_t sums_given_up() const noexcept { return totals_.sums_given_up.value_or(0); }
   // The best of the evaluations so far; not set before the first.

@@ -214,11 +214,6 @@ NamedPictures read_named_pictures(const ExampleShape& shape, const std::filesyst
   return named;
 }
 
-std::shared_ptr<const ExampleSet> read_pictures(const ExampleShape& shape,
-                                                const std::filesystem::path& folder) {
-  return read_named_pictures(shape, folder).examples;
-}
-
 std::shared_ptr<const ExampleSet> read_labelled_pictures(const ExampleShape& shape,
                                                          const std::filesystem::path& place) {
   PictureFolders folders = require_picture_folders(place, "--input");

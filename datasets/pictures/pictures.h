@@ -18,9 +18,6 @@ struct NamedPictures {
 };
 // Reads one picture, or all pictures of a folder and its subfolders, sorted by path.
 NamedPictures read_named_pictures(const ExampleShape& shape, const std::filesystem::path& place);
-// Reads pictures like read_named_pictures(), without their file names.
-std::shared_ptr<const ExampleSet> read_pictures(const ExampleShape& shape,
-                                                const std::filesystem::path& folder);
 
 // Reads pictures from one folder per class of shape.class_names, inside the subfolder test if it exists.
 std::shared_ptr<const ExampleSet> read_labelled_pictures(const ExampleShape& shape,

@@ -13,7 +13,6 @@
 #include "datasets/pictures/formats/raster.h"
 #include "datasets/pictures/pictures.h"
 #include "datasets/wrappers/mapped_examples.h"
-#include "datasets/wrappers/unlabelled.h"
 
 namespace gossamer {
 namespace {
@@ -111,11 +110,6 @@ NewExamples read_new_examples(const DataDescription& description, const std::fil
                " values are missing and replaced as in training");
   }
   return {std::move(examples)};
-}
-
-std::shared_ptr<const ExampleSet> read_unlabelled(const Options& options, const FederatedData& data,
-                                                  const std::filesystem::path& file) {
-  return data.scaled_alike(read_new_examples(describe_data(options, data), file).examples);
 }
 
 }  // namespace gossamer

@@ -48,9 +48,6 @@ class NormalisedData final : public WrappedData {
   std::shared_ptr<const ExampleSet> test_of(ClientId client) const override {
     return apply_normalisation(data_->test_of(client));
   }
-  std::shared_ptr<const ExampleSet> scaled_alike(std::shared_ptr<const ExampleSet> others) const override {
-    return apply_normalisation(data_->scaled_alike(std::move(others)));
-  }
   Preparation preparation(std::optional<ClientId> client) const override {
     Preparation steps = data_->preparation(client);
     FeatureScale& scale = steps.scales.emplace_back();

@@ -65,9 +65,6 @@ class SharedScaleData final : public WrappedData, public SharedScale {
   std::shared_ptr<const ExampleSet> test_of(ClientId client) const override {
     return apply_scale(data_->test_of(client));
   }
-  std::shared_ptr<const ExampleSet> scaled_alike(std::shared_ptr<const ExampleSet> others) const override {
-    return apply_scale(data_->scaled_alike(std::move(others)));
-  }
   const SharedScale* shared_scale() const override { return this; }
 
   Preparation preparation(std::optional<ClientId> client) const override {

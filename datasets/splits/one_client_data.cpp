@@ -49,10 +49,6 @@ class OneClientData final : public FederatedData {
     const std::lock_guard lock(mutex_);
     return loaded_data().test();
   }
-  std::shared_ptr<const ExampleSet> scaled_alike(std::shared_ptr<const ExampleSet> others) const override {
-    const std::lock_guard lock(mutex_);
-    return loaded_data().scaled_alike(std::move(others));
-  }
   std::shared_ptr<const ExampleSet> test_of(ClientId client) const override {
     const std::lock_guard lock(mutex_);
     return loaded_data().test_of(client);

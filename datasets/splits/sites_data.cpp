@@ -31,9 +31,6 @@ class SitesData final : public WrappedData {
     if (tests_.empty()) return prepared_for_site(test_part(std::move(all), client, clients()), client);
     return prepared_for_site(pick(std::move(all), tests_[static_cast<std::size_t>(client)]), client);
   }
-  std::shared_ptr<const ExampleSet> scaled_alike(std::shared_ptr<const ExampleSet> others) const override {
-    return prepared(std::move(others), facts_.preparation);
-  }
   Preparation preparation(std::optional<ClientId> client) const override {
     return client && !facts_.own.empty() ? facts_.own.at(static_cast<std::size_t>(*client))
                                          : facts_.preparation;

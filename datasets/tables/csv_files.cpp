@@ -237,11 +237,6 @@ void check_own_tables(const Options& options) {
                 " tables; if each is a site's, give the file of this one");
 }
 
-std::shared_ptr<const ExampleSet> read_unlabelled_csv(const Options& options, const ExampleShape& shape,
-                                                      const std::filesystem::path& file) {
-  return read_new_rows(describe_table(options, shape, {}), file);
-}
-
 std::unique_ptr<FederatedData> make_csv(const Options& options) {
   const std::filesystem::path place = data_path(options, "csv");
   CsvFiles files = chosen_tables(options);

@@ -29,9 +29,4 @@ void check_own_tables(const Options& options);
 // Returns whether the first lines of the file look like a table.
 bool looks_like_table(const std::filesystem::path& file);
 
-// Reads the rows of a table, which needs no labels, with the columns of `shape` (the training data's). Throws
-// FileError, and ConfigError if a column is missing.
-std::shared_ptr<const ExampleSet> read_unlabelled_csv(const Options& options, const ExampleShape& shape,
-                                                      const std::filesystem::path& file);
-
 }  // namespace gossamer

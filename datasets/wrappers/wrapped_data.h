@@ -21,9 +21,6 @@ class WrappedData : public FederatedData {
   std::shared_ptr<const ExampleSet> client(ClientId client) const override { return data_->client(client); }
   std::shared_ptr<const ExampleSet> test() const override { return data_->test(); }
   std::shared_ptr<const ExampleSet> test_of(ClientId client) const override { return data_->test_of(client); }
-  std::shared_ptr<const ExampleSet> scaled_alike(std::shared_ptr<const ExampleSet> others) const override {
-    return data_->scaled_alike(std::move(others));
-  }
   Preparation preparation(std::optional<ClientId> client) const override {
     return data_->preparation(client);
   }

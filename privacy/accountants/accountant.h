@@ -47,14 +47,9 @@ class PrivacyAccountant {
 
   // In order; equal events that follow one another are one.
   const std::vector<PrivacyEvent>& ledger() const noexcept { return ledger_; }
-  std::vector<std::byte> save() const;
-  // Takes the place of what was there. Throws FileError, and changes nothing, where these are not the bytes
-  // of a ledger.
-  void restore(std::span<const std::byte> bytes);
 
  private:
   virtual void spend(const PrivacyEvent&) {}  // an event that was added to the ledger
-  virtual void forget() {}                    // all of them
 
   std::vector<PrivacyEvent> ledger_;
 };

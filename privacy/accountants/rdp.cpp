@@ -56,7 +56,6 @@ class Rdp final : public PrivacyAccountant {
     for (std::size_t i = 0; i < spent_.size(); ++i) spent_[i] += static_cast<double>(event.steps) * step_[i];
   }
 
-  void forget() override { std::ranges::fill(spent_, 0.0); }
 
   Conversion conversion_;
   std::vector<double> spent_;  // parallel to renyi_orders()

@@ -57,13 +57,6 @@ std::vector<double> squared_distances(RoundUpdates updates, std::vector<double> 
   return distances;
 }
 
-std::vector<double> distances_to(std::span<const float> point, RoundUpdates updates) {
-  std::vector<double> distances(updates.size());
-  for (std::size_t k = 0; k < updates.size(); ++k)
-    distances[k] = std::sqrt(squared_distance(updates[k], point));
-  return distances;
-}
-
 double median_distance(std::vector<double> distances) {
   const auto middle = distances.begin() + static_cast<std::ptrdiff_t>((distances.size() - 1) / 2);
   std::ranges::nth_element(distances, middle);

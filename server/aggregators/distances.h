@@ -11,8 +11,6 @@ namespace gossamer {
 double squared_distance(std::span<const float> a, std::span<const float> b, double sum = 0);
 // Returns the squared distances between all pairs of updates, as a row-major matrix.
 std::vector<double> squared_distances(RoundUpdates updates, std::vector<double> distances = {});
-// Returns the distance, not squared, of each update to a point.
-std::vector<double> distances_to(std::span<const float> point, RoundUpdates updates);
 // Returns the median of at least one distance; for an even count, the lower middle one.
 double median_distance(std::vector<double> distances);
 

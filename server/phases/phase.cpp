@@ -6,10 +6,6 @@
 
 namespace gossamer {
 
-void Phase::open(Round round, std::int64_t task, std::set<ClientId> clients, Seconds until) {
-  open(round, task, std::move(clients), until, 0);
-}
-
 void Phase::open(Round round, std::int64_t task, std::set<ClientId> clients, Seconds until,
                  std::int64_t number) {
   open_ = true;

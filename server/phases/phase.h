@@ -19,9 +19,9 @@ class Phase {
   static constexpr Seconds kNoDeadline = std::numeric_limits<Seconds>::infinity();
 
   // Opens a poll of `clients`. `task` is one of the tasks of WorkTerms.
-  void open(Round round, std::int64_t task, std::set<ClientId> clients, Seconds until = kNoDeadline);
   // `number` tells apart several polls of one round and task. If it is above 0, answers must repeat it.
-  void open(Round round, std::int64_t task, std::set<ClientId> clients, Seconds until, std::int64_t number);
+  void open(Round round, std::int64_t task, std::set<ClientId> clients, Seconds until = kNoDeadline,
+            std::int64_t number = 0);
   // Returns the request for some of the polled clients, whose ids must ascend. The task defines `content`.
   SendModel ask(std::vector<ClientId> clients, Compressed content, Seconds now);
   // Repeats the request for a client that has reconnected without answering. Returns no action for other

@@ -108,12 +108,6 @@ Result<Message> RemoteShards::receive(Transport::Clock::time_point deadline) {
   return first;
 }
 
-bool RemoteShards::admit(const Message& message) {
-  const bool was_here = shard_at(message.from).has_value();
-  hear(message);
-  return !was_here && shard_at(message.from);
-}
-
 RemoteShards::Moved RemoteShards::count(std::size_t shard, const PartNotice& notice) {
   Place& place = shards_[shard - 1];
   const std::uint64_t down = std::max(notice.bytes_down, place.bytes_down);

@@ -40,8 +40,6 @@ class RemoteShards final : public ShardPort {
   Result<Message> receive(Transport::Clock::time_point deadline);
 
   bool is_id(ClientId id) const noexcept { return registry_.is_id(id); }
-  // A hello with such an id. True where the shard is here now and was not before.
-  bool admit(const Message& hello);
   // Who speaks from this rank, if it is a shard.
   std::optional<std::size_t> shard_at(Rank rank) const { return registry_.shard_at(rank); }
   Rank rank_of(std::size_t shard) const { return registry_.rank_of(shard); }

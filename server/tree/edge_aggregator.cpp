@@ -129,11 +129,6 @@ EdgeAggregator::EdgeAggregator(const Options& options, const TreePlan& plan, con
       briefing_(node.first_child, node.children),
       relay_(node.id) {}
 
-Result<Actions> EdgeAggregator::asked(Round round, const Compressed& content, Seconds now,
-                                      std::uint64_t source) {
-  return train({round, content, source, round}, now);
-}
-
 Result<Actions> EdgeAggregator::asked(const FrameHeader& header, const Compressed& content, Seconds now) {
   const auto terms = header.notes.get_or_default<WorkTerms>();
   const Round round = header.round;

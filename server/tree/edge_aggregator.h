@@ -46,11 +46,9 @@ class EdgeAggregator final : public Coordinator {
   EdgeAggregator(const Options& options, const TreePlan& plan, const TreeNode& node,
                  std::shared_ptr<const Parameters> initial);
 
-  // The parent's model for `round`, as a whole or as a difference to the one with the mark `base`, which is
-  // the last that came. The same round again is answered with the same update; while the children work,
-  // another one waits until they have finished.
-  Result<Actions> asked(Round round, const Compressed& model, Seconds now, std::uint64_t base = 0);
-  // The same, by the header of the parent's frame, which may name the root's round (WorkTerms::model_round),
+  // The parent's model for the header's round, as a whole or as a difference to the one with its base_of(), which
+  // is the last that came. The same round again is answered with the same update; while the children work,
+  // another one waits until they have finished. The header may name the root's round (WorkTerms::model_round),
   // or another task than training: the Report is then the answer of the clients below.
   Result<Actions> asked(const FrameHeader& header, const Compressed& model, Seconds now);
   bool waits_for_parent() const noexcept { return !working_ && !relay_.is_asking(); }

@@ -61,7 +61,6 @@ Actions ParentLink::take(const Frame& frame, Seconds now) {
       return {};
     }
     case FrameType::refuse:
-      if (is_setting(frame)) return {};
       throw ConfigError("refused by the parent: " + decode_text(frame).value_or("no reason"));
     case FrameType::rejected: {
       const std::string why = "the parent refuses the update of round " + std::to_string(frame.header.round) + ": " +

@@ -11,10 +11,6 @@
 namespace gossamer {
 
 TreeCoordinator::TreeCoordinator(const Options& options, std::shared_ptr<const Parameters> initial,
-                                 LinkTimes times)
-    : TreeCoordinator(options, std::move(initial), std::move(times), {}) {}
-
-TreeCoordinator::TreeCoordinator(const Options& options, std::shared_ptr<const Parameters> initial,
                                  LinkTimes times, RoundPhases phases)
     : plan_(options.integer("data.clients"), tree_fanout(options)),
       times_(std::move(times)),

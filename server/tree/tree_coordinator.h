@@ -23,9 +23,8 @@ struct LinkTimes {
 // (Wake), and count in the metrics of the round in which they are sent. Not thread-safe.
 class TreeCoordinator final : public Coordinator {
  public:
-  TreeCoordinator(const Options& options, std::shared_ptr<const Parameters> initial, LinkTimes times = {});
-  TreeCoordinator(const Options& options, std::shared_ptr<const Parameters> initial, LinkTimes times,
-                  RoundPhases phases);
+  TreeCoordinator(const Options& options, std::shared_ptr<const Parameters> initial, LinkTimes times = {},
+                  RoundPhases phases = {});
 
   Actions handle(Event event, Seconds now) override;
   void use(Strategy& strategy) override { root_->use(strategy); }

@@ -127,9 +127,7 @@ class Recorder : public ::testing::Test {
     for (std::size_t i = 0; i < accuracies.size(); ++i) {
       recorder.add(round_metrics(static_cast<Round>(i + 1), accuracies[i]));
     }
-    const auto rounds = recorder.summary("", "").rounds_to_target;
-    EXPECT_EQ(recorder.target_reached(), rounds.has_value());
-    return rounds;
+    return recorder.summary("", "").rounds_to_target;
   }
   TemporaryFolder folder_;
 };

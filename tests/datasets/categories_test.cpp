@@ -3,7 +3,6 @@
 
 #include "datasets/tables/csv.h"
 #include "datasets/tables/feature_columns.h"
-#include "datasets/wrappers/unlabelled.h"
 #include "tests/datasets/support.h"
 
 namespace gossamer {

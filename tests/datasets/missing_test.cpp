@@ -6,7 +6,6 @@
 
 #include "datasets/arrays/npy.h"
 #include "datasets/tables/csv.h"
-#include "datasets/wrappers/unlabelled.h"
 #include "tests/datasets/support.h"
 
 namespace gossamer {

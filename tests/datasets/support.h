@@ -17,6 +17,7 @@
 
 #include "core/error.h"
 #include "datasets/data_options.h"
+#include "datasets/preparation/new_examples.h"
 #include "tests/support/folders.h"
 
 namespace gossamer::testing_data {
@@ -119,6 +120,13 @@ inline std::string idx_images(std::uint32_t count, std::uint32_t height, std::ui
 
 inline std::string idx_labels(std::uint32_t count, std::string_view labels) {
   return big_endian(0x801) + big_endian(count) + std::string(labels);
+}
+
+// The examples of a file as `gossamer predict` gives them to a model of `data`.
+inline std::shared_ptr<const ExampleSet> read_unlabelled(const Options& options, const FederatedData& data,
+                                                         const std::filesystem::path& file) {
+  const DataDescription description = describe_data(options, data);
+  return prepared(read_new_examples(description, file).examples, description.preparation);
 }
 
 }  // namespace gossamer::testing_data

@@ -1,5 +1,3 @@
-#include "datasets/wrappers/unlabelled.h"
-
 #include <gmock/gmock.h>
 
 #include <algorithm>

@@ -281,29 +281,14 @@ TEST(Accountants, SpendNothingWithoutEvents) {
   }
 }
 
-TEST(Accountants, LedgersSurvive) {
+TEST(Accountants, JoinEqualEvents) {
   for (const std::string& name : accountants().names()) {
-    const auto first = make_accountant(name), second = make_accountant(name);
+    const auto first = make_accountant(name);
     first->add(gaussian(.01, 1, 3));
     first->add(gaussian(.01, 1, 4));
     first->add(laplace(.5, 2, 5));
     ASSERT_EQ(first->ledger().size(), 2U);
     EXPECT_EQ(first->ledger()[0].steps, 7U);
-    second->add(gaussian(1, 1, 100));
-    second->restore(first->save());
-    EXPECT_EQ(second->save(), first->save());
-    EXPECT_EQ(second->epsilon(1e-5), first->epsilon(1e-5));
-
-    auto bytes = first->save();
-    bytes.pop_back();
-    EXPECT_THROW(second->restore(bytes), FileError);
-    for (const std::size_t field : {0U, 1U, 2U, 3U}) {
-      bytes = first->save();
-      const std::uint64_t rubbish = field == 3 ? 0 : ~std::uint64_t{0};
-      std::memcpy(bytes.data() + 32 + 8 * field, &rubbish, 8);
-      EXPECT_THROW(second->restore(bytes), FileError) << field;
-    }
-    EXPECT_EQ(second->epsilon(1e-5), first->epsilon(1e-5));
   }
 }
 

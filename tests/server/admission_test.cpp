@@ -27,18 +27,6 @@ TEST(Admission, ARefusalNamesWhatDiffers) {
   EXPECT_THAT(refusal(other, *model), HasSubstr("its configuration differs from the server's"));
 }
 
-TEST(Admission, SitesMayTakeOverWhatTheServersDataHas) {
-  OptionSchema schema;
-  schema.add(flag_option("data.own", false, "").newer());
-  schema.add(text_option("data.columns", "", "").newer().shared());
-  schema.add(text_option("data.classes", "", "").newer().shared());
-  Options options(std::make_shared<const OptionSchema>(schema));
-  options.set("data.columns", "age,sex=F|M");
-  EXPECT_TRUE(settings_of_sites(options).empty()) << "all have the same data";
-  options.set("data.own", "true");
-  EXPECT_EQ(settings_of_sites(options), std::vector<std::string>{"data.columns=age,sex=F|M"});
-}
-
 TEST(Admission, RefusesClaimsWhoseSumsCouldOverflow) {
   EXPECT_EQ(refusal_of_claims({.weight = 1e12, .train_loss = 3e38, .samples = 1'000'000'000'000}),
             std::nullopt);

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "comms/frame.h"
 #include "server/phases/registry.h"
 #include "server/phases/scaling.h"
 #include "server/server_coordinator.h"
@@ -52,6 +53,13 @@ inline Actions join_all(ServerCoordinator& coordinator) {
   for (ClientId client = 0; client < coordinator.population(); ++client)
     actions = coordinator.joined(client, 0);
   return actions;
+}
+
+inline FrameHeader model_header(Round round, std::uint64_t base = 0) {
+  FrameHeader header;
+  header.round = round;
+  header.sequence = base;
+  return header;
 }
 
 // Returns a server's coordinator with the phases that the options ask for. With `scale`, which is empty while it is

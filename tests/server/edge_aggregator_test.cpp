@@ -33,7 +33,7 @@ class Edge : public ::testing::Test {
     edge_ = std::make_unique<EdgeAggregator>(options, *plan_, plan_->aggregator(1), model_of({9, 9}));
   }
   Actions ask(Round round, std::vector<float> model) {
-    auto actions = edge_->asked(round, model_content(std::move(model)), 0);
+    auto actions = edge_->asked(model_header(round), model_content(std::move(model)), 0);
     EXPECT_TRUE(actions.ok());
     return std::move(actions).value();
   }
@@ -189,7 +189,7 @@ TEST_F(Edge, AModelThatDoesNotFitAndHasWaitedEndsIt) {
 
 TEST_F(Edge, AModelThatDoesNotFitIsAFault) {
   configure({});
-  EXPECT_FALSE(edge_->asked(1, model_content({1, 2, 3}), 0).ok());
+  EXPECT_FALSE(edge_->asked(model_header(1), model_content({1, 2, 3}), 0).ok());
 }
 
 TEST_F(Edge, AsynchronousRoundsAreAsManyUpdatesAsACohortHas) {

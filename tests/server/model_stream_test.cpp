@@ -375,14 +375,14 @@ TEST(Differences, AnAggregatorMakesAModelOfTheLastOne) {
     edge.arrived(update_of(3, round, {1, 0}), 1);
   };
   auto broadcast = parent.next(model_of({1, 2}), 1);
-  EXPECT_FALSE(edge.asked(1, broadcast.whole, 0, 77).ok()) << "it holds nothing";
-  auto actions = edge.asked(1, broadcast.whole, 0);
+  EXPECT_FALSE(edge.asked(model_header(1, 77), broadcast.whole, 0).ok()) << "it holds nothing";
+  auto actions = edge.asked(model_header(1), broadcast.whole, 0);
   ASSERT_TRUE(actions.ok());
   EXPECT_THAT(values_of(first_of(actions.value())), ElementsAre(1, 2));
   answer(1);
   broadcast = parent.next(model_of({1, 8}), 2);
-  EXPECT_FALSE(edge.asked(2, *broadcast.difference, 0, broadcast.base + 1).ok()) << "another model's";
-  actions = edge.asked(2, *broadcast.difference, 0, broadcast.base);
+  EXPECT_FALSE(edge.asked(model_header(2, broadcast.base + 1), *broadcast.difference, 0).ok()) << "another model's";
+  actions = edge.asked(model_header(2, broadcast.base), *broadcast.difference, 0);
   ASSERT_TRUE(actions.ok());
   // Its own children hold {1, 2}, and are sent a difference to that.
   EXPECT_THAT(sent_in(actions.value()).differences, ElementsAre(2, 3));

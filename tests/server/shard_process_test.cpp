@@ -136,6 +136,13 @@ TEST_F(AShard, DoesNotGoOnWithOrdersThatItCannotCarryOut) {
   EXPECT_THROW(run(), RunError);
 }
 
+// Returns whether the hello brings a shard that was not here before.
+bool admits(RemoteShards& shards, const Message& hello) {
+  const bool was_here = shards.shard_at(hello.from).has_value();
+  shards.hear(hello);
+  return !was_here && shards.shard_at(hello.from);
+}
+
 class FirstShard : public ShardsByScript {
  protected:
   static constexpr Rank kShardRank = 9;
@@ -152,8 +159,8 @@ TEST_F(FirstShard, OrdersWaitForTheShard) {
   EXPECT_TRUE(transport_.sent.empty());
   EXPECT_TRUE(shards_.is_id(4));
   EXPECT_FALSE(shards_.is_id(3) || shards_.is_id(5) || shards_.is_id(kUnassignedClient));
-  EXPECT_TRUE(shards_.admit(registration(kShardRank)));
-  EXPECT_FALSE(shards_.admit(registration(kShardRank)));  // asked again
+  EXPECT_TRUE(admits(shards_, registration(kShardRank)));
+  EXPECT_FALSE(admits(shards_, registration(kShardRank)));  // asked again
   EXPECT_EQ(sent(FrameType::welcome, kShardRank).size(), 2U);
   std::vector<FrameType> types;
   for (const Message& message : transport_.sent) types.push_back(message.frame.header.type);
@@ -166,16 +173,16 @@ TEST_F(FirstShard, OrdersWaitForTheShard) {
 }
 
 TEST_F(FirstShard, RefusesWhoDoesNotFit) {
-  EXPECT_FALSE(shards_.admit(registration(kShardRank, 3)));
+  EXPECT_FALSE(admits(shards_, registration(kShardRank, 3)));
   EXPECT_EQ(sent(FrameType::refuse, kShardRank).size(), 1U);
-  EXPECT_TRUE(shards_.admit(registration(kShardRank)));
-  EXPECT_FALSE(shards_.admit(registration(kShardRank + 1)));
+  EXPECT_TRUE(admits(shards_, registration(kShardRank)));
+  EXPECT_FALSE(admits(shards_, registration(kShardRank + 1)));
   EXPECT_EQ(sent(FrameType::refuse, kShardRank + 1).size(), 1U);
 }
 
 TEST_F(FirstShard, OthersAreHeardAfterItHasBeenAnswered) {
   EXPECT_THROW(shards_.show({{Do::show_model}}), RunError);  // it has not come yet
-  shards_.admit(registration(kShardRank));
+  admits(shards_, registration(kShardRank));
   arrives(2, encode_signal(FrameType::ready, 0, 1));
   arrives(kShardRank, encode_section(0, {ShardSection::Kind::model, 0, {5, 6}}));
   arrives(kShardRank, encode_signal(FrameType::linked, 0, 2));
@@ -193,7 +200,7 @@ TEST_F(FirstShard, OthersAreHeardAfterItHasBeenAnswered) {
 }
 
 TEST_F(FirstShard, NamesTheOneThatIsLost) {
-  shards_.admit(registration(kShardRank));
+  admits(shards_, registration(kShardRank));
   shards_.meet(1, "tcp://there:1");
   is_gone(kShardRank);
   try {
@@ -208,7 +215,7 @@ TEST_F(FirstShard, NamesTheOneThatIsLost) {
 TEST_F(FirstShard, ReadsOnUntilTheOthersHaveGone) {
   {
     RemoteShards shards(options_, *initial_->layout, transport_, 60s);
-    shards.admit(registration(kShardRank));
+    admits(shards, registration(kShardRank));
     arrives(kShardRank, encode_signal(FrameType::lost, 0, 1));
     is_gone(2);
     is_gone(kShardRank);
@@ -257,8 +264,6 @@ TEST(ShardGate, OpensWithTheLastLinkAndClosesWithTheFirst) {
   ShardGate most(kMostShards);
   for (std::size_t s = 0; s + 1 < kMostShards; ++s) EXPECT_FALSE(most.link(0, s));
   EXPECT_TRUE(most.link(0, kMostShards - 1));
-  EXPECT_TRUE(gate.has_link(7, 2));
-  EXPECT_FALSE(gate.has_link(7, 0) || gate.has_link(9, 0));
 }
 
 TEST(ShardGate, ForgetsThePartsOfARoundThatIsServedAgain) {

@@ -81,7 +81,7 @@ TEST(Augmentation, ChangesTrainingAndIsRepeatable) {
     auto model = make_model(options, examples->shape());
     const std::vector<float> global(model->values().begin(), model->values().end());
     ClientTraining training(options, algorithms().make(options)->make_trainer(options, std::move(model)));
-    return training.train(global, {1, 1, examples}).value().values;
+    return training.attempt(global, {1, 1, examples}).value().values;
   };
   EXPECT_EQ(train("2"), train("2"));
   EXPECT_NE(train("2"), train("0"));

@@ -31,7 +31,7 @@ Result<Update> update_of(const Keys& keys, const Examples& examples) {
   const std::vector<float> global(model->values().begin(), model->values().end());
   ClientTraining training(options, algorithms().make(options)->make_trainer(options, std::move(model)));
   TrainingState state;
-  return training.train(global, {3, 7, examples, &state});
+  return training.attempt(global, {3, 7, examples, &state});
 }
 
 std::string fault_of(const Keys& keys, const Examples& examples) {
@@ -94,7 +94,7 @@ Result<Update> update_of_failing(const Keys& keys) {
   ClientTraining training(options,
                           algorithms().make(options)->make_trainer(options, std::make_unique<Quadratic>(0)));
   const float global = 0;
-  return training.train({&global, 1}, {3, 7, patterns(5, 1, {1}), nullptr});
+  return training.attempt({&global, 1}, {3, 7, patterns(5, 1, {1}), nullptr});
 }
 
 TEST(ClientTraining, AnErrorOfLibtorchIsOneLine) {
@@ -102,19 +102,6 @@ TEST(ClientTraining, AnErrorOfLibtorchIsOneLine) {
   ASSERT_FALSE(update);
   EXPECT_THAT(update.fault().reason,
               AllOf(HasSubstr("client 3, round 7: select(): index 1 out of range"), Not(HasSubstr("\n"))));
-}
-
-// Whether a client can train depends on its data, which noise is to hide.
-TEST(ClientTraining, InAPrivateRunNobodyIsTold) {
-  const auto update = update_of_failing({{"privacy.mechanism", "gaussian"},
-                                         {"privacy.placement", "client"},
-                                         {"privacy.clip_norm", "1"},
-                                         {"privacy.noise_multiplier", "1"}});
-  ASSERT_TRUE(update);
-  EXPECT_EQ(update.value().values, FloatBuffer(1, 0.0F));
-  EXPECT_EQ(update.value().info.client, 3);
-  EXPECT_EQ(update.value().info.round, 7);
-  EXPECT_EQ(update.value().info.weight, 5);
 }
 
 class Ending final : public LocalTrainer {
@@ -126,7 +113,7 @@ class Ending final : public LocalTrainer {
 TEST(ClientTraining, WhatEndsTheWorkOfAllPasses) {
   ClientTraining training(make_options(), std::make_unique<Ending>());
   const TrainTask task{3, 7, patterns(1, 1), nullptr};
-  EXPECT_THROW(static_cast<void>(training.train({}, task)), WorkCalledOff);
+  EXPECT_THROW(static_cast<void>(training.attempt({}, task)), WorkCalledOff);
   const auto fault = training.go_on(task);
   ASSERT_TRUE(fault);
   EXPECT_EQ(fault->reason, "client 3, round 7: first line");

@@ -38,6 +38,8 @@ class RemoteShards final : public ShardPort {
 
   // What came in while shards were waited for, then what comes in.
   Result<Message> receive(Transport::Clock::time_point deadline);
+  // As ShardRegistry::take(), but throws RunError if a shard is lost.
+  ShardRegistry::News hear(const Result<Message>& received);
 
   bool is_id(ClientId id) const noexcept { return registry_.is_id(id); }
   // Who speaks from this rank, if it is a shard.
@@ -68,8 +70,6 @@ class RemoteShards final : public ShardPort {
     std::uint64_t bytes_down = 0, bytes_up = 0;
   };
 
-  // As ShardRegistry::take(), but throws RunError if a shard is lost.
-  ShardRegistry::News hear(const Result<Message>& received);
   void post(std::size_t shard, const Frame& frame);
 
   Transport& transport_;

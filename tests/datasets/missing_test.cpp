@@ -16,6 +16,7 @@ using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using testing_data::data_options;
 using testing_data::gather_all;
+using testing_data::read_unlabelled;
 using testing_data::refusal;
 using testing_data::TempFolder;
 

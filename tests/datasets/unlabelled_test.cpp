@@ -12,6 +12,7 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::FloatEq;
 using testing_data::data_options;
+using testing_data::read_unlabelled;
 using testing_data::TempFolder;
 
 std::vector<float> features_of(const ExampleSet& examples) {

@@ -13,6 +13,7 @@
 #include "core/rng.h"
 #include "server/phases/answer_bundle.h"
 #include "server/phases/append.h"
+#include "server/phases/evaluation.h"
 #include "server/phases/registry.h"
 #include "server/tree/tree_coordinator.h"
 #include "tests/server/coordinator_support.h"

@@ -3,6 +3,7 @@
 
 #include <thread>
 
+#include "client/trainers/rules/training_rules.h"
 #include "comms/collectives/in_process_link.h"
 #include "core/error.h"
 #include "peers/means/gathered_residuals.h"

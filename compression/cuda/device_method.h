@@ -19,7 +19,7 @@ class DeviceMethod;
 // floats at most.
 class EncodeScratch {
  public:
-  // Of what sends few values, about 2 bytes a float.
+  // A method that sends few values needs about 2 bytes per float.
   EncodeScratch(const DeviceMethod& method, std::size_t floats);
 
   // Of the last encode(), whose stream this waits for: the payload's length, or none where a value, or one

@@ -152,7 +152,7 @@ class BucketMeans final : public GradientMeans {
   const float peers_;
   const bool masks_;
   std::vector<Bucket> buckets_;
-  std::vector<StatePiece> pieces_;  // of the buckets' residuals, which have kept_ floats in all
+  std::vector<StatePiece> pieces_;  // the buckets' residuals, which have kept_ floats in all
   std::size_t kept_ = 0, stored_floats_ = 0;
   bool is_marked_ = false;  // the stored residuals begin with kBucketsMark
   StateMigration loading_, storing_;

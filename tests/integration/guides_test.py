@@ -143,7 +143,7 @@ class Guides(PageTest):
         self.assertIn("exit code 2", self.follow("troubleshooting", lambda script: script + " || echo exit code $?"))
 
     def test_the_quoted_messages_exist(self):
-        folders = "cli client comms core engine python scripts server".split()
+        folders = "cli client comms core datasets engine models python scripts server".split()
         files = [file for folder in folders for file in (ROOT / folder).rglob("*")]
         source = "".join(file.read_text() for file in files if file.suffix in {".cpp", ".h", ".py", ".sh"})
         source = re.sub(r'"\s*\n\s*f?"', "", source)

@@ -22,7 +22,7 @@ cp "$source"/scripts/{lint.sh,exempt_files.sh,tidy.py,check_settings.py} scripts
 # A moved file stays exempt, with its comparisons of settings.
 mkdir privacy/moved
 mv privacy/privacy_plan.cpp privacy/moved/
-echo 's,^privacy/(privacy_plan.cpp),privacy/moved/\1,' >scripts/moved.sed
+echo 's,^privacy/privacy_plan.cpp,privacy/moved/privacy_plan.cpp,' >scripts/moved.sed
 mkdir -p build/release
 printf '[{\n  "command": "c++ -std=c++20 -I%s -c core/new.cpp",\n  "file": "%s"\n}]\n' \
   "$PWD" "$PWD/core/new.cpp" >build/release/compile_commands.json

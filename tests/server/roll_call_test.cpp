@@ -5,6 +5,7 @@
 #include "compression/model_codec.h"
 #include "core/notes/clip_report.h"
 #include "core/rng.h"
+#include "core/settings/run_kind.h"
 #include "tests/server/coordinator_support.h"
 
 namespace gossamer {
@@ -92,6 +93,12 @@ class Twins {
       for (const Event& call : original_->roll_call())
         std::ranges::move(twin_->handle(call, 0), std::back_inserter(of_twin));
       actions = original_->committed(std::nullopt, 0);
+      if (!scales_ || !evaluates_at_clients(options_)) continue;
+      // The twin hears the events that an evaluation held singly, so it also serves a client that is about to
+      // join again. A replay sends nothing, and all later actions must be equal.
+      prepare_answers(actions);
+      for (Actions* some : {&actions, &of_twin})
+        std::erase_if(*some, [](const Action& action) { return std::holds_alternative<SendModel>(action); });
     }
   }
 

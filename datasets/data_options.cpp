@@ -11,6 +11,7 @@
 #include "core/settings/pooled_data.h"
 #include "core/settings/run_kind.h"
 #include "core/system/input_memory.h"
+#include "core/text/plain_text.h"
 #include "core/text/text.h"
 #include "datasets/arrays/array_options.h"
 #include "datasets/arrays/npy.h"
@@ -46,10 +47,27 @@ Options for_one_client(const Options& options) {
   return one;
 }
 
+// Names in parts, as macOS writes them, stay so: they are part of a run's identity.
+void set_columns(Options& options, const std::vector<std::string>& columns) {
+  const std::string text = joined(columns, ",");
+  const std::string& before = options.text("data.columns");
+  options.set("data.columns", composed_text(before) == text ? std::string(before) : text);
+}
+
 // So that files with other columns, or the same under other names, are found out, and new ones have the same
 // categories.
 void name_columns(Options& options, const ExampleShape& shape) {
-  if (!shape.names.empty()) options.set("data.columns", joined(shape.names, ","));
+  if (!shape.names.empty()) set_columns(options, shape.names);
+}
+
+// Tables are read with composed letters. A stored run may have names in parts, and so in another order, and keeps both.
+void keep_stored_names(Options& options) {
+  if (options.text("data.dataset") != "csv") return;
+  for (const char* key : {"data.classes", "data.columns"}) {
+    const std::string stored = stored_value(options, key, "").value_or(""), composed = composed_text(stored);
+    if (composed != stored && (options.text(key).empty() || composed_text(options.text(key)) == composed))
+      options.set(key, stored);
+  }
 }
 
 // A server without data writes them so, and sites whose files have no header must agree with it.
@@ -57,7 +75,7 @@ void spell_columns(Options& options) {
   if (!splits_by_site(options) || options.text("data.columns").empty()) return;
   std::vector<std::string> columns = split(options.text("data.columns"));
   for (std::string& column : columns) column = column_text(parse_column(column));
-  options.set("data.columns", joined(columns, ","));
+  set_columns(options, columns);
 }
 
 void check_test_examples(const Options& options) {
@@ -131,6 +149,7 @@ std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user) {
   check_test_examples(options);
   settle_merged_classes(options);
   spell_columns(options);
+  keep_stored_names(options);
   check_missing(options);
   settle_split(options);
   if (name == "npy" || name == "tokens") keep_stored_value(options, "data.reader_version", "1");

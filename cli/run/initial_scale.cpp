@@ -7,6 +7,7 @@
 #include "cli/run/model_files.h"
 #include "core/logging.h"
 #include "core/run_folder.h"
+#include "core/text/plain_text.h"
 #include "core/text/text.h"
 #include "datasets/preparation/normalised.h"
 #include "datasets/preparation/shared_scale.h"
@@ -38,7 +39,7 @@ bool fill_values_differ(const Preparation& then, const Preparation& now) {
 }
 
 bool names_differ(const std::vector<std::string>& one, const std::vector<std::string>& other) {
-  return !one.empty() && !other.empty() && one != other;
+  return !one.empty() && !other.empty() && !std::ranges::equal(one, other, {}, composed_text, composed_text);
 }
 
 }  // namespace

@@ -86,9 +86,7 @@ std::vector<std::string> read_config_file(const std::string& path, Options& opti
   const bool is_stored = is_written_by_run(entries, options.schema());
   if (is_stored) drop_unused_defaults(entries, options.schema());
   std::vector<std::string> warnings;
-  for (IniEntry& entry : entries) {
-    // A run's identity has the names of its classes and categories in the form that it stored.
-    if (is_stored && composed_text(entry.typed) == entry.value) entry.value = entry.typed;
+  for (const IniEntry& entry : entries) {
     const std::string place = path + ":" + std::to_string(entry.line) + ": ";
     // Only warn, and keep the value: file names may be in any encoding.
     if (!is_utf8(entry.value))

@@ -161,8 +161,14 @@ std::vector<IniEntry> read_ini(const std::string& path) {
   for (IniEntry& entry : entries) {
     for (; number < entry.line; ++number) rest.remove_prefix(rest.find('\n') + 1);
     const std::string_view line = without_comment(rest.substr(0, rest.find('\n')));
-    entry.typed = unquoted(trim(line.substr(line.find('=') + 1)));
-    if (entry.typed != entry.value && is_spelling_of_a_file(entry.typed)) entry.value = entry.typed;
+    std::string value = unquoted(trim(line.substr(line.find('=') + 1)));
+    if (value == entry.value) continue;
+    // ini_value() escapes only accents. Korean and Japanese keep their form, which is part of a run's identity.
+    std::error_code ignored;
+    const bool keeps_form = line.find('\xCC') == std::string_view::npos &&
+                            composed_text(value) == composed_text(entry.value) &&
+                            !std::filesystem::exists(entry.value, ignored);
+    if (keeps_form || is_spelling_of_a_file(value)) entry.value = std::move(value);
   }
   return entries;
 }
@@ -171,10 +177,9 @@ std::string ini_value(std::string_view value) {
   // A doubled quote leaves the parser inside the quotes, so nothing within begins a comment.
   std::string quoted = "\"";
   bool has_escapes = false;
-  const bool is_in_parts = composed_text(value) != value;
   for (std::size_t at = 0, escaped_until = 0; at < value.size(); ++at) {
     escaped_until = std::max(escaped_until, at + bytes_to_escape(value, at));
-    if (at < escaped_until || (is_in_parts && static_cast<unsigned char>(value[at]) >= 0x80)) {
+    if (at < escaped_until) {
       quoted += escape_of(static_cast<unsigned char>(value[at]));
       has_escapes = true;
     } else {

@@ -10,7 +10,6 @@ struct IniEntry {
   std::string key;  // section.key
   std::string value;
   std::size_t line = 0;  // 1-based
-  std::string typed{};   // from read_ini(): the value before plain_text()
 };
 
 // Reads an INI text: [section] lines, key = value lines, empty lines, and comments from # or ; (at a line's

@@ -64,8 +64,8 @@ std::string_view with_composed_letters(std::string_view text, std::string& conve
     end = std::find_if(end, text.end(), is_ascii);
     const std::string_view word(begin, end);
     codes.resize(word.size() + 1);
-    const auto count =
-        utf8proc_decompose(unsigned_bytes(word), std::ssize(word), codes.data(), std::ssize(codes), {});
+    const auto count = utf8proc_decompose(unsigned_bytes(word), std::ssize(word), codes.data(),
+                                          std::ssize(codes), UTF8PROC_STABLE);
     if (count < 0) continue;
     const auto length = utf8proc_reencode(codes.data(), count,
                                           static_cast<utf8proc_option_t>(UTF8PROC_COMPOSE | UTF8PROC_STABLE));

@@ -3,7 +3,6 @@
 
 import json
 import random
-import re
 import unicodedata
 import unittest
 
@@ -97,12 +96,13 @@ class Tables(fleets.Runs):
             file, out = self.top / f"{of_table}.csv", self.new_path()
             file.write_text(unicodedata.normalize(of_table, rows), encoding="utf-8")
             names = f"--data.columns city={'|'.join(cities)} --data.classes {','.join(kinds)}"
-            keys = f"--data.dataset csv --data.path {file} --data.clients 2 --model.name logistic --run.rounds 2"
-            self.finish(self.start("simulate", f"{keys} {unicodedata.normalize(of_names, names)} --run.out {out}"))
-            # Released versions wrote Korean and Japanese without escapes.
-            config = out / "config.ini"
-            config.write_bytes(re.sub(rb'"\\x(..)"', lambda byte: bytes.fromhex(byte[1].decode()), config.read_bytes()))
-            self.finish(self.start("simulate", f"{config} --run.resume --run.rounds 30"))
+            keys = f"--data.dataset csv --data.path {file} --data.clients 2 --model.name logistic"
+            first = f"{unicodedata.normalize(of_names, names)} --run.out {out} --run.rounds 2"
+            self.finish(self.start("simulate", f"{keys} {first}"))
+            # The last run stands for one that found its names in a table, and stored them in parts.
+            given = "" if of_names == "NFD" else names
+            self.finish(self.start("simulate", f"{keys} {given} --run.resume --run.out {out} --run.rounds 3"))
+            self.finish(self.start("simulate", f"{out}/config.ini --run.resume --run.rounds 30"))
             summary = json.loads((out / "summary.json").read_text())
             self.assertEqual((summary["rounds"], summary["best_test_accuracy"]), (30, 1))
             models.append(summary["model_sha256"])

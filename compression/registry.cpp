@@ -457,7 +457,7 @@ void add_compression_options(OptionSchema& schema) {
                          "for all, and compresses it again; shared_scaler (terngrad): exact sums of ternary "
                          "values with a common scale; shared_factors (powersgd): the factors are all-reduced; "
                          "auto: gather or reduce_scatter by their bytes, unless the error would grow at every "
-                         "hop")
+                         "hop, and fitted for the program's sync_sgd")
                  .one_of({"auto", "gather", "reduce_scatter", "shared_scaler", "stripes", "shared_factors",
                           "fitted"})
                  .in(Mode::loop | Mode::data_parallel));

@@ -18,7 +18,7 @@ inline bool may_use_stripes(const Options& options) {
   if (options.schema().find("compression.all_reduce") == nullptr) return false;
   if (!has_update_compressor(options)) return false;
   const std::string& form = options.text("compression.all_reduce");
-  if (form != "fitted") return form == "stripes";
+  if (form != "fitted" && form != "auto") return form == "stripes";
   return is_sync_sgd(options) && !has_reduction_tree(options) &&
          !compresses_with(options, UpdateMethod::fp16, UpdateMethod::bf16, UpdateMethod::int8,
                           UpdateMethod::powersgd);

@@ -99,7 +99,7 @@ class LoopPeer {
                                  size_checked_terms(agreed_settings_text(options_) + buckets_.terms() +
                                                     terms_with_newline(terms)),
                                  bucketing)) {
-    warn_if_nothing_is_compressed(options_, ParameterLayout(tensors_by_name(tensors)));
+    warn_if_nothing_is_compressed(options_, ParameterLayout(tensors_by_name(tensors)), /*has_own_loop=*/true);
   }
 
   const gossamer_news& wait(std::int32_t timeout_ms) {

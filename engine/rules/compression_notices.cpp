@@ -46,12 +46,14 @@ void warn_of_unused_feedback_settings(const Options& options) {
 }
 
 // Returns the form that the compressed all-reduce would take, if the whole model were averaged at once.
-MeanForm all_reduce_form(const Options& options, const ParameterLayout& layout, const Topology& topology) {
+MeanForm all_reduce_form(const Options& options, const ParameterLayout& layout, const Topology& topology,
+                         bool has_own_loop) {
   const auto peers = static_cast<int>(options.integer("data.clients"));
-  return possible_form_of_compressed_mean(gradient_compressor_options(options), layout, topology, peers);
+  return possible_form_of_compressed_mean(
+      gradient_compressor_options(options, has_own_loop || is_pipelined(options)), layout, topology, peers);
 }
 
-void announce_fitted_dgc_density(const Options& options, const ParameterLayout& layout) {
+void announce_fitted_dgc_density(const Options& options, const ParameterLayout& layout, bool has_own_loop) {
   const char* const key = "compression.dgc.density";
   const bool is_for_updates = compresses_with(options, UpdateMethod::dgc);
   if ((!is_for_updates && options.text("compression.down") != "dgc") || options.given(key)) return;
@@ -60,7 +62,7 @@ void announce_fitted_dgc_density(const Options& options, const ParameterLayout& 
                      setting_with_value(options, key) + ", as " + options.text("compression.dgc.values");
   if (is_for_updates && memories_of("dgc", options).momentum) line += ", with momentum correction";
   if (const auto topology = topologies().make(options); topology->kind() == TopologyKind::all_reduce)
-    line += std::string(", by ") + name_of(all_reduce_form(options, layout, *topology));
+    line += std::string(", by ") + name_of(all_reduce_form(options, layout, *topology, has_own_loop));
   log_info(line);
 }
 
@@ -123,12 +125,12 @@ void warn_of_uncompressed_companions(const Options& options) {
 }
 
 // Warns of a compressor that needs an all-gather or whole matrices, and so loses its gain among many peers.
-void announce_costly_all_reduce(const Options& options, const ParameterLayout& layout) {
+void announce_costly_all_reduce(const Options& options, const ParameterLayout& layout, bool has_own_loop) {
   const auto topology = topologies().make(options);
   const auto peers = static_cast<int>(options.integer("data.clients"));
   if (topology->kind() != TopologyKind::all_reduce || peers < 2 || is_pipelined(options)) return;
   const std::string& rule = options.text("compression.all_reduce");
-  const MeanForm form = all_reduce_form(options, layout, *topology);
+  const MeanForm form = all_reduce_form(options, layout, *topology, has_own_loop);
   const auto bytes = [&](MeanForm any) {
     return expected_bytes_of_mean(options, layout, *topology, peers, any);
   };
@@ -173,13 +175,13 @@ void announce_compression(const Options& options) {
   announce_compressed_gossip(options);
 }
 
-void warn_if_nothing_is_compressed(const Options& options, const ParameterLayout& layout) {
-  announce_fitted_dgc_density(options, layout);
+void warn_if_nothing_is_compressed(const Options& options, const ParameterLayout& layout, bool has_own_loop) {
+  announce_fitted_dgc_density(options, layout, has_own_loop);
   const TensorWays ways(options);
   const auto is_compressed = [&](const TensorSpec& spec) { return ways.of(spec) == TensorWay::compressed; };
   if (!has_update_compressor(options)) return;
   if (std::ranges::any_of(layout.tensors(), is_compressed))
-    return announce_costly_all_reduce(options, layout);
+    return announce_costly_all_reduce(options, layout, has_own_loop);
   log_warning("compression.up = " + options.text("compression.up") +
               ": compresses nothing, since each parameter is in compression.skip or has fewer floats than "
               "compression.min_size = " +

@@ -33,7 +33,8 @@ void announce_single_batches(Options options, double examples_a_client);
 // Warns if compression will not do what its name promises with the rest of a resolved configuration.
 void announce_compression(const Options& options);
 // Warns if compression.up compresses no tensor of this model.
-void warn_if_nothing_is_compressed(const Options& options, const ParameterLayout& layout);
+void warn_if_nothing_is_compressed(const Options& options, const ParameterLayout& layout,
+                                   bool has_own_loop = false);
 // Warns if the pruning schedule ends after the run.
 void announce_pruning(const Options& options);
 // Warns if the run has ended early, before pruning.sparsity was reached.

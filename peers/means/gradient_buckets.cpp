@@ -28,7 +28,8 @@ bool uses_momentum_factor_masking(const Options& options) {
 class BucketMeans final : public GradientMeans {
  public:
   BucketMeans(const Options& options, const ParameterLayout& layout, std::vector<GradientBucket> buckets,
-              std::vector<std::size_t> factored, const Topology& topology, Rank self, int world_size)
+              std::optional<std::vector<std::size_t>> factored, const Topology& topology, Rank self,
+              int world_size)
       : options_(options),
         tensors_(layout.tensors()),
         parameters_(layout.parameter_count()),
@@ -45,7 +46,7 @@ class BucketMeans final : public GradientMeans {
       buckets_.push_back({std::move(plan), std::move(mean), std::move(values)});
     }
     const auto whole = up_compressors().make(options, layout);
-    is_marked_ = whole->state_floats() > 0 && options.text("compression.all_reduce") == "auto";
+    is_marked_ = whole->state_floats() > 0 && factored_.has_value();
     const std::size_t marks = is_marked_ ? 1 : 0;
     std::vector<StatePiece> stored = whole->state_pieces();
     for (StatePiece& piece : stored) piece.state_begin += marks;
@@ -64,7 +65,7 @@ class BucketMeans final : public GradientMeans {
     if (!is_marked_ || state.empty() || state[0].empty() || state[0][0] == kBucketsMark)
       return restore(loading_.convert(take(stored_floats_)));
     const GatheredResiduals old =
-        gathered_residuals(options_, tensors_, factored_, state[0][0] == kShortPartsMark);
+        gathered_residuals(options_, tensors_, *factored_, state[0][0] == kShortPartsMark);
     restore(StateMigration(old.pieces, pieces_, kept_).convert(take(old.floats)));
     for (const Bucket& bucket : buckets_) bucket.mean->treat_residual_as_gathered();
   }
@@ -148,7 +149,7 @@ class BucketMeans final : public GradientMeans {
   const Options options_;
   const std::vector<TensorSpec> tensors_;
   const std::size_t parameters_;
-  const std::vector<std::size_t> factored_;
+  const std::optional<std::vector<std::size_t>> factored_;
   const float peers_;
   const bool masks_;
   std::vector<Bucket> buckets_;
@@ -161,7 +162,9 @@ class BucketMeans final : public GradientMeans {
 
 }  // namespace
 
-Options gradient_compressor_options(Options options) {
+Options gradient_compressor_options(Options options, bool has_own_loop) {
+  if (!has_own_loop && is_sync_sgd(options) && options.text("compression.all_reduce") == "auto")
+    options.set("compression.all_reduce", "fitted");
   if (corrects_client_momentum(options)) options.set("compression.momentum_correction", "off");
   return options;
 }
@@ -199,7 +202,7 @@ std::vector<GradientBucket> gradient_buckets(const Options& options, const Param
 
 std::unique_ptr<GradientMeans> make_gradient_means(const Options& options, const ParameterLayout& layout,
                                                    std::vector<GradientBucket> buckets,
-                                                   std::vector<std::size_t> factored,
+                                                   std::optional<std::vector<std::size_t>> factored,
                                                    const Topology& topology, Rank self, int world_size) {
   return std::make_unique<BucketMeans>(options, layout, std::move(buckets), std::move(factored), topology,
                                        self, world_size);

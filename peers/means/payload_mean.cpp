@@ -97,7 +97,8 @@ Result<std::monostate> PayloadMean::restore(std::span<const float> stored) {
 }
 
 void PayloadMean::treat_residual_as_gathered() {
-  for (Chunk& chunk : chunks_) chunk.was_gathered = true;
+  // A stripe's owner compresses the sum, in which its residual counts once anyway.
+  for (Chunk& chunk : chunks_) chunk.was_gathered = summands_ == 1;
 }
 
 std::vector<StatePiece> PayloadMean::pieces() const {

@@ -17,9 +17,10 @@ StepPlan::StepPlan(const Options& options, const Model& model, const Topology& t
   const auto has_factors = [&, is_stack = !model.stack().empty()](const TensorSpec& tensor) {
     return is_stack && settings_.factors.way_of(tensor) != DenseWay::gradient;
   };
+  if (options.text("compression.all_reduce") == "auto") factored_.emplace();
   for (const TensorSpec& tensor : layout.tensors()) {
     if (!has_factors(tensor)) continue;
-    factored_.push_back(tensor.offset);
+    if (factored_) factored_->push_back(tensor.offset);
     if (compression_beats_gathering(tensor)) settings_.factors.compressed.push_back(tensor.offset);
   }
   buckets_ = gradient_buckets(options_, layout, topology, world_size, settings_.bucket_floats, has_factors);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <vector>
 
 #include "client/trainers/exchange/gradient_exchange.h"
@@ -29,8 +30,9 @@ class StepPlan {
   const int world_size_;
   ExchangeSettings settings_;
   std::vector<GradientBucket> buckets_;
-  std::vector<std::size_t>
-      factored_;  // offsets of the weights that would travel as factors without compression
+  // Under compression.all_reduce = auto: the offsets of the weights that travel as factors without
+  // compression.
+  std::optional<std::vector<std::size_t>> factored_;
 };
 
 }  // namespace gossamer

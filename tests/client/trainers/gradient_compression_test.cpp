@@ -6,6 +6,7 @@
 #include "client/trainers/rules/training_rules.h"
 #include "comms/collectives/in_process_link.h"
 #include "core/error.h"
+#include "core/settings/gradient_exchange.h"
 #include "peers/means/gathered_residuals.h"
 #include "peers/means/gradient_buckets.h"
 #include "sync_sgd_support.h"
@@ -27,11 +28,14 @@ struct GradientPeers {
     layout = make_model(options, testing::patterns(1, 1)->shape())->layout();
     means.resize(static_cast<std::size_t>(peers));
     if (!compresses_gradients(options)) return;
+    if (may_use_stripes(options)) ring->link_all_ranks();
+    const bool is_auto = options.text("compression.all_reduce") == "auto";
+    options = gradient_compressor_options(options);
     buckets =
         gradient_buckets(options, *layout, *ring, peers, kLongest, [](const TensorSpec&) { return false; });
     for (Rank rank = 0; rank < peers; ++rank)
-      means[static_cast<std::size_t>(rank)] =
-          make_gradient_means(options, *layout, buckets, factored, *ring, rank, peers);
+      means[static_cast<std::size_t>(rank)] = make_gradient_means(
+          options, *layout, buckets, is_auto ? std::optional(factored) : std::nullopt, *ring, rank, peers);
   }
 
   // Returns the sum of a step in which value i of each peer's gradient is scale * sin(i).
@@ -173,19 +177,22 @@ TEST(GatheredResiduals, KeepTheirPlacesInBothFormats) {
   }
 }
 
-// A ring compresses partial means, in whose residual a value would count for up to six peers.
-TEST(GatheredResiduals, CountOnceInARing) {
-  GradientPeers peers(6, {{"compression.up", "fp16"},
-                          {"compression.error_feedback", "on"},
-                          {"compression.all_reduce", "auto"},
-                          {"compression.min_size", "1"}});
-  for (const GradientBucket& bucket : peers.buckets) ASSERT_EQ(bucket.form, MeanForm::reduce_scatter);
-  float residual = 0;
-  for (const auto& peer : peers.means) {
-    TrainingState state{FloatBuffer(peers.layout->parameter_count(), ++residual)};
-    peer->begin_round(0, 2, state);
+// Both forms compress means of several peers, in whose residual a value would count for each of them.
+TEST(GatheredResiduals, CountOnceInRingsAndStripes) {
+  for (const auto& [method, form] :
+       {std::pair{"fp16", MeanForm::reduce_scatter}, {"qsgd", MeanForm::stripes}}) {
+    GradientPeers peers(6, {{"compression.up", method},
+                            {"compression.error_feedback", "on"},
+                            {"compression.all_reduce", "auto"},
+                            {"compression.min_size", "1"}});
+    for (const GradientBucket& bucket : peers.buckets) ASSERT_EQ(bucket.form, form);
+    float residual = 0;
+    for (const auto& peer : peers.means) {
+      TrainingState state{FloatBuffer(peers.layout->parameter_count(), ++residual)};
+      peer->begin_round(0, 2, state);
+    }
+    for (const float sum : peers.step(0)) ASSERT_NEAR(sum, 1 + 2 + 3 + 4 + 5 + 6, 0.05) << method;
   }
-  for (const float sum : peers.step(0)) ASSERT_NEAR(sum, 1 + 2 + 3 + 4 + 5 + 6, 0.05);
 }
 
 }  // namespace

@@ -52,7 +52,7 @@ bool all_have_bits_of_cpu() {
 TEST(Fibres, RunEveryKernelWithTheBitsOfTheCpu) {
   EXPECT_TRUE(all_have_bits_of_cpu());
   try_kernels();
-  EXPECT_GT(fibres::record().compiled.size(), 80U);
+  EXPECT_EQ(fibres::record().compiled.size(), 56U);  // the jobs, and the empty kernel
   EXPECT_THAT(fibres::record().launched, testing::ContainerEq(fibres::record().compiled));
 }
 

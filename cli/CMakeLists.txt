@@ -100,7 +100,7 @@ gossamer_library(gossamer_cli SHARED SETUP
   SOURCES ${sources}
   LINKS gossamer_core gossamer_models gossamer_compression gossamer_privacy gossamer_comms gossamer_datasets
         gossamer_client gossamer_server gossamer_peers gossamer_peer_process gossamer_simulation
-        gossamer_engine gossamer_export gossamer_split
+        gossamer_engine gossamer_data_defaults gossamer_export gossamer_split
   PACKAGES Boost::program_options gossamer_page_files ${CMAKE_DL_LIBS})
 set_source_files_properties(bench/bench.cpp fleet/status_server.cpp help/version.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 foreach(part HAVE_MPI HAVE_ZMQ HAVE_CUDA HAVE_ONNX WITH_BENCHMARKS)

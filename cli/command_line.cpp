@@ -3,17 +3,14 @@
 #include <algorithm>
 #include <array>
 #include <boost/program_options.hpp>
-#include <filesystem>
 #include <optional>
 #include <utility>
 
 #include "cli/help/help.h"
 #include "core/error.h"
-#include "core/run_folder.h"
-#include "core/settings/config_file.h"
-#include "core/settings/derived_values.h"
 #include "core/settings/key_hint.h"
 #include "core/text/text.h"
+#include "engine/settings/given_settings.h"
 
 namespace gossamer {
 namespace {
@@ -176,14 +173,10 @@ void check_value(const std::string& key, const std::string& value) {
   }
 }
 
-// A run's config.ini does not name its folder, so that it can also repeat the run.
-void resume_in_folder_of(const std::filesystem::path& config, Options& options) {
-  if (!options.flag("run.resume") || !options.text("run.out").empty() || options.integer("run.seeds") > 1)
-    return;
-  const RunFolder folder(config.has_parent_path() ? config.parent_path() : ".");
-  std::error_code ignored;
-  if (config.filename() == folder.config().filename() && std::filesystem::exists(folder.metrics(), ignored))
-    options.set("run.out", folder.path().string());
+ConfigUse config_use_of(const std::string& command) {
+  if (command == "simulate" || command == "train" || command == "server") return ConfigUse::run_in_place;
+  const bool joins = command == "client" || command == "clients" || command == "check" || command == "edge";
+  return joins ? ConfigUse::site : ConfigUse::model;
 }
 
 std::size_t command_position(const std::vector<std::string>& arguments) {
@@ -214,7 +207,7 @@ CommandLine parse_command_line(const std::vector<std::string>& arguments,
     line.command = command->name;
     words.erase(words.begin() + static_cast<std::ptrdiff_t>(position));
   }
-  std::vector<std::pair<std::string, std::string>> keys;
+  Flags keys;
   for (const po::option& option : parse_words(words, grammar).options) {
     const std::string& name = option.string_key;
     const std::string value = option.value.empty() ? "" : option.value.front();
@@ -268,15 +261,8 @@ CommandLine parse_command_line(const std::vector<std::string>& arguments,
   }
   for (std::size_t i = 0; i < std::max<std::size_t>(configs.size(), 1); ++i) {
     Options& options = i == 0 ? line.options : line.next.emplace_back(schema);
-    if (i < configs.size()) {
-      for (std::string& warning : read_config_file(configs[i], options))
-        line.warnings.push_back(std::move(warning));
-    }
-    for (const auto& [key, value] : keys) set_by_flag(options, key, value);
-    const bool keeps_run = line.command == "simulate" || line.command == "train" || line.command == "server";
-    const bool names_run = std::ranges::any_of(keys, [](const auto& key) { return key.first == "run.name"; });
-    if (i < configs.size() && keeps_run && !names_run && schema->find("run.resume") != nullptr)
-      resume_in_folder_of(configs[i], options);
+    for (std::string& warning : read_settings(options, i < configs.size() ? std::optional(configs[i]) : std::nullopt, keys, config_use_of(line.command)))
+      line.warnings.push_back(std::move(warning));
   }
   return line;
 }

@@ -19,28 +19,30 @@
 #include "core/logging.h"
 #include "core/resumed_folder.h"
 #include "core/settings/added_methods.h"
-#include "core/settings/config_file.h"
 #include "core/settings/run_kind.h"
+#include "core/settings/stored_values.h"
 #include "core/settings/sync_kind.h"
 #include "core/system/launcher.h"
 #include "datasets/checks/data_limits.h"
 #include "datasets/on_demand/pass_results.h"
 #include "datasets/preparation/shared_scale.h"
-#include "datasets/shakespeare.h"
 #include "datasets/splits/absent_data.h"
 #include "datasets/splits/content_split.h"
 #include "engine/coordinators.h"
+#include "engine/defaults/data.h"
+#include "engine/defaults/defaults.h"
+#include "engine/defaults/guesses.h"
 #include "engine/rules/forecast.h"
-#include "engine/rules/guesses.h"
 #include "engine/rules/notices.h"
 #include "engine/settings/configuration.h"
 #include "models/losses.h"
-#include "models/model_options.h"
 #include "models/torchscript/module_checksum.h"
 #include "server/phases/registry.h"
 
 namespace gossamer {
 namespace {
+
+constexpr const char* kMeasuredScale = "the means and deviations of all clients' examples";
 
 // On average; of endlessly many clients, over the first ones. 0, not known, if each has a file of its own.
 double examples_a_client(const Options& options, const FederatedData& data) {
@@ -63,24 +65,19 @@ bool has_public_fill(const Options& given, const Options& options) {
   if (fill == given.text("data.measured_fill")) return false;
   if (!given.flag("run.resume")) return true;
   const std::filesystem::path stored = RunFolder(resumed_folder(given)).config();
-  return !std::filesystem::exists(stored) || measured_fill_in(read_ini(stored.string())).empty();
-}
-
-// The characters of a protected text must not decide the model's outputs.
-void use_public_characters(Options& options) {
-  if (options.text("data.dataset") == "shakespeare" && options.text("data.classes").empty())
-    options.set("data.classes", stored_value(options, "data.classes", "").value_or(std::to_string(kAllBytes)));
+  return !std::filesystem::exists(stored) || measured_fill_in(read_config(stored)).empty();
 }
 
 // The scale that the clients would agree on. A resumed run keeps its own.
 void measure_shared_scale(Options& options, const FederatedData& data) {
-  keep_stored_value(options, "data.shared_scale");
+  if (const auto stored = stored_value(options, "data.shared_scale"))
+    options.set("data.shared_scale", *stored, {Origin::stored, "as in the run that is resumed"});
   if (data.shared_scale()->settle(given_scale(options))) return;
   FeatureSums all(shared_width(options, data.shape()));
   for (ClientId client = 0; client < data.clients(); ++client) all.add(data.shared_scale()->measure(client));
   if (!data.shared_scale()->settle(all.scale()))
     throw ConfigError("data.standardize = shared: the features have no finite means and deviations");
-  options.set("data.shared_scale", scale_text(all.scale()));
+  options.fit("data.shared_scale", scale_text(all.scale()), kMeasuredScale);
 }
 
 // The part of stand_in_for_sites() that needs the data.
@@ -88,7 +85,6 @@ void do_work_of_sites(const Options& given, Options& options, const FederatedDat
   const bool measures = scales_together(options) && options.text("data.shared_scale").empty();
   const bool evaluates = evaluates_at_clients(given);
   if (measures) measure_shared_scale(options, data);
-  if (evaluates) check_tested(options, data);
   if (!tells || (!measures && !evaluates)) return;
   log_info(std::string("these rounds cannot ask the sites, so this process, which has all their data, ") +
            (measures ? "computes the normalization statistics" : "") + (measures && evaluates ? " and " : "") +
@@ -121,10 +117,11 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
   const InitialScale initial_scale = begins_run ? InitialScale::of(options) : InitialScale();
   initial_scale.take_as_constants(options);
   is_fill_given = !options.text("data.fill").empty();
-  set_pipeline_defaults(options);
+  choose_shape(options);
+  withdraw_guesses_of_data(options, place);
   const bool is_new_private_run = begins_run && is_private_run(options) && !continues_stored_run(options);
   if (begins_run && is_private_run(options)) use_public_characters(options);
-  if (is_new_private_run) options.set("data.shared_scale", "");  // an earlier run has measured it
+  if (is_new_private_run) options.unset("data.shared_scale");  // an earlier run has measured it
   data = make_dataset(options, user);
   if (is_new_private_run) require_public_names(options, data->shape());
   has_data = user != DataUser::server || !needs_no_data(options);
@@ -132,6 +129,7 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
   const Options given = options;
   const auto settle = [&](Options& any) { resolve(any, place, examples_a_client(any, *data)); };
   settle(options);
+  if (place != RunsIn::anywhere && evaluates_at_clients(given)) check_tested(options, *data);
   if (begins_run) announce_guesses(given, options);
   if (is_new_private_run && never_evaluates(options) && !never_evaluates(line.options))
     log_info("the run has no metrics, since its test examples are protected; data.test_path gives public ones");
@@ -156,7 +154,11 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
     if (begins_run && is_first) announce_forecast({given, options, *model->layout(), settle});
     if (begins_run && is_first && has_data) announce_single_batches(options, examples_a_client(options, *data));
   }
-  if (place != RunsIn::anywhere) settle_metric(options, data->shape(), model ? model->traits() : ModelTraits());
+  if (place != RunsIn::anywhere) {
+    const ModelTraits traits = model ? model->traits() : ModelTraits();
+    choose_default_metric(options, traits.is_scored(), traits.has_loss);
+    check_metric(options, data->shape(), traits);
+  }
   initial_scale.take_as_shared(options, *data);
   initial_scale.warn_of_differences(options, *data, has_data);
   if (place != RunsIn::anywhere && !can_ask_clients(options))
@@ -171,7 +173,7 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
   scaled = [this](std::span<const float> scale, const RunFolder* folder) {
     data->shared_scale()->settle(scale);
     Options settled = options;
-    settled.set("data.shared_scale", scale_text(scale));
+    settled.fit("data.shared_scale", scale_text(scale), kMeasuredScale);
     if (folder != nullptr) folder->write_config(settled);
   };
   print_rounds();

@@ -9,11 +9,11 @@
 
 #include "core/error.h"
 #include "core/files.h"
-#include "core/settings/config_file.h"
 #include "core/settings/key_hint.h"
 #include "core/settings/key_scope.h"
 #include "core/text/text.h"
 #include "engine/rules/feature_pairs.h"
+#include "engine/settings/given_settings.h"
 
 namespace gossamer {
 namespace {
@@ -239,7 +239,7 @@ int list_command(const CommandLine& line, const std::vector<MethodGroup>& groups
   }
   if (const auto file = line.extra.find("inputs"); file != line.extra.end()) {
     Options options = line.options;
-    read_config_file(file->second, options);
+    read_settings(options, file->second, {}, ConfigUse::model);
     for (const OptionSpec& spec : options.schema().specs()) {
       const std::string& value = options.raw(spec.key);
       const FileUse use = file_use_of(spec, value);

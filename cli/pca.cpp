@@ -16,6 +16,7 @@
 #include "datasets/checks/data_limits.h"
 #include "datasets/data_options.h"
 #include "datasets/preparation/shared_scale.h"
+#include "engine/defaults/data.h"
 
 namespace gossamer {
 namespace {
@@ -36,7 +37,7 @@ void write_examples(const std::filesystem::path& folder, const std::string& part
 
 int pca_command(const CommandLine& line) {
   Options options = line.options;
-  options.set_default("data.clients", "1");
+  options.set_default("data.clients", "1", "gossamer pca needs all examples");
   if (options.integer("data.clients") != 1)
     throw ConfigError("data.clients = " + options.raw("data.clients") +
                       ": gossamer pca needs all examples in one place; expected 1");

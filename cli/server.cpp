@@ -29,7 +29,7 @@ int serve_bare_tensors(const CommandLine& line) {
   if (line.dry_run) {
     announce_choices(run.options);
     const std::string plan = plan_of_round(run.options, *run.initial->layout, 0);
-    std::cout << run.options.to_ini() << plan;
+    std::cout << settings_text(run) << plan;
     return 0;
   }
   run.print_rounds();

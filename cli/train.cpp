@@ -30,10 +30,10 @@
 #include "core/error.h"
 #include "core/errors/run_ended.h"
 #include "core/logging.h"
-#include "core/resumed_folder.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/run_kind.h"
 #include "engine/coordinators.h"
+#include "engine/defaults/defaults.h"
 #include "engine/fleet/emulated_network.h"
 #include "engine/settings/limits.h"
 #include "server/driver/transport_driver.h"
@@ -239,30 +239,6 @@ void follow(Federation& federation, std::unique_ptr<Transport> transport, const 
   }
 }
 
-// Each rank of an all-reduce is one peer, and in gossip without backup workers or emulated devices it has at
-// least one.
-void fit_peers_to_ranks(Options& options, const MpiSession& session) {
-  const int ranks = session.world_size();
-  if (is_pipelined(options)) return;
-  const TopologyKind kind = topologies().make(options)->kind();
-  // The number in a resumed run's configuration is that of its last job.
-  if (kind != TopologyKind::server && kind != TopologyKind::gossip && !is_private_run(options) &&
-      stored_setting(options, "data.clients", ""))
-    options.set("data.clients", std::to_string(ranks));
-  const bool shares_ranks = kind == TopologyKind::gossip && options.integer("sync.backup_workers") == 0 &&
-                            !options.flag("devices.emulated");
-  if (ranks == 1 || (shares_ranks ? ranks <= options.integer("data.clients") : kind == TopologyKind::server)) return;
-  if (options.given("data.clients")) {
-    // A file for sites has to give their number, even if its data has none.
-    if (ranks == options.integer("data.clients") || !options.flag("data.own") || !options.given("data.dataset") ||
-        is_private_run(options) || has_natural_clients(options))
-      return;
-    log_info("data.clients = " + options.raw("data.clients") + ": each rank is a peer, so the data is divided among " +
-             std::to_string(ranks));
-  }
-  options.set("data.clients", std::to_string(ranks));
-}
-
 bool is_as_at_first_rank(std::uint64_t own, const MpiSession& session) {
   std::uint64_t first = own;
   broadcast_bytes(session, std::as_writable_bytes(std::span(&first, 1)));
@@ -294,7 +270,8 @@ int run_rank(CommandLine line, MpiSession& session) {
   std::optional<Federation> made;
   log_once_per_job(session, [&] {
     for (const std::string& warning : line.warnings) log_warning(warning);
-    fit_peers_to_ranks(line.options, session);
+    const bool has_sites = line.options.flag("data.own") && line.options.given("data.dataset") && has_natural_clients(line.options);
+    fit_peers_to_ranks(line.options, session.world_size(), has_sites);
     made.emplace(line);
   });
   Federation& federation = *made;

@@ -5,7 +5,7 @@ gossamer_library(gossamer_descriptions
     optimizers/adamax.cpp optimizers/adamw.cpp optimizers/amsgrad.cpp optimizers/nadam.cpp optimizers/registry.cpp
     optimizers/rmsprop.cpp optimizers/selective_decay.cpp optimizers/sgd.cpp trainers/rules/client_options.cpp
     trainers/rules/descriptions.cpp trainers/rules/elastic_rules.cpp trainers/rules/learning_rate.cpp
-    trainers/rules/line_search_rules.cpp trainers/rules/presets.cpp trainers/rules/training_checks.cpp
+    trainers/rules/line_search_rules.cpp trainers/rules/training_checks.cpp
     trainers/vectors.cpp
   LINKS gossamer_core gossamer_compression gossamer_comms gossamer_model_descriptions)
 # Each has its own type Rates.

@@ -21,8 +21,6 @@ MethodGroup attack_descriptions();
 struct AlgorithmRules {
   MethodInfo info;
   AlgorithmTraits traits{};
-  // Applies the settings that the algorithm implies. Throws ConfigError if the user set one differently.
-  void (*preset)(Options&) = [](Options&) {};
   // Clients only train from the model and return the difference, as any training loop can.
   bool plain_training = false;
   // The name of a vector, as long as the parameters, that travels with the model; empty: there is none.

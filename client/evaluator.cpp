@@ -315,10 +315,8 @@ void check_metric(const Options& options, const ExampleShape& shape) {
            std::to_string(shape.classes) + "; use accuracy or loss");
 }
 
-void settle_metric(Options& options, const ExampleShape& shape, const ModelTraits& traits) {
+void check_metric(const Options& options, const ExampleShape& shape, const ModelTraits& traits) {
   const bool has_loop = is_added(options, "algorithm.name");
-  if (!traits.is_scored() && (traits.has_loss || !is_private_run(options)))
-    options.set_default("run.metric", traits.has_loss ? "loss" : "train_loss");
   const MetricReductions reductions(options);
   for (const std::string& own : traits.metrics) {
     if (reductions.given().contains(own) && reductions.of(own) != Reduction::mean)

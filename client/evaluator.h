@@ -68,7 +68,7 @@ Evaluation in_units(Evaluation evaluation, const TargetScale& scale);
 
 // Throws ConfigError if run.metric does not apply to such examples.
 void check_metric(const Options& options, const ExampleShape& shape);
-// The same for any model. If it has no accuracy, the default becomes its loss.
-void settle_metric(Options& options, const ExampleShape& shape, const ModelTraits& traits);
+// The same for any model.
+void check_metric(const Options& options, const ExampleShape& shape, const ModelTraits& traits);
 
 }  // namespace gossamer

@@ -33,11 +33,12 @@ set(GOSSAMER_MAY_LINK_gossamer_simulation
 set(GOSSAMER_MAY_LINK_gossamer_pipeline ${GOSSAMER_MAY_LINK_gossamer_virtual_time} gossamer_virtual_time)
 set(GOSSAMER_MAY_LINK_gossamer_split ${GOSSAMER_MAY_LINK_gossamer_pipeline} gossamer_pipeline)
 set(GOSSAMER_MAY_LINK_gossamer_engine ${GOSSAMER_MAY_LINK_gossamer_pipeline} gossamer_pipeline)
+set(GOSSAMER_MAY_LINK_gossamer_data_defaults gossamer_datasets)
 set(GOSSAMER_MAY_LINK_gossamer_c gossamer_engine)
 set(GOSSAMER_MAY_LINK_gossamer_bench
     gossamer_simulation gossamer_engine gossamer_compression_bench gossamer_secure_sum)
 set(GOSSAMER_MAY_LINK_gossamer_cli ${GOSSAMER_MAY_LINK_gossamer_simulation} gossamer_export gossamer_split
-    gossamer_peer_process gossamer_simulation gossamer_engine gossamer_bench)
+    gossamer_peer_process gossamer_simulation gossamer_engine gossamer_data_defaults gossamer_bench)
 set(GOSSAMER_TORCH_TARGETS
     gossamer_models gossamer_client gossamer_peer_process gossamer_simulation gossamer_bench gossamer_cli)
 

@@ -39,6 +39,7 @@ set(sources
   metrics/named_metrics.cpp
   tensors/tensor_type.cpp
   settings/config_file.cpp
+  settings/stored_values.cpp
   settings/listing.cpp
   tensors/value_range.cpp
   tensors/mask.cpp

@@ -207,7 +207,9 @@ Options::Options(std::shared_ptr<const OptionSchema> schema) : schema_(std::move
     values_.push_back({spec.default_value, spec.default_value, false});
 }
 
-void Options::set(std::string_view key, std::string_view value) {
+void Options::set(std::string_view key, std::string_view value) { set(key, value, {Origin::fitted}); }
+
+void Options::set(std::string_view key, std::string_view value, Source source) {
   if (is_app_key(key)) {
     check_app_setting(key, value);
     app_[std::string(key)] = value;
@@ -224,47 +226,81 @@ void Options::set(std::string_view key, std::string_view value) {
     throw ConfigError(std::string(key) + " = " + std::string(value) +
                       ": unknown setting; the nearest known one is " + schema_->nearest(key));
   }
-  Value& set = values_[static_cast<std::size_t>(spec - schema_->specs().data())];
-  set.text = canonical(*spec, value);
+  Value& set = values_[index_of(key)];
+  std::string text = canonical(*spec, value);
+  set.is_stored = false;
+  if (text != set.text || set.source.origin == Origin::by_default) set.source = std::move(source);
+  set.text = std::move(text);
   set.given = true;
 }
 
-void Options::set_by_user(std::string_view key, std::string_view value) {
+void Options::fit(std::string_view key, std::string_view value, std::string reason) {
+  set(key, value, {Origin::fitted, std::move(reason)});
+}
+
+void Options::set_input(std::string_view key, std::string_view value, Origin origin) {
   set(key, value);
-  if (const OptionSpec* spec = schema_->find(key))
-    values_[static_cast<std::size_t>(spec - schema_->specs().data())].by_user = true;
+  Input input{std::string(key), std::string(value), origin};
+  if (schema_->find(key) != nullptr) {
+    Value& set = values_[index_of(key)];
+    set.source = {origin};
+    input.value = set.text;
+  }
+  std::erase_if(inputs_, [&](const Input& old) { return old.key == input.key; });
+  inputs_.push_back(std::move(input));
+}
+
+void Options::set_stored(std::string_view key, std::string_view value, Source source) {
+  set(key, value, std::move(source));
+  values_[index_of(key)].is_stored = true;
 }
 
 void Options::preset(std::string_view key, std::string_view value, std::string_view reason) {
   const std::string before = raw(key);
   const bool was_given = given(key);
-  set(key, value);
-  values_[static_cast<std::size_t>(schema_->find(key) - schema_->specs().data())].default_text = raw(key);
+  set(key, value, {Origin::required, "by " + std::string(reason)});
+  values_[index_of(key)].default_text = raw(key);
   if (was_given && before != raw(key)) {
     throw ConfigError(std::string(key) + " = " + before + ": " + std::string(reason) + " means " +
                       std::string(key) + " = " + raw(key));
   }
 }
 
-void Options::set_default(std::string_view key, std::string_view value) {
+void Options::set_default(std::string_view key, std::string_view value, std::string reason) {
   const OptionSpec& spec = *schema_->find(key);
-  Value& current = values_[static_cast<std::size_t>(&spec - schema_->specs().data())];
-  const bool is_stored_default = !current.by_user && current.text == canonical(spec, value);
+  Value& current = values_[index_of(key)];
+  const bool is_stored_default = current.source.origin != Origin::given && current.text == canonical(spec, value);
   if (current.given && !spec.is_new && !is_stored_default) return;
   current.default_text = canonical(spec, value);
-  if (!current.given) current.text = current.default_text;
+  if (current.given) return;
+  current.text = current.default_text;
+  current.source = {Origin::fitted, std::move(reason)};
 }
 
-void Options::reset(std::string_view key, std::string_view value) {
-  Value& current = values_[static_cast<std::size_t>(schema_->find(key) - schema_->specs().data())];
-  current.given = current.by_user = false;
-  set_default(key, value);
+void Options::reset(std::string_view key, std::string_view value, std::string reason) {
+  values_[index_of(key)].given = false;
+  set_default(key, value, std::move(reason));
+}
+
+void Options::unset(std::string_view key) {
+  const std::size_t index = index_of(key);
+  const OptionSpec& spec = schema_->specs()[index];
+  values_[index] = {spec.default_value, spec.default_value};
+  std::erase_if(inputs_, [&](const Input& input) { return input.key == spec.key; });
+}
+
+void Options::forget_stored() {
+  for (const OptionSpec& spec : schema_->specs()) {
+    if (!is_stored(spec.key)) continue;
+    values_[index_of(spec.key)] = {spec.default_value, spec.default_value};
+    if (const Input* input = find_input(spec.key)) set(spec.key, input->value, {input->origin});
+  }
 }
 
 void Options::check_methods() const {
   for (std::size_t i = 0; i < values_.size(); ++i) {
     const OptionSpec& spec = schema_->specs()[i];
-    if (values_[i].given && !applies(spec)) {
+    if (values_[i].given && values_[i].source.origin != Origin::guessed && !applies(spec)) {
       std::string wanted, found;
       for (const std::string& chooser : spec.choosers) {
         wanted += (wanted.empty() ? "" : " or ") + chooser + " = " + spec.method;
@@ -291,35 +327,29 @@ bool Options::flag(std::string_view key) const {
   spec_of(key, OptionKind::flag);
   return raw(key) == "true";
 }
-bool Options::given(std::string_view key) const {
-  const OptionSpec* spec = schema_->find(key);
-  if (spec == nullptr) throw std::logic_error("no option " + std::string(key));
-  return values_[static_cast<std::size_t>(spec - schema_->specs().data())].given;
-}
+bool Options::given(std::string_view key) const { return values_[index_of(key)].given; }
+const Source& Options::source(std::string_view key) const { return values_[index_of(key)].source; }
+bool Options::is_stored(std::string_view key) const { return values_[index_of(key)].is_stored; }
 bool Options::changed(std::string_view key) const {
-  return given(key) &&
-         raw(key) !=
-             values_[static_cast<std::size_t>(schema_->find(key) - schema_->specs().data())].default_text;
+  return given(key) && raw(key) != values_[index_of(key)].default_text;
 }
 bool Options::chosen(std::string_view key) const {
-  return changed(key) || values_[static_cast<std::size_t>(schema_->find(key) - schema_->specs().data())].by_user;
+  const Input* const input = find_input(key);
+  return changed(key) || (input != nullptr && input->origin == Origin::given);
+}
+
+const Options::Input* Options::find_input(std::string_view key) const {
+  const auto found = std::ranges::find(inputs_, key, &Input::key);
+  return found == inputs_.end() ? nullptr : &*found;
 }
 
 std::string Options::to_ini() const {
-  std::map<std::string, std::string> sections;
-  std::vector<std::string> order;
-  for (std::size_t i = 0; i < values_.size(); ++i) {
-    const OptionSpec& spec = schema_->specs()[i];
-    if (!applies(spec)) continue;
-    const std::string section = spec.key.substr(0, spec.key.find('.'));
-    if (!sections.contains(section)) order.push_back(section);
-    sections[section] += spec.key.substr(section.size() + 1) + " = " + ini_value(values_[i].text) + '\n';
+  IniWriter ini;
+  for (const OptionSpec& spec : schema_->specs()) {
+    if (applies(spec)) ini.add(spec.key, raw(spec.key));
   }
-  std::string ini;
-  for (const std::string& section : order) ini += '[' + section + "]\n" + sections[section] + '\n';
-  if (!app_.empty()) ini += "[app]\n";
-  for (const auto& [key, value] : app_) ini += key.substr(key.find('.') + 1) + " = " + ini_value(value) + '\n';
-  return ini;
+  for (const auto& [key, value] : app_) ini.add(key, value);
+  return ini.text("\n");
 }
 
 std::uint64_t Options::digest() const {
@@ -344,11 +374,13 @@ const OptionSpec& Options::spec_of(std::string_view key, OptionKind kind) const 
   return *spec;
 }
 
-const std::string& Options::raw(std::string_view key) const {
+std::size_t Options::index_of(std::string_view key) const {
   const OptionSpec* spec = schema_->find(key);
   if (spec == nullptr) throw std::logic_error("no option " + std::string(key));
-  return values_[static_cast<std::size_t>(spec - schema_->specs().data())].text;
+  return static_cast<std::size_t>(spec - schema_->specs().data());
 }
+
+const std::string& Options::raw(std::string_view key) const { return values_[index_of(key)].text; }
 
 bool Options::applies(const OptionSpec& spec) const {
   return spec.choosers.empty() || std::ranges::any_of(spec.choosers, [&](const std::string& chooser) {

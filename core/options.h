@@ -115,6 +115,21 @@ class OptionSchema {
   std::map<std::string, std::size_t, std::less<>> index_;
 };
 
+// Where a setting's value comes from.
+enum class Origin : std::uint8_t {
+  by_default,
+  given,
+  guessed,   // by gossamer init, or from the ranks of mpirun
+  required,  // by a method
+  fitted,    // to the other settings or to the data
+  stored,    // in the run that is resumed, in a model file, or in a config.ini that names no origins
+  server,
+};
+struct Source {
+  Origin origin = Origin::by_default;
+  std::string reason{};
+};
+
 // A configuration: a value for every key of the schema, given or default. Reading it is type-checked at
 // set(), so the getters cannot fail on a user's input; a getter of the wrong type or of an unknown key is a
 // fault of the program (std::logic_error). Copyable; not thread-safe while being set.
@@ -124,15 +139,25 @@ class Options {
 
   // Throws ConfigError on an unknown key, a value of the wrong type, out of range or not among the choices.
   void set(std::string_view key, std::string_view value);
-  // Like set() for a value that the user has written, unlike those of a run's config.ini or of a server.
-  void set_by_user(std::string_view key, std::string_view value);
+  // Likewise, and says why. A value that is set to itself keeps its source.
+  void set(std::string_view key, std::string_view value, Source source);
+  // Like set() for a rule's choice that counts as given.
+  void fit(std::string_view key, std::string_view value, std::string reason);
+  // Like set() for a value of the command: a flag, or a line of its file.
+  void set_input(std::string_view key, std::string_view value, Origin origin = Origin::given);
+  // Like set() for a value of an earlier run. It binds until forget_stored().
+  void set_stored(std::string_view key, std::string_view value, Source source);
   // Like set() for a preset (an algorithm that fixes other keys). Throws ConfigError where the user gave the
   // key a different value; `reason` says who asks.
   void preset(std::string_view key, std::string_view value, std::string_view reason);
   // Gives a key that the user left alone a better default (one that depends on other keys).
-  void set_default(std::string_view key, std::string_view value);
-  // Like set_default(), but also drops a value that was given.
-  void reset(std::string_view key, std::string_view value);
+  void set_default(std::string_view key, std::string_view value, std::string reason);
+  // Like set_default(), but also replaces a value that was given.
+  void reset(std::string_view key, std::string_view value, std::string reason = "");
+  // Returns a key to the schema's default, as if the command had never had it.
+  void unset(std::string_view key);
+  // Leaves only the inputs of an earlier run, so that all else is chosen anew.
+  void forget_stored();
   // Throws ConfigError where a key of a method was given and that method is not the chosen one.
   void check_methods() const;
 
@@ -140,7 +165,12 @@ class Options {
   std::int64_t integer(std::string_view key) const;
   double real(std::string_view key) const;
   bool flag(std::string_view key) const;
+  // Has a value that no set_default() replaces, whatever its source.
   bool given(std::string_view key) const;
+  const Source& source(std::string_view key) const;
+  bool is_stored(std::string_view key) const;
+  // Whether the key is one of the chosen methods, or of none.
+  bool applies(const OptionSpec& spec) const;
   // Given a value other than its default. A run's own config.ini gives every key, most of them at their
   // defaults.
   bool changed(std::string_view key) const;
@@ -162,6 +192,15 @@ class Options {
   const std::map<std::string, std::string>& app() const noexcept { return app_; }
   static bool is_app_key(std::string_view key) noexcept { return key.starts_with("app."); }
 
+  // What set_input() was given, in its order, also if a rule has replaced the value since.
+  struct Input {
+    std::string key, value;
+    Origin origin;
+    bool operator==(const Input&) const = default;
+  };
+  const std::vector<Input>& inputs() const noexcept { return inputs_; }
+  const Input* find_input(std::string_view key) const;
+
   // A value that resolve() gives a setting unless the user or the algorithm decides otherwise. set() takes one
   // as guess.client.NAME, guess.cohort.NAME, or guess.CONDITION.NAME for client.NAME. Guesses are no part of
   // to_ini() or digest().
@@ -178,15 +217,17 @@ class Options {
     std::string text;
     std::string default_text;
     bool given = false;
-    bool by_user = false;
+    bool is_stored = false;
+    Source source{};
   };
   const OptionSpec& spec_of(std::string_view key, OptionKind kind) const;
-  bool applies(const OptionSpec& spec) const;
+  std::size_t index_of(std::string_view key) const;
 
   std::shared_ptr<const OptionSchema> schema_;
   std::vector<Value> values_;  // parallel to schema_->specs()
   std::map<std::string, std::string> app_;
   std::vector<Guess> guesses_;
+  std::vector<Input> inputs_;
 };
 
 }  // namespace gossamer

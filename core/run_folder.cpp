@@ -9,7 +9,7 @@
 #include "core/files.h"
 #include "core/metrics/metrics.h"
 #include "core/resumed_folder.h"
-#include "core/settings/ini.h"
+#include "core/settings/config_file.h"
 #include "core/settings/run_kind.h"
 #include "core/system/folder_lock.h"
 
@@ -118,17 +118,8 @@ fs::path named_folder(const std::string& name, bool resumes) {
 
 // The configuration without what was only said of this one start: run again, it makes a folder of its own.
 std::string repeatable_ini(Options options) {
-  for (const char* key : {"run.out", "run.overwrite", "run.resume"}) {
-    options.set(key, options.schema().find(key)->default_value);
-  }
-  return options.to_ini();
-}
-
-std::string value_in(const RunFolder& folder, std::string_view key, std::string fallback) {
-  for (const IniEntry& entry : read_ini(folder.config().string())) {
-    if (entry.key == key) return entry.value;
-  }
-  return fallback;
+  for (const char* key : {"run.out", "run.overwrite", "run.resume"}) options.unset(key);
+  return config_text(options);
 }
 
 }  // namespace
@@ -178,24 +169,6 @@ bool continues_stored_run(const Options& options) {
   const RunFolder folder(resumed_folder(options));
   return fs::exists(folder.config()) && (!checkpoint_rounds(folder.checkpoint_dir()).empty() ||
                                          fs::exists(folder.journal()) || summary_of_finished_run(folder));
-}
-
-std::optional<std::string> stored_value(const Options& options, std::string_view key, std::string fallback) {
-  if (!continues_stored_run(options)) return std::nullopt;
-  return value_in(RunFolder(resumed_folder(options)), key, std::move(fallback));
-}
-
-std::optional<std::string> stored_setting(const Options& options, std::string_view key, std::string fallback) {
-  if (!continues_stored_run(options)) return std::nullopt;
-  const RunFolder folder(resumed_folder(options));
-  if (!summary_of_finished_run(folder) && !latest_checkpoint(folder.checkpoint_dir())) return std::nullopt;
-  return value_in(folder, key, std::move(fallback));
-}
-
-void keep_stored_value(Options& options, std::string_view key, std::optional<std::string> older) {
-  if (options.given(key)) return;
-  if (const auto value = stored_value(options, key, std::move(older).value_or(options.schema().find(key)->default_value)))
-    options.set(key, *value);
 }
 
 fs::path new_run_folder(const std::string& name) { return named_folder(name, false); }

@@ -19,19 +19,12 @@ void add_data_options(OptionSchema& schema);
 // Who uses a data set: a process for all clients, the one client of a process, or its server.
 enum class DataUser { all_clients, client, server };
 
-// Makes the chosen data set divided among its clients. With data.own = true a client has all of it but what
-// is held out, and so has the server, which trains on nothing. Also resolves what depends on the data: a
-// data.partition that was left alone becomes `natural` where the data set has one, a data.clients that was
-// left alone becomes the number of clients there are, and data.columns the names of the features with
-// data.own, so that the written configuration repeats the run. Throws like datasets().make().
-std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user = DataUser::all_clients);
+// Each throws ConfigError for settings that do not fit the data set.
+void check_target(const Options& options);
+void check_test_examples(const Options& options);
 
 // Throws ConfigError if the server is to evaluate, and no example is held out.
 void check_tested(const Options& options, const FederatedData& data);
-
-// Writes into the configuration what was measured on the training examples, so that others are treated
-// alike: data.fill. Only once the configuration is checked: private runs must not use it.
-void keep_measured(Options& options, const ExampleShape& shape);
 
 // Whether the data says who made which examples.
 bool has_natural_clients(const Options& options);

@@ -24,9 +24,10 @@ make_run() {
 }
 
 value() { echo "$plan" | sed -n "/^\[run\]/,/^\[/s/^$1 = //p"; }
+settings() { sed '/^#/d; /^$/d'; }
 
-plan=$(gossamer "$@" --dry-run)
-if [ -f "$own/run" ] && [ "$plan" = "$(cat "$own/plan")" ] && ! is_complete "$(cat "$own/run")"; then
+plan=$(gossamer "$@" --dry-run -v)
+if [ -f "$own/run" ] && [ "$(echo "$plan" | settings)" = "$(settings <"$own/plan")" ] && ! is_complete "$(cat "$own/run")"; then
   exec gossamer "$@" --run.out="$(cat "$own/run")" --run.resume
 fi
 run=$(value out)

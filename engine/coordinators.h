@@ -11,6 +11,15 @@ namespace gossamer {
 // Returns whether the participants of this run are peers without a server (topology.name).
 bool are_peers(const Options& options);
 
+// What drives a run whose clients talk to this process alone: a tree as a whole, all shards of a server, or a
+// server's coordinator. It has the phases that follow from the options alone, which scaling does not.
+std::unique_ptr<Coordinator> make_coordinator(const Options& options,
+                                              std::shared_ptr<const Parameters> initial,
+                                              LinkTimes times = {});
+std::unique_ptr<Coordinator> make_coordinator(const Options& options,
+                                              std::shared_ptr<const Parameters> initial, LinkTimes times,
+                                              RoundPhases phases);
+
 // Parts of the server that live in other processes. By default all live in the root's.
 struct ServerParts {
   bool aggregators_apart = false;

@@ -9,6 +9,7 @@
 #include "core/checkpoint.h"
 #include "core/error.h"
 #include "core/resumed_folder.h"
+#include "core/settings/stored_values.h"
 #include "engine/tensors/tensor_file.h"
 #include "server/keeper/changed_keys.h"
 
@@ -21,7 +22,7 @@ bool asks_for_more(const Options& options, const RunSummary& summary) {
   if (summary.stopped_by == "rounds" && options.integer("run.rounds") > summary.rounds) return true;
   return std::ranges::any_of(kKeysOfResults, [&](const char* key) {
     const OptionSpec* const spec = options.schema().find(key);
-    return spec != nullptr && stored_value(options, key, spec->default_value) != options.raw(key);
+    return spec != nullptr && stored_value(options, key) != options.raw(key);
   });
 }
 

@@ -12,7 +12,7 @@ endif()
 add_subdirectory(export)
 gossamer_library(gossamer_models
   SOURCES
-    layers.cpp losses.cpp machine_fault.cpp model.cpp model_options.cpp native_model.cpp on_device.cpp registry.cpp
+    layers.cpp losses.cpp machine_fault.cpp model.cpp native_model.cpp on_device.cpp registry.cpp
     torch_reason.cpp batching/batched_layers.cpp batching/batched_pass.cpp batching/batched_values.cpp
     batching/batching_rules.cpp exported/exported_archive.cpp exported/exported_graph.cpp exported/exported_guards.cpp
     exported/exported_module.cpp exported/exported_passes.cpp exported/exported_program.cpp files/described_model.cpp

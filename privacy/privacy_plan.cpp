@@ -137,23 +137,6 @@ std::string six_digits_up(double value) {
   return text;
 }
 
-// The noise that keeps to privacy.target_epsilon; or whether what was given does.
-void settle_target(Options& options, const PrivacyPlan& plan, bool wants_noise, std::uint64_t releases) {
-  PrivacyEvent event = plan.event();
-  const MakeAccountant make = make_accountants(options);
-  if (wants_noise) {
-    event.steps *= std::max<std::uint64_t>(1, releases);
-    const double noise = noise_multiplier_for(make, event, plan.delta, *plan.target_epsilon);
-    options.set_default("privacy.noise_multiplier", six_digits_up(noise));
-    if (!has_noise(options)) options.set("privacy.noise_multiplier", six_digits_up(noise));  // -1 was given
-    return;
-  }
-  if (plan.noise_multiplier == 0 || steps_for(make, event, plan.delta, *plan.target_epsilon) < plan.steps)
-    refuse("privacy.target_epsilon = " + options.raw("privacy.target_epsilon") +
-           ": not even one round with privacy.noise_multiplier = " + options.raw("privacy.noise_multiplier") +
-           " keeps to it; give more noise, or none to have it chosen");
-}
-
 }  // namespace
 
 PrivacyPlan privacy_plan(const Options& options) {
@@ -280,26 +263,7 @@ void add_privacy_options(OptionSchema& schema) {
                  .local().in(Mode::federated));
 }
 
-void settle_lots(Options& options, double examples_a_client) {
-  if (placement_of(options) != Placement::example) return;
-  const auto batch = static_cast<double>(options.integer("client.batch_size"));
-  if (examples_a_client > 0 && batch > examples_a_client)
-    refuse("client.batch_size = " + options.raw("client.batch_size") +
-           ": with privacy.placement = example the nominal size of a lot; clients have " +
-           shortest(examples_a_client) + " examples on average; expected at most that");
-  if (options.real("privacy.sampling_rate") == 0) {
-    if (examples_a_client == 0)
-      refuse("privacy.sampling_rate is missing: how many examples clients have is not known here");
-    options.set("privacy.sampling_rate", shortest(batch == 0 ? 1 : batch / examples_a_client));
-  }
-  if (options.real("privacy.lot_size") > 0) return;
-  if (batch == 0 && examples_a_client == 0)
-    refuse("privacy.lot_size is missing: how many examples clients have is not known here");
-  const double all = options.real("privacy.sampling_rate") * examples_a_client;
-  options.set("privacy.lot_size", shortest(batch == 0 ? all : batch));
-}
-
-void settle_privacy(Options& options, std::uint64_t releases) {
+void check_privacy_keys(const Options& options) {
   if (options.text("privacy.mechanism") == "none") {
     for (const char* key : kKeys) {
       if (options.raw(key) != options.schema().find(key)->default_value)
@@ -313,11 +277,25 @@ void settle_privacy(Options& options, std::uint64_t releases) {
   check_noise(options);
   check_clipping(options);
   check_placement(options);
-  const bool wants_noise = !has_noise(options);
-  if (const PrivacyPlan plan = privacy_plan(options); plan.target_epsilon) {
-    settle_target(options, plan, wants_noise, releases);
-  }
-  if (const PrivacyPlan plan = privacy_plan(options); plan.adaptive) static_cast<void>(AdaptiveClip(plan));
+}
+
+std::optional<std::string> noise_for_target(const Options& options, std::uint64_t releases) {
+  const PrivacyPlan plan = privacy_plan(options);
+  if (!plan.target_epsilon || has_noise(options)) return std::nullopt;
+  PrivacyEvent event = plan.event();
+  event.steps *= std::max<std::uint64_t>(1, releases);
+  return six_digits_up(noise_multiplier_for(make_accountants(options), event, plan.delta, *plan.target_epsilon));
+}
+
+void check_noise_settings(const Options& options) {
+  const PrivacyPlan plan = privacy_plan(options);
+  if (plan.target_epsilon && options.given("privacy.noise_multiplier") &&
+      (plan.noise_multiplier == 0 ||
+       steps_for(make_accountants(options), plan.event(), plan.delta, *plan.target_epsilon) < plan.steps))
+    refuse("privacy.target_epsilon = " + options.raw("privacy.target_epsilon") +
+           ": not even one round with privacy.noise_multiplier = " + options.raw("privacy.noise_multiplier") +
+           " keeps to it; give more noise, or none to have it chosen");
+  if (plan.adaptive) static_cast<void>(AdaptiveClip(plan));
 }
 
 }  // namespace gossamer

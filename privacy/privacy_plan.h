@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 
 #include "core/options.h"
 #include "privacy/accountants/search.h"
@@ -69,7 +70,7 @@ struct PrivacyPlan {
   PrivacyEvent event() const { return {noise, noise_multiplier, sampling_rate, steps}; }
 };
 
-// Requires settle_lots() and settle_privacy(), or no [privacy] key given.
+// Requires resolved settings, or no [privacy] key given.
 PrivacyPlan privacy_plan(const Options& options);
 
 // Accountants of the run, which have spent what came before it.
@@ -84,14 +85,12 @@ inline constexpr std::uint64_t kServerNoise = ~std::uint64_t{0};
 
 void add_privacy_options(OptionSchema& schema);
 
-// placement = example: settles privacy.sampling_rate and privacy.lot_size where they were left alone, by what
-// a client has on average (0: unknown). To be called before settle_privacy(). Throws ConfigError where one of
-// them cannot be.
-void settle_lots(Options& options, double examples_a_client);
-
-// Refuses what is missing, void or of another placement, with one line; settles privacy.noise_multiplier
-// where privacy.target_epsilon asks for it. `releases`: participations of a client, or rounds, that the run
-// plans at most. To be called once, after everything else is settled. Throws ConfigError.
-void settle_privacy(Options& options, std::uint64_t releases);
+// Refuses what is missing, void or of another placement, with one line. Throws ConfigError.
+void check_privacy_keys(const Options& options);
+// Returns the privacy.noise_multiplier that keeps to privacy.target_epsilon, unless there is one or no target.
+// `releases`: participations of a client, or rounds, that the run plans at most. Throws ConfigError.
+std::optional<std::string> noise_for_target(const Options& options, std::uint64_t releases);
+// Refuses noise that is too little for one round, or for adaptive clipping. Throws ConfigError.
+void check_noise_settings(const Options& options);
 
 }  // namespace gossamer

@@ -9,7 +9,7 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/run_folder.h"
-#include "core/settings/ini.h"
+#include "core/settings/config_file.h"
 #include "core/text/plain_text.h"
 
 namespace gossamer {
@@ -21,9 +21,9 @@ Provenance provenance_of(const std::vector<std::filesystem::path>& folders) {
     source.runs.push_back(folder.string());
     const std::filesystem::path file = RunFolder(folder).config();
     if (!std::filesystem::exists(file)) continue;
-    const std::string text = decoded_text(read_text(file));
-    if (source.runs.size() == 1) source.configuration = text;
-    for (const IniEntry& entry : parse_ini(text, file.string())) {
+    const ConfigFile config = read_config(file);
+    if (source.runs.size() == 1) source.configuration = config.text;
+    for (const IniEntry& entry : config.entries) {
       std::vector<std::string>& values = source.values[entry.key];
       if (std::ranges::count(values, entry.value) == 0) values.push_back(entry.value);
     }

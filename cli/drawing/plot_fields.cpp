@@ -10,7 +10,7 @@
 #include "core/metrics/followed_metric.h"
 #include "core/metrics/measures.h"
 #include "core/run_folder.h"
-#include "core/settings/ini.h"
+#include "core/settings/config_file.h"
 #include "core/settings/key_hint.h"
 #include "core/text/text.h"
 
@@ -187,7 +187,7 @@ PlottedRun read_plotted_run(const std::filesystem::path& folder) {
   PlottedRun run{folder, {}, read_metrics(files.metrics())};
   if (run.rounds.empty()) throw FileError(files.metrics().string() + ": the run has no round yet");
   if (!std::filesystem::exists(files.config())) return run;
-  for (const IniEntry& entry : read_ini(files.config().string())) run.settings[entry.key] = entry.value;
+  for (const IniEntry& entry : read_config(files.config()).entries) run.settings[entry.key] = entry.value;
   return run;
 }
 

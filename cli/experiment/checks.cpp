@@ -49,7 +49,7 @@ class ConfigurationChecker {
   bool resolves_without_loading(const Keys& keys, const LoadedDataFacts& loaded) const {
     try {
       Options options = store_.options_of(keys);
-      for (const auto& [key, value] : loaded.settled) options.set_default(key, value);
+      for (const auto& [key, value] : loaded.settled) options.set_default(key, value, "as in the data");
       resolve(options, RunsIn::simulation, loaded.examples);
       return true;
     } catch (const ConfigError&) {

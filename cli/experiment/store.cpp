@@ -14,7 +14,7 @@
 #include "core/files.h"
 #include "core/metrics/metrics.h"
 #include "core/run_folder.h"
-#include "core/settings/ini.h"
+#include "core/settings/config_file.h"
 #include "core/settings/key_scope.h"
 #include "datasets/data_options.h"
 
@@ -140,9 +140,7 @@ std::optional<RunOutcome> RunStore::outcome_of(const Keys& keys) {
 std::string RunStore::resolved_setting(const Keys& keys, const std::string& key) {
   const fs::path config = RunFolder(folder_of(keys)).config();
   if (std::error_code ignored; fs::exists(config, ignored)) {
-    for (const IniEntry& entry : parse_ini(read_text(config), config.string())) {
-      if (entry.key == key) return entry.value;
-    }
+    if (const auto value = read_config(config).find(key)) return *value;
   }
   return defaults_.schema().find(key) == nullptr ? "" : defaults_.raw(key);
 }

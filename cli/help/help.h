@@ -25,8 +25,8 @@ struct CommonFlag {
 };
 // Returns the flags that every command takes.
 std::span<const CommonFlag> common_flags();
-inline constexpr CommonFlag kDryRunFlag{"--dry-run",
-                                        "print the configuration and the expected cost, and stop"};
+inline constexpr CommonFlag kDryRunFlag{
+    "--dry-run", "print what is given and chosen (-v: every value) and the expected cost, and stop"};
 inline constexpr CommonFlag kVersionFlag{"-V, --version", "version and what was built in"};
 
 // Returns a bash script that completes commands, flags, settings and their values. Anything else is completed

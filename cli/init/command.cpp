@@ -17,11 +17,12 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
-#include "core/settings/config_file.h"
 #include "core/settings/run_kind.h"
 #include "core/text/printable.h"
 #include "datasets/data_options.h"
+#include "engine/defaults/data.h"
 #include "engine/settings/configuration.h"
+#include "engine/settings/given_settings.h"
 
 namespace gossamer::init {
 namespace {

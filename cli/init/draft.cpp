@@ -4,10 +4,10 @@
 #include <functional>
 #include <utility>
 
-#include "core/settings/ini.h"
+#include "core/settings/config_file.h"
 #include "core/text/printable.h"
 #include "core/text/text.h"
-#include "engine/rules/guesses.h"
+#include "engine/defaults/guesses.h"
 
 namespace gossamer::init {
 namespace {
@@ -120,7 +120,14 @@ std::string Draft::text(const std::string& heading) const {
     }
     if (!lines.empty()) text.append("\n[").append(section).append("]\n").append(lines);
   }
-  return text;
+  const std::vector<IniEntry> entries = parse_ini(text, "");
+  std::vector<IniEntry> guessed = entries;
+  std::erase_if(guessed, [&](const IniEntry& entry) {
+    return Options::is_guess_key(entry.key) || entry.key.starts_with("privacy.") ||
+           given_.find_input(entry.key) != nullptr;
+  });
+  return text + "\n# By these, a run tells the values that gossamer init guessed from yours.\n" +
+         checksums_comment(entries, guessed);
 }
 
 void Draft::note(const std::string& topic, const std::string& finding) {

@@ -14,6 +14,7 @@
 #include "core/settings/added_methods.h"
 #include "core/settings/split_learning.h"
 #include "datasets/data_options.h"
+#include "engine/defaults/data.h"
 #include "engine/rules/notices.h"
 #include "engine/settings/configuration.h"
 #include "models/model_options.h"
@@ -100,7 +101,8 @@ void try_model_gradient(Options& options, const FederatedData& data, bool has_ex
   if (is_model_cut_into_parts(options)) return check_metric(options, data.shape());
   set_up_teacher(options, data, false);
   const auto model = make_federated_model(options, data.shape());
-  settle_metric(options, data.shape(), model->traits());
+  choose_default_metric(options, model->traits().is_scored(), model->traits().has_loss);
+  check_metric(options, data.shape(), model->traits());
   check_prunable(options, *model->layout());
   if (!options.text("model.initial").empty()) load_initial_model(options, *model);
   check_example_gradients(options, *model);

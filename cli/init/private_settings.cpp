@@ -12,11 +12,11 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
-#include "core/settings/config_file.h"
 #include "core/settings/run_kind.h"
 #include "core/text/text.h"
 #include "datasets/data_options.h"
 #include "engine/rules/forecast.h"
+#include "engine/settings/given_settings.h"
 
 namespace gossamer::init {
 namespace {

@@ -7,7 +7,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/run_folder.h"
-#include "core/settings/ini.h"
+#include "core/settings/config_file.h"
 #include "core/text/text.h"
 #include "datasets/arrays/array_inputs.h"
 #include "datasets/arrays/array_options.h"
@@ -16,6 +16,7 @@
 #include "datasets/pictures/pictures.h"
 #include "datasets/preparation/new_examples.h"
 #include "datasets/splits/content_split.h"
+#include "engine/defaults/data.h"
 
 namespace gossamer {
 namespace {
@@ -27,7 +28,7 @@ void warn_of_another_split(Options given, const SavedModel& saved, const Federat
   const std::string config = RunFolder(std::filesystem::path(saved.file).parent_path()).config().string();
   std::vector<IniEntry> entries;
   try {
-    entries = read_ini(config);
+    entries = read_config(config).entries;
   } catch (const Error&) {
     return;
   }

@@ -7,6 +7,7 @@
 #include "cli/stages/pipelines.h"
 #include "cli/stages/split_run.h"
 #include "compression/model_codec.h"
+#include "core/settings/config_file.h"
 #include "core/settings/sync_kind.h"
 #include "engine/rules/notices.h"
 #include "models/files/described_model.h"
@@ -29,6 +30,10 @@ std::string limits_of_plan(const Options& options) {
 
 }  // namespace
 
+std::string settings_text(const ProgramRun& run) {
+  return run.verbosity > 0 ? config_text(run.options) : short_config_text(run.options);
+}
+
 int print_plan(const Federation& federation, std::uint64_t state_budget) {
   const Options& options = federation.options;
   announce_choices(options);
@@ -38,7 +43,7 @@ int print_plan(const Federation& federation, std::uint64_t state_budget) {
   if (is_pipelined(options)) return print_pipeline_plan(federation);
   const DeviceModel devices(options);
   if (is_split_learning(options)) {
-    std::cout << options.to_ini() << split_plan_text(federation);
+    std::cout << settings_text(federation) << split_plan_text(federation);
     return 0;
   }
   const ParameterLayout& layout = *federation.initial->layout;
@@ -49,11 +54,11 @@ int print_plan(const Federation& federation, std::uint64_t state_budget) {
     slowest = std::max(slowest, devices.training_seconds(federation.data->examples(client), client, 1));
   if (!are_peers(options)) {
     const std::string plan = plan_of_round(options, layout, slowest, state_budget);
-    std::cout << options.to_ini() << plan << limits_of_plan(options);
+    std::cout << settings_text(federation) << plan << limits_of_plan(options);
     return 0;
   }
   const PeerPlan plan = plan_of_peers(options, *federation.model, *federation.data);
-  std::cout << options.to_ini() << "# a round: " << clients << " peers, " << layout.size()
+  std::cout << settings_text(federation) << "# a round: " << clients << " peers, " << layout.size()
             << " floats a model\n"
             << "# bytes_up " << (plan.known ? "" : "at most ") << plan.bytes << ", bytes_down "
             << (plan.known ? "" : "at most ") << plan.bytes << '\n'

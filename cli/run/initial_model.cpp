@@ -15,6 +15,10 @@
 namespace gossamer {
 namespace {
 
+void adopt(Options& options, const std::string& key, const std::string& value) {
+  options.set(key, value, {Origin::stored, "as in model.initial"});
+}
+
 bool gives_any_of(const Options& options, std::initializer_list<const char*> keys) {
   return std::ranges::any_of(keys, [&](const char* key) { return options.given(key); });
 }
@@ -25,14 +29,14 @@ bool names_data(const Options& options) {
 }
 
 void set_unless_given(Options& options, const std::string& key, const std::string& value) {
-  if (!options.given(key)) options.set(key, value);
+  if (!options.given(key)) adopt(options, key, value);
 }
 
 void adopt_described_settings(const ModelDescription& description, std::string_view section,
                               Options& options) {
   for (const auto& [key, value] : description.keys) {
     check_key_of_model_file(options.schema(), key);
-    if (Options::is_app_key(key) && !options.app().contains(key)) options.set(key, value);
+    if (Options::is_app_key(key) && !options.app().contains(key)) adopt(options, key, value);
     if (key.starts_with(section)) set_unless_given(options, key, value);
   }
 }
@@ -46,8 +50,8 @@ void adopt_described_scale(const ModelDescription& description, Options& options
   const DataDescription& data = description.data;
   if (!is_scaled_by_channel(data)) {
     const bool scales_target = !data.preparation.target.is_identity();
-    if (scales_target) options.set("data.standardize_target", "true");
-    options.set("data.standardize", "shared");
+    if (scales_target) adopt(options, "data.standardize_target", "true");
+    adopt(options, "data.standardize", "shared");
     set_unless_given(options, "data.shared_scale", scale_text(as_shared_scale(data, scales_target)));
   } else if (!data.preparation.scales.empty()) {
     set_mean_and_deviation(data, options);
@@ -60,9 +64,9 @@ void adopt_described_data(const DataDescription& data, Options& options) {
   set_unless_given(options, "server.evaluate", "never");
   const bool is_table = options.text("data.dataset") == "csv";
   if (is_table && !data.shape.names.empty()) {
-    options.set("data.columns", joined(data.shape.names, ","));
+    adopt(options, "data.columns", joined(data.shape.names, ","));
   } else {
-    options.set("data.features", features_setting(data.shape));
+    adopt(options, "data.features", features_setting(data.shape));
   }
   if (data.shape.has_label_array())
     set_unless_given(options, "data.target_shape", listed_extents(data.shape.label_extents));
@@ -75,7 +79,7 @@ void adopt_described_data(const DataDescription& data, Options& options) {
                      names.empty() ? std::to_string(data.shape.classes) : joined(names, ","));
   }
   if (options.given("data.missing") || data.missing == MissingRule::refuse) return;
-  options.set("data.missing", data.missing == MissingRule::mean ? "mean" : "drop");
+  adopt(options, "data.missing", data.missing == MissingRule::mean ? "mean" : "drop");
   if (!data.preparation.fill.empty())
     set_unless_given(options, "data.fill", fill_text(data.preparation.fill));
 }

@@ -60,8 +60,8 @@ void set_mean_and_deviation(const DataDescription& data, Options& options) {
     means[c] = shortest_float(scale[c]);
     deviations[c] = shortest_float(scale[channels + c] > 0 ? scale[channels + c] : kVast);
   }
-  options.set("data.mean", joined(means, ","));
-  options.set("data.deviation", joined(deviations, ","));
+  options.set("data.mean", joined(means, ","), {Origin::stored, "as in model.initial"});
+  options.set("data.deviation", joined(deviations, ","), {Origin::stored, "as in model.initial"});
 }
 
 std::vector<float> as_shared_scale(const DataDescription& data, bool with_target, const Preparation& before) {
@@ -119,7 +119,7 @@ void InitialScale::take_as_shared(Options& options, const FederatedData& data) c
   const std::vector<float> scale = as_shared_scale(
       description_->data, options.flag("data.standardize_target"), data.preparation(std::nullopt));
   if (!data.shared_scale()->settle(scale)) return;
-  options.set("data.shared_scale", scale_text(scale));
+  options.set("data.shared_scale", scale_text(scale), {Origin::stored, "as in model.initial"});
   log_info(setting_ + "the run keeps its scale; an empty data.shared_scale measures a new one");
 }
 

@@ -14,15 +14,15 @@ std::vector<Options> runs_by_seed(const Options& options) {
   for (std::int64_t run = 0; run < runs; ++run) {
     Options one = options;
     const std::string seed = std::to_string(options.integer("run.seed") + run);
-    one.set("run.seeds", "1");
-    one.set("run.seed", seed);
+    one.set_input("run.seeds", "1");
+    one.set_input("run.seed", seed);
     if (is_private_run(options))
-      one.set("privacy.repeats", std::to_string(std::max(runs, options.integer("privacy.repeats"))));
+      one.set_input("privacy.repeats", std::to_string(std::max(runs, options.integer("privacy.repeats"))));
     const std::string ending = "-seed" + seed;
     std::string folder = options.text("run.out");
     while (folder.size() > 1 && folder.ends_with('/')) folder.pop_back();
     if (!folder.empty()) one.set("run.out", folder + ending);
-    one.set("run.name", options.text("run.name") + ending);
+    one.set_input("run.name", options.text("run.name") + ending);
     all.push_back(std::move(one));
   }
   return all;

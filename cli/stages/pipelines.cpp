@@ -2,6 +2,7 @@
 
 #include <iostream>
 
+#include "cli/run/dry_run.h"
 #include "cli/stages/program_stages.h"
 #include "client/evaluator.h"
 #include "client/trainers/federated_model.h"
@@ -63,7 +64,7 @@ void outline_pipelines(Federation& federation) {
 
 int print_pipeline_plan(const Federation& federation) {
   const Options& options = federation.options;
-  std::cout << options.to_ini()
+  std::cout << settings_text(federation)
             << pipeline_plan_text(options, outline_model(options, federation.data->shape()));
   return 0;
 }

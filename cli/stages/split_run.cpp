@@ -15,7 +15,7 @@
 #include "client/trainers/federated_model.h"
 #include "client/trainers/objective/class_weights.h"
 #include "core/logging.h"
-#include "core/resumed_folder.h"
+#include "core/settings/stored_values.h"
 #include "core/system/launcher.h"
 #include "core/text/text.h"
 #include "engine/rules/configuration_checks.h"
@@ -98,9 +98,10 @@ void resolve_auto_cut(Options& options, const FederatedData& data) {
               "only used with split.cut = auto; leave it out");
     return;
   }
-  const std::string earlier = stored_setting(options, "split.cut", "").value_or("");
-  options.set("split.cut", earlier.empty() ? cheapest_cut(options, model, data) : earlier);
-  options.set("split.objective", "latency");
+  const std::string earlier = stored_setting(options, "split.cut").value_or("");
+  options.fit("split.cut", earlier.empty() ? cheapest_cut(options, model, data) : earlier,
+              "the cut with the least " + options.text("split.objective"));
+  options.fit("split.objective", "latency", "not used once the cut is chosen");
 }
 
 }  // namespace

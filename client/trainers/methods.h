@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "client/trainers/rules/presets.h"
+#include "client/trainers/rules/algorithm_parts.h"
 #include "client/trainers/trainer.h"
 
 namespace gossamer {

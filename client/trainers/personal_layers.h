@@ -38,9 +38,4 @@ std::optional<FloatBuffer> personal_part_in(const ParameterLayout& layout, const
 std::unique_ptr<LocalTrainer> with_personal_layers(const PersonalLayers& layers,
                                                    std::unique_ptr<LocalTrainer> trainer);
 
-// Checks that model.personal fits the algorithm and the other settings.
-inline void check_personal_layers(Options& options, const Algorithm& algorithm) {
-  check_personal_layers(options, algorithm.traits());
-}
-
 }  // namespace gossamer

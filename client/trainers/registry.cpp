@@ -13,7 +13,6 @@ class DescribedAlgorithm final : public Algorithm {
   DescribedAlgorithm(const AlgorithmRules& rules, TrainerFactory trainer)
       : rules_(rules), trainer_(trainer) {}
 
-  void preset(Options& options) const override { rules_.preset(options); }
   AlgorithmTraits traits() const override { return rules_.traits; }
   std::vector<TensorSpec> companions(const ParameterLayout& model) const override {
     return rules_.companions(model);

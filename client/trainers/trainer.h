@@ -76,13 +76,10 @@ class LocalTrainer {
   virtual void go_on(const TrainTask& task) { static_cast<void>(task); }
 };
 
-// An algorithm is a way to train locally, plus what it fixes on the rest of the configuration.
+// An algorithm is a way to train locally.
 class Algorithm {
  public:
   virtual ~Algorithm() = default;
-  // Sets the keys that the algorithm implies (fedsgd: one full-batch step). Throws ConfigError where the
-  // user gave one of them another value.
-  virtual void preset(Options& options) const { static_cast<void>(options); }
   virtual AlgorithmTraits traits() const { return {}; }
   // Tensors that travel with the model for it. The server takes the plain mean of their updates.
   virtual std::vector<TensorSpec> companions(const ParameterLayout& model) const {

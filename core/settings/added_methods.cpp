@@ -52,15 +52,6 @@ bool has_own_loop(const Options& options) {
          is_added(options, "algorithm.name");
 }
 
-void set_implied_settings(Options& options) {
-  for (const char* chooser : {"model.name", "data.dataset"}) {
-    if (!is_added(options, chooser)) continue;
-    for (const auto& [key, value] : find_added(chooser, options.text(chooser))->implied) {
-      if (!options.given(key)) options.set(key, value);
-    }
-  }
-}
-
 MethodGroup with_added(MethodGroup group) {
   const std::vector<AddedMethod>& all = added_methods(group.chooser);
   for (const AddedMethod& added : all) group.methods.push_back(added.info);

@@ -33,8 +33,6 @@ bool is_added(const Options& options, const std::string& chooser);
 bool has_users_module(const Options& options);
 // Returns whether the user's own loop trains, in any language, and so may report metrics.
 bool has_own_loop(const Options& options);
-// Applies the `implied` settings of the added model and data set.
-void set_implied_settings(Options& options);
 
 // Returns the group with its added methods appended. The first added method becomes the default.
 MethodGroup with_added(MethodGroup group);

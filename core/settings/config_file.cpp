@@ -2,115 +2,145 @@
 
 #include <algorithm>
 #include <array>
-#include <filesystem>
+#include <sstream>
 
+#include "core/checksum.h"
 #include "core/error.h"
-#include "core/files.h"
-#include "core/settings/derived_values.h"
-#include "core/settings/ini.h"
-#include "core/settings/not_covered.h"
-#include "core/settings/run_kind.h"
-#include "core/text/plain_text.h"
+#include "core/text/printable.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {
 
-// Returns whether a run wrote this file. Older runs left no marker, but nobody types this many defaults.
-bool is_written_by_run(const std::vector<IniEntry>& entries, const OptionSchema& schema) {
-  constexpr int kMostTypedDefaults = 50;
-  return std::ranges::count_if(entries, [&](const IniEntry& entry) {
-           const OptionSpec* const spec = schema.find(entry.key);
-           return spec != nullptr && spec->default_value == entry.value;
-         }) > kMostTypedDefaults;
+constexpr auto kOriginNames = std::to_array<std::string_view>(
+    {"default", "given", "guessed", "required", "fitted", "stored", "server"});
+constexpr std::string_view kChecksumsWord = "gossamer-checksums", kBeforeReason = "  # ";
+
+std::string line_of(const IniEntry& entry) { return entry.key + " = " + ini_value(entry.value); }
+
+std::string short_checksum(std::string_view text) {
+  std::ostringstream digits;
+  digits << std::hex << (checksum_of(text) & 0xFFFFFFU);
+  return digits.str();
 }
 
-// Drops the unused compression defaults that a run without compression stored, so that they do not bind a
-// compressor that a flag adds.
-void drop_unused_defaults(std::vector<IniEntry>& stored, const OptionSchema& schema) {
-  const auto is_method = [](const IniEntry& entry) {
-    return entry.key == "compression.up" || entry.key == "compression.down";
-  };
-  if (std::ranges::any_of(stored,
-                          [&](const IniEntry& entry) { return is_method(entry) && entry.value != "none"; }))
+std::string checksum_of_entries(const std::vector<IniEntry>& entries) {
+  std::string lines;
+  for (const IniEntry& entry : entries) lines += line_of(entry) + '\n';
+  return short_checksum(lines);
+}
+
+std::string origin_comment(Origin origin, const IniEntry& entry, const std::string& reason = "") {
+  constexpr std::size_t kNameWidth = 9;
+  return "# " + padded(std::string(kOriginNames[static_cast<std::size_t>(origin)]), kNameWidth) +
+         line_of(entry) + (reason.empty() ? "" : std::string(kBeforeReason) + printable(reason)) + '\n';
+}
+
+// Reads a line of origin_comment() or checksums_comment(), and skips any other.
+void read_comment(const std::string& line, ConfigFile& file) {
+  std::istringstream words(line);
+  std::string mark, word, rest;
+  if (!(words >> mark >> word) || mark != "#") return;
+  if (word == kChecksumsWord) {
+    while (words >> word) file.checksums.insert(word);
     return;
-  std::erase_if(stored, [&](const IniEntry& entry) {
-    const OptionSpec* const spec = schema.find(entry.key);
-    const bool is_fitted = entry.key.starts_with("compression.") ||
-                           entry.key == "topology.gossip.consensus_step" ||
-                           entry.key == "topology.gossip.trains_from";
-    return is_fitted && !is_method(entry) && spec != nullptr && spec->default_value == entry.value;
-  });
-}
-
-bool is_written_by_plain_init(const std::string& path) {
-  if (std::error_code ignored; !std::filesystem::is_regular_file(path, ignored)) return false;
-  const std::string text = plain_text(read_text(path));
-  return text.find(kInitHeading) != std::string::npos && text.find(kPrivateInitComment) == std::string::npos;
-}
-
-// Fills data.derived after a file has been read. `is_plain`: no private run or init has written it.
-void list_derived_values(Options& options, bool is_plain) {
-  constexpr std::array kLimitOfKey{
-      std::pair{"data.classes", "classes"},    std::pair{"data.columns", "categories"},
-      std::pair{"data.pictures.channels", ""}, std::pair{"data.pictures.size", ""},
-      std::pair{"data.features", ""},          std::pair{"data.split", ""}};
-  std::vector<std::string> keys;
-  for (const auto& [key, limit] : kLimitOfKey) {
-    if (options.changed(key) && (is_plain || is_not_covered(options, limit))) keys.emplace_back(key);
   }
-  if (options.changed("data.measured_fill") &&
-      options.text("data.fill") == options.text("data.measured_fill"))
-    keys.emplace_back("data.fill");
-  if (is_plain && options.changed("data.dataset")) keys.emplace_back("server.evaluate");
-  if (!keys.empty()) options.set(kDerivedKey, joined(keys, ","));
+  const auto* const name = std::ranges::find(kOriginNames, word);
+  if (name == kOriginNames.end() || !std::getline(words >> std::ws, rest, '\r')) return;
+  const auto origin = static_cast<Origin>(name - kOriginNames.begin());
+  try {
+    for (const IniEntry& entry : parse_ini(rest, "")) {
+      const std::string start = line_of(entry).append(kBeforeReason);
+      if (rest.starts_with(start)) {
+        file.sources[entry.key] = {origin, rest.substr(start.size())};
+      } else {
+        file.inputs.push_back({entry.key, entry.value, origin});
+      }
+    }
+  } catch (const ConfigError&) {
+    return;  // a person's own comment
+  }
+}
+
+// Returns a comment for each value that has a reason, and is neither the input's nor the schema's.
+std::string choices_comments(const Options& options, bool has_guesses) {
+  constexpr std::size_t kMostBytes = 40;
+  std::string lines;
+  for (const OptionSpec& spec : options.schema().specs()) {
+    const auto& [origin, reason] = options.source(spec.key);
+    const Options::Input* const input = options.find_input(spec.key);
+    std::string value = options.raw(spec.key);
+    if (reason.empty() || value == (input != nullptr ? input->value : spec.default_value)) continue;
+    if (!options.applies(spec) || (origin == Origin::guessed && !has_guesses)) continue;
+    if (value.size() > kMostBytes)
+      value = value.substr(0, value.find_last_of(",/", kMostBytes) + 1).substr(0, kMostBytes) + "...";
+    lines += origin_comment(origin, {spec.key, value}, reason);
+  }
+  return lines;
 }
 
 }  // namespace
 
-std::string measured_fill_in(const std::vector<IniEntry>& stored) {
-  const auto value_of = [&](std::string_view key, const std::string& fallback) {
-    const auto found = std::ranges::find(stored, key, &IniEntry::key);
-    return found == stored.end() ? fallback : found->value;
-  };
-  return value_of("data.measured_fill",
-                  value_of("privacy.placement", "") == "example" ? "" : value_of("data.fill", ""));
+std::optional<std::string> ConfigFile::find(std::string_view key) const {
+  const auto found = std::ranges::find(entries, key, &IniEntry::key);
+  return found == entries.end() ? std::nullopt : std::optional(found->value);
 }
 
-std::vector<std::string> read_config_file(const std::string& path, Options& options) {
-  std::vector<IniEntry> entries;
-  try {
-    entries = read_ini(path);
-  } catch (const FileError& e) {
-    throw ConfigError(std::string("configuration file: ") + e.what());
-  }
-  const bool is_stored = is_written_by_run(entries, options.schema());
-  if (is_stored) drop_unused_defaults(entries, options.schema());
-  std::vector<std::string> warnings;
-  for (const IniEntry& entry : entries) {
-    const std::string place = path + ":" + std::to_string(entry.line) + ": ";
-    // Only warn, and keep the value: file names may be in any encoding.
-    if (!is_utf8(entry.value))
-      warnings.push_back(place + entry.key +
-                         " is in an older code page, whose letters differ from the same ones in UTF-8; save "
-                         "the file as UTF-8");
-    try {
-      is_stored ? options.set(entry.key, entry.value) : options.set_by_user(entry.key, entry.value);
-    } catch (const ConfigError& e) {
-      throw ConfigError(place + e.what());
+bool ConfigFile::has_checksum_of(const IniEntry& entry) const {
+  return checksums.contains(short_checksum(line_of(entry)));
+}
+
+bool ConfigFile::is_unedited() const { return checksums.contains(checksum_of_entries(entries)); }
+
+ConfigFile read_config(const std::filesystem::path& path) {
+  ConfigFile file;
+  file.text = read_ini_text(path.string());
+  file.entries = parse_saved_ini(file.text, path.string());
+  std::istringstream lines(file.text);
+  for (std::string line; std::getline(lines, line);) read_comment(line, file);
+  return file;
+}
+
+std::string checksums_comment(const std::vector<IniEntry>& all, const std::vector<IniEntry>& own) {
+  std::string line = "# " + std::string(kChecksumsWord) + ' ' + checksum_of_entries(all);
+  for (const IniEntry& entry : own) line += ' ' + short_checksum(line_of(entry));
+  return line + '\n';
+}
+
+std::string config_text(const Options& options) {
+  std::string text =
+      "# This file repeats its run. With flags, it is the run's first command with those flags.\n"
+      "# A value that you edit in a section counts as given.\n#\n";
+  std::vector<Options::Input> inputs = options.inputs();
+  std::ranges::stable_partition(inputs,
+                                [](const Options::Input& input) { return input.origin == Origin::given; });
+  for (const auto& [key, value, origin] : inputs) text += origin_comment(origin, {key, value});
+  const std::string sections = options.to_ini();
+  const std::vector<IniEntry> all = parse_ini(sections, "");
+  std::vector<IniEntry> own = all;
+  std::erase_if(own, [&](const IniEntry& entry) {
+    const OptionSpec* const spec = options.schema().find(entry.key);
+    return spec != nullptr && entry.value == spec->default_value && options.find_input(entry.key) == nullptr;
+  });
+  return text + choices_comments(options, true) + "#\n" + checksums_comment(all, own) + '\n' + sections;
+}
+
+std::string short_config_text(const Options& options) {
+  IniWriter ini;
+  for (const OptionSpec& spec : options.schema().specs()) {
+    const Options::Input* const input = options.find_input(spec.key);
+    const Origin origin = input != nullptr ? input->origin : options.source(spec.key).origin;
+    if (!options.applies(spec)) continue;
+    if (origin == Origin::guessed) {
+      ini.add(spec.key, options.raw(spec.key),
+              options.source(spec.key).origin == origin ? "  # guessed" : "  # see below");
+    } else if (input != nullptr) {
+      ini.add(spec.key, input->value);
     }
   }
-  if (const std::string fill = is_stored ? measured_fill_in(entries) : ""; !fill.empty())
-    options.set("data.measured_fill", fill);
-  if (options.schema().find(kDerivedKey) == nullptr) return warnings;
-  const bool is_plain_run = is_stored && !is_private_run(options);
-  // These defaults must not bind the privacy that flags add.
-  for (const char* key : {"privacy.delta", "server.weighting"}) {
-    if (is_plain_run && options.schema().find(key) != nullptr && !options.changed(key))
-      options.reset(key, options.raw(key));
-  }
-  if (is_stored || !options.given(kDerivedKey))
-    list_derived_values(options, is_stored ? is_plain_run : is_written_by_plain_init(path));
-  return warnings;
+  for (const auto& [key, value] : options.app()) ini.add(key, value);
+  return "# Given:\n" + ini.text("") + "\n# Chosen (-v prints every value):\n" +
+         choices_comments(options, false) + '\n';
 }
 
 }  // namespace gossamer

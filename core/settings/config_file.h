@@ -1,5 +1,9 @@
 #pragma once
 
+#include <filesystem>
+#include <map>
+#include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -7,17 +11,34 @@
 #include "core/options.h"
 #include "core/settings/ini.h"
 
+// The text of a configuration. A run's config.ini has every value in its section. Its comments name the
+// inputs and the reasons of the other values, and end with checksums, which show what a person has edited
+// since.
 namespace gossamer {
 
-// The comment that begins a file of gossamer init, and one that only gossamer init --private writes.
-inline constexpr std::string_view kInitHeading = "Written by gossamer init.";
-inline constexpr std::string_view kPrivateInitComment = "For one run. Smaller is more private.";
+struct ConfigFile {
+  std::string text;
+  std::vector<IniEntry> entries;
+  // From the comments. All are empty in a file that a person has written, or a run of an older version.
+  std::vector<Options::Input> inputs;
+  std::map<std::string, Source, std::less<>> sources;
+  std::set<std::string> checksums;
 
-// Applies the settings of an INI file, and returns warnings. Throws ConfigError with file and line.
-std::vector<std::string> read_config_file(const std::string& path, Options& options);
+  std::optional<std::string> find(std::string_view key) const;
+  bool has_checksums() const { return !checksums.empty(); }
+  bool has_checksum_of(const IniEntry& entry) const;
+  // Returns whether the checksums say that no value was edited, added or removed.
+  bool is_unedited() const;
+};
 
-// Returns the fill values for missing data that were measured from the data: data.measured_fill of a run's
-// config.ini. If the file lacks it, returns data.fill, which may have been measured; under DP-SGD, "".
-std::string measured_fill_in(const std::vector<IniEntry>& stored);
+// The one reader of configurations. Throws ConfigError and FileError.
+ConfigFile read_config(const std::filesystem::path& path);
+
+// Returns a run's config.ini.
+std::string config_text(const Options& options);
+// Returns a configuration of only the inputs and guesses. Comments say what else was chosen, and why.
+std::string short_config_text(const Options& options);
+// Returns the comment by which read_config() knows these values as Gossamer's own.
+std::string checksums_comment(const std::vector<IniEntry>& all, const std::vector<IniEntry>& own);
 
 }  // namespace gossamer

@@ -20,13 +20,4 @@ inline bool is_derived(const Options& options, std::string_view key) {
   return std::ranges::find(keys, key) != keys.end();
 }
 
-// Sets a flag's value, which is the user's own whatever a file has said.
-inline void set_by_flag(Options& options, const std::string& key, const std::string& value) {
-  options.set_by_user(key, value);
-  if (!is_derived(options, key)) return;
-  std::vector<std::string> keys = split(options.text(kDerivedKey));
-  std::erase(keys, key);
-  options.set(kDerivedKey, joined(keys, ","));
-}
-
 }  // namespace gossamer

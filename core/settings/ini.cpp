@@ -150,11 +150,16 @@ std::vector<IniEntry> parse_ini(std::string_view text, const std::string& name) 
   return entries;
 }
 
-std::vector<IniEntry> read_ini(const std::string& path) {
+std::vector<IniEntry> read_ini(const std::string& path) { return parse_saved_ini(read_ini_text(path), path); }
+
+std::string read_ini_text(const std::string& path) {
   constexpr std::uint64_t kCopies = 8;  // per value, here and in the options
-  const std::string typed = within_memory(path, [&] {
+  return within_memory(path, [&] {
     return decoded_text(read_text(path, std::min<std::uint64_t>(1U << 29U, memory_room().free / kCopies)));
   });
+}
+
+std::vector<IniEntry> parse_saved_ini(const std::string& typed, const std::string& path) {
   std::vector<IniEntry> entries = parse_ini(plain_text(typed), path);
   std::string_view rest = typed;
   std::size_t number = 1;
@@ -190,6 +195,19 @@ std::string ini_value(std::string_view value) {
   const std::string line = ' ' + std::string(value);
   const bool is_plain = !is_quoted(value) && trim(value) == value && without_comment(line) == line;
   return is_plain && !has_escapes ? std::string(value) : quoted + '"';
+}
+
+void IniWriter::add(std::string_view key, std::string_view value, std::string_view rest) {
+  const std::string name(key.substr(0, key.find('.')));
+  const auto found = std::ranges::find(sections_, name, &Section::name);
+  Section& section = found != sections_.end() ? *found : sections_.emplace_back(Section{name, ""});
+  section.lines.append(key.substr(name.size() + 1)).append(" = ").append(ini_value(value)).append(rest) += '\n';
+}
+
+std::string IniWriter::text(std::string_view after_section) const {
+  std::string ini;
+  for (const Section& section : sections_) ini.append('[' + section.name + "]\n" + section.lines).append(after_section);
+  return ini;
 }
 
 }  // namespace gossamer

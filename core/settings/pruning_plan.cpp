@@ -110,11 +110,4 @@ void add_pruning_options(OptionSchema& schema) {
   schema.add(std::move(scope).newer());
 }
 
-void fill_in_pruning_rounds(Options& options) {
-  const PruningPlan plan = pruning_plan(options);
-  if (!plan.prunes()) return;
-  options.set(kPruningStartKey, std::to_string(plan.start_round));
-  options.set(kPruningEndKey, std::to_string(plan.end_round));
-}
-
 }  // namespace gossamer

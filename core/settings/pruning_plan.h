@@ -32,7 +32,5 @@ PruningPlan pruning_plan(const Options& options);
 
 MethodGroup pruning_method_group();
 void add_pruning_options(OptionSchema& schema);
-// Writes the start and end rounds, derived from run.rounds if unset, into the options for config.ini.
-void fill_in_pruning_rounds(Options& options);
 
 }  // namespace gossamer

@@ -31,7 +31,7 @@ std::vector<std::string> input_names(const Options& options) {
   return names;
 }
 
-void check_array_options(Options& options) {
+void check_array_options(const Options& options) {
   const std::string& dataset = options.text("data.dataset");
   const std::string target = "data.target = " + options.text("data.target");
   if (options.changed("data.inputs") && dataset != "npy" && !is_added(options, "data.dataset"))
@@ -52,7 +52,6 @@ void check_array_options(Options& options) {
   if (const std::int64_t ignored = options.integer("data.ignore_index"); ignored == 0 || ignored == 1)
     throw ConfigError("data.ignore_index = " + options.raw("data.ignore_index") + ": with " + target +
                       " that is an answer; expected another number, such as -1");
-  if (options.text("model.loss") != "module") options.preset("model.loss", "binary_cross_entropy", target);
 }
 
 std::vector<std::int64_t> parse_extents(const Options& options, const std::string& key,

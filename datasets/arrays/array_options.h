@@ -24,8 +24,8 @@ bool has_class_arrays(const Options& options);
 // Returns the names in data.inputs, in lower case. Throws ConfigError.
 std::vector<std::string> input_names(const Options& options);
 
-// Presets the loss, and throws ConfigError for array settings that do not fit the data set or the target.
-void check_array_options(Options& options);
+// Throws ConfigError for array settings that do not fit the data set or the target.
+void check_array_options(const Options& options);
 
 // Parses a shape such as "3,32,32". Throws ConfigError, which names the setting `key`.
 std::vector<std::int64_t> parse_extents(const Options& options, const std::string& key,

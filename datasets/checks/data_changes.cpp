@@ -14,6 +14,7 @@
 #include "core/resumed_folder.h"
 #include "core/run_folder.h"
 #include "core/settings/run_kind.h"
+#include "core/settings/stored_values.h"
 #include "datasets/data_options.h"
 #include "datasets/on_demand/passes.h"
 #include "datasets/splits/content_split.h"
@@ -98,7 +99,7 @@ void settle_checksum(Options& options, const FederatedData& data) {
   const std::string now = source.checksum && !is_private_run(options) ? checksum_text(*source.checksum) : "";
   if (resumes && !now.empty()) {
     const RunFolder folder(resumed_folder(options));
-    if (const std::string before = stored_value(options, kChecksumKey, "").value_or("");
+    if (const std::string before = stored_value(options, kChecksumKey).value_or("");
         !before.empty() && before != now)
       report_changed_data(options, source.held_out, "the run in " + folder.path().string() + " began",
                           "begin a new run");

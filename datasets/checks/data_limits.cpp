@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "core/error.h"
-#include "core/resumed_folder.h"
 #include "core/settings/derived_values.h"
 #include "core/settings/not_covered.h"
 #include "core/settings/pooled_data.h"
@@ -57,18 +56,29 @@ bool examples_have_owners(const Options& options) {
   return name == "leaf" || name == "shakespeare";
 }
 
-// Test examples that are held out of the protected data are evaluated only if the user asks for it. With
-// early stopping the setting stays, so that the refusal names its cause.
-void stop_evaluating_by_default(Options& options) {
-  const char* const key = "server.evaluate";
-  const bool is_asked_for = options.given(key) && !is_derived(options, key);
-  if (is_asked_for || options.changed("run.patience") || options.changed("run.target_accuracy") ||
-      options.changed("run.target_metric"))
-    return;
-  options.set(key, stored_value(options, key, "server").value_or("never"));
+// Returns data.columns with placeholders, since the message must not suggest the categories of the rows.
+std::string form_of_columns(const ExampleShape& shape) {
+  constexpr std::size_t kMostNamed = 12;
+  std::vector<std::string> columns, with_categories;
+  for (const std::string& text : shape.names) {
+    FeatureColumn column = parse_column(text);
+    if (!column.categories.empty()) {
+      column.categories = {"A", "B"};
+      with_categories.push_back(column.name);
+    }
+    columns.push_back(column_text(column));
+  }
+  if (columns.size() > kMostNamed) columns[kMostNamed] = "...";
+  if (with_categories.size() > kMostNamed) with_categories[kMostNamed] = "...";
+  columns.resize(std::min(columns.size(), kMostNamed + 1));
+  with_categories.resize(std::min(with_categories.size(), kMostNamed + 1));
+  return '\'' + joined(columns, ",") + "' (all features, with the categories of " + joined(with_categories) +
+         ')';
 }
 
-void list_limits(Options& options, const ExampleShape& shape, bool held_out, DataUser user) {
+}  // namespace
+
+void list_data_limits(Options& options, const ExampleShape& shape, bool held_out, DataUser user) {
   clear_uncovered_facts(options);
   const std::string& name = options.text("data.dataset");
   if (name == "digits") return;
@@ -96,46 +106,6 @@ void list_limits(Options& options, const ExampleShape& shape, bool held_out, Dat
               (has_central_noise(options) || has_distributed_noise(options) || examples_have_owners(options)),
           "clients");
   list_if(dealt && !has_example_noise(options) && examples_have_owners(options), "shares");
-}
-
-// Returns data.columns with placeholders, since the message must not suggest the categories of the rows.
-std::string form_of_columns(const ExampleShape& shape) {
-  constexpr std::size_t kMostNamed = 12;
-  std::vector<std::string> columns, with_categories;
-  for (const std::string& text : shape.names) {
-    FeatureColumn column = parse_column(text);
-    if (!column.categories.empty()) {
-      column.categories = {"A", "B"};
-      with_categories.push_back(column.name);
-    }
-    columns.push_back(column_text(column));
-  }
-  if (columns.size() > kMostNamed) columns[kMostNamed] = "...";
-  if (with_categories.size() > kMostNamed) with_categories[kMostNamed] = "...";
-  columns.resize(std::min(columns.size(), kMostNamed + 1));
-  with_categories.resize(std::min(with_categories.size(), kMostNamed + 1));
-  return '\'' + joined(columns, ",") + "' (all features, with the categories of " + joined(with_categories) +
-         ')';
-}
-
-}  // namespace
-
-void list_data_limits(Options& options, const ExampleShape& shape, bool held_out, DataUser user) {
-  if (options.schema().find("privacy.not_covered") == nullptr) return;
-  const auto forget_derived = [&] {
-    if (options.schema().find(kDerivedKey) != nullptr) options.reset(kDerivedKey, "");
-  };
-  if (user == DataUser::client) forget_derived();  // its values are its server's
-  if (is_private_run(options) || splits_by_content(options)) list_limits(options, shape, held_out, user);
-  if (is_private_run(options) && user != DataUser::client) {
-    if (is_not_covered(options, "test_rows")) {
-      stop_evaluating_by_default(options);
-    } else if (is_derived(options, "server.evaluate") && evaluates_at_clients(options)) {
-      const bool has_public_tests = !held_out && !(user == DataUser::server && needs_no_data(options));
-      options.set("server.evaluate", has_public_tests ? "server" : "never");
-    }
-  }
-  forget_derived();
 }
 
 void require_public_names(const Options& options, const ExampleShape& shape) {

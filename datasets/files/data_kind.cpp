@@ -7,8 +7,6 @@
 #include <vector>
 
 #include "core/error.h"
-#include "core/logging.h"
-#include "core/settings/added_methods.h"
 #include "core/text/text.h"
 #include "datasets/arrays/token_files.h"
 #include "datasets/files/data_file.h"
@@ -86,39 +84,6 @@ void refuse_several_kinds(const std::filesystem::path& place) {
   if (const std::vector<std::string> kinds = dataset_kinds_in_folder(place); kinds.size() > 1)
     throw ConfigError(place.string() +
                       ": has data of several kinds; give data.dataset = " + joined(kinds, " or "));
-}
-
-void settle_dataset(Options& options) {
-  if (is_added(options, "data.dataset") && !options.given("data.dataset") && options.changed("data.path"))
-    log_info("data.path is read by this executable's data.dataset = " + options.text("data.dataset") +
-             "; for a built-in reader, such as csv, set data.dataset");
-  if (options.text("data.dataset") != "digits") return;
-  const bool has_path = !options.text("data.path").empty();
-  const std::string key = has_path ? "data.path" : "data.test_path";
-  const std::string& path = options.text(key);
-  if (options.given("data.dataset")) {
-    // Only a warning, since the config.ini of an earlier run may have both settings.
-    if (has_path)
-      log_warning("data.path = " + path +
-                  ": not read, since data.dataset = digits generates synthetic examples; " +
-                  "data.dataset = " + dataset_at(path).value_or("KIND") + " trains on it");
-    return;
-  }
-  if (path.empty()) {
-    // A server without data infers csv from data.columns; its sites find the kind by their own paths.
-    if (options.flag("data.own") && !options.text("data.columns").empty()) options.set("data.dataset", "csv");
-    return;
-  }
-  const std::optional<std::string> kind = dataset_at(path);
-  if (!kind) {
-    if (std::error_code ignored; !std::filesystem::exists(path, ignored))
-      throw FileError(key + " = " + path + ": no such file or folder");
-    refuse_several_kinds(path);
-    throw ConfigError(key + " = " + path + ": the kind of its data is not clear; give data.dataset = csv, " +
-                      "npy, pictures, tokens, leaf, shakespeare, mnist, fashion_mnist, emnist or cifar10");
-  }
-  log_info("data.dataset = " + *kind + ", judging by " + key + " = " + path);
-  options.set("data.dataset", *kind);
 }
 
 }  // namespace gossamer

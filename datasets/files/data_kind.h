@@ -4,8 +4,6 @@
 #include <optional>
 #include <string>
 
-#include "core/options.h"
-
 namespace gossamer {
 
 // Guesses data.dataset (csv, npy, leaf, pictures or tokens) from the names and first bytes of a file or
@@ -18,8 +16,5 @@ std::optional<std::filesystem::path> class_folders_below(const std::filesystem::
 
 // Throws ConfigError, naming the candidates, if several values of data.dataset fit the folder.
 void refuse_several_kinds(const std::filesystem::path& place);
-
-// Sets data.dataset by data.path if only the latter is given. Throws ConfigError if the kind is not clear.
-void settle_dataset(Options& options);
 
 }  // namespace gossamer

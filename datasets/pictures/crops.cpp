@@ -50,7 +50,7 @@ WantedRegion random_crop_region(int size, const RandomCrop& crop) {
   return {std::bind_front(random_box, crop), size, /*may_skip=*/true};
 }
 
-void settle_crops(Options& options) {
+void check_crops(const Options& options) {
   const std::string random = "client.random_resized_crop", centre = "data.pictures.crop";
   const bool is_random = options.schema().find(random) != nullptr && options.real(random) > 0;
   const double fraction = options.real(centre);
@@ -63,7 +63,6 @@ void settle_crops(Options& options) {
   if (options.integer("data.pictures.size") == 0)
     refuse(is_random ? random : centre, "needs the size of its results; give data.pictures.size");
   if (fraction > 0 && fraction < kSmallestCentreCrop) refuse(centre, "expected 0, or 0.01 to 1");
-  if (!options.given(centre)) options.set(centre, "0.875");
 }
 
 }  // namespace gossamer

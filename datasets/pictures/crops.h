@@ -18,7 +18,7 @@ struct RandomCrop {
 WantedRegion centre_crop_region(int size, double fraction);
 WantedRegion random_crop_region(int size, const RandomCrop& crop);
 
-// Sets the default of data.pictures.crop. Throws ConfigError if the data cannot be cropped.
-void settle_crops(Options& options);
+// Throws ConfigError if the data cannot be cropped.
+void check_crops(const Options& options);
 
 }  // namespace gossamer

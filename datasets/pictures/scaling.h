@@ -12,8 +12,6 @@ namespace gossamer {
 enum class Scaler : std::uint8_t { stb, fast };
 
 Scaler chosen_scaler(const Options& options);
-// Replaces data.pictures.scaler = auto by the actual scaler, so that the run records it.
-void settle_scaler(Options& options);
 
 // Resizes a raster of 1 or 3 channels. Throws ConfigError if the build lacks the scaler.
 Raster resize_raster(const Raster& raster, int width, int height, Scaler scaler);

@@ -65,13 +65,4 @@ std::optional<std::int32_t> MergedClasses::class_of(std::string_view label,
   return found == classes_.end() ? std::nullopt : std::optional(found->second);
 }
 
-void settle_merged_classes(Options& options) {
-  const std::string& text = options.text("data.merge_classes");
-  if (text.empty()) return;
-  const std::string chosen = "data.merge_classes = " + text;
-  if (has_numbers(options))
-    throw ConfigError(chosen + ": with data.target = number there are no classes; leave it out");
-  options.set("data.classes", joined(MergedClasses(text).names(), ","));
-}
-
 }  // namespace gossamer

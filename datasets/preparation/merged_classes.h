@@ -26,7 +26,4 @@ class MergedClasses {
   std::map<std::string, std::int32_t> classes_;  // the merged class of each label
 };
 
-// Sets data.classes to the merged classes, if there are some. Throws ConfigError.
-void settle_merged_classes(Options& options);
-
 }  // namespace gossamer

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <filesystem>
 #include <map>
 #include <span>
 #include <string>
@@ -10,13 +9,8 @@
 
 #include "core/checksum.h"
 #include "core/error.h"
-#include "core/files.h"
-#include "core/resumed_folder.h"
 #include "core/rng.h"
-#include "core/settings/derived_values.h"
-#include "core/settings/ini.h"
 #include "core/settings/run_kind.h"
-#include "core/settings/split_learning.h"
 #include "datasets/on_demand/passes.h"
 
 namespace gossamer {
@@ -57,35 +51,7 @@ std::vector<std::uint64_t> raw_example_checksums(const ExampleSet& examples) {
   return sums;
 }
 
-// Returns whether the run to resume was split by position, as all runs without a stored data.split were.
-bool resumes_by_position(const Options& options) {
-  if (options.schema().find("run.resume") == nullptr || !options.flag("run.resume")) return false;
-  const std::filesystem::path file = resumed_folder(options) / "config.ini";
-  if (std::error_code ignored; !std::filesystem::exists(file, ignored)) return false;
-  return std::ranges::none_of(parse_ini(read_text(file), file.string()), [](const IniEntry& entry) {
-    return entry.key == kSplitKey && entry.value == "content";
-  });
-}
-
 }  // namespace
-
-void settle_split(Options& options) {
-  const std::string& name = options.text("data.dataset");
-  const bool has_rows = name != "digits" && name != "shakespeare";
-  if (splits_by_content(options) || splits_by_site(options)) {
-    if (has_rows) return;
-    throw ConfigError("data.split = " + options.text(kSplitKey) + ": data.dataset = " + name +
-                      " has no file of single examples; leave it out");
-  }
-  if (!is_private_run(options) || name == "digits") return;
-  if ((options.text(kSplitKey) == "auto" || is_derived(options, kSplitKey)) && has_rows &&
-      !is_split_learning(options) && !resumes_by_position(options)) {
-    options.set(kSplitKey, "content");
-  } else if (!is_derived(options, kSplitKey)) {
-    options.set_default(kSplitKey, "position");  // keeps it out of the digest, so stored runs still match
-    options.set(kSplitKey, "position");
-  }
-}
 
 std::vector<double> uniform_draws_by_content(const LabelledExamples& examples, bool by_owner,
                                              std::uint64_t seed, std::uint64_t stream) {

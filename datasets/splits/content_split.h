@@ -11,8 +11,6 @@ namespace gossamer {
 // data.split = content: an example's own values decide whether it is held out and which client gets it. So
 // adding one example to a file moves no other example, as the privacy accounting assumes.
 
-// Resolves data.split = auto in a private run. Throws ConfigError if the data cannot be split by content.
-void settle_split(Options& options);
 // Returns whether data.split = content, or data.split = site in a private run.
 bool splits_by_content(const Options& options);
 // Returns whether data.split = site: a split by content in which a natural client gets the same examples,

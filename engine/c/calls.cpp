@@ -5,13 +5,14 @@
 #include <cstring>
 #include <new>
 #include <string_view>
+#include <utility>
 
 #include "core/error.h"
 #include "core/errors/failure.h"
 #include "core/logging.h"
-#include "core/settings/config_file.h"
 #include "core/text/printable.h"
 #include "engine/settings/configuration.h"
+#include "engine/settings/given_settings.h"
 #include "peers/data_parallel/loop_replica.h"
 
 namespace gossamer {
@@ -72,14 +73,22 @@ std::pair<std::string, std::string> key_and_value_of(const char* setting) {
 Options parse_c_settings(const char* const* settings, std::size_t count) {
   redirect_log_to_host();
   Options options(full_schema());
+  std::optional<std::string> file;
+  Flags flags;
+  const auto apply = [&] {
+    for (const std::string& warning : read_settings(options, file, std::exchange(flags, {}), ConfigUse::run))
+      log_warning(warning);
+  };
   for (const char* const setting : checked_span(settings, count, "settings")) {
     const auto [key, value] = key_and_value_of(setting);
     if (key == "config") {
-      for (const std::string& warning : read_config_file(value, options)) log_warning(warning);
+      apply();
+      file = value;
     } else {
-      options.set_by_user(key, value);
+      flags.emplace_back(key, value);
     }
   }
+  apply();
   return options;
 }
 

@@ -9,8 +9,10 @@
 
 #include "comms/web/address.h"
 #include "core/text/text.h"
+#include "engine/defaults/defaults.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
+#include "engine/settings/configuration.h"
 #include "engine/settings/limits.h"
 
 namespace gossamer {
@@ -69,13 +71,10 @@ std::string resolve_address(Options& options, const std::string& key) {
   return local_address_for_target(*found);
 }
 
-// Sets a long default timeout: processes that are started by hand or load data first come minutes apart.
-void set_long_default_timeout(Options& options) { options.set_default("client.server_timeout_s", "600"); }
-
 }  // namespace
 
 Options resolve_peer_options(Options given, bool has_buckets) {
-  set_long_default_timeout(given);
+  choose_server_timeout(given);
   resolve_data_parallel(given);
   check_feature(given, has_buckets ? "data_parallel_buckets" : "data_parallel_whole");
   const std::int64_t peers = given.integer("data.clients");
@@ -87,14 +86,15 @@ Options resolve_peer_options(Options given, bool has_buckets) {
   check_reachable("server.connect", given.text("server.connect"), "all peers");
   if (own_host.empty() && !given.given("client.listen"))
     refuse("server.connect = " + given.text("server.connect") + ": this machine has no route to it");
-  if (!own_host.empty()) given.set_default("client.listen", "tcp://" + own_host + ":*");
+  if (!own_host.empty())
+    given.set_default("client.listen", "tcp://" + own_host + ":*", "it reaches server.connect");
   check_reachable("client.listen", given.text("client.listen"), "the other peers");
   return given;
 }
 
 Options resolve_rendezvous_options(Options given) {
   check_feature(given, "rendezvous");
-  set_long_default_timeout(given);
+  choose_server_timeout(given);
   resolve_address(given, "server.listen");
   return given;
 }

@@ -9,6 +9,7 @@
 #include "core/text/text.h"
 #include "engine/c/called_stages.h"
 #include "engine/c/calls.h"
+#include "engine/defaults/defaults.h"
 #include "engine/settings/configuration.h"
 #include "engine/settings/foreign_loop.h"
 #include "engine/tensors/tensor_file.h"
@@ -32,11 +33,10 @@ void check_callback_pipeline_settings(const Options& options) {
 }
 
 void pin_setting(Options& options, const std::string& key, const std::string& value) {
-  if (options.given(key) && options.raw(key) != value)
+  if (!adopt_fact(options, key, value, "by the stages and their data"))
     throw ConfigError(key + " = " + options.raw(key) + ": the stages and their data make it " + value +
                       "; leave it out" +
                       (key == "data.clients" ? ", and list one data set per pipeline" : ""));
-  options.set(key, value);
 }
 
 void resolve_pipeline_options(Options& options, const gossamer_stages& model, const ModelOutline& outline,
@@ -50,7 +50,7 @@ void resolve_pipeline_options(Options& options, const gossamer_stages& model, co
     throw wrong_call_error("a process of a run over the network has the data of one pipeline");
   if (part != GOSSAMER_PIPELINE_JOIN && model.test_examples == 0)
     pin_setting(options, "server.evaluate", "never");
-  set_pipeline_defaults(options);
+  choose_shape(options);
   resolve(options, simulates ? RunsIn::simulation : RunsIn::zmq);
   if (options.integer("client.batch_size") == 1 && smallest_micro_batch(outline) > 1)
     throw ConfigError("client.batch_size = 1: the model has batch norm; expected 0, or 2 or more");

@@ -99,7 +99,7 @@ void set_up_questions(RunSetup& setup) {
     if (setup.options.changed(key) && setup.options.raw(key) != value)
       throw ConfigError(std::string(key) + " = " + setup.options.raw(key) +
                         ": a run of questions has neither rounds nor a model; leave it out");
-    setup.options.set(key, value);
+    setup.options.set(key, value, {Origin::required, "by a run of questions"});
   }
   auto layout = std::make_shared<const ParameterLayout>(
       std::vector<TensorSpec>{{"none", {1}, 0, 0, TensorRole::parameter}});

@@ -13,6 +13,7 @@
 #include "engine/c/hosting_role.h"
 #include "engine/c/loop_clients.h"
 #include "engine/coordinators.h"
+#include "engine/defaults/defaults.h"
 #include "engine/simulate.h"
 #include "engine/tensors/tensor_server.h"
 
@@ -66,10 +67,9 @@ void set_clients_from_examples(Options& options, const std::vector<std::int64_t>
                       "] = " + std::to_string(*invalid) + ": expected 0 to 2^32 - 1");
   if (std::ranges::max(examples) == 0) throw ConfigError("examples: all are 0; some client needs examples");
   const std::string clients = std::to_string(examples.size());
-  if (options.given("data.clients") && options.integer("data.clients") != std::ssize(examples))
+  if (!adopt_fact(options, "data.clients", clients, "the clients of the simulation"))
     throw ConfigError("data.clients = " + options.raw("data.clients") + ": examples has the numbers of " +
                       clients + " clients; leave it out");
-  options.set("data.clients", clients);
 }
 
 RunResult simulate_with_loop(RunSetup& setup, RequestQueue& queue, std::span<const std::int64_t> examples,

@@ -2,9 +2,10 @@
 #include <string>
 #include <vector>
 
+#include "core/cohort/cohort_size.h"
+#include "engine/defaults/defaults.h"
 #include "engine/rules/configuration_checks.h"
 #include "server/sync/sync_policy.h"
-#include "server/tree/edge_aggregator.h"
 
 namespace gossamer {
 namespace {
@@ -71,7 +72,7 @@ void check_node_suits_aggregator(const AggregatingNode& place, const AggregatorT
 
 }  // namespace
 
-void check_aggregator(Options& options, const TreePlan* tree) {
+void check_aggregator(const Options& options, const TreePlan* tree) {
   const AggregatorTraits traits = aggregators().make(options)->traits();
   if (!traits.whole_rounds) {
     if (options.integer("server.neighbour_mixing") > 0)
@@ -83,8 +84,6 @@ void check_aggregator(Options& options, const TreePlan* tree) {
   const std::string chosen = "server.aggregator = " + options.text("server.aggregator");
   for (const AggregatingNode& place : aggregating_nodes(options, tree))
     check_node_suits_aggregator(place, traits, chosen);
-  options.preset("server.weighting", "uniform", chosen);
-  options.set_default("cohort.min_size", std::to_string(traits.fewest_updates));
 }
 
 }  // namespace gossamer

@@ -1,13 +1,10 @@
 // The rules of compression, pruning and quantization.
-#include <algorithm>
-
 #include "compression/compressor.h"
 #include "compression/model_codec.h"
 #include "compression/pruning/prunable.h"
-#include "compression/qsgd_schedule.h"
-#include "core/resumed_folder.h"
 #include "core/settings/pruning_plan.h"
 #include "core/settings/run_kind.h"
+#include "core/settings/stored_values.h"
 #include "core/text/text.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/notices.h"
@@ -63,7 +60,7 @@ void check_all_reduce_form(const Options& options, const Topology& topology) {
 // state of one float per value, such as a residual, can be divided anew.
 void check_resumed_shards(const Options& options) {
   const std::string& now = options.raw("server.shards");
-  const std::string before = stored_setting(options, "server.shards", "1").value_or(now);
+  const std::string before = stored_setting(options, "server.shards").value_or(now);
   if (before == now) return;
   constexpr std::int64_t kSide = 1 << 12;  // large enough for every method
   const ParameterLayout layout({{"weight", {kSide, kSide}, 0, kSide * kSide, TensorRole::parameter}});
@@ -75,23 +72,7 @@ void check_resumed_shards(const Options& options) {
 
 }  // namespace
 
-void move_compression_up_to_down(Options& options) {
-  const std::string method = options.text("compression.up");
-  if (!has_update_compressor(options)) return;
-  const std::string& down = options.text("compression.down");
-  refuse_if(down != "none" && down != method, options, "compression.down",
-            "gossip has one kind of message, and " + setting_with_value(options, "compression.up") +
-                " is given too; leave it out");
-  options.set("compression.down", method);
-  options.set("compression.up", "none");
-}
-
-// Checks the method of each direction, and the settings that it needs.
-void check_compression(Options& options, const Topology& topology, bool has_known_length,
-                       double examples_a_client) {
-  static_cast<void>(fewest_qsgd_bits(options));  // refuses an invalid schedule
-  check_down_form(options);
-  set_compression_defaults(options, topology, has_known_length, examples_a_client);
+void check_compression(const Options& options, const Topology& topology) {
   check_resumed_shards(options);
   if (topology.kind() == TopologyKind::all_reduce) check_all_reduce_form(options, topology);
   const auto tree =
@@ -106,7 +87,7 @@ void check_compression(Options& options, const Topology& topology, bool has_know
         "memory: compression.error_feedback = off");
 }
 
-void check_pruning(Options& options) {
+void check_pruning(const Options& options) {
   const PruningPlan plan = pruning_plan(options);
   refuse_if(plan.prunes() && plan.start_round > plan.end_round, options, "pruning.start_round",
             "expected at most " + setting_with_value(options, "pruning.end_round"));
@@ -120,7 +101,6 @@ void check_pruning(Options& options) {
             "compression.up",
             "keeps a residual or momentum, but pruning.method = structured_updates gives each client a mask "
             "of its own in each round; use int8 or qsgd, without compression.error_feedback");
-  fill_in_pruning_rounds(options);
 }
 
 void check_prunable(const Options& options, const ParameterLayout& layout) {
@@ -129,14 +109,9 @@ void check_prunable(const Options& options, const ParameterLayout& layout) {
   if (plan.prunes()) static_cast<void>(make_mask_selector(options, layout));
 }
 
-void check_quantization(Options& options) {
-  const std::string method = options.text("quantization.method");
-  if (method == "none") return;
-  check_round_phase(options, "quantization.method", "let gossamer export --int8 measure the ranges");
-  const char* const warmup = "quantization.warmup_rounds";
-  const std::int64_t rounds = options.integer("run.rounds");
-  if (method == "aware" && options.integer(warmup) == 0)
-    options.set(warmup, std::to_string(std::max<std::int64_t>(rounds - (rounds + 4) / 5, 1)));
+void check_quantization(const Options& options) {
+  if (options.text("quantization.method") != "none")
+    check_round_phase(options, "quantization.method", "let gossamer export --int8 measure the ranges");
 }
 
 }  // namespace gossamer

@@ -14,7 +14,7 @@ bool waits_for_lost_sites(const Options& options) {
          options.real("cohort.deadline_s") == 0 && !options.changed("cohort.min_size");
 }
 
-void resolve_site_links(Options& options, const Topology& topology, RunsIn place) {
+void check_site_links(const Options& options, const Topology& topology, RunsIn place) {
   if (place == RunsIn::simulation || place == RunsIn::mpi) {
     for (const char* key : {"site.policy", "site.record", "site.stay"})
       refuse_if(options.changed(key), options, key, "only a client over ZeroMQ has it; leave it out");
@@ -26,13 +26,6 @@ void resolve_site_links(Options& options, const Topology& topology, RunsIn place
       refuse(std::string(key) +
              ": peers, pipelines and shards connect to each other directly, so they need tcp://");
   }
-  if (!has_only_servers) return;
-
-  constexpr const char* kMinutes = "600";
-  options.set_default("client.server_timeout_s", kMinutes);
-  if (options.given("cohort.wait_s")) return;
-  options.set_default("cohort.wait_s", kMinutes);
-  options.set_default("cohort.wait_for", waits_for_lost_sites(options) ? "each" : "lost");
 }
 
 }  // namespace gossamer

@@ -2,11 +2,11 @@
 
 #include "compression/summed_form.h"
 #include "core/cohort/cohort_size.h"
-#include "core/resumed_folder.h"
+#include "core/settings/stored_values.h"
+#include "engine/defaults/defaults.h"
 #include "engine/rules/configuration_checks.h"
 #include "privacy/secure_sum/settings.h"
 #include "server/phases/registry.h"
-#include "server/tree/edge_aggregator.h"
 
 namespace gossamer {
 namespace {
@@ -35,9 +35,8 @@ void check_methods_for_secure_sum(const Options& options, const AlgorithmTraits&
                            "leave it out");
 }
 
-void check_secure_sum_keys(Options& options, const SumSettings& settings, RunsIn place) {
+void check_secure_sum_keys(const Options& options, const SumSettings& settings, RunsIn place) {
   const bool has_roster = !options.text("security.roster").empty();
-  if (has_roster && !options.given("privacy.signed")) options.set("privacy.signed", "true");
   if (has_roster && !options.flag("privacy.signed"))
     refuse(setting_with_value(options, "security.roster") +
            ": the run has privacy.signed = false, so a lying server could invent clients; the server needs "
@@ -54,7 +53,7 @@ void check_secure_sum_keys(Options& options, const SumSettings& settings, RunsIn
   if (settings.scheme != secure_sum::Scheme::two_servers) return;
   // The stand-in's key is public, so an MPI job has one only if it resumes a run that had one.
   const bool is_real = place == RunsIn::zmq || !options.text("server.second").empty() ||
-                       (place == RunsIn::mpi && stored_setting(options, "server.second", "") != "");
+                       (place == RunsIn::mpi && stored_setting(options, "server.second") != "");
   if (is_real && options.text("security.second_server_key").empty())
     refuse("security.second_server_key is missing: " + setting_with_value(options, kSumScheme) +
            " needs the public key of gossamer second-server, from its operator");
@@ -82,24 +81,12 @@ std::vector<std::int64_t> secure_sum_cohort_sizes(const Options& options, const 
   return sizes;
 }
 
-void check_secure_sum_cohorts(Options& options, const SumSettings& settings, const TreePlan* tree) {
-  const auto first_fault = [&]() -> std::optional<Fault> {
-    for (const std::int64_t size : secure_sum_cohort_sizes(options, tree)) {
-      if (auto fault = fault_of_cohort_size(settings, size)) return fault;
-    }
-    return std::nullopt;
-  };
-  // If the default cohort.fraction, meant for hundreds of clients, gives an unfit cohort, take all clients.
-  if (options.integer("cohort.size") == 0 && options.integer("data.clients") <= secure_sum::kMostClients &&
-      first_fault())
-    options.set_default("cohort.fraction", "1");
-  if (const auto fault = first_fault())
+void check_secure_sum_cohorts(const Options& options, const SumSettings& settings, const TreePlan* tree) {
+  if (const auto fault = fault_of_secure_cohorts(options, tree))
     refuse(
         setting_with_value(options, options.integer("cohort.size") > 0 ? "cohort.size" : "cohort.fraction") +
         ": with " + setting_with_value(options, kSumScheme) + " a cohort has " + fault->reason +
         "; change its size, privacy.lost, privacy.colluding or privacy.least_cohort");
-  // Require least_cohort clients by default, since with fewer every round's secure sum would be aborted.
-  options.set_default("cohort.min_size", std::to_string(settings.least_cohort));
   const std::int64_t first = options.integer("server.start_clients");
   if (first > 0 && first < settings.least_cohort)
     refuse_with_secure_sum(
@@ -110,7 +97,16 @@ void check_secure_sum_cohorts(Options& options, const SumSettings& settings, con
 
 }  // namespace
 
-void check_secure_sum(Options& options, const AlgorithmTraits& algorithm, const TreePlan* tree,
+std::optional<Fault> fault_of_secure_cohorts(const Options& options, const TreePlan* tree) {
+  const auto settings = secure_sum::settings_of(options);
+  if (!settings) return std::nullopt;
+  for (const std::int64_t size : secure_sum_cohort_sizes(options, tree)) {
+    if (auto fault = fault_of_cohort_size(*settings, size)) return fault;
+  }
+  return std::nullopt;
+}
+
+void check_secure_sum(const Options& options, const AlgorithmTraits& algorithm, const TreePlan* tree,
                       RunsIn place) {
   const auto settings = secure_sum::settings_of(options);
   if (!settings) return;

@@ -1,4 +1,3 @@
-#include "client/trainers/rules/presets.h"
 #include "comms/copies/copy_codec.h"
 #include "comms/topologies/gossip.h"
 #include "comms/topologies/route_checks.h"
@@ -14,7 +13,7 @@
 
 namespace gossamer {
 
-void check_peers(Options& options, const Topology& topology) {
+void check_number_of_peers(const Options& options) {
   const std::string chosen = setting_with_value(options, "topology.name");
   const std::int64_t clients = options.integer("data.clients");
   constexpr std::int64_t kMostPeers = 65'536;
@@ -24,21 +23,21 @@ void check_peers(Options& options, const Topology& topology) {
   refuse_if(options.integer("sync.backup_workers") >= clients, options, "sync.backup_workers",
             "with " + chosen + " they are among the peers; expected less than " +
                 setting_with_value(options, "data.clients"));
-  preset_whole_cohort(options, chosen);
-  preset_plain_sum(options, chosen);
+}
+
+void check_routes(const Options& options, const Topology& topology) {
+  const std::int64_t clients = options.integer("data.clients");
   static_cast<void>(topology.all_reduce_routes(0, static_cast<int>(clients)));  // validates the topology
   if (is_added(options, "topology.name")) {
     if (const auto fault = fault_of_routes(topology, static_cast<int>(clients)))
-      refuse(chosen + ", with " + setting_with_value(options, "data.clients") + ": " + *fault);
+      refuse(setting_with_value(options, "topology.name") + ", with " +
+             setting_with_value(options, "data.clients") + ": " + *fault);
   }
   if (topology.kind() != TopologyKind::gossip) return;
-  options.preset("server.weighting", "uniform", chosen);
-  if (options.text("topology.gossip.method") == "gaia")
-    options.preset("topology.graph", "complete", "topology.gossip.method = gaia");
   static_cast<void>(topology.gossip_plan(static_cast<int>(clients)));  // validates the graph
 }
 
-void check_min_peers(Options& options, const AlgorithmTraits& algorithm, RunsIn place) {
+void check_min_peers(const Options& options, RunsIn place) {
   const char* const key = "topology.min_peers";
   const std::int64_t least = options.integer(key);
   if (least == 0) return;
@@ -46,10 +45,6 @@ void check_min_peers(Options& options, const AlgorithmTraits& algorithm, RunsIn 
             "expected at most " + setting_with_value(options, "data.clients"));
   refuse_if(place == RunsIn::simulation || place == RunsIn::mpi, options, key,
             "only the peers of gossamer client can be lost and join again; leave it out");
-  // Send no layer as factors, since that choice, and with it who keeps the momentum, depends on the changing
-  // number of peers.
-  if (algorithm.exchanges_gradients)
-    options.preset("algorithm.sync_sgd.factors", "never", setting_with_value(options, key));
   refuse_if(options.integer("cohort.min_size") > least, options, "cohort.min_size",
             "asks for more peers than " + setting_with_value(options, key) + "; leave it out");
 }
@@ -86,35 +81,27 @@ void check_shards(const Options& options) {
   check_elementwise(options);
 }
 
-void resolve_data_parallel(Options& options) {
-  options.set_default("algorithm.name", "sync_sgd");
-  options.set_default("topology.name", "ring");
-  options.set_default("topology.min_peers", "1");
+void check_data_parallel(const Options& options) {
   check_feature(options, "data_parallel");
   if (!options.given("data.clients"))
     throw Coded(ConfigError("data.clients: not set; expected the number of peers"),
                 {FailureCode::unset, "data.clients"});
   const std::int64_t peers = options.integer("data.clients");
-  if (options.integer("topology.min_peers") == 0) options.set("topology.min_peers", std::to_string(peers));
   for (const char* key : {"topology.min_peers", "server.start_clients"})
     refuse_if(options.integer(key) > peers, options, key,
               "expected at most " + setting_with_value(options, "data.clients"));
-  if (options.text("algorithm.name") == "sync_sgd") {
-    check_feature(options, "data_parallel_gradients");
-    options.set("client.local_steps", "1");
-  } else {
-    rules_of_algorithm(options).preset(options);
-    refuse_if(options.integer("client.local_steps") < 1, options, "client.local_steps", "expected 1 or more");
-    const std::int64_t between =
-        options.integer("client.local_steps") / options.integer("algorithm.diloco.fragments");
-    refuse_if(between < 1, options, "algorithm.diloco.fragments",
-              "expected at most " + setting_with_value(options, "client.local_steps"));
-    refuse_if(options.integer("algorithm.diloco.overlap_steps") > between, options,
-              "algorithm.diloco.overlap_steps",
-              "expected at most " + std::to_string(between) + ", the steps between two fragments");
-  }
-  options.check_methods();
-  check_compression(options, *topologies().make(options), /*has_known_length=*/false, 0);
+  if (options.text("algorithm.name") == "sync_sgd") check_feature(options, "data_parallel_gradients");
+}
+
+void check_fragments(const Options& options) {
+  refuse_if(options.integer("client.local_steps") < 1, options, "client.local_steps", "expected 1 or more");
+  const std::int64_t between =
+      options.integer("client.local_steps") / options.integer("algorithm.diloco.fragments");
+  refuse_if(between < 1, options, "algorithm.diloco.fragments",
+            "expected at most " + setting_with_value(options, "client.local_steps"));
+  refuse_if(options.integer("algorithm.diloco.overlap_steps") > between, options,
+            "algorithm.diloco.overlap_steps",
+            "expected at most " + std::to_string(between) + ", the steps between two fragments");
 }
 
 }  // namespace gossamer

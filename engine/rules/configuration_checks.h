@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -14,8 +15,7 @@
 namespace gossamer {
 
 // The rules that are not in the table (features.h), since they need arithmetic or the methods' objects.
-// resolve() calls them after the table. Each refuses with one line, as a ConfigError, and some also set
-// settings that follow from others.
+// Each refuses with one line, as a ConfigError. engine/defaults/order.cpp has their order.
 
 [[noreturn]] inline void refuse(const std::string& what) { throw ConfigError(what); }
 // Returns "NAME = VALUE" for the setting `key`.
@@ -40,66 +40,57 @@ std::string setting_causing_client_state(const Options& options);
 // for mere momentum.
 bool states_need_every_update(const Options& options);
 
-// Resolves the settings of data-parallel peers, except their addresses. Call it instead of resolve().
-void resolve_data_parallel(Options& options);
+// Checks the user's own settings. Call it before presets, which count as given.
+void check_given_settings(const Options& options, RunsIn place);
+// Checks a training loop added in C++. Unlike one in Python or C, it has the CLI's data and transports.
+void check_added_loop(const Options& options);
+void check_optimizers(const Options& options);
+// Checks that the topology, sync mode and algorithm fit each other.
+void check_combination(const Options& options, RunsIn place);
+// Checks the settings that data.clients bounds. Here and below, `tree` is null without a tree.
+void check_numbers_of_clients(const Options& options, const TreePlan* tree);
 
-// Applies the settings that split learning implies. Call it before any preset.
-void apply_split_defaults(Options& options);
-// Derives pipeline.stages from pipeline.cuts.
-void derive_stage_count(Options& options);
 void check_pipeline(const Options& options);
 
 void check_tree(const Options& options, const TreePlan& plan);
-void check_peers(Options& options, const Topology& topology);
+void check_number_of_peers(const Options& options);
+void check_routes(const Options& options, const Topology& topology);
 // Checks topology.min_peers.
-void check_min_peers(Options& options, const AlgorithmTraits& algorithm, RunsIn place);
+void check_min_peers(const Options& options, RunsIn place);
 // Checks server.shards, server.replicas and server.id.
 void check_shards(const Options& options);
+void check_data_parallel(const Options& options);
+// Checks the local steps of data-parallel peers, and DiLoCo's fragments.
+void check_fragments(const Options& options);
 
-// Checks the settings against sync.mode, and sets its defaults. `tree` is null without a tree.
-void resolve_sync_mode(Options& options, const AlgorithmTraits& algorithm, const TreePlan* tree);
-// Sets a small default server.lr for adam, yogi and adagrad, whose steps have the length of that rate however
-// short the updates are; a rate of 1 ruins a model at once. Returns false for any other optimizer.
-bool set_adaptive_server_lr(Options& options, std::int64_t steps_a_round);
+void check_sync_mode(const Options& options, const AlgorithmTraits& algorithm);
+void check_deadline(const Options& options);
 
 // Checks that the server or tree suits an aggregator that needs all updates of a round, such as the median.
-void check_aggregator(Options& options, const TreePlan* tree);
+void check_aggregator(const Options& options, const TreePlan* tree);
 
-// Moves compression.up to compression.down, since gossip sends models and not updates.
-void move_compression_up_to_down(Options& options);
-// Checks compression.*. `has_known_length` is false if a user's loop ends the run, and not run.rounds.
-// `examples_a_client` is as in resolve().
-void check_compression(Options& options, const Topology& topology, bool has_known_length,
-                       double examples_a_client);
-// Sets the defaults of compression.* that depend on the run's length, optimizers and number of peers.
-void set_compression_defaults(Options& options, const Topology& topology, bool has_known_length,
-                              double examples_a_client);
-// Settles the schedule of pruning.method. Call it after resolve_sync_mode() and check_compression().
-void check_pruning(Options& options);
-// Checks quantization.method, and may set quantization.warmup_rounds.
-void check_quantization(Options& options);
+// Checks the method of each direction, and the settings that it needs.
+void check_compression(const Options& options, const Topology& topology);
+void check_pruning(const Options& options);
+void check_quantization(const Options& options);
 
-void check_privacy(Options& options, const TreePlan* tree, double examples_a_client);
+void check_private_run(const Options& options, const TreePlan* tree);
+// Refuses to standardize or fill by noiseless statistics of examples that are protected from one another.
+void check_noiseless_statistics(const Options& options, RunsIn place);
 
-// Handles client states that reach a private run's checkpoints without noise: lists them in
-// privacy.not_covered, or refuses them if the folder's coordinator is untrusted. Call after check_privacy().
-void check_noiseless_client_states(Options& options, RunsIn place);
+// Checks privacy.secure_aggregation and its settings.
+void check_secure_sum(const Options& options, const AlgorithmTraits& algorithm, const TreePlan* tree,
+                      RunsIn place);
+// Returns why a cohort is unfit for the run's secure aggregation.
+std::optional<Fault> fault_of_secure_cohorts(const Options& options, const TreePlan* tree);
 
-// Checks privacy.secure_aggregation and its settings. May set cohort.fraction and cohort.min_size, so it
-// comes before the checks that read them.
-void check_secure_sum(Options& options, const AlgorithmTraits& algorithm, const TreePlan* tree, RunsIn place);
-
-// Checks site.* and WebSocket addresses, and sets how long a run over ZeroMQ waits by default.
-void resolve_site_links(Options& options, const Topology& topology, RunsIn place);
+// Checks site.* and WebSocket addresses.
+void check_site_links(const Options& options, const Topology& topology, RunsIn place);
 // Returns whether a run over ZeroMQ waits for each lost site by default.
 bool waits_for_lost_sites(const Options& options);
 
 void check_energy(const Options& options, RunsIn place);
 
 void check_attack(const Options& options, const AlgorithmTraits& algorithm, RunsIn place);
-
-// Handles data.own if rounds cannot poll the clients. Returns whether this process has all their data or
-// their feature scale. If so, it computes data.standardize = shared itself, and evaluates in their place.
-bool stand_in_for_sites(Options& options, RunsIn place);
 
 }  // namespace gossamer

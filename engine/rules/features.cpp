@@ -4,6 +4,7 @@
 #include <array>
 #include <stdexcept>
 
+#include "engine/defaults/defaults.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/settings/configuration.h"
 
@@ -24,7 +25,7 @@ bool is_fixed_by_algorithm(const Options& options, const std::string& key,
   }
   Options preset(full_schema());
   preset.set("algorithm.name", algorithm.info.name);
-  algorithm.preset(preset);
+  preset_algorithm(preset);
   return key != "algorithm.name" && preset.schema().find(key) != nullptr && preset.given(key) &&
          preset.raw(key) == options.raw(key);
 }

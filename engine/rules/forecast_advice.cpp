@@ -99,15 +99,12 @@ void tune_step_length(ForecastAdvice& advice, const Options& options, std::size_
   for (const char* rate : {"0.1", "0.3", "1", "3"}) consider("client.lr", rate);
 }
 
-// Returns `given` without the settings of the uplink's compressor, which would be refused without it.
-Options without_compressor(const Options& given) {
-  Options options(full_schema());
-  for (const OptionSpec& spec : given.schema().specs()) {
+// Returns the options without the settings of the uplink's compressor, which would be refused without it.
+Options without_compressor(Options options) {
+  for (const OptionSpec& spec : options.schema().specs()) {
     if (spec.key.starts_with("compression.") && !spec.method.empty() &&
-        spec.method != given.text("compression.down"))
-      continue;
-    given.given(spec.key) ? options.set(spec.key, given.raw(spec.key))
-                          : options.set_default(spec.key, given.raw(spec.key));
+        spec.method != options.text("compression.down"))
+      options.unset(spec.key);
   }
   return options;
 }

@@ -12,8 +12,8 @@
 #include "core/settings/key_scope.h"
 #include "core/settings/pooled_data.h"
 #include "core/text/text.h"
+#include "engine/defaults/defaults.h"
 #include "engine/fleet/security.h"
-#include "engine/rules/configuration_checks.h"
 #include "engine/settings/limits.h"
 #include "engine/site/site_privacy.h"
 
@@ -23,12 +23,6 @@ namespace {
 constexpr const char* kModuleChecksumKey = "model.file_checksum";
 constexpr const char* kTraceKey = "devices.trace";
 
-bool is_of_chosen_method(const Options& options, const OptionSpec& spec) {
-  return spec.choosers.empty() || std::ranges::any_of(spec.choosers, [&](const std::string& chooser) {
-           return options.raw(chooser) == spec.method;
-         });
-}
-
 // Returns whether the site has left this setting to be derived, so that it takes the server's value.
 bool is_left_to_server(const Options& given, const OptionSpec& spec, const std::string& theirs) {
   constexpr auto kWorkedOut = std::to_array<std::string_view>(
@@ -37,12 +31,28 @@ bool is_left_to_server(const Options& given, const OptionSpec& spec, const std::
        "quantization.warmup_rounds"});
   if (!given.given(spec.key) || spec.key == kModuleChecksumKey || spec.key == "distillation.teacher_checksum")
     return true;
+  if (given.source(spec.key).origin == Origin::guessed && !spec.key.starts_with("privacy.")) return true;
   // A site that has all the data lets the server decide who evaluates.
   if (spec.key == "server.evaluate" && has_pooled_data(given)) return true;
   if (spec.key == "split.cut" || spec.key == "split.objective")
     return given.raw("split.cut") == "auto" && !theirs.empty();
   return given.raw(spec.key) == spec.default_value &&
          std::ranges::find(kWorkedOut, spec.key) != kWorkedOut.end();
+}
+
+// Returns whether the site has the config.ini of another run than the server's. It still enforces that run's
+// privacy.
+bool has_outdated_choices(const Options& site, const RunDescription& run) {
+  bool is_outdated = false;
+  for (const auto& [key, theirs] : run.keys) {
+    if (site.schema().find(key) == nullptr || !site.is_stored(key) ||
+        value_for_comparison(site, key) == theirs)
+      continue;
+    if (key.starts_with("privacy.") && scope_of(*site.schema().find(key)) == Scope::shared) return false;
+    is_outdated = is_outdated ||
+                  (site.find_input(key) == nullptr && scope_of(*site.schema().find(key)) == Scope::shared);
+  }
+  return is_outdated;
 }
 
 std::string value_for_message(const std::string& value) {
@@ -126,7 +136,7 @@ RunDescription describe_run(const Options& options, const ParameterLayout& layou
                             std::uint64_t max_payload) {
   RunDescription run;
   for (const OptionSpec& spec : options.schema().specs()) {
-    if (scope_of(spec) != Scope::site && is_of_chosen_method(options, spec))
+    if (scope_of(spec) != Scope::site && options.applies(spec))
       run.keys[spec.key] = value_for_comparison(options, spec.key);
   }
   if (options.text("data.fill") == options.text("data.measured_fill")) run.keys.erase("data.fill");
@@ -157,6 +167,7 @@ std::optional<RunDescription> fetch_run_description(const Options& given,
 
 Options adopt_run_settings(const Options& of_site, const RunDescription& run) {
   Options given = of_site;
+  if (has_outdated_choices(given, run)) given.forget_stored();
   if (const auto topology = run.keys.find("topology.name");
       topology != run.keys.end() && topology->second == "gossip")
     move_compression_up_to_down(given);  // as the server did with its settings
@@ -175,7 +186,7 @@ Options adopt_run_settings(const Options& of_site, const RunDescription& run) {
       continue;
     }
     try {
-      adopted.set(spec.key, theirs->second);
+      adopted.set(spec.key, theirs->second, {Origin::server, "as at the server"});
     } catch (const ConfigError& error) {
       throw ConfigError(std::string("the server has ") + error.what() +
                         (spec.choices.empty() ? "" : "; this executable lacks it, so run the server's"));
@@ -198,8 +209,8 @@ void check_site_matches_server(const Options& options, const ParameterLayout& la
     const auto theirs = run.keys.find(spec.key);
     if (theirs != run.keys.end() && scope_of(spec) == Scope::shared)
       contradictions.compare(options, spec.key, theirs->second);
-    if (theirs == run.keys.end() && is_in_digest(spec) && is_of_chosen_method(options, spec) &&
-        spec.key != "model.file" && spec.key != kTraceKey)
+    if (theirs == run.keys.end() && is_in_digest(spec) && options.applies(spec) && spec.key != "model.file" &&
+        spec.key != kTraceKey)
       not_sent.push_back(spec.key);
   }
   contradictions.throw_if_any();

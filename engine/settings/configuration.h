@@ -22,12 +22,11 @@ std::shared_ptr<const OptionSchema> full_schema();
 // equal in all processes of a run. A caller with a model.file sets model.file_checksum afterwards.
 void resolve(Options& options, RunsIn place = RunsIn::anywhere, double examples_a_client = 0);
 
+// Resolves the settings of data-parallel peers, except their addresses. Call it instead of resolve().
+void resolve_data_parallel(Options& options);
+
 // Returns whether resolve() would accept run.resume for a run with these resolved options.
 bool can_resume(const Options& options);
-
-// Sets the defaults of pipeline parallelism. Call it before reading the data, since they include
-// data.clients.
-void set_pipeline_defaults(Options& options);
 
 // Throws ConfigError if this model has nothing to prune.
 void check_prunable(const Options& options, const ParameterLayout& layout);

@@ -4,6 +4,7 @@
 
 #include "core/settings/not_covered.h"
 #include "core/settings/run_kind.h"
+#include "engine/defaults/defaults.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
 #include "engine/settings/configuration.h"
@@ -47,9 +48,7 @@ void resolve_for_loop(Options& options, RunsIn place, bool evaluates) {
   const ForeignLoop loop{
       .side = place == RunsIn::simulation ? ForeignLoop::Side::simulation : ForeignLoop::Side::server,
       .evaluates = evaluates};
-  options.set("server.tensors_only", "true");
-  if (!options.given("data.own")) options.set("data.own", "true");
-  if (!options.given("server.evaluate") && !evaluates) options.set("server.evaluate", "never");
+  choose_for_own_loop(options, evaluates);
   check_foreign_loop(options, loop);  // first, since the advice of resolve() is for built-in models
   const bool has_lots = has_example_noise(options);
   for (const std::string key : {"privacy.sampling_rate", "privacy.lot_size"}) {

@@ -113,7 +113,7 @@ SitePolicy SitePolicy::of(const Options& site) {
 
 std::string SitePolicy::initial_file_text(const Options& site) {
   Options rules(policy_schema());
-  rules.set_default("servers", public_key_of_server(site));
+  rules.set_default("servers", public_key_of_server(site), "by security.server_key");
   const bool has_record = !site.given("site.record") || site.changed("site.record");
   if (site.changed("privacy.target_epsilon") && (has_example_noise(site) || has_client_noise(site)) &&
       has_record) {

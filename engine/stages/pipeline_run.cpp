@@ -7,9 +7,9 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
-#include "core/resumed_folder.h"
 #include "core/settings/kept_momentum.h"
 #include "core/settings/run_kind.h"
+#include "core/settings/stored_values.h"
 #include "engine/coordinators.h"
 #include "pipeline/pipeline_server.h"
 #include "pipeline/resident_model.h"
@@ -46,7 +46,7 @@ std::vector<BlockRange> choose_stages(const Options& options, const ModelOutline
 
 // Returns the run's stored pipeline.cuts; empty in a new run, or if they do not give `stages` stages.
 std::string stored_cuts(const Options& options, std::int64_t stages) {
-  const std::string cuts = stored_setting(options, "pipeline.cuts", "").value_or("");
+  const std::string cuts = stored_setting(options, "pipeline.cuts").value_or("");
   return std::ranges::count(cuts, ',') + 2 == stages ? cuts : "";
 }
 
@@ -76,7 +76,7 @@ class PipelineLeader {
     if (cuts.empty())
       cuts = cut_names(model, choose_stages(options_, model, router_.is_virtual() ? nullptr : &host_));
     log_info("the model is cut as by pipeline.cuts = " + cuts);
-    setup_.options.set("pipeline.cuts", cuts);
+    setup_.options.fit("pipeline.cuts", cuts, "the slowest stage or link is fastest");
     if (!resumes) folder.write_config(options_);  // on resumption RunKeeper does, if the checkpoint fits
   }
 

@@ -6,8 +6,7 @@
 #include <vector>
 
 #include "core/error.h"
-#include "core/files.h"
-#include "core/settings/ini.h"
+#include "core/settings/config_file.h"
 #include "core/settings/key_scope.h"
 #include "core/text/text.h"
 
@@ -23,7 +22,7 @@ std::vector<ChangedKey> keys_changed_since(const Options& options, const std::fi
   std::vector<ChangedKey> changed;
   try {
     std::map<std::string, std::string> stored;
-    for (const IniEntry& entry : parse_ini(read_text(file), file.string())) stored[entry.key] = entry.value;
+    for (const IniEntry& entry : read_config(file).entries) stored[entry.key] = entry.value;
     Options earlier = options;
     for (const IniEntry& entry : parse_ini(options.to_ini(), "the configuration")) {
       const auto found = stored.find(entry.key);

@@ -22,22 +22,9 @@
 namespace gossamer {
 namespace {
 
-// A run goes on for as long as the root says.
-constexpr std::int64_t kEndless = std::int64_t{1} << 40;
-
 Children children_of(const TreePlan& plan, const TreeNode& node) {
   if (node.over_clients) return {node.first_child, false, 0};
   return {node.first_child, true, plan.clients()};
-}
-
-// An aggregator compresses its models by its own rounds, of which each of the root's has many.
-void stretch_schedules(Options& own, const TreeNode& node) {
-  const double factor = std::pow(static_cast<double>(own.integer("topology.tree.rounds")), node.level);
-  if (own.text("compression.down") == "qsgd" && has_qsgd_schedule(own)) stretch_qsgd_schedule(own, factor);
-  if (own.text("compression.down") != "dgc") return;
-  const char* const key = "compression.dgc.warmup_rounds";
-  const double rounds = static_cast<double>(own.integer(key)) * factor;
-  own.set(key, std::to_string(std::llround(std::min(rounds, own.schema().find(key)->maximum))));
 }
 
 }  // namespace
@@ -68,61 +55,26 @@ bool can_resume_tree(const Options& options) {
          std::ranges::all_of(split(options.text("topology.tree.sync")), is_lockstep);
 }
 
-Options options_of_node(const Options& options, const TreePlan& plan, const TreeNode& node) {
-  Options own = options;
-  const std::string mode = tree_sync_mode(options, plan, node);
-  own.set("sync.mode", mode);
-  own.set("data.clients", std::to_string(node.children));
-  if (!node.over_clients) {
-    const std::int64_t fewest = aggregators().make(options)->traits().fewest_updates;
-    own.set("cohort.min_size", std::to_string(std::min(options.integer("cohort.min_size"), fewest)));
-    own.set("devices.straggler_fraction", "0");
-    own.set("server.outlier_factor", "0");  // they answer for as many clients and rounds as they like
-  }
-  if (!node.over_clients || mode == "ssp") own.set("cohort.fraction", "1");
-  const std::int64_t at_work = cohort_size(own);
-  own.set("sync.buffer", std::to_string(std::min(own.integer("sync.buffer"), at_work)));
-  // An aggregator's weight is that of all below it, unless all updates count the same.
-  if (!node.over_clients && !aggregators().make(options)->traits().whole_rounds)
-    own.set("server.weighting", "examples");
-  if (node.level == 0) return own;
-  own.set("run.rounds", std::to_string(kEndless));
-  own.set("run.target_accuracy", "0");
-  own.set("server.optimizer", "sgd");
-  own.set("server.centered_clipping.history", "false");  // checkpoints have only the root's state
-  own.set("server.lr", mode == "async" ? std::to_string(1.0 / static_cast<double>(at_work)) : "1");
-  own.set("sync.staleness_weight", "constant");
-  own.set("sync.correction", "none");
-  stretch_schedules(own, node);
-  return own;
-}
-
-std::unique_ptr<ServerCoordinator> make_node_coordinator(const Options& options, const TreePlan& plan,
-                                                         const TreeNode& node,
-                                                         std::shared_ptr<const Parameters> initial) {
-  return make_node_coordinator(options, plan, node, std::move(initial), {});
-}
-
-std::unique_ptr<ServerCoordinator> make_node_coordinator(const Options& options, const TreePlan& plan,
+std::unique_ptr<ServerCoordinator> make_node_coordinator(const Options& options, NodeRule rule, const TreePlan& plan,
                                                          const TreeNode& node,
                                                          std::shared_ptr<const Parameters> initial,
                                                          RoundPhases phases) {
   auto sums = node.over_clients ? make_secure_sums(options, *initial->layout) : nullptr;
-  auto coordinator = make_server_coordinator(options_of_node(options, plan, node), std::move(initial),
+  auto coordinator = make_server_coordinator(rule(options, plan, node), std::move(initial),
                                              children_of(plan, node), std::move(phases), std::move(sums));
   if (!node.over_clients) coordinator->read_updates_with(update_filters().make(options)->codec());
   return coordinator;
 }
 
-EdgeAggregator::EdgeAggregator(const Options& options, const TreePlan& plan, const TreeNode& node,
+EdgeAggregator::EdgeAggregator(const Options& options, NodeRule rule, const TreePlan& plan, const TreeNode& node,
                                std::shared_ptr<const Parameters> initial)
     : id_(node.id),
       rounds_(options.integer("topology.tree.rounds")),
-      laps_(tree_sync_mode(options, plan, node) == "async" ? cohort_size(options_of_node(options, plan, node))
+      laps_(tree_sync_mode(options, plan, node) == "async" ? cohort_size(rule(options, plan, node))
                                                            : 1),
       tells_round_(needs_model_round(options)),
       reductions_(options),
-      coordinator_(make_node_coordinator(options, plan, node, std::move(initial))),
+      coordinator_(make_node_coordinator(options, rule, plan, node, std::move(initial), {})),
       filter_(update_filters().make(options)),
       codec_(options, *coordinator_->model()->layout),
       members_(children_of(plan, node), node.children),

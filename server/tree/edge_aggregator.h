@@ -21,17 +21,11 @@ std::string tree_sync_mode(const Options& options, const TreePlan& plan, const T
 // Whether aggregators keep nothing between rounds, so that the root's checkpoint is enough.
 bool can_resume_tree(const Options& options);
 
-// What an inner node is configured by: the root by sync.mode and all of [server], an aggregator by its
-// level's sync mode and server.aggregator. `cohort.fraction` and `cohort.min_size` hold for clients; all
-// aggregators take part. Throws ConfigError on a bad topology.tree.sync.
-Options options_of_node(const Options& options, const TreePlan& plan, const TreeNode& node);
+// Returns the settings of an inner node, by those of the run.
+using NodeRule = Options (*)(const Options&, const TreePlan&, const TreeNode&);
 
-// The coordinator of an inner node and its children.
-std::unique_ptr<ServerCoordinator> make_node_coordinator(const Options& options, const TreePlan& plan,
-                                                         const TreeNode& node,
-                                                         std::shared_ptr<const Parameters> initial);
-// Only the root has phases: aggregators pass its questions on.
-std::unique_ptr<ServerCoordinator> make_node_coordinator(const Options& options, const TreePlan& plan,
+// The coordinator of an inner node and its children. Only the root has phases: aggregators pass its questions on.
+std::unique_ptr<ServerCoordinator> make_node_coordinator(const Options& options, NodeRule rule, const TreePlan& plan,
                                                          const TreeNode& node,
                                                          std::shared_ptr<const Parameters> initial,
                                                          RoundPhases phases);
@@ -43,7 +37,7 @@ std::unique_ptr<ServerCoordinator> make_node_coordinator(const Options& options,
 // them is heard then. No I/O, no clock. Not thread-safe.
 class EdgeAggregator final : public Coordinator {
  public:
-  EdgeAggregator(const Options& options, const TreePlan& plan, const TreeNode& node,
+  EdgeAggregator(const Options& options, NodeRule rule, const TreePlan& plan, const TreeNode& node,
                  std::shared_ptr<const Parameters> initial);
 
   // The parent's model for the header's round, as a whole or as a difference to the one with its base_of(), which

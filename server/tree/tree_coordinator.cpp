@@ -5,19 +5,17 @@
 
 #include "comms/codec.h"
 #include "comms/topologies/topology.h"
-#include "server/phases/registry.h"
-#include "server/shards/sharded_coordinator.h"
 
 namespace gossamer {
 
-TreeCoordinator::TreeCoordinator(const Options& options, std::shared_ptr<const Parameters> initial,
+TreeCoordinator::TreeCoordinator(const Options& options, NodeRule rule, std::shared_ptr<const Parameters> initial,
                                  LinkTimes times, RoundPhases phases)
     : plan_(options.integer("data.clients"), tree_fanout(options)),
       times_(std::move(times)),
       run_id_(options.digest()),
-      root_(make_node_coordinator(options, plan_, plan_.root(), initial, std::move(phases))) {
+      root_(make_node_coordinator(options, rule, plan_, plan_.root(), initial, std::move(phases))) {
   for (std::int64_t j = 0; j < plan_.aggregators(); ++j)
-    aggregators_.push_back(std::make_unique<EdgeAggregator>(options, plan_, plan_.aggregator(j), initial));
+    aggregators_.push_back(std::make_unique<EdgeAggregator>(options, rule, plan_, plan_.aggregator(j), initial));
 }
 
 Actions TreeCoordinator::handle(Event event, Seconds now) {
@@ -114,21 +112,6 @@ Actions TreeCoordinator::deliver(const Delivery& delivery, Seconds now) {
   auto update = decode_update(received.value());
   if (!update) return lose(update.fault());
   return pass_on(node.parent, Arrived{std::move(update).value()}, now);
-}
-
-std::unique_ptr<Coordinator> make_coordinator(const Options& options,
-                                              std::shared_ptr<const Parameters> initial, LinkTimes times) {
-  RoundPhases phases = make_round_phases(options, *initial->layout);
-  return make_coordinator(options, std::move(initial), std::move(times), std::move(phases));
-}
-
-std::unique_ptr<Coordinator> make_coordinator(const Options& options,
-                                              std::shared_ptr<const Parameters> initial, LinkTimes times,
-                                              RoundPhases phases) {
-  if (options.text("topology.name") == "tree")
-    return std::make_unique<TreeCoordinator>(options, std::move(initial), std::move(times), std::move(phases));
-  if (options.integer("server.shards") > 1) return make_sharded_coordinator(options, std::move(initial));
-  return make_server_coordinator(options, std::move(initial), {}, std::move(phases));
 }
 
 }  // namespace gossamer

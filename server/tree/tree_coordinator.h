@@ -23,7 +23,7 @@ struct LinkTimes {
 // (Wake), and count in the metrics of the round in which they are sent. Not thread-safe.
 class TreeCoordinator final : public Coordinator {
  public:
-  TreeCoordinator(const Options& options, std::shared_ptr<const Parameters> initial, LinkTimes times = {},
+  TreeCoordinator(const Options& options, NodeRule rule, std::shared_ptr<const Parameters> initial, LinkTimes times = {},
                   RoundPhases phases = {});
 
   Actions handle(Event event, Seconds now) override;
@@ -80,14 +80,5 @@ class TreeCoordinator final : public Coordinator {
   std::uint64_t bytes_up_ = 0, bytes_down_ = 0;  // between aggregators and root, since the last commit
   std::string note_;                             // of the aggregators, likewise
 };
-
-// What drives a run whose clients talk to this process alone: a tree as a whole, all shards of a server, or a
-// server's coordinator. It has the phases that follow from the options alone, which scaling does not.
-std::unique_ptr<Coordinator> make_coordinator(const Options& options,
-                                              std::shared_ptr<const Parameters> initial,
-                                              LinkTimes times = {});
-std::unique_ptr<Coordinator> make_coordinator(const Options& options,
-                                              std::shared_ptr<const Parameters> initial, LinkTimes times,
-                                              RoundPhases phases);
 
 }  // namespace gossamer

@@ -116,7 +116,7 @@ TEST(Options, ANewerKeyCountsInTheDigestOnceItSaysSomethingNew) {
   EXPECT_NE(later.digest(), before);
 
   // A default that follows from other keys is one too.
-  later.set_default("client.patience", "6");
+  later.set_default("client.patience", "6", "a reason");
   EXPECT_EQ(later.digest(), before);
   EXPECT_NE(with({integer_option("client.patience", 5, "")}).digest(), before);
 }

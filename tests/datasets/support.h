@@ -18,6 +18,7 @@
 #include "core/error.h"
 #include "datasets/data_options.h"
 #include "datasets/preparation/new_examples.h"
+#include "engine/defaults/data.h"
 #include "tests/support/folders.h"
 
 namespace gossamer::testing_data {

@@ -59,10 +59,10 @@ TEST_F(TableFiles, AreFoundByTheirContent) {
 
 TEST_F(TableFiles, APathAloneNeverMeansDrawnDigits) {
   Options options = testing_data::data_options({{"data.path", folder_.write("rows.dat", "1,0\n2,1\n")}});
-  settle_dataset(options);
+  choose_dataset(options);
   EXPECT_EQ(options.text("data.dataset"), "csv");
   options = testing_data::data_options({{"data.path", folder_.write("play", "KING:\nGo away.\n")}});
-  EXPECT_THAT(refusal<ConfigError>([&] { settle_dataset(options); }), HasSubstr("give data.dataset"));
+  EXPECT_THAT(refusal<ConfigError>([&] { choose_dataset(options); }), HasSubstr("give data.dataset"));
 }
 
 TEST_F(TableFiles, ASiteMayHaveOneClassOrAnEmptyColumn) {

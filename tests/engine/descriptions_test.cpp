@@ -22,12 +22,7 @@ TEST(Descriptions, EveryMethodHasItsFactory) {
 
 TEST(Descriptions, EveryAlgorithmHasTheRulesOfItsName) {
   for (const AlgorithmRules& rules : algorithm_rules()) {
-    Options described = testing::configured({{"algorithm.name", rules.info.name}});
-    Options made = described;
-    const auto algorithm = algorithms().make(made);
-    algorithm->preset(made);
-    rules.preset(described);
-    EXPECT_EQ(made.to_ini(), described.to_ini()) << rules.info.name;
+    const auto algorithm = algorithms().make(testing::configured({{"algorithm.name", rules.info.name}}));
     EXPECT_EQ(algorithm->traits().keeps_partial_work, rules.traits.keeps_partial_work) << rules.info.name;
   }
 }

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "core/settings/key_scope.h"
+#include "engine/defaults/defaults.h"
 #include "engine/rules/feature_pairs.h"
 #include "tests/engine/configured.h"
 
@@ -82,7 +83,7 @@ TEST(FeatureTable, AValueThatTheAlgorithmFixesIsBlamedOnTheAlgorithm) {
 TEST(FeatureTable, ADefaultOfPipelinesIsNotBlamed) {
   for (const auto& other : testing::GivenKeys{{"split.cut", "fc1"}, {"model.personal", "fc3"}}) {
     Options options = testing::configured({{"pipeline.stages", "2"}, other});
-    set_pipeline_defaults(options);  // as the program does before it reads the data
+    choose_shape(options);  // as the program does before it reads the data
     EXPECT_THAT(
         [&] { resolve(options, RunsIn::simulation); },
         ThrowsMessage<ConfigError>(::testing::AllOf(HasSubstr("pipeline.stages = 2"), HasSubstr(other.first),

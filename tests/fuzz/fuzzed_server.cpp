@@ -8,6 +8,8 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/notes/accuracy_report.h"
+#include "engine/coordinators.h"
+#include "engine/defaults/defaults.h"
 #include "server/driver/transport_driver.h"
 #include "server/tree/tree_coordinator.h"
 #include "tests/comms/scripted_transport.h"
@@ -150,7 +152,7 @@ std::vector<Message> run_fuzzed_aggregator(const Options& options, std::span<con
     parent.inbox.emplace_back(
         Message{0, encode_model(0, frame.header.round + 1, id, 0, as_they_are({initial, initial->values}))});
   };
-  EdgeAggregator aggregator(options, plan, plan.aggregator(0), initial);
+  EdgeAggregator aggregator(options, options_of_node, plan, plan.aggregator(0), initial);
   ParentLink link(options, parent, aggregator, id, std::chrono::hours(1));
   try {
     TransportDriver(options, clients, {}, {std::chrono::seconds(1), ""}).run(aggregator, link, [&] {

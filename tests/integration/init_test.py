@@ -47,7 +47,7 @@ class Init(Runs):
 
     def resolved(self, *words):
         """Returns the settings of a run of it.ini."""
-        done = subprocess.run([PROGRAM, "simulate", "it.ini", "--dry-run", *words], capture_output=True, text=True,
+        done = subprocess.run([PROGRAM, "simulate", "it.ini", "--dry-run", "-v", *words], capture_output=True, text=True,
                               timeout=LIMIT_S)
         self.assertEqual(done.returncode, 0, done.stderr)
         self.said = done.stderr

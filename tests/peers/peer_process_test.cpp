@@ -2,6 +2,7 @@
 #include "peers/process/peer_process.h"
 
 #include "comms/codec.h"
+#include "engine/defaults/data.h"
 #include "tests/simulation/simulated_peers.h"
 
 namespace gossamer {

@@ -79,4 +79,11 @@ inline double l2(std::span<const float> values) {
   return std::sqrt(sum);
 }
 
+// The steps of resolve() that this library has.
+inline void settle_privacy(Options& options, std::uint64_t releases) {
+  check_privacy_keys(options);
+  if (const auto noise = noise_for_target(options, releases)) options.reset("privacy.noise_multiplier", *noise);
+  check_noise_settings(options);
+}
+
 }  // namespace gossamer::testing

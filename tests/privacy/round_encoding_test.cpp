@@ -428,12 +428,12 @@ TEST(NoiseShares, OutsidersFaceAllSharesAndSamplingOnlyIfItIsHidden) {
 TEST(NoiseShares, SettingsWithoutAGuaranteeAreRefusedByName) {
   for (const auto& [key, value] : {std::pair{"privacy.colluding", "0.7"}, {"cohort.sampler", "poisson"}}) {
     Options options = distributed_options({{key, value}, {"data.clients", "20"}, {"cohort.size", "10"}});
-    const std::string refusal = refusal_of([&] { settle_privacy(options, 1); });
+    const std::string refusal = refusal_of([&] { testing::settle_privacy(options, 1); });
     EXPECT_NE(refusal.find(key), std::string::npos) << refusal;
   }
   for (const char* placement : {"client", "distributed"}) {
     Options options = distributed_options({{"privacy.placement", placement}});
-    EXPECT_EQ(refusal_of([&] { settle_privacy(options, 1); }), "accepted");
+    EXPECT_EQ(refusal_of([&] { testing::settle_privacy(options, 1); }), "accepted");
   }
 }
 

@@ -3,7 +3,7 @@ gossamer_test(server_tests LABELS unit short TIMEOUT 600
           flow_coordinator_test.cpp journal_test.cpp killed_server_test.cpp lap_counts_test.cpp members_test.cpp method_choice_test.cpp model_stream_test.cpp optimizer_test.cpp outlier_guard_test.cpp parent_link_test.cpp phase_test.cpp private_compression_test.cpp run_keeper_test.cpp scaling_phase_test.cpp shard_process_test.cpp shard_test.cpp
           transport_driver_test.cpp tree_coordinator_test.cpp roll_call_test.cpp ${PROJECT_SOURCE_DIR}/tests/support/crashing_files.cpp
           effective_steps_test.cpp round_outcome_test.cpp value_staleness_test.cpp site_wait_test.cpp stale_statistics_test.cpp
-  LINKS gossamer_server SLOW Ssp.TheBoundHoldsUnderEverySchedule)
+  LINKS gossamer_engine SLOW Ssp.TheBoundHoldsUnderEverySchedule)
 gossamer_test(driver_parts_tests IN server_tests LABELS unit
   SOURCES client_traffic_test.cpp connections_test.cpp journaled_run_test.cpp shard_registry_test.cpp shard_relay_test.cpp
           update_store_test.cpp stall_watch_test.cpp extra_checkpoints_test.cpp time_book_test.cpp

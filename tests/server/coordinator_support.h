@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "comms/frame.h"
+#include "engine/coordinators.h"
 #include "server/phases/registry.h"
 #include "server/phases/scaling.h"
 #include "server/server_coordinator.h"

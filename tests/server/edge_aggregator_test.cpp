@@ -7,6 +7,7 @@
 #include "coordinator_support.h"
 #include "core/error.h"
 #include "core/notes/subtree_report.h"
+#include "engine/defaults/defaults.h"
 
 namespace gossamer {
 namespace {
@@ -30,7 +31,7 @@ class Edge : public ::testing::Test {
     keys.emplace("cohort.fraction", "1");
     const Options options = server_options(keys);
     plan_ = std::make_unique<TreePlan>(options.integer("data.clients"), tree_fanout(options));
-    edge_ = std::make_unique<EdgeAggregator>(options, *plan_, plan_->aggregator(1), model_of({9, 9}));
+    edge_ = std::make_unique<EdgeAggregator>(options, options_of_node, *plan_, plan_->aggregator(1), model_of({9, 9}));
   }
   Actions ask(Round round, std::vector<float> model) {
     auto actions = edge_->asked(model_header(round), model_content(std::move(model)), 0);

@@ -11,6 +11,7 @@
 #include "core/checksum.h"
 #include "core/error.h"
 #include "core/rng.h"
+#include "engine/defaults/defaults.h"
 #include "server/lockstep_coordinator.h"
 #include "server/tree/edge_aggregator.h"
 
@@ -366,7 +367,7 @@ TEST(Differences, AResumedRunSendsTheSameModels) {
 TEST(Differences, AnAggregatorMakesAModelOfTheLastOne) {
   const Options options = one_value({{"topology.name", "tree"}, {"data.clients", "4"}});
   const TreePlan plan(4, tree_fanout(options));
-  EdgeAggregator edge(options, plan, plan.aggregator(1), model_of({9, 9}));
+  EdgeAggregator edge(options, options_of_node, plan, plan.aggregator(1), model_of({9, 9}));
   ModelStream parent(options, *edge.model()->layout);
   edge.joined(2, 0);
   edge.joined(3, 0);

@@ -4,6 +4,7 @@
 
 #include "coordinator_support.h"
 #include "core/metrics/named_metrics.h"
+#include "engine/coordinators.h"
 #include "server/tree/tree_coordinator.h"
 
 namespace gossamer {

@@ -8,6 +8,7 @@
 #include "coordinator_support.h"
 #include "core/error.h"
 #include "core/notes/subtree_report.h"
+#include "engine/defaults/defaults.h"
 #include "server/driver/transport_driver.h"
 #include "tests/comms/scripted_transport.h"
 
@@ -26,7 +27,7 @@ class Between : public ::testing::Test {
       : options_(
             server_options({{"topology.name", "tree"}, {"data.clients", "2"}, {"cohort.fraction", "1"}})),
         plan_(2, {2}),
-        edge_(options_, plan_, plan_.aggregator(1), model_of({1, 2})) {}
+        edge_(options_, options_of_node, plan_, plan_.aggregator(1), model_of({1, 2})) {}
 
   ParentLink link(std::chrono::duration<double> patience = 60s) {
     return {options_, above_, edge_, kSelf, patience};

@@ -10,6 +10,7 @@
 #include <random>
 
 #include "coordinator_support.h"
+#include "engine/defaults/defaults.h"
 
 namespace gossamer {
 namespace {
@@ -50,7 +51,7 @@ TEST(TreeCoordinator, InLockstepIsTheParameterServerUpToRounding) {
                                                   {"server.lr", "0.5"}};
     const Options options = tree(keys);
     const auto initial = model_of({1, -2, 0.5F, 4});
-    TreeCoordinator one(options, initial);
+    TreeCoordinator one(options, options_of_node, initial);
     const auto other = make_server_coordinator(options, initial);
     std::vector<ClientId> everybody{0, 1, 2, 3, 4, 5, 6};
     EXPECT_EQ(asked(join_all_of(one)), everybody);
@@ -95,7 +96,7 @@ TEST(TreeCoordinator, ARobustAggregatorHoldsOnEveryLevel) {
   TreeCoordinator coordinator(tree({{"data.clients", "9"},
                                     {"topology.tree.fanout", "3"},
                                     {"server.aggregator", "median"},
-                                    {"server.weighting", "uniform"}}),
+                                    {"server.weighting", "uniform"}}), options_of_node,
                               model_of({0}));
   join_all_of(coordinator);
   Actions actions;
@@ -107,7 +108,7 @@ TEST(TreeCoordinator, ARobustAggregatorHoldsOnEveryLevel) {
 }
 
 TEST(TreeCoordinator, CountsTheLinksAboveTheClients) {
-  TreeCoordinator coordinator(tree({{"data.clients", "4"}, {"topology.tree.fanout", "1,2"}}), model_of({0}));
+  TreeCoordinator coordinator(tree({{"data.clients", "4"}, {"topology.tree.fanout", "1,2"}}), options_of_node, model_of({0}));
   join_all_of(coordinator);
   Actions actions;
   for (ClientId client = 0; client < 4; ++client) actions = coordinator.arrived(update_of(client, 1, {1}), 1);
@@ -119,7 +120,7 @@ TEST(TreeCoordinator, CountsTheLinksAboveTheClients) {
 
 TEST(TreeCoordinator, FramesTakeTheirTimeOnAVirtualClock) {
   TreeCoordinator coordinator(
-      tree({{"data.clients", "2"}, {"topology.tree.fanout", "1"}}), model_of({0}),
+      tree({{"data.clients", "2"}, {"topology.tree.fanout", "1"}}), options_of_node, model_of({0}),
       {[](std::size_t bytes, ClientId id, Round round, Seconds now) {
          EXPECT_EQ(bytes, 100U);
          EXPECT_EQ(id, 2);
@@ -145,7 +146,7 @@ TEST(TreeCoordinator, GoesOnWithoutAnAggregatorThatHasTooFewClients) {
   TreeCoordinator coordinator(tree({{"data.clients", "4"},
                                     {"topology.tree.fanout", "2"},
                                     {"cohort.min_size", "2"},
-                                    {"run.rounds", "9"}}),
+                                    {"run.rounds", "9"}}), options_of_node,
                               model_of({0}));
   join_all_of(coordinator);
   coordinator.arrived(update_of(0, 1, {1}), 1);
@@ -178,7 +179,7 @@ TEST(TreeCoordinator, EveryPairOfSyncModesComesToItsEnd) {
                                         {"topology.tree.fanout", "3"},
                                         {"sync.mode", above},
                                         {"topology.tree.sync", below},
-                                        {"topology.tree.rounds", "2"}}),
+                                        {"topology.tree.rounds", "2"}}), options_of_node,
                                   model_of({0}));
       std::deque<CompressedUpdate> answers;
       bool finished = false;

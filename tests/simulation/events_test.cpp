@@ -1,4 +1,5 @@
 // Events are data: what happened to a run's coordinator, heard again by a new one, ends with the same model.
+#include "engine/coordinators.h"
 #include "tests/simulation/simulated.h"
 
 namespace gossamer {

@@ -7,6 +7,7 @@
 #include "client/participant.h"
 #include "comms/codec.h"
 #include "core/error.h"
+#include "engine/coordinators.h"
 #include "privacy/accountants/accountant.h"
 #include "tests/simulation/simulated_peers.h"
 #include "tests/support/synced_files.h"

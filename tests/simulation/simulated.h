@@ -8,6 +8,8 @@
 #include "client/trainers/federated_model.h"
 #include "core/error.h"
 #include "datasets/data_options.h"
+#include "engine/coordinators.h"
+#include "engine/defaults/data.h"
 #include "engine/settings/configuration.h"
 #include "server/optimizers/server_optimizer.h"
 #include "server/tree/tree_coordinator.h"

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "client/trainers/local_work.h"
-#include "client/trainers/rules/presets.h"
+#include "client/trainers/rules/algorithm_parts.h"
 
 namespace gossamer {
 

@@ -1,5 +1,5 @@
 #include "client/descriptions.h"
-#include "client/trainers/rules/presets.h"
+#include "client/trainers/rules/algorithm_parts.h"
 #include "client/trainers/rules/training_rules.h"
 #include "core/error.h"
 #include "core/settings/added_methods.h"
@@ -52,9 +52,7 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
   static const std::vector<AlgorithmRules> table = with_registered_loops({
       {.info = {"fedavg", "epochs of local SGD, models averaged by examples", kFedAvg, {}},
        .plain_training = true},
-      {.info = {"fedsgd", "one full-batch gradient step per round", kFedAvg, {}},
-       .preset = preset_fedsgd,
-       .plain_training = true},
+      {.info = {"fedsgd", "one full-batch gradient step per round", kFedAvg, {}}, .plain_training = true},
       {.info =
            {"fedprox",
             "fedavg with a proximal term; partial work of stragglers is kept",
@@ -72,7 +70,6 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
                   .sync_modes = {"bsp"},
                   .why = "its control variates are those of whole rounds",
                   .client_state = true},
-       .preset = preset_scaffold,
        .companion = "scaffold.control"},
       {.info =
            {"fednova",
@@ -89,8 +86,7 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
        .traits = {.needs = Needs::server,
                   .sync_modes = {"bsp"},
                   .why = "it weighs the updates of a round",
-                  .keeps_partial_work = true},
-       .preset = preset_fednova},
+                  .keeps_partial_work = true}},
       {.info = {"feddyn",
                 "fedavg with dynamic regularisation, which aligns the clients' optima, for non-IID data",
                 "Acar, Zhao, Matas, Mattina, Whatmough, Saligrama: Federated learning based on dynamic "
@@ -100,7 +96,6 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
                   .sync_modes = {"bsp"},
                   .why = "its correction is that of whole rounds",
                   .client_state = true},
-       .preset = preset_feddyn,
        .companion = "feddyn.correction"},
       {.info = {"diloco",
                 "workers that exchange every few hundred AdamW steps, and a server with Nesterov momentum",
@@ -109,21 +104,17 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
        .traits = {.needs = Needs::server,
                   .sync_modes = {"bsp"},
                   .why = "workers keep their optimizer from round to round"},
-       .preset = preset_diloco,
        .plain_training = true},
       {.info = {"local_sgd",
                 "client.local_steps steps on every worker, then the plain mean",
                 "Stich: Local SGD converges fast and communicates little, 2019",
                 {}},
-       .preset = preset_local_sgd,
        .plain_training = true},
       {.info = {"easgd", "clients with models of their own, tied elastically to a centre", kElastic,
                 elastic_options("easgd")},
-       .traits = elastic_traits(),
-       .preset = preset_easgd},
+       .traits = elastic_traits()},
       {.info = {"eamsgd", "easgd with Nesterov momentum on the clients", kElastic, eamsgd_options()},
-       .traits = elastic_traits(),
-       .preset = preset_eamsgd},
+       .traits = elastic_traits()},
       {.info = {"downpour",
                 "asynchronous workers push the sums of their plain steps",
                 "Dean et al.: Large scale distributed deep networks, 2012",
@@ -131,8 +122,7 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
        .traits = {.needs = Needs::server,
                   .sync_modes = {"async"},
                   .why = "its rule is for updates that arrive one by one",
-                  .adds_up = true},
-       .preset = preset_downpour},
+                  .adds_up = true}},
       {.info = {"fedasync",
                 "asynchronous fedavg: each client's model is mixed in as it comes in",
                 "Xie, Koyejo, Gupta: Asynchronous federated optimization, 2019",
@@ -140,7 +130,6 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
        .traits = {.needs = Needs::server,
                   .sync_modes = {"async"},
                   .why = "its rule is for updates that arrive one by one"},
-       .preset = preset_fedasync,
        .plain_training = true},
       {.info = {"fedbuff",
                 "asynchronous fedavg: every sync.buffer updates make a new model",
@@ -150,7 +139,6 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
        .traits = {.needs = Needs::server,
                   .sync_modes = {"buffered"},
                   .why = "its rule is for a buffer of updates"},
-       .preset = preset_fedbuff,
        .plain_training = true},
       {.info = {"dc_asgd",
                 "asynchronous SGD with delay compensation",
@@ -159,8 +147,7 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
                 {}},
        .traits = {.needs = Needs::server,
                   .sync_modes = {"async"},
-                  .why = "its rule is for updates that arrive one by one"},
-       .preset = preset_dc_asgd},
+                  .why = "its rule is for updates that arrive one by one"}},
       {.info =
            {"adaptive_tau",
             "local SGD whose number of local steps the server chooses under a budget of time (sync.budget_s)",
@@ -171,8 +158,7 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
                   .sync_modes = {"bsp"},
                   .why = "its rule is for rounds in which all train from the same model",
                   .client_state = true,
-                  .reports_on_tau = true},
-       .preset = preset_adaptive_tau},
+                  .reports_on_tau = true}},
       {.info =
            {"sync_sgd",
             "synchronous data-parallel SGD: peers step by their mean gradient, all-reduced during the "
@@ -192,8 +178,7 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
        .traits = {.needs = Needs::summing_peers,
                   .sync_modes = {"bsp"},
                   .why = "all make each step together",
-                  .exchanges_gradients = true},
-       .preset = preset_sync_sgd},
+                  .exchanges_gradients = true}},
       {.info =
            {"codistillation",
             "peers with a model each, which learn from their neighbours' predictions in place of averaging",
@@ -208,8 +193,7 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
                             "first rounds, in which each peer trains alone")
                  .at_least(0)
                  .newer()}},
-       .traits = {.needs = Needs::neighbours},
-       .preset = preset_codistillation},
+       .traits = {.needs = Needs::neighbours}},
       lbfgs_rules(),
       conjugate_gradient_rules(),
   });

@@ -93,10 +93,4 @@ void add_learning_rate_options(OptionSchema& schema) {
       real_option("client.lr_schedule.exponential.factor", 0.99, "factor per round").above(0).at_most(1));
 }
 
-void settle_learning_rate(Options& options) {
-  if (options.text(kSchedule) != "cosine" || options.integer(kCosineRounds) > 0) return;
-  const std::int64_t left = options.integer("run.rounds") - options.integer("client.warmup_rounds");
-  options.set(kCosineRounds, std::to_string(std::max<std::int64_t>(left, 1)));
-}
-
 }  // namespace gossamer

@@ -25,8 +25,5 @@ class LearningRate {
 
 // Declares client.lr_schedule, the settings of each schedule, and client.warmup_rounds.
 void add_learning_rate_options(OptionSchema& schema);
-// Fixes the length of a schedule that ends with the run, since run.rounds may differ between processes and
-// between the parts of a resumed run.
-void settle_learning_rate(Options& options);
 
 }  // namespace gossamer

@@ -2,24 +2,19 @@
 #include <string>
 #include <vector>
 
-#include "client/trainers/rules/presets.h"
+#include "client/trainers/rules/algorithm_parts.h"
 #include "core/error.h"
 #include "core/text/text.h"
 
 namespace gossamer {
 namespace {
 
-// Returns whether the schema has the setting; a program that uses the library may have only the clients'.
-bool schema_has_setting(const Options& options, const char* key) {
-  return options.schema().find(key) != nullptr;
-}
-
 // Throws one error for all changed settings among `keys`: another algorithm's configuration has several.
 void refuse_if_changed(const Options& options, std::initializer_list<const char*> keys,
                        const std::string& why) {
   std::vector<std::string> changed;
   for (const char* key : keys) {
-    if (schema_has_setting(options, key) && options.changed(key))
+    if (options.schema().find(key) != nullptr && options.changed(key))
       changed.push_back(std::string(key) + " = " + options.raw(key));
   }
   if (changed.empty()) return;
@@ -28,12 +23,25 @@ void refuse_if_changed(const Options& options, std::initializer_list<const char*
                     ", or use algorithm.name = fedavg");
 }
 
-void preset_line_search(Options& options) {
-  const std::string name = options.text("algorithm.name");
+OptionSpec gradient_tolerance_option(const std::string& algorithm) {
+  return real_option("algorithm." + algorithm + ".tolerance", 1e-6,
+                     "the run has converged if no element of the mean gradient is larger")
+      .at_least(0)
+      .newer();
+}
+
+AlgorithmTraits line_search_traits() {
+  return {.needs = AlgorithmTraits::Needs::one_model,
+          .sync_modes = {"bsp"},
+          .why = "its line search compares the losses of all clients at one model",
+          .alternative = "fedsgd"};
+}
+
+}  // namespace
+
+void check_line_search(const Options& options) {
   refuse_if_changed(options, {"privacy.mechanism"},
                     "sends exact losses and gradients, several per round, which no epsilon counts");
-  if (options.integer("client.batch_size") == 0 || !options.given("client.batch_size"))
-    options.preset("client.batch_size", "0", name);
   refuse_if_changed(
       options,
       {"client.batch_size", "client.local_epochs", "client.local_steps", "client.optimizer",
@@ -53,27 +61,7 @@ void preset_line_search(Options& options) {
   if (options.real("devices.straggler_slowdown") <= 1)
     refuse_if_changed(options, {"devices.straggler_fraction"}, "needs all clients in every round");
   refuse_if_changed(options, {"server.shards", "model.personal"}, "needs the whole gradient in one place");
-  preset_whole_cohort(options, name);
-  // No outlier filter: at the minimum the gradients cancel, and a small site's may be far longer than others.
-  if (schema_has_setting(options, "server.outlier_factor"))
-    options.preset("server.outlier_factor", "0", name);
 }
-
-OptionSpec gradient_tolerance_option(const std::string& algorithm) {
-  return real_option("algorithm." + algorithm + ".tolerance", 1e-6,
-                     "the run has converged if no element of the mean gradient is larger")
-      .at_least(0)
-      .newer();
-}
-
-AlgorithmTraits line_search_traits() {
-  return {.needs = AlgorithmTraits::Needs::one_model,
-          .sync_modes = {"bsp"},
-          .why = "its line search compares the losses of all clients at one model",
-          .alternative = "fedsgd"};
-}
-
-}  // namespace
 
 AlgorithmRules lbfgs_rules() {
   return {
@@ -87,8 +75,7 @@ AlgorithmRules lbfgs_rules() {
                     .at_most(1000)
                     .newer(),
                 gradient_tolerance_option("lbfgs")}},
-      .traits = line_search_traits(),
-      .preset = preset_line_search};
+      .traits = line_search_traits()};
 }
 
 AlgorithmRules conjugate_gradient_rules() {
@@ -96,8 +83,7 @@ AlgorithmRules conjugate_gradient_rules() {
                    "as lbfgs, with the memory of one step and more exchanges",
                    "Hestenes, Stiefel: Methods of conjugate gradients for solving linear systems, 1952",
                    {gradient_tolerance_option("conjugate_gradient")}},
-          .traits = line_search_traits(),
-          .preset = preset_line_search};
+          .traits = line_search_traits()};
 }
 
 }  // namespace gossamer

@@ -70,7 +70,7 @@ void check_training(const Options& options, const AlgorithmTraits& algorithm) {
   check_augmentation(options, algorithm);
 }
 
-void check_personal_layers(Options& options, const AlgorithmTraits& algorithm) {
+void check_personal_layers(const Options& options, const AlgorithmTraits& algorithm) {
   if (options.text("model.personal").empty()) return;
   const auto refuse_personal = [&](const std::string& why) { refuse(options, "model.personal", why); };
   if (algorithm.client_state)
@@ -84,9 +84,6 @@ void check_personal_layers(Options& options, const AlgorithmTraits& algorithm) {
   if (sends_differences(options))
     refuse_personal("compression.down = " + options.text("compression.down") +
                     " sends differences of whole models; use fp16, bf16, int8 or none");
-  const bool can_ask =
-      !has_noise_placement(options) && has_parameter_server(options) && options.integer("server.shards") == 1;
-  options.set_default("server.evaluate", can_ask ? "clients" : "never");
   if (evaluates_at_server(options))
     refuse_personal("server.evaluate = server: the server has no client's layers; use clients or never");
 }

@@ -15,7 +15,7 @@ bool compresses_gradients(const Options& options);
 // after the algorithm's preset.
 void check_training(const Options& options, const AlgorithmTraits& algorithm);
 
-// Throws ConfigError if model.personal conflicts with other settings, and sets server.evaluate's default.
-void check_personal_layers(Options& options, const AlgorithmTraits& algorithm);
+// Throws ConfigError if model.personal conflicts with other settings.
+void check_personal_layers(const Options& options, const AlgorithmTraits& algorithm);
 
 }  // namespace gossamer

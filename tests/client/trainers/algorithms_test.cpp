@@ -5,6 +5,7 @@
 
 #include "core/error.h"
 #include "core/straggler.h"
+#include "engine/defaults/defaults.h"
 #include "models/models.h"
 #include "support.h"
 
@@ -265,7 +266,7 @@ TEST(Presets, OfAResolvedConfigurationChangeNothing) {
       }
     }
     again.check_methods();
-    algorithms().make(again)->preset(again);
+    preset_algorithm(again);
     EXPECT_EQ(again.to_ini(), options.to_ini()) << name;
   }
 }

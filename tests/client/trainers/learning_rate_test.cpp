@@ -6,6 +6,7 @@
 
 #include "client/trainers/federated_model.h"
 #include "core/error.h"
+#include "engine/defaults/defaults.h"
 #include "support.h"
 
 namespace gossamer {
@@ -65,15 +66,15 @@ TEST(LearningRate, OfACosineEndsWithTheRun) {
   Options options(schema);
   options.set("client.lr_schedule", "cosine");
   options.set("client.warmup_rounds", "2");
-  settle_learning_rate(options);
+  fit_cosine(options);
   EXPECT_EQ(options.integer("client.lr_schedule.cosine.rounds"), 8);
   // Resumed for longer, it stays as it was, and a process with other rounds is told apart.
   const auto digest = options.digest();
   options.set("run.rounds", "20");
-  settle_learning_rate(options);
+  fit_cosine(options);
   EXPECT_EQ(options.digest(), digest);
   options.set("client.lr_schedule.cosine.rounds", "0");
-  settle_learning_rate(options);
+  fit_cosine(options);
   EXPECT_NE(options.digest(), digest);
 }
 

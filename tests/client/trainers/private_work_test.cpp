@@ -8,6 +8,7 @@
 
 #include "client/trainers/local_work.h"
 #include "core/logging.h"
+#include "engine/defaults/defaults.h"
 #include "privacy/clip.h"
 #include "privacy/noise/noise.h"
 #include "privacy/privacy_ledger.h"
@@ -32,7 +33,7 @@ Options private_options(Keys keys, double examples_a_client) {
   Keys all = common;
   all.insert(all.end(), keys.begin(), keys.end());  // later ones win
   Options options = testing::make_options(all);
-  settle_lots(options, examples_a_client);
+  choose_for_privacy(options, examples_a_client);
   return options;
 }
 

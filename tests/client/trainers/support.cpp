@@ -5,6 +5,7 @@
 #include "client/device.h"
 #include "compression/compressor.h"
 #include "datasets/preparation/normalised.h"
+#include "engine/defaults/defaults.h"
 #include "models/model_options.h"
 #include "privacy/privacy_plan.h"
 
@@ -52,7 +53,7 @@ Options make_options(const std::vector<std::pair<std::string, std::string>>& giv
   Options options(schema);
   for (const auto& [key, value] : given) options.set(key, value);
   options.check_methods();
-  algorithms().make(options)->preset(options);
+  preset_algorithm(options);
   return options;
 }
 

@@ -133,7 +133,7 @@ class SplitLearning(unittest.TestCase):
                                                        "server.listen": "tcp://127.0.0.1:*"}, 2))
 
     def test_a_useless_choice_is_named(self):
-        self.call("simulate --dry-run", {**AUTO, **FAST, "network.latency_ms": 50})
+        self.call("simulate --dry-run -v", {**AUTO, **FAST, "network.latency_ms": 50})
         self.assertIn("without a cut is cheaper", Path("log").read_text())
         self.assertIn("cannot be cut", self.call("simulate", {**AUTO, "model.name": "logistic"}, 2))
         self.assertIn("split.cut = auto", self.call("simulate", {**MLP, "split.objective": "energy"}, 2))
@@ -143,7 +143,7 @@ class SplitLearning(unittest.TestCase):
 
     def test_a_fleet_goes_on_without_a_stopped_device(self):
         keys = {**MLP, "run.rounds": 4}
-        with Fleet(BECOME, Plan.parse(self.call("simulate --dry-run", keys)), "fleet") as fleet:
+        with Fleet(BECOME, Plan.parse(self.call("simulate --dry-run -v", keys)), "fleet") as fleet:
             fleet.start(as_words(keys))
             self.assertTrue(fleet.reach(2))
             fleet.others[1].signal(signal.SIGTERM)

@@ -22,7 +22,7 @@ FAILURE = 3
 
 @dataclass
 class Plan:
-    """A configuration as --dry-run prints it."""
+    """A configuration as --dry-run -v prints it."""
     keys: dict
     floats: int
     peers: bool

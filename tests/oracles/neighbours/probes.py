@@ -78,7 +78,7 @@ class Probe:
         if self.keys.get("model.name", "mlp") in ("mlp", "logistic"):
             return
         with open("plan", "w") as plan:
-            self.run_to_end(["simulate", "--dry-run", *as_words({**self.keys, "data.path": "first"})], "plan.log",
+            self.run_to_end(["simulate", "--dry-run", "-v", *as_words({**self.keys, "data.path": "first"})], "plan.log",
                             plan.fileno())
         if int(re.search(r"(\d+) floats a model", Path("plan").read_text())[1]) > MOST_FLOATS:
             raise Refused("too large")

@@ -1,12 +1,30 @@
-// Handles a configuration for sites in a run whose rounds cannot poll them for feature sums and metrics.
 #include "core/settings/pooled_data.h"
 #include "core/settings/run_kind.h"
 #include "core/settings/split_learning.h"
-#include "engine/rules/configuration_checks.h"
+#include "engine/defaults/defaults.h"
 #include "pipeline/plan.h"
 #include "server/phases/registry.h"
 
 namespace gossamer {
+namespace {
+
+bool has_all_data(const Options& options, RunsIn place) {
+  return place == RunsIn::simulation || place == RunsIn::mpi || has_pooled_data(options);
+}
+
+}  // namespace
+
+void choose_evaluation_of_personal_layers(Options& options) {
+  if (options.text("model.personal").empty()) return;
+  const bool can_ask =
+      !has_noise_placement(options) && has_parameter_server(options) && options.integer("server.shards") == 1;
+  options.set_default("server.evaluate", can_ask ? "clients" : "never",
+                      "the server has no client's personal layers");
+}
+
+const char* evaluation_without_clients(const Options& options, RunsIn place) {
+  return has_all_data(options, place) && !is_private_run(options) ? "server" : "never";
+}
 
 bool stand_in_for_sites(Options& options, RunsIn place) {
   if (!options.flag("data.own") || can_ask_clients(options) || options.flag("server.tensors_only") ||
@@ -16,8 +34,9 @@ bool stand_in_for_sites(Options& options, RunsIn place) {
   const bool is_per_client = options.changed("model.personal") || options.changed("data.client_test") ||
                              options.changed("server.evaluate_fraction");
   const bool asks_for_metrics = evaluates_at_clients(options);
-  if (place == RunsIn::simulation || place == RunsIn::mpi || has_pooled_data(options)) {
-    if (asks_for_metrics && !is_per_client) options.set("server.evaluate", "server");
+  if (has_all_data(options, place)) {
+    if (asks_for_metrics && !is_per_client)
+      options.fit("server.evaluate", "server", "these rounds cannot ask the sites");
     return true;
   }
   if (place == RunsIn::anywhere) return options.changed("data.shared_scale");

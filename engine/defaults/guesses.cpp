@@ -1,8 +1,9 @@
-#include "engine/rules/guesses.h"
+#include "engine/defaults/guesses.h"
 
 #include <algorithm>
 #include <array>
 #include <cctype>
+#include <optional>
 #include <set>
 #include <sstream>
 #include <utility>
@@ -14,18 +15,20 @@
 #include "core/settings/kept_momentum.h"
 #include "core/text/text.h"
 #include "engine/coordinators.h"
+#include "engine/defaults/defaults.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/notices.h"
-#include "engine/settings/configuration.h"
 
 namespace gossamer {
 namespace {
 
 using Guess = Options::Guess;
 
+constexpr const char* kWithdrawn = "the guess would be refused";
+
 Options with_algorithm_preset(Options options) {
-  set_pipeline_defaults(options);
-  rules_of_algorithm(options).preset(options);
+  choose_shape(options);
+  preset_algorithm(options);
   return options;
 }
 
@@ -44,7 +47,7 @@ bool is_given_or_implied(const Options& options, const std::string& key) {
 // better, since it knows nothing of the data.
 bool is_chosen_by_algorithm(Options options, const Guess& guess) {
   if (guess.key == "client.lr" && rules_of_algorithm(options).traits.adds_up) return true;
-  options.set_default(guess.key, guess.value);
+  options.set_default(guess.key, guess.value, "");
   options = with_algorithm_preset(std::move(options));
   // Skip these guesses if a server's clients make one step per round, since they reset their momentum each
   // round.
@@ -81,7 +84,7 @@ void apply_guesses(Options& options, const std::vector<Guess>& guesses,
       if (is_chosen_by_algorithm(options, guess)) {
         taken.pop_back();
       } else {
-        options.set(guess.key, guess.value);
+        options.set(guess.key, guess.value, {Origin::guessed, "by gossamer init"});
       }
     }
   };
@@ -89,31 +92,52 @@ void apply_guesses(Options& options, const std::vector<Guess>& guesses,
   const std::string optimizer = with_algorithm_preset(options).text("client.optimizer");
   take(optimizer);
   if (optimizer == "sgd" && std::ranges::count(taken, "client.lr") > 0)
-    options.set("client.lr", lr_adjusted_to_momentum(options, guesses));
+    options.set("client.lr", lr_adjusted_to_momentum(options, guesses),
+                {Origin::guessed, "by gossamer init, for this momentum"});
   Options by_epochs = options;
   by_epochs.set("client.local_epochs", "1");
   if (with_algorithm_preset(by_epochs).integer("client.local_steps") > 0) take("steps");
   take("");
 }
 
+// Returns the guessed input that a refusal is about, if it may yield.
+std::optional<std::string> refused_input(const Options& options, std::string_view refusal) {
+  const std::string key(refusal.substr(0, refusal.find(" = ")));
+  const Options::Input* const input = options.find_input(key);
+  const auto is_in = [&](const char* section) { return key.starts_with(section); };
+  if (input == nullptr || input->origin != Origin::guessed || options.schema().find(key) == nullptr ||
+      options.is_stored(key) ||
+      std::ranges::none_of(std::array{"client.", "cohort.", "run.", "server."}, is_in))
+    return std::nullopt;
+  return key;
+}
+
 }  // namespace
 
-void resolve_with_guesses(Options& options, const std::function<void(Options&)>& check) {
-  if (options.guesses().empty()) return check(options);
+void resolve_with_guesses(Options& options, RunsIn place, const std::function<void(Options&)>& check) {
+  Options given = options;
+  given.drop_guesses();
   for (std::set<std::string> withdrawn;;) {
-    Options trial = options;
-    trial.drop_guesses();
+    Options trial = given;
     std::vector<std::string> taken;
     try {
-      apply_guesses(trial, options.guesses(), withdrawn, taken);
+      if (!options.guesses().empty()) apply_guesses(trial, options.guesses(), withdrawn, taken);
       check(trial);
       options = trial;  // in place, since callers hold references to values
       return;
     } catch (const ConfigError& error) {
       const auto mention = [&](const std::string& key) { return find_setting_name(key, error.what()); };
-      const auto first = std::ranges::min_element(taken, {}, mention);
-      if (first == taken.end() || mention(*first) == std::string_view::npos) throw;
-      withdrawn.insert(*first);
+      if (const auto first = std::ranges::min_element(taken, {}, mention);
+          first != taken.end() && mention(*first) != std::string_view::npos) {
+        withdrawn.insert(*first);
+        continue;
+      }
+      const std::optional<std::string> key = refused_input(given, error.what());
+      if (!key || !withdrawn.insert(*key).second) throw;
+      given.reset(*key,
+                  *key == "server.evaluate" ? evaluation_without_clients(given, place)
+                                            : given.schema().find(*key)->default_value,
+                  kWithdrawn);
     }
   }
 }
@@ -136,6 +160,10 @@ void announce_guesses(const Options& given, const Options& resolved) {
       log_warning(setting_with_value(resolved, "algorithm.name") + ": a round is not the guessed epoch but " +
                   setting_with_value(resolved, "client.local_steps") + ", so " +
                   setting_with_value(resolved, "run.rounds") + " may be too few");
+  }
+  for (const Options::Input& input : given.inputs()) {
+    if (given.schema().find(input.key) != nullptr && resolved.source(input.key).reason == kWithdrawn)
+      changes.push_back(setting_with_value(resolved, input.key) + " in place of " + input.value);
   }
   if (!changes.empty()) log_info("guesses yield to the other settings: " + joined(changes));
 }

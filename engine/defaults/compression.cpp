@@ -1,5 +1,4 @@
-// Fits a compressor's settings to the run. The schema's defaults follow the papers. A resumed run keeps the
-// values in its config.ini.
+// Fits a compressor's settings to the run. The schema's defaults follow the papers.
 #include <algorithm>
 #include <cmath>
 
@@ -8,29 +7,21 @@
 #include "compression/model_codec.h"
 #include "compression/trial.h"
 #include "core/cohort/cohort_size.h"
-#include "core/resumed_folder.h"
 #include "core/settings/gradient_exchange.h"
 #include "core/settings/kept_momentum.h"
 #include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 #include "core/text/text.h"
-#include "engine/rules/configuration_checks.h"
+#include "engine/defaults/defaults.h"
 #include "engine/rules/notices.h"
 #include "pipeline/plan.h"
 
 namespace gossamer {
 namespace {
 
-// Returns whether neither the user nor the run that is resumed has a value.
-bool is_unset(Options& options, const char* key) {
-  keep_stored_value(options, key);
-  return !options.given(key);
-}
-
-// If `applies`, sets `key` to `rule` unless it has a value. It counts as given, so the digest is the same
-// when the run is resumed from its config.ini.
-void set_rule_unless_chosen(Options& options, const char* key, const char* rule, bool applies) {
-  if (is_unset(options, key) && applies) options.set(key, rule);
+// The value counts as given, so the digest is the same when the run is resumed from its config.ini.
+void set_rule_unless_given(Options& options, const char* key, const char* rule, const char* reason) {
+  if (!options.given(key)) options.fit(key, rule, reason);
 }
 
 // Returns how many messages a client, or an aggregator below the root, sends over the whole run.
@@ -78,13 +69,14 @@ bool set_dgc_density(Options& options, const Topology& topology, bool has_known_
   const double messages = std::max(
       1.0, has_gradients ? steps_of_run(options, examples_a_client) : messages_per_sender(options, topology));
   const double fitted = std::min(std::round(turns / messages * 1e4) / 1e4, kMostDensity);
-  const bool is_short = is_unset(options, density) && has_known_length && fitted > options.real(density);
-  if (is_short) options.set_default(density, shortest(fitted));
-  if (is_unset(options, warmup) && is_short) options.set_default(warmup, "0");
-  set_rule_unless_chosen(
-      options, "compression.dgc.values", "signs",
-      is_short && fitted >= kLeastDensityOfSigns && !asks_for_momentum_correction(options));
-  return is_short;
+  const bool is_short = !options.given(density) && has_known_length && fitted > options.real(density);
+  if (!is_short) return false;
+  const char* const reason = "the run is too short for dgc's paper";
+  options.set_default(density, shortest(fitted), reason);
+  if (!options.given(warmup)) options.set_default(warmup, "0", reason);
+  if (fitted >= kLeastDensityOfSigns && !asks_for_momentum_correction(options))
+    set_rule_unless_given(options, "compression.dgc.values", "signs", "signs make up for the higher density");
+  return true;
 }
 
 bool server_has_momentum(const Options& options) {
@@ -98,34 +90,34 @@ bool server_has_momentum(const Options& options) {
 void choose_momentum_correction(Options& options, bool is_short, bool has_own_loop) {
   const char* const key = "compression.momentum_correction";
   if (!compresses_with(options, UpdateMethod::dgc)) return;
-  if (is_update_one_step(options)) keep_stored_value(options, key);
   if (corrects_client_momentum(options)) return;
   const bool overshoots = !is_update_one_step(options) || has_momentum(options) ||
                           server_has_momentum(options) || is_short ||
                           (compresses_gradients(options) && !has_own_loop);
-  if (overshoots && !asks_for_momentum_correction(options)) options.set_default(key, "off");
+  if (overshoots && !asks_for_momentum_correction(options))
+    options.set_default(key, "off", "it would overshoot in this run");
 }
 
 void set_one_bit_defaults(Options& options) {
   const char *const block = "compression.one_bit.block", *const scales = "compression.one_bit.scales";
   if (!compresses_with(options, UpdateMethod::one_bit)) return;
   const bool has_gradients = compresses_gradients(options) || is_update_one_step(options);
-  const bool has_no_block = is_unset(options, block);
-  set_rule_unless_chosen(options, scales, "matrix", has_gradients && has_no_block);
-  if (options.text(scales) == "matrix") options.set_default(block, "256");
+  if (has_gradients && !options.given(block))
+    set_rule_unless_given(options, scales, "matrix", "for the gradients of single steps");
+  if (options.text(scales) == "matrix")
+    options.set_default(block, "256", "for compression.one_bit.scales = matrix");
 }
 
-// Leaves small layers, such as a classifier's last, uncompressed: they are cheap, and suffer most from delay.
 void set_default_min_size(Options& options) {
   const char* const key = "compression.min_size";
-  if (compresses_gradients(options) && !is_pipelined(options) && is_unset(options, key))
-    options.set_default(key, "1024");
+  if (compresses_gradients(options) && !is_pipelined(options) && !options.given(key))
+    options.set_default(key, "1024", "small layers are cheap, and suffer most from delay");
 }
 
 void set_default_all_reduce(Options& options) {
   const char* const key = "compression.all_reduce";
-  if (has_update_compressor(options) && !is_pipelined(options) && is_unset(options, key))
-    options.set_default(key, "fitted");
+  if (has_update_compressor(options) && !is_pipelined(options) && !options.given(key))
+    options.set_default(key, "fitted", "the exchange follows the method and the number of peers");
 }
 
 // Chooses CHOCO-SGD's consensus step. Training diverges if the step is well above the share of a delta that a
@@ -134,8 +126,8 @@ void set_default_all_reduce(Options& options) {
 void set_consensus_step(Options& options) {
   const char* const key = "topology.gossip.consensus_step";
   if (!sends_differences(options)) return;
-  const bool has_no_step = is_unset(options, key);
-  set_rule_unless_chosen(options, "topology.gossip.trains_from", "shared", has_no_step);
+  if (!options.given(key))
+    set_rule_unless_given(options, "topology.gossip.trains_from", "shared", "for the fitted consensus step");
   // Keep the default step for threshold and bounded_error, whose share depends on the size of the model's
   // values.
   const std::string& method = options.text("compression.down");
@@ -145,13 +137,13 @@ void set_consensus_step(Options& options) {
   const double most = margin * try_compressor(options, down_compressors(), kAfterWarmUp).energy;
   double chosen = 0.02;
   for (const double step : {0.05, 0.1, 0.2, 0.3, 0.5, 0.7, 1.0}) chosen = step <= most ? step : chosen;
-  options.set_default(key, shortest(chosen));
+  options.set_default(key, shortest(chosen), "the share of a difference that a message carries");
 }
 
 }  // namespace
 
-void set_compression_defaults(Options& options, const Topology& topology, bool has_known_length,
-                              double examples_a_client) {
+void fit_compression(Options& options, const Topology& topology, bool has_known_length,
+                     double examples_a_client) {
   const bool is_short = set_dgc_density(options, topology, has_known_length, examples_a_client);
   choose_momentum_correction(options, is_short, /*has_own_loop=*/!has_known_length);
   set_one_bit_defaults(options);

@@ -1,5 +1,3 @@
-#include "engine/settings/changed_sites.h"
-
 #include <algorithm>
 #include <utility>
 
@@ -7,6 +5,8 @@
 #include "core/resumed_folder.h"
 #include "core/settings/pooled_data.h"
 #include "core/settings/run_kind.h"
+#include "core/settings/stored_values.h"
+#include "engine/defaults/defaults.h"
 #include "engine/rules/configuration_checks.h"
 
 namespace gossamer {
@@ -26,10 +26,11 @@ void allow_changed_client_count(Options& options, RunsIn place) {
   const bool has_sites = options.flag("data.own") && place == RunsIn::zmq && !has_pooled_data(options);
   if (!has_sites && !can_regroup_peers(options)) return;
   const std::string& now = options.raw("data.clients");
-  const std::string before = stored_setting(options, "data.clients", now).value_or(now);
-  std::string first = stored_setting(options, "data.first_clients", "0").value_or("0");
+  const std::string before = stored_setting(options, "data.clients").value_or(now);
+  std::string first = stored_setting(options, "data.first_clients").value_or("0");
   if (first == "0") first = before;
-  if (first != now) options.set("data.first_clients", first);
+  if (first != now)
+    options.set("data.first_clients", first, {Origin::stored, "the clients with which the run began"});
   if (before == now || !has_sites) return;
 
   // With other values than these, the epsilon, update rule or stored state depends on the number of clients.

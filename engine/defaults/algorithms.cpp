@@ -1,12 +1,15 @@
-#include "client/trainers/rules/presets.h"
-
 #include <algorithm>
+#include <map>
+#include <string_view>
 #include <utility>
 
+#include "client/trainers/rules/algorithm_parts.h"
 #include "core/error.h"
-#include "core/resumed_folder.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/run_kind.h"
+#include "core/settings/sync_kind.h"
+#include "core/text/text.h"
+#include "engine/defaults/defaults.h"
 
 namespace gossamer {
 namespace {
@@ -14,19 +17,6 @@ namespace {
 void preset_sync_kind(Options& options, const std::string& mode, const char* algorithm) {
   if (!is_added(options, "sync.mode") || kind_of_sync(options) != kind_of_sync(mode))
     options.preset("sync.mode", mode, algorithm);
-}
-
-}  // namespace
-
-void preset_whole_cohort(Options& options, const std::string& algorithm) {
-  const std::int64_t size = options.integer("cohort.size");
-  const std::int64_t clients = options.integer("data.clients");
-  if (size != 0 && size != clients) {
-    throw ConfigError("cohort.size = " + std::to_string(size) + ": " + algorithm +
-                      " trains all clients in every round; leave it out, or give data.clients = " +
-                      std::to_string(clients));
-  }
-  options.preset("cohort.fraction", "1", algorithm);
 }
 
 void preset_plain_steps(Options& options, const std::string& algorithm) {
@@ -39,13 +29,8 @@ void preset_constant_rate(Options& options, const std::string& algorithm) {
   options.preset("client.warmup_rounds", "0", algorithm);
 }
 
-void preset_plain_sum(Options& options, const std::string& algorithm) {
-  options.preset("server.optimizer", "sgd", algorithm);
-  options.preset("server.lr", "1", algorithm);
-}
-
 void preset_local_steps(Options& options, const std::string& algorithm) {
-  options.set_default("client.local_steps", "10");
+  options.set_default("client.local_steps", "10", algorithm + " counts steps, not epochs");
   if (options.integer("client.local_steps") < 1) {
     throw ConfigError("client.local_steps = 0: " + algorithm +
                       " exchanges every client.local_steps steps; give 1 or more");
@@ -57,8 +42,8 @@ void preset_fedsgd(Options& options) {
   options.preset("client.local_epochs", "1", "fedsgd");
   options.preset("client.local_steps", "0", "fedsgd");
   options.preset("client.batch_size", "0", "fedsgd");
-  // A whole cohort's gradient has little noise, and there is only one step per round.
-  if (options.text("client.optimizer") == "sgd") options.set_default("client.lr", "0.3");
+  if (options.text("client.optimizer") == "sgd")
+    options.set_default("client.lr", "0.3", "a round is one step, and its gradient has little noise");
 }
 
 void preset_scaffold(Options& options) {
@@ -103,15 +88,17 @@ void preset_feddyn(Options& options) {
 void preset_diloco(Options& options) {
   preset_whole_cohort(options, "diloco");
   options.preset("server.weighting", "uniform", "diloco");
-  for (const auto& [key, value] : {std::pair{"client.optimizer", "adamw"},
-                                   {"client.lr", "0.0004"},
+  const char* const paper = "as in DiLoCo's paper";
+  const bool asks_for_sgd = options.changed("client.momentum") && options.source("client.momentum").origin != Origin::guessed;
+  if (!asks_for_sgd) options.set_default("client.optimizer", "adamw", paper);
+  if (may_keep_momentum(options)) options.set_default("client.optimizer_state", "keep", paper);
+  for (const auto& [key, value] : {std::pair{"client.lr", "0.0004"},
                                    {"client.weight_decay", "0.1"},
-                                   {"client.optimizer_state", "keep"},
                                    {"client.local_steps", "500"},
                                    {"server.optimizer", "momentum"},
                                    {"server.lr", "0.7"},
                                    {"server.momentum.nesterov", "true"}})
-    options.set_default(key, value);
+    options.set_default(key, value, paper);
 }
 
 // Local SGD (Stich: "Local SGD converges fast and communicates little", ICLR 2019): every worker makes
@@ -122,13 +109,43 @@ void preset_local_sgd(Options& options) {
   options.preset("server.weighting", "uniform", "local_sgd");
 }
 
+void preset_elastic(Options& options, const std::string& method) {
+  preset_whole_cohort(options, method);
+  preset_local_steps(options, method);
+  const std::string prefix = "algorithm." + method + '.';
+  const double alpha = options.real(prefix + "alpha");
+  const double clients = static_cast<double>(options.integer("data.clients"));
+  const double beta = alpha > 0 ? alpha * clients : options.real(prefix + "beta");
+  if (beta > 1) {
+    throw ConfigError(prefix + "alpha = " + shortest(alpha) +
+                      ": times data.clients this is above 1, " +
+                      "where the centre overshoots; give at most " + shortest(1 / clients));
+  }
+  const bool async = kind_of_sync(options) == SyncKind::single_updates;
+  if (async) {
+    options.preset("sync.pull", "on_request", method);
+    options.preset("sync.staleness_weight", "constant", method);
+    options.preset("sync.correction", "none", method);
+  }
+  options.preset("server.optimizer", "sgd", method);
+  options.preset("server.lr", async ? "1" : shortest(beta), method);
+  options.preset("server.weighting", "uniform", method);
+  if (options.given("client.momentum") && options.real("client.momentum") > 0) {
+    const std::string& momentum = options.raw("client.momentum");
+    throw ConfigError("client.momentum = " + momentum +
+                      ": elastic averaging has a momentum of its own; use " +
+                      "client.momentum = 0, and for eamsgd set algorithm.eamsgd.momentum to " + momentum);
+  }
+  preset_plain_steps(options, method);
+}
+
 void preset_easgd(Options& options) { preset_elastic(options, "easgd"); }
 
 void preset_eamsgd(Options& options) {
   preset_elastic(options, "eamsgd");
-  // Momentum makes steps 1 / (1 - delta) times as long; at this rate they are as long as easgd's.
+  // Momentum makes steps 1 / (1 - delta) times as long.
   const double share = std::max(0.001, 1 - options.real("algorithm.eamsgd.momentum"));
-  options.set_default("client.lr", std::to_string(0.1 * share));
+  options.set_default("client.lr", std::to_string(0.1 * share), "with its momentum, steps are as long as easgd's");
 }
 
 void preset_downpour(Options& options) {
@@ -143,7 +160,7 @@ void preset_downpour(Options& options) {
 void preset_fedasync(Options& options) {
   preset_sync_kind(options, "async", "fedasync");
   options.preset("sync.correction", "mixing", "fedasync");
-  options.set_default("sync.staleness_weight", "polynomial");
+  options.set_default("sync.staleness_weight", "polynomial", "as in FedAsync's paper");
   preset_plain_sum(options, "fedasync");
 }
 
@@ -153,7 +170,7 @@ void preset_fedasync(Options& options) {
 void preset_fedbuff(Options& options) {
   preset_sync_kind(options, "buffered", "fedbuff");
   options.preset("sync.correction", "none", "fedbuff");
-  options.set_default("sync.staleness_weight", "polynomial");
+  options.set_default("sync.staleness_weight", "polynomial", "as in FedBuff's paper");
 }
 
 // DC-ASGD (Zheng, Meng, Wang, Chen, Yu, Ma, Liu: "Asynchronous stochastic gradient descent with delay
@@ -167,7 +184,7 @@ void preset_dc_asgd(Options& options) {
   preset_constant_rate(options, "dc_asgd");  // by which the server takes the gradient from an update
   preset_plain_sum(options, "dc_asgd");
   options.preset("client.local_steps", "1", "dc_asgd");
-  options.set_default("client.lr", "0.05");  // stale gradients of small batches bear no more
+  options.set_default("client.lr", "0.05", "stale gradients of small batches bear no more");
 }
 
 void preset_adaptive_tau(Options& options) {
@@ -186,10 +203,8 @@ void preset_sync_sgd(Options& options) {
   // Pipelines do not agree on the steps of an epoch.
   if (options.schema().find("pipeline.stages") != nullptr && options.integer("pipeline.stages") > 1) {
     preset_local_steps(options, "sync_sgd");
-  } else if (options.given("client.local_epochs")) {
-    keep_stored_value(options, "client.local_steps");
-  } else {
-    options.set_default("client.local_steps", "10");
+  } else if (!options.given("client.local_epochs")) {
+    options.set_default("client.local_steps", "10", "sync_sgd counts steps, unless client.local_epochs is given");
   }
   // A round ends when models are evaluated, which does not concern the optimizer.
   options.preset("client.optimizer_state", "keep", "sync_sgd");
@@ -208,6 +223,46 @@ void preset_codistillation(Options& options) {
         "clipped for single examples; use algorithm.name = fedavg");
   if (is_gossip_run(options))
     options.preset("topology.gossip.method", "codistillation", "algorithm.name = codistillation");
+}
+
+void preset_line_search(Options& options) {
+  const std::string name = options.text("algorithm.name");
+  if (options.integer("client.batch_size") == 0 || !options.given("client.batch_size"))
+    options.preset("client.batch_size", "0", name);
+  check_line_search(options);
+  preset_whole_cohort(options, name);
+  // No outlier filter: at the minimum the gradients cancel, and a small site's may be far longer than others.
+  if (options.schema().find("server.outlier_factor") != nullptr) options.preset("server.outlier_factor", "0", name);
+}
+
+}  // namespace
+
+void preset_whole_cohort(Options& options, const std::string& method) {
+  const std::int64_t size = options.integer("cohort.size");
+  const std::int64_t clients = options.integer("data.clients");
+  const std::int64_t backups = size != 0 && has_parameter_server(options) ? options.integer("sync.backup_workers") : 0;
+  if (size != 0 && size != clients && size != clients - backups) {
+    throw ConfigError("cohort.size = " + std::to_string(size) + ": " + method +
+                      " trains all clients in every round; leave it out, or give data.clients = " +
+                      std::to_string(clients));
+  }
+  options.preset("cohort.fraction", "1", method);
+}
+
+void preset_plain_sum(Options& options, const std::string& method) {
+  options.preset("server.optimizer", "sgd", method);
+  options.preset("server.lr", "1", method);
+}
+
+void preset_algorithm(Options& options) {
+  static const std::map<std::string_view, void (*)(Options&)> presets{
+      {"adaptive_tau", preset_adaptive_tau}, {"codistillation", preset_codistillation},
+      {"conjugate_gradient", preset_line_search}, {"dc_asgd", preset_dc_asgd}, {"diloco", preset_diloco},
+      {"downpour", preset_downpour}, {"eamsgd", preset_eamsgd}, {"easgd", preset_easgd}, {"fedasync", preset_fedasync},
+      {"fedbuff", preset_fedbuff}, {"feddyn", preset_feddyn}, {"fednova", preset_fednova}, {"fedsgd", preset_fedsgd},
+      {"lbfgs", preset_line_search}, {"local_sgd", preset_local_sgd}, {"scaffold", preset_scaffold},
+      {"sync_sgd", preset_sync_sgd}};
+  if (const auto found = presets.find(options.text("algorithm.name")); found != presets.end()) found->second(options);
 }
 
 }  // namespace gossamer

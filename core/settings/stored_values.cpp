@@ -1,0 +1,141 @@
+#include "core/settings/stored_values.h"
+
+#include <algorithm>
+#include <array>
+
+#include "core/checkpoint.h"
+#include "core/metrics/metrics.h"
+#include "core/resumed_folder.h"
+#include "core/run_folder.h"
+#include "core/settings/key_scope.h"
+
+namespace gossamer {
+namespace {
+
+// What older files lack. They name no origins, so these are the settings that an older version may have
+// chosen otherwise. If a file lacks the setting too, its run had the value `absent`, or else the schema's
+// default.
+struct OlderSetting {
+  std::string_view key;
+  const char* absent = nullptr;
+  bool (*matters)(const Options&) = [](const Options&) { return true; };
+};
+
+bool has_arrays_or_tokens(const Options& options) {
+  return options.text("data.dataset") == "npy" || options.text("data.dataset") == "tokens";
+}
+
+bool scales_pictures(const Options& options) { return options.integer("data.pictures.size") > 0; }
+
+constexpr auto kOlderSettings = std::to_array<OlderSetting>({
+    {"client.local_steps"},
+    {"client.optimizer_state"},
+    {"compression.all_reduce"},
+    {"compression.dgc.density"},
+    {"compression.dgc.values"},
+    {"compression.dgc.warmup_rounds"},
+    {"compression.min_size"},
+    {"compression.momentum_correction"},
+    {"compression.one_bit.block"},
+    {"compression.one_bit.scales"},
+    {"data.pictures.scaler", "stb", scales_pictures},
+    {"data.reader_version", "1", has_arrays_or_tokens},
+    {"privacy.delta"},
+    {"privacy.lot_size"},
+    {"privacy.noise_multiplier"},
+    {"privacy.sampling_rate"},
+    {"server.lr"},
+    {"topology.gossip.consensus_step"},
+    {"topology.gossip.trains_from"},
+});
+
+const OlderSetting* find_older_setting(std::string_view key) {
+  const auto* const found = std::ranges::find(kOlderSettings, key, &OlderSetting::key);
+  return found == kOlderSettings.end() ? nullptr : found;
+}
+
+std::string value_in(const ConfigFile& file, const OptionSpec& spec) {
+  const OlderSetting* const older = find_older_setting(spec.key);
+  return file.find(spec.key).value_or(older != nullptr && older->absent != nullptr ? older->absent
+                                                                                   : spec.default_value);
+}
+
+bool may_be_older(const Options& options, const OptionSpec& spec) {
+  const OlderSetting* const older = find_older_setting(spec.key);
+  return older != nullptr && options.applies(spec) && older->matters(options);
+}
+
+// Returns the inputs that identify a run. A run may gain or lose clients.
+std::map<std::string, std::string> identifying(const std::vector<Options::Input>& inputs,
+                                               const OptionSchema& schema) {
+  std::map<std::string, std::string> values;
+  for (const Options::Input& input : inputs) {
+    const OptionSpec* const spec = schema.find(input.key);
+    if (spec == nullptr || (is_in_digest(*spec) && input.key != "data.clients"))
+      values[input.key] = input.value;
+  }
+  return values;
+}
+
+}  // namespace
+
+std::optional<ConfigFile> stored_config(const Options& options) {
+  if (!continues_stored_run(options)) return std::nullopt;
+  return read_config(RunFolder(resumed_folder(options)).config());
+}
+
+std::optional<std::string> stored_value(const Options& options, std::string_view key) {
+  const std::optional<ConfigFile> stored = stored_config(options);
+  return stored ? std::optional(value_in(*stored, *options.schema().find(key))) : std::nullopt;
+}
+
+std::optional<std::string> stored_setting(const Options& options, std::string_view key) {
+  if (!continues_stored_run(options)) return std::nullopt;
+  const RunFolder folder(resumed_folder(options));
+  if (!summary_of_finished_run(folder) && !latest_checkpoint(folder.checkpoint_dir())) return std::nullopt;
+  return stored_value(options, key);
+}
+
+void keep_stored_values(Options& options, StoredPart part) {
+  const std::optional<ConfigFile> stored = stored_config(options);
+  if (!stored) return;
+  // Another command derives its own values, so that the refusal names what differs.
+  const bool is_same_command =
+      part == StoredPart::rest && stored->is_unedited() &&
+      identifying(stored->inputs, options.schema()) == identifying(options.inputs(), options.schema());
+  for (const OptionSpec& spec : options.schema().specs()) {
+    const std::string& key = spec.key;
+    if (options.given(key) || key.starts_with("data.") != (part == StoredPart::data)) continue;
+    const auto input = std::ranges::find(stored->inputs, key, &Options::Input::key);
+    if (input != stored->inputs.end() && input->origin == Origin::given) continue;
+    const IniEntry entry{key, value_in(*stored, spec)};
+    const auto source = stored->sources.find(key);
+    const bool has_source = source != stored->sources.end();
+    // A value with a checksum and no reason is a fact of the program or model, which must be found again.
+    // More rounds than a cosine has are refused, since they would have its last rate.
+    const bool is_choice = is_in_digest(spec) && stored->find(key) &&
+                           (has_source || !stored->has_checksum_of(entry)) &&
+                           key != "client.lr_schedule.cosine.rounds";
+    if (may_be_older(options, spec) || (is_same_command && is_choice))
+      options.set_stored(
+          key, entry.value,
+          has_source ? source->second : Source{Origin::stored, "as in the run that is resumed"});
+  }
+}
+
+void fill_in_newer_settings(Options& options, const ConfigFile& older) {
+  for (const OptionSpec& spec : options.schema().specs()) {
+    if (options.given(spec.key) || !may_be_older(options, spec)) continue;
+    // Any other setting was deleted by hand, to be chosen anew.
+    if (spec.is_new || find_older_setting(spec.key)->absent != nullptr)
+      options.set_stored(spec.key, value_in(older, spec),
+                         {Origin::stored, "as in the version that wrote the file"});
+  }
+}
+
+std::string measured_fill_in(const ConfigFile& stored) {
+  return stored.find("data.measured_fill")
+      .value_or(stored.find("privacy.placement") == "example" ? "" : stored.find("data.fill").value_or(""));
+}
+
+}  // namespace gossamer

@@ -1,0 +1,67 @@
+#include <algorithm>
+
+#include "core/settings/added_methods.h"
+#include "core/settings/kept_momentum.h"
+#include "core/settings/pruning_plan.h"
+#include "core/settings/run_kind.h"
+#include "engine/defaults/defaults.h"
+#include "engine/rules/notices.h"
+#include "pipeline/plan.h"
+
+namespace gossamer {
+
+// The steps of an adaptive optimizer have the length of its rate however small the gradients are, so SGD's
+// rate would ruin a model.
+void fit_client_lr(Options& options) {
+  const std::string& optimizer = options.text("client.optimizer");
+  const auto choose = [&](const char* rate) {
+    options.set_default("client.lr", rate, "the usual rate of " + optimizer);
+  };
+  if (optimizer == "adagrad") choose("0.01");
+  if (optimizer == "adadelta") choose("1");
+  if (optimizer == "adamax" || optimizer == "nadam") choose("0.002");
+  if (optimizer == "adam" || optimizer == "adamw" || optimizer == "amsgrad" || optimizer == "rmsprop")
+    choose("0.001");
+}
+
+bool may_keep_momentum(const Options& options) {
+  if (!has_momentum(options)) return true;
+  const bool has_peers = kind_of_topology(options.text("topology.name")) != TopologyKind::server;
+  return options.text("sync.late") != "finish" && !(has_peers && is_momentum_secret(options));
+}
+
+// A server's clients are exempt, since they may take part too rarely.
+void keep_peer_optimizer_state(Options& options) {
+  const char* const key = "client.optimizer_state";
+  if (options.given(key) || !is_update_one_step(options) || !has_momentum(options) || keeps_momentum(options))
+    return;
+  // Keep no state beside momentum correction, since two momenta on top of each other diverge.
+  if (options.text("client.optimizer") == "sgd" && asks_for_momentum_correction(options)) return;
+  if (kind_of_topology(options.text("topology.name")) != TopologyKind::server && may_keep_momentum(options) &&
+      !options.flag("server.tensors_only") && !is_added(options, "algorithm.name") && !is_pipelined(options))
+    options.fit(key, "keep", "a round of one step would have no momentum");
+}
+
+void fit_cosine(Options& options) {
+  const char* const key = "client.lr_schedule.cosine.rounds";
+  if (options.text("client.lr_schedule") != "cosine" || options.integer(key) > 0) return;
+  const std::int64_t left = options.integer("run.rounds") - options.integer("client.warmup_rounds");
+  options.fit(key, std::to_string(std::max<std::int64_t>(left, 1)), "the cosine ends with the run");
+}
+
+void fit_pruning_rounds(Options& options) {
+  const PruningPlan plan = pruning_plan(options);
+  if (!plan.prunes()) return;
+  options.fit("pruning.start_round", std::to_string(plan.start_round), "a share of run.rounds");
+  options.fit("pruning.end_round", std::to_string(plan.end_round), "a share of run.rounds");
+}
+
+void fit_quantization_warmup(Options& options) {
+  const char* const key = "quantization.warmup_rounds";
+  if (options.text("quantization.method") != "aware" || options.integer(key) > 0) return;
+  const std::int64_t rounds = options.integer("run.rounds");
+  options.fit(key, std::to_string(std::max<std::int64_t>(rounds - (rounds + 4) / 5, 1)),
+              "the last fifth of run.rounds is quantized");
+}
+
+}  // namespace gossamer

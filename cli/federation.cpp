@@ -68,6 +68,11 @@ bool has_public_fill(const Options& given, const Options& options) {
   return !std::filesystem::exists(stored) || measured_fill_in(read_config(stored)).empty();
 }
 
+bool has_other_examples(const Options& given, const Options& loaded) {
+  const char* const key = "data.checksum";
+  return given.is_stored(key) && given.changed(key) && loaded.changed(key) && given.text(key) != loaded.text(key);
+}
+
 // The scale that the clients would agree on. A resumed run keeps its own.
 void measure_shared_scale(Options& options, const FederatedData& data) {
   if (const auto stored = stored_value(options, "data.shared_scale"))
@@ -83,7 +88,7 @@ void measure_shared_scale(Options& options, const FederatedData& data) {
 // The part of stand_in_for_sites() that needs the data.
 void do_work_of_sites(const Options& given, Options& options, const FederatedData& data, bool tells) {
   const bool measures = scales_together(options) && options.text("data.shared_scale").empty();
-  const bool evaluates = evaluates_at_clients(given);
+  const bool evaluates = evaluates_at_clients(given) && evaluates_at_server(options);
   if (measures) measure_shared_scale(options, data);
   if (!tells || (!measures && !evaluates)) return;
   log_info(std::string("these rounds cannot ask the sites, so this process, which has all their data, ") +
@@ -112,17 +117,29 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
     initial_of_site = options.text("model.initial");
     options.set("model.initial", "");
   }
-  take_keys_of_initial_model(options, user);
   const bool begins_run = place != RunsIn::anywhere && line.command != "client";
-  const InitialScale initial_scale = begins_run ? InitialScale::of(options) : InitialScale();
-  initial_scale.take_as_constants(options);
-  is_fill_given = !options.text("data.fill").empty();
-  choose_shape(options);
-  withdraw_guesses_of_data(options, place);
-  const bool is_new_private_run = begins_run && is_private_run(options) && !continues_stored_run(options);
-  if (begins_run && is_private_run(options)) use_public_characters(options);
-  if (is_new_private_run) options.unset("data.shared_scale");  // an earlier run has measured it
-  data = make_dataset(options, user);
+  const bool is_new_run = begins_run && !continues_stored_run(options);
+  const bool is_new_private_run = is_new_run && is_private_run(options);
+  InitialScale initial_scale;
+  const auto read_data = [&] {
+    take_keys_of_initial_model(options, user);
+    if (begins_run) initial_scale = InitialScale::of(options);
+    initial_scale.take_as_constants(options);
+    is_fill_given = !options.text("data.fill").empty();
+    choose_shape(options);
+    withdraw_guesses_of_data(options, place);
+    if (begins_run && is_private_run(options)) use_public_characters(options);
+    if (is_new_private_run) options.unset("data.shared_scale");  // an earlier run has measured it
+    data = make_dataset(options, user);
+  };
+  read_data();
+  if (is_new_run && has_other_examples(line.options, options)) {
+    log_info("these are not the examples of the configuration's run, so its values are chosen anew");
+    options = line.options;
+    options.forget_stored();
+    data.reset();
+    read_data();
+  }
   if (is_new_private_run) require_public_names(options, data->shape());
   has_data = user != DataUser::server || !needs_no_data(options);
   choose_default_model(options, data->shape());

@@ -263,6 +263,8 @@ void add_privacy_options(OptionSchema& schema) {
                  .local().in(Mode::federated));
 }
 
+bool is_setting_of_noise(std::string_view key) { return std::ranges::count(kKeys, key) > 0; }
+
 void check_privacy_keys(const Options& options) {
   if (options.text("privacy.mechanism") == "none") {
     for (const char* key : kKeys) {

@@ -85,6 +85,8 @@ inline constexpr std::uint64_t kServerNoise = ~std::uint64_t{0};
 
 void add_privacy_options(OptionSchema& schema);
 
+// Whether only a privacy.mechanism other than none takes the setting.
+bool is_setting_of_noise(std::string_view key);
 // Refuses what is missing, void or of another placement, with one line. Throws ConfigError.
 void check_privacy_keys(const Options& options);
 // Returns the privacy.noise_multiplier that keeps to privacy.target_epsilon, unless there is one or no target.

@@ -17,6 +17,7 @@
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
+#include "core/settings/derived_values.h"
 #include "core/settings/run_kind.h"
 #include "core/text/printable.h"
 #include "datasets/data_options.h"
@@ -212,6 +213,10 @@ int init_command(const CommandLine& line) {
   const Options options = line.extra.contains("private") ? init::configure_from_public_facts(draft, line)
                                                          : init::configure_with_target_retry(draft, place);
   init::note_training_summary(draft, options);
+  if (const auto derived = derived_settings(draft.options(), true);
+      !derived.empty() && !line.extra.contains("private"))
+    draft.guess(kDerivedKey, joined(derived, ","),
+                "Read from the examples, so a private run needs them from elsewhere.");
 
   const std::string text =
       draft.text(std::string(kInitHeading) + " `gossamer simulate --help` explains every setting.");

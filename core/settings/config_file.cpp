@@ -108,13 +108,9 @@ std::string checksums_comment(const std::vector<IniEntry>& all, const std::vecto
 }
 
 std::string config_text(const Options& options) {
-  std::string text =
-      "# This file repeats its run. With flags, it is the run's first command with those flags.\n"
-      "# A value that you edit in a section counts as given.\n#\n";
-  std::vector<Options::Input> inputs = options.inputs();
-  std::ranges::stable_partition(inputs,
-                                [](const Options::Input& input) { return input.origin == Origin::given; });
-  for (const auto& [key, value, origin] : inputs) text += origin_comment(origin, {key, value});
+  std::string given, guessed;
+  for (const auto& [key, value, origin] : options.inputs())
+    (origin == Origin::guessed ? guessed : given) += origin_comment(origin, {key, value});
   const std::string sections = options.to_ini();
   const std::vector<IniEntry> all = parse_ini(sections, "");
   std::vector<IniEntry> own = all;
@@ -122,7 +118,10 @@ std::string config_text(const Options& options) {
     const OptionSpec* const spec = options.schema().find(entry.key);
     return spec != nullptr && entry.value == spec->default_value && options.find_input(entry.key) == nullptr;
   });
-  return text + choices_comments(options, true) + "#\n" + checksums_comment(all, own) + '\n' + sections;
+  return "# This file repeats its run. With flags, it is the run's first command with those flags.\n"
+         "# A value that you edit in a section counts as given. The last lines say why the others were "
+         "chosen.\n#\n" +
+         given + '\n' + sections + guessed + choices_comments(options, true) + checksums_comment(all, own);
 }
 
 std::string short_config_text(const Options& options) {
@@ -135,11 +134,11 @@ std::string short_config_text(const Options& options) {
       ini.add(spec.key, options.raw(spec.key),
               options.source(spec.key).origin == origin ? "  # guessed" : "  # see below");
     } else if (input != nullptr) {
-      ini.add(spec.key, input->value);
+      ini.add(spec.key, input->value, origin == Origin::stored ? "  # stored" : "");
     }
   }
   for (const auto& [key, value] : options.app()) ini.add(key, value);
-  return "# Given:\n" + ini.text("") + "\n# Chosen (-v prints every value):\n" +
+  return "# Given, unless marked:\n" + ini.text("") + "\n# Chosen (-v prints every value):\n" +
          choices_comments(options, false) + '\n';
 }
 

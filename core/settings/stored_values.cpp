@@ -8,6 +8,8 @@
 #include "core/resumed_folder.h"
 #include "core/run_folder.h"
 #include "core/settings/key_scope.h"
+#include "core/settings/run_kind.h"
+#include "core/settings/sync_kind.h"
 
 namespace gossamer {
 namespace {
@@ -27,9 +29,19 @@ bool has_arrays_or_tokens(const Options& options) {
 
 bool scales_pictures(const Options& options) { return options.integer("data.pictures.size") > 0; }
 
+bool has_no_server(const Options& options) {
+  return !has_parameter_server(options) || options.text("algorithm.name") == "sync_sgd";
+}
+
+bool may_be_stale(const Options& options) {
+  return !in_lockstep(options) || options.text("algorithm.name") != "fedavg";
+}
+
+bool has_target(const Options& options) { return options.changed("privacy.target_epsilon"); }
+
 constexpr auto kOlderSettings = std::to_array<OlderSetting>({
-    {"client.local_steps"},
-    {"client.optimizer_state"},
+    {"client.local_steps", nullptr, has_no_server},
+    {"client.optimizer_state", nullptr, has_no_server},
     {"compression.all_reduce"},
     {"compression.dgc.density"},
     {"compression.dgc.values"},
@@ -42,9 +54,9 @@ constexpr auto kOlderSettings = std::to_array<OlderSetting>({
     {"data.reader_version", "1", has_arrays_or_tokens},
     {"privacy.delta"},
     {"privacy.lot_size"},
-    {"privacy.noise_multiplier"},
+    {"privacy.noise_multiplier", nullptr, has_target},
     {"privacy.sampling_rate"},
-    {"server.lr"},
+    {"server.lr", nullptr, may_be_stale},
     {"topology.gossip.consensus_step"},
     {"topology.gossip.trains_from"},
 });
@@ -106,8 +118,6 @@ void keep_stored_values(Options& options, StoredPart part) {
   for (const OptionSpec& spec : options.schema().specs()) {
     const std::string& key = spec.key;
     if (options.given(key) || key.starts_with("data.") != (part == StoredPart::data)) continue;
-    const auto input = std::ranges::find(stored->inputs, key, &Options::Input::key);
-    if (input != stored->inputs.end() && input->origin == Origin::given) continue;
     const IniEntry entry{key, value_in(*stored, spec)};
     const auto source = stored->sources.find(key);
     const bool has_source = source != stored->sources.end();

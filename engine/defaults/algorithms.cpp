@@ -91,9 +91,11 @@ void preset_diloco(Options& options) {
   const char* const paper = "as in DiLoCo's paper";
   const bool asks_for_sgd = options.changed("client.momentum") && options.source("client.momentum").origin != Origin::guessed;
   if (!asks_for_sgd) options.set_default("client.optimizer", "adamw", paper);
-  if (may_keep_momentum(options)) options.set_default("client.optimizer_state", "keep", paper);
+  if (!options.given("client.optimizer_state") && !may_keep_momentum(options))
+    options.fit("client.optimizer_state", "reset", "these clients cannot keep it");
   for (const auto& [key, value] : {std::pair{"client.lr", "0.0004"},
                                    {"client.weight_decay", "0.1"},
+                                   {"client.optimizer_state", "keep"},
                                    {"client.local_steps", "500"},
                                    {"server.optimizer", "momentum"},
                                    {"server.lr", "0.7"},

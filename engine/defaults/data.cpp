@@ -325,8 +325,9 @@ void choose_default_metric(Options& options, bool is_scored, bool has_loss) {
 }
 
 void keep_measured(Options& options, const ExampleShape& shape) {
-  if (!shape.fill.empty())
-    options.fit("data.fill", fill_text(shape.fill), "the means of the training examples");
+  if (shape.fill.empty()) return;
+  options.fit("data.fill", fill_text(shape.fill),
+              options.text("data.fill").empty() ? "the means of the training examples" : "for each feature");
 }
 
 }  // namespace gossamer

@@ -134,10 +134,11 @@ void resolve_with_guesses(Options& options, RunsIn place, const std::function<vo
       }
       const std::optional<std::string> key = refused_input(given, error.what());
       if (!key || !withdrawn.insert(*key).second) throw;
-      given.reset(*key,
-                  *key == "server.evaluate" ? evaluation_without_clients(given, place)
-                                            : given.schema().find(*key)->default_value,
-                  kWithdrawn);
+      if (*key == "server.evaluate") {
+        given.fit(*key, evaluation_without_clients(given, place), kWithdrawn);
+      } else {
+        given.reset(*key, given.schema().find(*key)->default_value, kWithdrawn);
+      }
     }
   }
 }

@@ -74,6 +74,15 @@ void choose_for_pipelines(Options& options) {
     options.fit("client.optimizer_state", "keep", "a pipeline's rounds are only epochs");
 }
 
+// Each stage of each pipeline has a rank, and so has each shard of a server.
+void fit_pipelines_to_ranks(Options& options, int ranks) {
+  const std::int64_t stages = stage_count(options);
+  const bool has_server = options.given("topology.name") ? has_parameter_server(options) : ranks > stages;
+  const std::int64_t pipelines = (ranks - (has_server ? options.integer("server.shards") : 0)) / stages;
+  if (pipelines > 0 && pipelines != options.integer("data.clients") && yields(options, "data.clients"))
+    options.set_input("data.clients", std::to_string(pipelines), Origin::guessed);
+}
+
 }  // namespace
 
 bool adopt_fact(Options& options, const std::string& key, const std::string& value, std::string reason) {
@@ -96,18 +105,18 @@ void withdraw_guesses_of_data(Options& options, RunsIn place) {
   };
   if (options.text("data.target") == "number") withdraw("data.classes", "", "numbers have no classes");
   // Real sites would each train on a part of their file, or with a scale of their own.
-  if (place == RunsIn::zmq || is_private_run(options) ||
-      !(is_pipelined(options) || is_split_learning(options)))
-    return;
-  if (options.raw("data.standardize") == "shared")
-    withdraw("data.standardize", "true", "the parts of a model send no sums of their features");
+  if (place == RunsIn::zmq || is_private_run(options)) return;
+  const bool sends_no_sums =
+      is_pipelined(options) || is_split_learning(options) || options.flag("server.tensors_only");
+  if (sends_no_sums && options.raw("data.standardize") == "shared")
+    withdraw("data.standardize", "true", "these clients send no sums of their features");
   if (is_pipelined(options)) withdraw("data.own", "false", "pipelines divide one data set");
 }
 
 void fit_peers_to_ranks(Options& options, int ranks, bool has_sites) {
   const char* const key = "data.clients";
   choose_shape(options);
-  if (is_pipelined(options)) return;
+  if (is_pipelined(options)) return has_sites ? void() : fit_pipelines_to_ranks(options, ranks);
   const TopologyKind kind = topologies().make(options)->kind();
   // The number in a resumed run's configuration is that of its last job.
   if (kind != TopologyKind::server && kind != TopologyKind::gossip && !is_private_run(options) &&
@@ -178,7 +187,10 @@ void choose_gossip_method(Options& options) {
 }
 
 void choose_for_peers(Options& options, const Topology& topology) {
-  const std::string chosen = setting_with_value(options, "topology.name");
+  const bool is_of_algorithm = !options.given("topology.name") &&
+                               rules_of_algorithm(options).traits.needs != AlgorithmTraits::Needs::anybody;
+  const std::string chosen =
+      setting_with_value(options, is_of_algorithm ? "algorithm.name" : "topology.name");
   preset_whole_cohort(options, chosen);
   preset_plain_sum(options, chosen);
   if (topology.kind() != TopologyKind::gossip) return;

@@ -82,7 +82,9 @@ void announce_spent_budget(const Options& options, const RunSummary& summary) {
   log_warning("privacy.target_epsilon = " + options.raw("privacy.target_epsilon") + ": spent after " +
               std::to_string(summary.rounds) + " of " + options.raw("run.rounds") +
               " rounds, so the run ends early" +
-              (options.flag("run.resume") ? "; rounds that were repeated after a restart count twice" : ""));
+              (options.flag("run.resume")
+                   ? "; a resumed run keeps its noise, and a round that is repeated counts twice"
+                   : ""));
 }
 
 }  // namespace gossamer

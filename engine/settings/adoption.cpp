@@ -31,7 +31,11 @@ bool is_left_to_server(const Options& given, const OptionSpec& spec, const std::
        "quantization.warmup_rounds"});
   if (!given.given(spec.key) || spec.key == kModuleChecksumKey || spec.key == "distillation.teacher_checksum")
     return true;
-  if (given.source(spec.key).origin == Origin::guessed && !spec.key.starts_with("privacy.")) return true;
+  // A guess yields, unless it protects the site or describes its files.
+  const bool is_of_site =
+      spec.key.starts_with("privacy.") ||
+      (spec.key.starts_with("data.") && spec.key != "data.clients" && spec.key != "data.standardize");
+  if (given.source(spec.key).origin == Origin::guessed && !is_of_site) return true;
   // A site that has all the data lets the server decide who evaluates.
   if (spec.key == "server.evaluate" && has_pooled_data(given)) return true;
   if (spec.key == "split.cut" || spec.key == "split.objective")
@@ -45,12 +49,12 @@ bool is_left_to_server(const Options& given, const OptionSpec& spec, const std::
 bool has_outdated_choices(const Options& site, const RunDescription& run) {
   bool is_outdated = false;
   for (const auto& [key, theirs] : run.keys) {
-    if (site.schema().find(key) == nullptr || !site.is_stored(key) ||
-        value_for_comparison(site, key) == theirs)
+    const OptionSpec* const spec = site.schema().find(key);
+    if (spec == nullptr || scope_of(*spec) != Scope::shared || !site.is_stored(key) ||
+        is_left_to_server(site, *spec, theirs) || value_for_comparison(site, key) == theirs)
       continue;
-    if (key.starts_with("privacy.") && scope_of(*site.schema().find(key)) == Scope::shared) return false;
-    is_outdated = is_outdated ||
-                  (site.find_input(key) == nullptr && scope_of(*site.schema().find(key)) == Scope::shared);
+    if (key.starts_with("privacy.")) return false;
+    is_outdated = true;
   }
   return is_outdated;
 }

@@ -49,6 +49,7 @@ void resolve_for_loop(Options& options, RunsIn place, bool evaluates) {
       .side = place == RunsIn::simulation ? ForeignLoop::Side::simulation : ForeignLoop::Side::server,
       .evaluates = evaluates};
   choose_for_own_loop(options, evaluates);
+  withdraw_guesses_of_data(options, place);
   check_foreign_loop(options, loop);  // first, since the advice of resolve() is for built-in models
   const bool has_lots = has_example_noise(options);
   for (const std::string key : {"privacy.sampling_rate", "privacy.lot_size"}) {

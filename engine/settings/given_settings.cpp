@@ -15,6 +15,7 @@
 #include "core/settings/stored_values.h"
 #include "core/text/plain_text.h"
 #include "engine/settings/configuration.h"
+#include "privacy/privacy_plan.h"
 
 namespace gossamer {
 namespace {
@@ -72,40 +73,29 @@ void set_entry_of_older_run(Options& options, const ConfigFile& file, const IniE
            : options.set_stored(entry.key, entry.value, {is_found ? Origin::fitted : Origin::by_default});
 }
 
-// An older file does not tell a given default from an open setting, except where a rule would have replaced
-// it.
-void find_given_defaults(Options& options) {
-  Options trial = options;
-  trial.forget_stored();
+bool is_accepted(Options& options) {
   try {
-    resolve(trial);
+    resolve(options);
+    return true;
   } catch (const Error&) {
-    return;  // the run itself says why
+    return false;  // the run itself says why
   }
+}
+
+// An older file does not tell a given default from an open setting, except where a rule would have replaced
+// it. Returns whether the file has been edited, which shows only if its defaults contradict its other values.
+bool find_given_defaults(Options& options) {
+  Options whole = options, trial = options;
+  trial.forget_stored();
+  if (!is_accepted(trial)) return false;
+  if (!is_accepted(whole)) return true;
   for (const OptionSpec& spec : options.schema().specs()) {
     const std::string value = options.raw(spec.key);
     if (options.is_stored(spec.key) && value == spec.default_value && trial.raw(spec.key) != value &&
         !trial.source(spec.key).reason.empty())
       options.set_input(spec.key, value, Origin::stored);
   }
-}
-
-// Returns the settings whose values may have been read from the examples. `is_plain`: no private run or init
-// has written the file.
-std::vector<std::string> derived_settings(const Options& options, bool is_plain) {
-  constexpr std::array kLimitOfKey{
-      std::pair{"data.classes", "classes"},    std::pair{"data.columns", "categories"},
-      std::pair{"data.pictures.channels", ""}, std::pair{"data.pictures.size", ""},
-      std::pair{"data.features", ""},          std::pair{"data.split", ""}};
-  std::vector<std::string> keys;
-  for (const auto& [key, limit] : kLimitOfKey) {
-    if (options.changed(key) && (is_plain || is_not_covered(options, limit))) keys.emplace_back(key);
-  }
-  if (options.changed("data.measured_fill") &&
-      options.text("data.fill") == options.text("data.measured_fill"))
-    keys.emplace_back("data.fill");
-  if (is_plain && options.changed("data.dataset")) keys.emplace_back("server.evaluate");
-  return keys;
+  return false;
 }
 
 void set_derived(Options& options, const std::vector<std::string>& keys) {
@@ -117,7 +107,10 @@ void set_derived(Options& options, const std::vector<std::string>& keys) {
 // had derived does, and what is not known to be the user's own, such as an edited list of the categories that
 // it found.
 void list_derived_values_of_run(Options& options, const ConfigFile& file) {
-  const std::vector<std::string> all = derived_settings(options, !is_private_run(options));
+  // An edit may have made the file private. A private run writes no checksum, and no other weighting.
+  const bool was_plain = !is_private_run(options) || options.changed("data.checksum") ||
+                         options.raw("server.weighting") != "uniform";
+  const std::vector<std::string> all = derived_settings(options, was_plain);
   const Options::Input* const recorded = options.find_input(kDerivedKey);
   std::vector<std::string> lasting =
       recorded != nullptr ? split(recorded->value) : std::vector<std::string>();
@@ -167,19 +160,23 @@ bool read_config_file(Options& options, const std::string& path, std::vector<std
   } catch (const ConfigError& e) {
     throw ConfigError(place + e.what());
   }
+  bool is_edited = is_of_run && !is_unedited;
   if (is_older) {
     if (const std::string fill = measured_fill_in(file); !fill.empty())
       options.set_stored("data.measured_fill", fill, {Origin::fitted});
-    find_given_defaults(options);
+    is_edited = find_given_defaults(options);
     fill_in_newer_settings(options, file);
   }
   if (is_of_run || is_older) {
     list_derived_values_of_run(options, file);
-  } else if (options.schema().find(kDerivedKey) != nullptr && !options.given(kDerivedKey)) {
-    set_derived(options, derived_settings(options, is_of_init && file.text.find(kPrivateInitComment) ==
-                                                                     std::string::npos));
+  } else if (options.schema().find(kDerivedKey) != nullptr) {
+    // Older files of gossamer init do not list them.
+    const bool is_plain = is_of_init && file.text.find(kPrivateInitComment) == std::string::npos;
+    set_derived(options, options.changed(kDerivedKey)
+                             ? split(options.text(kDerivedKey))
+                             : derived_settings(options, is_plain && !options.given(kDerivedKey)));
   }
-  return is_of_run && !is_unedited;
+  return is_edited;
 }
 
 // A run's config.ini does not name its folder, so that it can also repeat the run.
@@ -213,13 +210,18 @@ std::string drop_replaced_methods(Options& options, const Flags& flags) {
     if (options.schema().find(flag.first) == nullptr) continue;
     if (!replaced.insert(flag.first).second)
       std::erase_if(kept, [&](const std::string& key) {
-        return has_chooser_in(*options.schema().find(key), {flag.first});
+        return has_chooser_in(*options.schema().find(key), {flag.first}) ||
+               (flag.first == "privacy.mechanism" && is_setting_of_noise(key));
       });
     kept.insert(flag.first);
   }
   std::vector<std::string> dropped;
   for (const OptionSpec& spec : options.schema().specs()) {
-    if (kept.contains(spec.key) || options.applies(spec) || !has_chooser_in(spec, replaced)) continue;
+    const bool is_of_noise =
+        replaced.contains("privacy.mechanism") && !is_private_run(options) && is_setting_of_noise(spec.key);
+    if (kept.contains(spec.key) ||
+        (!is_of_noise && (options.applies(spec) || !has_chooser_in(spec, replaced))))
+      continue;
     if (options.find_input(spec.key) != nullptr) dropped.push_back(spec.key + " = " + options.raw(spec.key));
     options.unset(spec.key);
     replaced.insert(spec.key);
@@ -228,6 +230,22 @@ std::string drop_replaced_methods(Options& options, const Flags& flags) {
 }
 
 }  // namespace
+
+std::vector<std::string> derived_settings(const Options& options, bool is_plain) {
+  constexpr std::array kLimitOfKey{
+      std::pair{"data.classes", "classes"},    std::pair{"data.columns", "categories"},
+      std::pair{"data.pictures.channels", ""}, std::pair{"data.pictures.size", ""},
+      std::pair{"data.features", ""},          std::pair{"data.split", ""}};
+  std::vector<std::string> keys;
+  for (const auto& [key, limit] : kLimitOfKey) {
+    if (options.changed(key) && (is_plain || is_not_covered(options, limit))) keys.emplace_back(key);
+  }
+  if (options.changed("data.measured_fill") &&
+      options.text("data.fill") == options.text("data.measured_fill"))
+    keys.emplace_back("data.fill");
+  if (is_plain && options.changed("data.dataset")) keys.emplace_back("server.evaluate");
+  return keys;
+}
 
 std::vector<std::string> read_settings(Options& options, const std::optional<std::string>& path,
                                        const Flags& flags, ConfigUse use) {

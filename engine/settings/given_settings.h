@@ -15,6 +15,10 @@ namespace gossamer {
 inline constexpr std::string_view kInitHeading = "Written by gossamer init.";
 inline constexpr std::string_view kPrivateInitComment = "For one run. Smaller is more private.";
 
+// Returns the settings whose values may have been read from the examples (data.derived). `is_plain`: no
+// private run or init has written them.
+std::vector<std::string> derived_settings(const Options& options, bool is_plain);
+
 // What a run's config.ini is read for.
 enum class ConfigUse : std::uint8_t {
   model,  // the run's model is used, so all its values hold

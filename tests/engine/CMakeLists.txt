@@ -1,7 +1,7 @@
 gossamer_test(configuration_tests LABELS unit
   SOURCES adoption_test.cpp configuration_test.cpp foreign_loop_test.cpp secure_rules_test.cpp tensor_file_test.cpp
           calibration_test.cpp features_test.cpp forecast_test.cpp sizes_test.cpp peer_state_test.cpp
-          compression_defaults_test.cpp run_kind_test.cpp
+          compression_defaults_test.cpp run_kind_test.cpp origins_test.cpp
   LINKS gossamer_engine gossamer_session)
 if(TARGET gossamer_c)
   set(libzmq "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/support/tsan.supp"

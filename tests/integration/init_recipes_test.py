@@ -101,7 +101,7 @@ class Guesses(WithRows):
         self.init("rows.npz", "--run.rounds", "4", "--client.lr_schedule", "constant")
         adamw = "--client.optimizer", "adamw"
         whole = self.trained(*adamw)
-        self.assertNotIn("guess", pathlib.Path("out/config.ini").read_text())
+        self.assertNotIn("[guess", pathlib.Path("out/config.ini").read_text())
         for words in (["it.ini", "--run.out", "out", *adamw], ["out/config.ini"]):
             self.trained(*adamw, "--run.rounds", "3")
             said = self.gossamer("simulate", *words, "--run.resume", "--run.rounds", "4")

@@ -145,8 +145,9 @@ class Tables(Init):
     def test_a_secure_sum_names_another_metric(self):
         write_table("t.csv", [["label", "a", "b", "c"], *self.measurements(60, ["x", "y"])])
         self.assert_has(self.init("t.csv"), {"run.metric": "auc"})
-        self.assertIn("use run.metric = balanced_accuracy",
-                      self.gossamer("simulate", "it.ini", "--privacy.secure_aggregation", "bonawitz", code=2))
+        secure = ("simulate", "it.ini", "--privacy.secure_aggregation", "bonawitz", "--dry-run")
+        self.assertIn("run.metric = accuracy in place of auc", self.gossamer(*secure))
+        self.assertIn("use run.metric = balanced_accuracy", self.gossamer(*secure, "--run.metric", "auc", code=2))
 
     def test_given_keys_win_and_guesses_yield_to_them(self):
         write_table("t.csv", [["kind", "a", "b", "label"]] + self.measurements(80, ["x", "y"]))

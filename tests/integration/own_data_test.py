@@ -114,9 +114,8 @@ class Quick(OwnData):
     def test_real_sites_get_a_remedy_that_works(self):
         self.init(self.sites(), "--run.rounds", "3")
         for pair in "--sync.mode async", "--topology.name gossip":
-            remedy = self.gossamer("server", "it.ini", *pair.split(), code=2).split("set both")[1]
-            flags = " ".join(f"--{key}={value}" for key, value in re.findall(r"(\S+) = (\w+)", remedy))
-            self.assertEqual(rounds_in(self.fleet(f"{pair} {flags}", "--data.path sites/{}.csv")), 3)
+            self.assertIn("or data.standardize = true", self.gossamer("server", "it.ini", *pair.split(), code=2))
+            self.assertEqual(rounds_in(self.fleet(f"{pair} --data.standardize=true", "--data.path sites/{}.csv")), 3)
 
     def test_a_killed_client_finds_its_state_by_the_environment(self):
         self.init(self.table(), "--run.rounds", "40", "--compression.up", "one_bit", "--compression.min_size", "1")

@@ -230,7 +230,7 @@ TEST(Peers, RefusalsAreOneLine) {
       {{"simulate", "--topology.name", "gossip", "--data.clients", "4", "--topology.graph",
         (folder / "edges").string()},
        "not connected"},
-      {{"simulate", "--algorithm.name", "sync_sgd"},
+      {{"simulate", "--algorithm.name", "sync_sgd", "--topology.name", "parameter_server"},
        "use topology.name = ring, grouped_ring, reduction_tree, all_to_all or mpi_allreduce"},
       {{"client", "--topology.name", "ring", "--client.listen", "tcp://0.0.0.0:*", "--security.insecure"},
        "client.listen"},

@@ -216,6 +216,8 @@ class Defaults(Recipes):
                 self.assertEqual(self.warnings_of(flags), "")
                 stored = self.run_of(f"{flags} --{given}") / "config.ini"
                 self.assertIn(given.replace(" ", " = "), self.said)
+                self.assertIn(given.split()[0], self.warnings_of(stored))
+                stored.write_text(re.sub(r"(?m)^#.*\n", "", stored.read_text()))  # as an older version wrote it
                 self.assertEqual(self.warnings_of(stored), "")
                 self.assertIn(given.split()[0], self.warnings_of(f"{stored} --{given}"))
 

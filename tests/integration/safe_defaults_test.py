@@ -190,7 +190,7 @@ class PrivateRuns(InFolder):
         for keys, delta in ((f"{central} 99999", 1e-5), (f"{central} 100000", 1e-6),
                             (f"{central} 100000 --privacy.delta 1e-5", 1e-5),
                             ("example --data.clients 20 --data.digits.samples_per_client 50000", 1e-7)):
-            plan = self.say(f"simulate --model.name logistic {NOISE} --run.rounds 1 --dry-run "
+            plan = self.say(f"simulate --model.name logistic {NOISE} --run.rounds 1 --dry-run -v "
                             f"--privacy.placement {keys}")
             self.assertEqual(float(re.search(r"^delta = (.*)", plan, re.M)[1]), delta, keys)
 

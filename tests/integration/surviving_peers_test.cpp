@@ -137,7 +137,7 @@ TEST(SurvivingPeers, OtherFeaturesAreRefusedByName) {
   const TemporaryFolder folder;
   const std::vector<std::pair<Words, std::string>> cases{
       {{"simulate", "--topology.name", "ring"}, "gossamer client"},
-      {{"server"}, "topology.name = parameter_server"},
+      {{"server", "--topology.name", "parameter_server"}, "topology.name = parameter_server"},
       {{"server", "--topology.name", "ring", "--data.clients", "1"}, "at most data.clients"},
       {{"server", "--topology.name", "ring", "--algorithm.name", "sync_sgd", "--algorithm.sync_sgd.factors",
         "shorter"},

@@ -182,8 +182,8 @@ TEST(MicroBatches, NeedTwoExamplesOnlyForBatchNorm) {
 TEST(PipelineKeys, AreRefusedByName) {
   for (const std::string keys :
        {"privacy.mechanism gaussian", "model.personal fc2", "client.clip_gradients 1",
-        "algorithm.name scaffold", "topology.name tree", "compression.up fp16", "compression.down fp16",
-        "server.replicas 1 server.shards 3", "sync.backup_workers 1 data.clients 3",
+        "algorithm.name scaffold", "topology.name tree", "compression.up fp16 topology.name ring",
+        "compression.down fp16", "server.replicas 1 server.shards 3", "sync.backup_workers 1 data.clients 3",
         "pipeline.micro_batches 2 pipeline.schedule pipedream",
         "compression.up top_k data.clients 2 sync.mode async", "client.id 2", "pipeline.density 0.5",
         "pipeline.stages 2 pipeline.cuts a,b"}) {

@@ -294,9 +294,9 @@ TEST(Configuration, SyncKeysThatContradictAreRefused) {
   refused({{"algorithm.name", "downpour"}, {"client.momentum", "0.9"}});
   refused({{"algorithm.name", "easgd"}, {"sync.mode", "ssp"}});
   refused({{"algorithm.name", "easgd"}, {"sync.mode", "async"}, {"sync.pull", "with_work"}});
-  refused({{"sync.mode", "async"}, {"sync.pull", "on_request"}});
+  refused({{"sync.mode", "async"}, {"sync.pull", "on_request"}, {"algorithm.name", "fedavg"}});
   refused({{"sync.pull", "on_request"}});
-  refused({{"sync.local_steps", "adaptive"}});
+  refused({{"sync.local_steps", "adaptive"}, {"algorithm.name", "fedavg"}});
   refused({{"sync.staleness", "2"}});
   refused({{"sync.mode", "async"}, {"sync.buffer", "2"}});
   refused({{"sync.mode", "ssp"}, {"cohort.fraction", "0.5"}});

@@ -323,7 +323,7 @@ TEST(PeerSimulation, WhatCannotWorkIsRefusedInOneLine) {
        "use sync.mode = bsp"},
       {{{"topology.name", "gossip"}, {"data.clients", "7"}, {"topology.graph", "torus"}}, "topology.graph"},
       {{{"topology.name", "ring"}, {"algorithm.name", "codistillation"}}, "use topology.name = gossip"},
-      {{{"topology.name", "gossip"}, {"topology.gossip.method", "codistillation"}},
+      {{{"topology.name", "gossip"}, {"topology.gossip.method", "codistillation"}, {"algorithm.name", "fedavg"}},
        "use algorithm.name = codistillation"},
       {kCodistillation + Keys{{"topology.gossip.method", "pairwise"}},
        "topology.gossip.method = codistillation"},

@@ -38,6 +38,7 @@ Options make_options(const std::vector<std::pair<std::string, std::string>>& giv
   add_compression_options(*schema);
   add_privacy_options(*schema);
   schema->add(text_option("sync.mode", "bsp", "mode"));
+  schema->add(integer_option("sync.backup_workers", 0, "backups"));
   schema->add(text_option("sync.late", "cancel", "late updates"));
   schema->add(text_option("topology.name", "parameter_server", "topology"));
   schema->add(text_option("sync.pull", "with_work", "pull"));

@@ -239,6 +239,7 @@ void Options::fit(std::string_view key, std::string_view value, std::string reas
 }
 
 void Options::set_input(std::string_view key, std::string_view value, Origin origin) {
+  const bool is_new = is_app_key(key) && !app_.contains(std::string(key));  // a file may have very many
   set(key, value);
   Input input{std::string(key), std::string(value), origin};
   if (schema_->find(key) != nullptr) {
@@ -246,7 +247,7 @@ void Options::set_input(std::string_view key, std::string_view value, Origin ori
     set.source = {origin};
     input.value = set.text;
   }
-  std::erase_if(inputs_, [&](const Input& old) { return old.key == input.key; });
+  if (!is_new) std::erase_if(inputs_, [&](const Input& old) { return old.key == input.key; });
   inputs_.push_back(std::move(input));
 }
 

@@ -93,9 +93,13 @@ bool ConfigFile::has_checksum_of(const IniEntry& entry) const {
 bool ConfigFile::is_unedited() const { return checksums.contains(checksum_of_entries(entries)); }
 
 ConfigFile read_config(const std::filesystem::path& path) {
+  return parse_config(read_ini_text(path.string()), path.string());
+}
+
+ConfigFile parse_config(std::string text, const std::string& name) {
   ConfigFile file;
-  file.text = read_ini_text(path.string());
-  file.entries = parse_saved_ini(file.text, path.string());
+  file.text = std::move(text);
+  file.entries = parse_saved_ini(file.text, name);
   std::istringstream lines(file.text);
   for (std::string line; std::getline(lines, line);) read_comment(line, file);
   return file;

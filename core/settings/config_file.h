@@ -33,6 +33,7 @@ struct ConfigFile {
 
 // The one reader of configurations. Throws ConfigError and FileError.
 ConfigFile read_config(const std::filesystem::path& path);
+ConfigFile parse_config(std::string text, const std::string& name);
 
 // Returns a run's config.ini.
 std::string config_text(const Options& options);

@@ -5,7 +5,7 @@
 
 #include "core/error.h"
 #include "core/metrics/metrics.h"
-#include "core/settings/ini.h"
+#include "core/settings/config_file.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string_view text(reinterpret_cast<const char*>(data), size);
@@ -14,7 +14,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   } catch (const gossamer::FileError&) {
   }
   try {
-    gossamer::parse_ini(text, "input");
+    static_cast<void>(gossamer::parse_config(std::string(text), "input").is_unedited());
   } catch (const gossamer::ConfigError&) {
   }
   return 0;

@@ -208,6 +208,7 @@ CommandLine parse_command_line(const std::vector<std::string>& arguments,
     words.erase(words.begin() + static_cast<std::ptrdiff_t>(position));
   }
   Flags keys;
+  bool is_verbose = false;
   for (const po::option& option : parse_words(words, grammar).options) {
     const std::string& name = option.string_key;
     const std::string value = option.value.empty() ? "" : option.value.front();
@@ -223,6 +224,7 @@ CommandLine parse_command_line(const std::vector<std::string>& arguments,
       --line.verbosity;
     } else if (name == "verbose") {
       ++line.verbosity;
+      is_verbose = true;
     } else if (grammar.command_flag(name) != nullptr) {
       line.extra[name] = value;
       line.all_extra[name].push_back(value);
@@ -231,6 +233,7 @@ CommandLine parse_command_line(const std::vector<std::string>& arguments,
       keys.emplace_back(name, value);
     }
   }
+  if (line.dry_run && is_verbose) line.verbosity = std::max(line.verbosity, 1);  // every value, also after -q
   if (line.help || line.version) return line;
   if (command == nullptr) throw ConfigError("a command is missing; expected one of " + joined_names(specs));
 

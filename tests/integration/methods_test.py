@@ -86,7 +86,7 @@ class FurtherTraffic(Runs):
 class DefaultRates(Runs):
     def resolved(self, keys):
         resolved = configparser.ConfigParser(interpolation=None)
-        resolved.read_string(self.simulate(f"--dry-run -vv {keys}").stdout)
+        resolved.read_string(self.simulate(f"--dry-run -v {keys}").stdout)
         return resolved
 
     def rates(self, keys):

@@ -10,6 +10,7 @@
 #include "core/text/text.h"
 #include "datasets/arrays/array_options.h"
 #include "datasets/arrays/npy.h"
+#include "datasets/files/data_file.h"
 #include "datasets/tables/csv_files.h"
 
 namespace gossamer {

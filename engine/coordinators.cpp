@@ -5,6 +5,7 @@
 #include "comms/topologies/topology.h"
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/settings/run_kind.h"
 #include "core/settings/strategy_rules.h"
 #include "engine/defaults/defaults.h"
 #include "server/phases/registry.h"
@@ -42,7 +43,7 @@ std::unique_ptr<Coordinator> make_coordinator(const Options& options,
 std::unique_ptr<Coordinator> make_coordinator(const Options& options,
                                               std::shared_ptr<const Parameters> initial, LinkTimes times,
                                               RoundPhases phases) {
-  if (options.text("topology.name") == "tree")
+  if (has_aggregator_tree(options))
     return std::make_unique<TreeCoordinator>(options, options_of_node, std::move(initial), std::move(times),
                                              std::move(phases));
   if (options.integer("server.shards") > 1) return make_sharded_coordinator(options, std::move(initial));

@@ -9,6 +9,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "datasets/data_options.h"
+#include "engine/defaults/data.h"
 #include "engine/settings/configuration.h"
 
 namespace gossamer::experiment {

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "core/error.h"
+#include "core/logging.h"
 #include "core/text/text.h"
 #include "datasets/arrays/token_files.h"
 #include "datasets/files/data_file.h"

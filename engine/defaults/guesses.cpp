@@ -102,7 +102,7 @@ void apply_guesses(Options& options, const std::vector<Guess>& guesses,
 
 // Returns the guessed input that a refusal is about, if it may yield.
 std::optional<std::string> refused_input(const Options& options, std::string_view refusal) {
-  const std::string key(refusal.substr(0, refusal.find(" = ")));
+  std::string key(refusal.substr(0, refusal.find(" = ")));
   const Options::Input* const input = options.find_input(key);
   const auto is_in = [&](const char* section) { return key.starts_with(section); };
   if (input == nullptr || input->origin != Origin::guessed || options.schema().find(key) == nullptr ||

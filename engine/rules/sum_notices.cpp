@@ -5,6 +5,7 @@
 #include "comms/topologies/topology.h"
 #include "core/cohort/cohort_size.h"
 #include "core/logging.h"
+#include "engine/defaults/defaults.h"
 #include "engine/rules/notices.h"
 #include "privacy/secure_sum/settings.h"
 #include "server/tree/edge_aggregator.h"

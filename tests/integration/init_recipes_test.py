@@ -70,8 +70,9 @@ class Guesses(WithRows):
                    if kind["chooser"] in ("algorithm.name", "client.optimizer", "sync.mode", "topology.name")]
         self.assertGreater(len(choices), 30)
         for choice in choices:
-            plain, guessed = (subprocess.run([PROGRAM, "simulate", file, "--dry-run", "-v", *choice], capture_output=True,
-                                             text=True, timeout=LIMIT_S) for file in ("plain.ini", "it.ini"))
+            plain, guessed = (subprocess.run([PROGRAM, "simulate", file, "--dry-run", "-v", *choice],
+                                             capture_output=True, text=True, timeout=LIMIT_S)
+                              for file in ("plain.ini", "it.ini"))
             self.assertLessEqual(guessed.returncode, plain.returncode, f"{choice}: {guessed.stderr}")
 
     def test_the_model_of_an_earlier_run_is_kept(self):

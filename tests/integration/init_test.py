@@ -47,8 +47,8 @@ class Init(Runs):
 
     def resolved(self, *words):
         """Returns the settings of a run of it.ini."""
-        done = subprocess.run([PROGRAM, "simulate", "it.ini", "--dry-run", "-v", *words], capture_output=True, text=True,
-                              timeout=LIMIT_S)
+        done = subprocess.run([PROGRAM, "simulate", "it.ini", "--dry-run", "-v", *words], capture_output=True,
+                              text=True, timeout=LIMIT_S)
         self.assertEqual(done.returncode, 0, done.stderr)
         self.said = done.stderr
         return keys_in(done.stdout)

@@ -60,7 +60,8 @@ class Times(Runs):
                                            f"--client.lr 0.01 --topology.name {topology} --run.out {folder}",
                                            mpirun(2)))
             self.assertEqual(summary_in(folder)["straggler"], "rank 1")
-            self.assertRegex(said, r"\ntime: \d+% training, 0% compressing, \d+% exchanging or waiting, \d+% evaluating")
+            self.assertRegex(said,
+                             r"\ntime: \d+% training, 0% compressing, \d+% exchanging or waiting, \d+% evaluating")
             # mpirun may put a warning between the two lines.
             self.assertRegex(said, r"\nstraggler: rank 1, in \d+ of its \d+ rounds; it trained (99|100)% of all")
 

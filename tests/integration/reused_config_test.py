@@ -47,7 +47,8 @@ class Reuse(Runs):
         first = "--data.path pets.csv --data.clients 4 --cohort.fraction 1 --client.lr_schedule cosine --run.rounds 2"
         config = self.run_of(first) / "config.ini"
         for flags in "", "--run.rounds 5 --server.optimizer adam", "--algorithm.name sync_sgd --compression.up dgc":
-            self.assertEqual(model_in(self.run_of(f"{config} {flags}")), model_in(self.run_of(f"{first} {flags}")), flags)
+            reused, typed = self.run_of(f"{config} {flags}"), self.run_of(f"{first} {flags}")
+            self.assertEqual(model_in(reused), model_in(typed), flags)
 
     def test_other_examples_are_measured_anew(self):
         self.say("init pets.csv --run.rounds 2")

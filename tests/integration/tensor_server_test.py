@@ -43,7 +43,8 @@ class TensorServer(Runs):
     def test_bare_tensors_are_planned_and_keys_of_built_in_data_are_refused(self):
         file = self.top / "net.safetensors"
         write_tensors(file, {"steps": np.array(3), "scale": np.ones(2), "weight": np.ones((2, 3), np.float16)})
-        plan = self.finish(self.launch(f"server --model.initial {file} --data.clients 2 --cohort.fraction 1 --dry-run -v"))
+        plan = self.finish(self.launch(f"server --model.initial {file} --data.clients 2 --cohort.fraction 1 "
+                                       "--dry-run -v"))
         self.assertIn("2 of 2 clients, 9 floats a model", plan)
         self.assertIn("scale is F64", plan)
 

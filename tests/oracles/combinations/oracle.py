@@ -131,7 +131,8 @@ class Trial:
             self.verdict.keys = self.draw.all_keys()
             self.words = as_words(self.verdict.keys)
             with open("plan.ini", "w") as output:
-                process = Process(self.become, ["simulate", *self.words, "--dry-run", "-v"], "plan.log", output.fileno())
+                process = Process(self.become, ["simulate", *self.words, "--dry-run", "-v"], "plan.log",
+                                  output.fileno())
             if process.poll(LIMIT_S) is None:
                 process.kill()
                 raise Finding("hangs")

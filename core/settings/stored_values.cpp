@@ -122,10 +122,11 @@ void keep_stored_values(Options& options, StoredPart part) {
     const auto source = stored->sources.find(key);
     const bool has_source = source != stored->sources.end();
     // A value with a checksum and no reason is a fact of the program or model, which must be found again.
-    // More rounds than a cosine has are refused, since they would have its last rate.
+    // More rounds than a cosine has are refused, since they would have its last rate. A pipeline's
+    // leader takes its stored cuts later, after the processes have compared their settings.
     const bool is_choice = is_in_digest(spec) && stored->find(key) &&
                            (has_source || !stored->has_checksum_of(entry)) &&
-                           key != "client.lr_schedule.cosine.rounds";
+                           key != "client.lr_schedule.cosine.rounds" && key != "pipeline.cuts";
     if (may_be_older(options, spec) || (is_same_command && is_choice))
       options.set_stored(
           key, entry.value,

@@ -142,6 +142,13 @@ TEST_F(Origins, AResumedRunDerivesNothingAnew) {
   EXPECT_NE(run("", stored_run(config_text(with_steps))).digest(), with_steps.digest());
 }
 
+TEST_F(Origins, AResumedPipelineAgreesWithShardsThatHaveOnlyItsFlags) {
+  const Flags flags{{"pipeline.stages", "2"}, {"server.shards", "2"}};
+  Options leader = run("", flags);
+  leader.fit("pipeline.cuts", "fc1", "measured");
+  EXPECT_EQ(run("", flags + stored_run(config_text(leader))).digest(), run("", flags).digest());
+}
+
 TEST_F(Origins, AFlagDropsTheSettingsOfTheMethodThatItReplaces) {
   const Flags top_k{{"compression.up", "top_k"}, {"compression.top_k.density", "0.2"}},
       int8{{"compression.up", "int8"}};

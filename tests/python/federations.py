@@ -1,5 +1,6 @@
 """Servers and clients on threads and in processes, for the tests of join() and serve()."""
 
+import ast
 import concurrent.futures
 import json
 import logging
@@ -20,6 +21,16 @@ import gossamer
 LIMIT_S = 240  # a test that waits so long has failed
 PATIENT = {"client.server_timeout_s": 200}
 PRIVATE = {"privacy": {"placement": "client", "mechanism": "gaussian", "clip_norm": 1, "noise_multiplier": 0.01}}
+_PARSING = threading.RLock()
+
+
+def _parse_alone(*arguments, parse=ast.parse, **named):
+    with _PARSING:
+        return parse(*arguments, **named)
+
+
+# Python 3.11 raises SystemError if two threads parse at once, as sites do when numpy.load() reads a header.
+ast.parse = _parse_alone
 
 
 def small_model():

@@ -69,22 +69,6 @@ void check_init_arguments(const CommandLine& line, const std::string& place) {
                       "; leave it out");
 }
 
-// Resolves the draft, and withdraws guesses until it is valid. Rethrows an error that no guess has caused.
-Options resolve_draft(Draft& draft, const Options& loaded) {
-  for (;;) {
-    Options options = loaded;
-    draft.apply_run_time_guesses(options);
-    try {
-      resolve(options);
-      return options;
-    } catch (const ConfigError& error) {
-      const std::optional<std::string> key = draft.withdraw_guess_in_error(error.what());
-      if (!key) throw;
-      log_debug("the guess for " + *key + " is withdrawn: " + error.what());
-    }
-  }
-}
-
 void name_run(Draft& draft, const std::string& place) {
   const std::string path = draft.options().text("data.path");
   draft.guess("run.name", run_name_from_path(fs::is_directory(path) ? path : place));
@@ -97,7 +81,7 @@ Options configure_from_data(Draft& draft, const std::string& place) {
   // The data is read as a run reads it, so a file that a run would refuse is refused now.
   const std::unique_ptr<FederatedData> data = make_dataset(loaded);
   choose_training_settings(draft, loaded, *data);
-  Options options = resolve_draft(draft, loaded);
+  Options options = draft.resolve(loaded);
   try_model_gradient(options, *data, /*has_examples=*/true);
   return options;
 }
@@ -137,8 +121,8 @@ Options configure_from_public_facts(Draft& draft, const CommandLine& line) {
   loaded.set("server.evaluate", "never");
   const std::unique_ptr<FederatedData> absent = make_dataset(loaded, DataUser::server);
   loaded.set("server.evaluate", evaluate);
-  choose_dp_learning_rate(draft, resolve_draft(draft, loaded));
-  Options options = resolve_draft(draft, loaded);
+  choose_dp_learning_rate(draft, draft.resolve(loaded));
+  Options options = draft.resolve(loaded);
   try_model_gradient(options, *absent, /*has_examples=*/false);
   note_privacy_guarantee(draft, options);
   return options;

@@ -325,8 +325,7 @@ void choose_token_settings(Draft& draft, const fs::path& place) {
 
 void choose_shared_scale(Draft& draft) {
   draft.guess_with_fallback("data.standardize", "shared",
-                            "All sites scale each feature by its mean and deviation over all their rows.",
-                            "true");
+                            "All sites scale each feature by its mean and deviation over all their rows.");
 }
 
 void choose_site_settings(Draft& draft, bool has_sites, bool is_large) {
@@ -337,7 +336,7 @@ void choose_site_settings(Draft& draft, bool has_sites, bool is_large) {
   if (!has_sites)
     draft.guess("data.clients", "4", "The number of sites. A simulation divides the data among them.");
   draft.guess_with_fallback("server.evaluate", "clients",
-                            "Each site tests every model on its own held-out examples.", "server");
+                            "Each site tests every model on its own held-out examples.");
 }
 
 void choose_dataset_kind(Draft& draft, const fs::path& place) {

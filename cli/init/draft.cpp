@@ -8,6 +8,7 @@
 #include "core/text/printable.h"
 #include "core/text/text.h"
 #include "engine/defaults/guesses.h"
+#include "engine/settings/configuration.h"
 
 namespace gossamer::init {
 namespace {
@@ -47,9 +48,8 @@ void Draft::add_commented_out(const std::string& key, std::string value, std::st
   put_unless_given({key, std::move(value), std::move(comment), State::suggested});
 }
 
-void Draft::guess_with_fallback(const std::string& key, std::string value, std::string comment,
-                                std::string fallback) {
-  put_unless_given({key, std::move(value), std::move(comment), State::preferred, std::move(fallback)});
+void Draft::guess_with_fallback(const std::string& key, std::string value, std::string comment) {
+  put_unless_given({key, std::move(value), std::move(comment), State::preferred});
 }
 
 void Draft::add_run_time_guess(Options::Guess guess, std::string comment) {
@@ -60,21 +60,6 @@ void Draft::add_run_time_guess(Options::Guess guess, std::string comment) {
   put({"guess." + name, std::move(guess.value), std::move(comment)});
 }
 
-std::optional<std::string> Draft::withdraw_guess_in_error(std::string_view error) {
-  const auto mention = [&](const Setting& setting) {
-    return setting.state == State::preferred ? find_setting_name(setting.key, error) : std::string_view::npos;
-  };
-  const auto first = std::ranges::min_element(settings_, {}, mention);
-  if (first == settings_.end() || mention(*first) == std::string_view::npos) return std::nullopt;
-  std::string key = first->key;
-  if (first->fallback.empty()) {
-    settings_.erase(first);
-  } else {
-    *first = {key, first->fallback, "", State::fallen_back};
-  }
-  return key;
-}
-
 Options Draft::options() const {
   Options options = given_;
   for (const Setting& setting : settings_) {
@@ -83,12 +68,21 @@ Options Draft::options() const {
   return options;
 }
 
-void Draft::apply_run_time_guesses(Options& options) const {
+Options Draft::resolve(Options loaded) {
   for (const Setting& setting : settings_) {
-    if (setting.state == State::preferred || setting.state == State::fallen_back ||
-        Options::is_guess_key(setting.key))
-      options.set(setting.key, setting.value);
+    if (setting.state == State::preferred || Options::is_guess_key(setting.key))
+      loaded.set_input(setting.key, setting.value, Origin::guessed);
   }
+  gossamer::resolve(loaded);
+  for (Setting& setting : settings_) {
+    if (setting.state == State::preferred && is_withdrawn(loaded, setting.key))
+      setting = {setting.key, loaded.raw(setting.key), "", State::preferred};
+  }
+  std::erase_if(settings_, [&](const Setting& setting) {
+    return setting.state == State::preferred &&
+           (!loaded.given(setting.key) || !loaded.applies(*loaded.schema().find(setting.key)));
+  });
+  return loaded;
 }
 
 std::string Draft::text(const std::string& heading) const {

@@ -1,9 +1,7 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "core/options.h"
@@ -23,19 +21,16 @@ class Draft {
   void override_setting(const std::string& key, std::string value, std::string comment = "");
   // Adds a setting as a line that is commented out.
   void add_commented_out(const std::string& key, std::string value, std::string comment);
-  // Like guess(), but if the user's settings conflict with it, it becomes `fallback` or else the default.
-  void guess_with_fallback(const std::string& key, std::string value, std::string comment = "",
-                           std::string fallback = "");
+  // Like guess(), but resolve() may withdraw it.
+  void guess_with_fallback(const std::string& key, std::string value, std::string comment = "");
   // Adds a guess that each run applies only if its flags allow (Options::Guess), unless the user has set it.
   void add_run_time_guess(Options::Guess guess, std::string comment = "");
-  // Withdraws the first setting of guess_with_fallback() that an error names, and returns its name; nothing
-  // if none.
-  std::optional<std::string> withdraw_guess_in_error(std::string_view error);
 
   // Returns the user's settings plus all that this draft has set.
   Options options() const;
-  // Applies the settings of guess_with_fallback() or their fallbacks, and those of add_run_time_guess().
-  void apply_run_time_guesses(Options& options) const;
+  // Resolves the settings of the loaded data with the guesses. Those that yield, as in a run, leave the
+  // draft.
+  Options resolve(Options loaded);
   // Returns the configuration as INI text, with `heading` as its first comment.
   std::string text(const std::string& heading) const;
 
@@ -44,11 +39,10 @@ class Draft {
   const std::string& findings() const noexcept { return findings_; }
 
  private:
-  enum class State { set, preferred, fallen_back, suggested };
+  enum class State { set, preferred, suggested };
   struct Setting {
     std::string key, value, comment;
     State state = State::set;
-    std::string fallback{};
   };
   void put(Setting setting);
   void put_unless_given(Setting setting);

@@ -23,9 +23,9 @@ void choose_evaluation_of_personal_layers(Options& options) {
 }
 
 const char* evaluation_without_clients(const Options& options, RunsIn place) {
-  return has_all_data(options, place) && !is_private_run(options) && options.text("model.personal").empty()
-             ? "server"
-             : "never";
+  const bool may_have_data = has_all_data(options, place) || place == RunsIn::anywhere;
+  return may_have_data && !is_private_run(options) && options.text("model.personal").empty() ? "server"
+                                                                                             : "never";
 }
 
 bool stand_in_for_sites(Options& options, RunsIn place) {

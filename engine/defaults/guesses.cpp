@@ -100,14 +100,28 @@ void apply_guesses(Options& options, const std::vector<Guess>& guesses,
   take("");
 }
 
+// Returns the position of the whole name of a setting in a message, or npos: client.lr is not in
+// client.lr_schedule.
+std::size_t find_setting_name(const std::string& key, std::string_view message) {
+  for (std::size_t at = message.find(key); at != std::string_view::npos; at = message.find(key, at + 1)) {
+    const std::size_t end = at + key.size();
+    if (end == message.size() ||
+        (message[end] != '_' && std::isalpha(static_cast<unsigned char>(message[end])) == 0))
+      return at;
+  }
+  return std::string_view::npos;
+}
+
 // Returns the guessed input that a refusal is about, if it may yield.
-std::optional<std::string> refused_input(const Options& options, std::string_view refusal) {
+std::optional<std::string> refused_input(const Options& options, RunsIn place, std::string_view refusal) {
   std::string key(refusal.substr(0, refusal.find(" = ")));
   const Options::Input* const input = options.find_input(key);
   const auto is_in = [&](const char* section) { return key.starts_with(section); };
+  // A run has scaled its data by now.
+  const bool may_yield = std::ranges::any_of(std::array{"client.", "cohort.", "run.", "server."}, is_in) ||
+                         (key == "data.standardize" && place == RunsIn::anywhere);
   if (input == nullptr || input->origin != Origin::guessed || options.schema().find(key) == nullptr ||
-      options.is_stored(key) ||
-      std::ranges::none_of(std::array{"client.", "cohort.", "run.", "server."}, is_in))
+      options.is_stored(key) || !may_yield)
     return std::nullopt;
   return key;
 }
@@ -132,15 +146,21 @@ void resolve_with_guesses(Options& options, RunsIn place, const std::function<vo
         withdrawn.insert(*first);
         continue;
       }
-      const std::optional<std::string> key = refused_input(given, error.what());
+      const std::optional<std::string> key = refused_input(given, place, error.what());
       if (!key || !withdrawn.insert(*key).second) throw;
       if (*key == "server.evaluate") {
         given.fit(*key, evaluation_without_clients(given, place), kWithdrawn);
+      } else if (*key == "data.standardize") {
+        given.fit(*key, "true", kWithdrawn);
       } else {
         given.reset(*key, given.schema().find(*key)->default_value, kWithdrawn);
       }
     }
   }
+}
+
+bool is_withdrawn(const Options& resolved, std::string_view key) {
+  return resolved.source(key).reason == kWithdrawn;
 }
 
 void announce_guesses(const Options& given, const Options& resolved) {
@@ -163,20 +183,10 @@ void announce_guesses(const Options& given, const Options& resolved) {
                   setting_with_value(resolved, "run.rounds") + " may be too few");
   }
   for (const Options::Input& input : given.inputs()) {
-    if (given.schema().find(input.key) != nullptr && resolved.source(input.key).reason == kWithdrawn)
+    if (given.schema().find(input.key) != nullptr && is_withdrawn(resolved, input.key))
       changes.push_back(setting_with_value(resolved, input.key) + " in place of " + input.value);
   }
   if (!changes.empty()) log_info("guesses yield to the other settings: " + joined(changes));
-}
-
-std::size_t find_setting_name(const std::string& key, std::string_view message) {
-  for (std::size_t at = message.find(key); at != std::string_view::npos; at = message.find(key, at + 1)) {
-    const std::size_t end = at + key.size();
-    if (end == message.size() ||
-        (message[end] != '_' && std::isalpha(static_cast<unsigned char>(message[end])) == 0))
-      return at;
-  }
-  return std::string_view::npos;
 }
 
 }  // namespace gossamer

@@ -1,8 +1,6 @@
 #pragma once
 
-#include <cstddef>
 #include <functional>
-#include <string>
 #include <string_view>
 
 #include "core/options.h"
@@ -15,13 +13,10 @@ namespace gossamer {
 // names a guessed setting, retries without that guess. So it does if it refuses a guessed input that is
 // neither needed to read the data nor protects anything.
 void resolve_with_guesses(Options& options, RunsIn place, const std::function<void(Options&)>& check);
+bool is_withdrawn(const Options& resolved, std::string_view key);
 
 // Logs each suggested value (guess.*) in `given` that resolve() has dropped, unless the user gave that
 // setting.
 void announce_guesses(const Options& given, const Options& resolved);
-
-// Returns the position of the whole name of a setting in a message, or npos: client.lr is not in
-// client.lr_schedule.
-std::size_t find_setting_name(const std::string& key, std::string_view message);
 
 }  // namespace gossamer

@@ -23,8 +23,14 @@ std::vector<ChangedKey> keys_changed_since(const Options& options, const std::fi
   try {
     std::map<std::string, std::string> stored;
     for (const IniEntry& entry : read_config(file).entries) stored[entry.key] = entry.value;
+    // As in the digest, a run that may change its number of clients counts with its first.
+    if (const auto first = stored.find("data.first_clients"); first != stored.end() && first->second != "0")
+      stored["data.clients"] = first->second;
     Options earlier = options;
-    for (const IniEntry& entry : parse_ini(options.to_ini(), "the configuration")) {
+    for (IniEntry entry : parse_ini(options.to_ini(), "the configuration")) {
+      if (entry.key == "data.clients" && options.schema().find("data.first_clients") != nullptr &&
+          options.changed("data.first_clients"))
+        entry.value = options.raw("data.first_clients");
       const auto found = stored.find(entry.key);
       if (Options::is_app_key(entry.key)) {
         if (found == stored.end() || found->second != entry.value)

@@ -5,6 +5,7 @@ import configparser
 import contextlib
 import pathlib
 import random
+import shutil
 import unittest
 
 from fleets import Runs, model_in, setting_in
@@ -64,6 +65,24 @@ class Reuse(Runs):
                                   ("--algorithm.name sync_sgd", "topology.name", "ring"),
                                   ("--pipeline.stages 2", "data.own", "false")):
             self.assertEqual(setting_in(self.run_of(f"pets.ini {flags}"), key), value)
+
+    def test_guessed_pipelines_follow_the_ranks(self):
+        self.say("init pets.csv --run.rounds 2")
+        for ranks, pipelines in (2, "1"), (5, "2"):
+            folder = self.new_path()
+            self.finish(self.launch(f"train pets.ini --pipeline.stages 2 --run.out {folder}",
+                                    ("mpirun", "--allow-run-as-root", "--oversubscribe", "-n", str(ranks))))
+            self.assertEqual(setting_in(folder, "data.clients"), pipelines)
+
+    def test_a_finished_ring_stays_finished_with_fewer_peers(self):
+        folder = self.run_of("--data.path pets.csv --data.clients 4 --topology.name ring --run.target_accuracy 0.1")
+        model = model_in(folder)
+        shutil.rmtree(folder / "checkpoint")
+        self.say(f"simulate {folder}/config.ini --run.resume --data.clients 3")
+        self.assertEqual(model_in(folder), model)
+        said = self.say(f"simulate {folder}/config.ini --run.resume --data.clients 3 --client.lr 0.123", code=2)
+        self.assertIn("not 0.123)", said)
+        self.assertNotIn("data.clients", said)
 
     def test_a_file_without_comments_makes_no_name_public(self):
         plain = self.run_of("--data.path pets.csv --data.clients 4 --run.rounds 1") / "config.ini"

@@ -3,6 +3,7 @@
 
 import json
 import re
+import shutil
 import subprocess
 import unittest
 
@@ -84,6 +85,22 @@ class Quick(Ways):
         folder = self.simulated(keys)
         self.train(2, f"{keys} --run.resume --run.rounds 4", folder)
         self.assertEqual(summary_in(folder)["rounds"], 4)
+
+    def test_an_mpi_job_without_a_checkpoint_resumes_after_the_rounds_that_were_unmasked(self):
+        key, address = self.top / "second/second.pub", address_of(self.free_port())
+        second = self.launch(f"second-server --folder {key.parent} --server.listen {address}")
+        self.wait_until(key.exists, second)
+        keys = self.keys(f"--privacy.secure_aggregation two_servers --server.second {address} "
+                         f"--security.second_server_key {key} --data.standardize shared")
+        self.train(2, f"{keys} --run.rounds 1", first := self.new_path())
+        killed = self.new_path()
+        killed.mkdir()
+        for name in "config.ini", "metrics.jsonl":
+            shutil.copy(first / name, killed)
+        self.train(2, f"{keys} --run.resume", killed)
+        self.assertEqual((summary_in(killed)["rounds"], summary_in(killed)["sums_given_up"]), (3, 1))
+        self.assertEqual(scale_in(killed), scale_in(first))
+        self.assertIn("refused a second question for round 1", second.said())
 
 
 class Slow(Ways):

@@ -37,7 +37,6 @@
 #include "engine/settings/configuration.h"
 #include "models/losses.h"
 #include "models/torchscript/module_checksum.h"
-#include "server/keeper/changed_keys.h"
 #include "server/phases/registry.h"
 
 namespace gossamer {
@@ -84,15 +83,6 @@ void measure_shared_scale(Options& options, const FederatedData& data) {
   if (!data.shared_scale()->settle(all.scale()))
     throw ConfigError("data.standardize = shared: the features have no finite means and deviations");
   options.fit("data.shared_scale", scale_text(all.scale()), kMeasuredScale);
-}
-
-// Secure sums are sent once, so a run that resumes with neither checkpoint nor journal cannot measure again.
-void keep_summed_scale(Options& options) {
-  const char* const key = "data.shared_scale";
-  if (!options.flag("run.resume") || !has_secure_aggregation(options) || options.changed(key)) return;
-  const RunFolder folder(resumed_folder(options));
-  if (std::filesystem::exists(folder.config()) && !has_changed_keys(options, folder))
-    options.fit(key, read_config(folder.config()).find(key).value_or(""), kMeasuredScale);
 }
 
 // The part of stand_in_for_sites() that needs the data.
@@ -193,7 +183,6 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
   if (place != RunsIn::anywhere) warn_of_unpooled_rows(options, *data, is_fill_given);
   if (line.command == "server" && is_fill_given && options.flag("data.own") && options.changed("data.measured_fill"))
     log_warning("data.fill is an earlier run's, and may be measured, so it stays at the server; a site without it fills in its own means");
-  if (is_new_run && scales_together(options)) keep_summed_scale(options);
   examples.classes = data->shape().classes;
   if (scales_together(options)) examples.scale_width = shared_width(options, data->shape());
   examples.given_scale = given_scale(options);

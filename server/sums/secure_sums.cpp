@@ -112,13 +112,12 @@ Verdict SecureSums::close_poll(const Answers& answers, RoundView& view) {
   if (exchange_->stage() < SumExchange::Stage::done) return Verdict::again;
   if (exchange_->stage() == SumExchange::Stage::done)
     return gradient_ > 0 ? read_gradient(view) : read_mean(view);
-  // A run that resumes without a checkpoint skips the rounds that were unmasked, as one with a checkpoint
-  // does.
-  if (view.round != 1 || !exchange_->was_refused_as_repeat() || options_.flag("run.resume"))
+  if (view.round != 1 || !exchange_->was_refused_as_repeat())
     return give_up_updates(view, exchange_->failure());
-  view.note =
-      "this run has been started before, and nobody unmasks a round twice; continue it with run.resume, or "
-      "repeat it with another run.seed or with empty state folders (client.state_dir, second server)";
+  view.note = std::string("this run has been started before, and nobody unmasks a round twice; ") +
+              (options_.flag("run.resume") ? "its folder has nothing to go on from, so "
+                                           : "continue it with run.resume, or ") +
+              "repeat it with another run.seed or with empty state folders (client.state_dir, second server)";
   return Verdict::fail;
 }
 

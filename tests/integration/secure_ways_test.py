@@ -3,7 +3,6 @@
 
 import json
 import re
-import shutil
 import subprocess
 import unittest
 
@@ -86,21 +85,15 @@ class Quick(Ways):
         self.train(2, f"{keys} --run.resume --run.rounds 4", folder)
         self.assertEqual(summary_in(folder)["rounds"], 4)
 
-    def test_an_mpi_job_without_a_checkpoint_resumes_after_the_rounds_that_were_unmasked(self):
+    def test_an_mpi_job_without_a_checkpoint_is_not_told_to_resume(self):
         key, address = self.top / "second/second.pub", address_of(self.free_port())
-        second = self.launch(f"second-server --folder {key.parent} --server.listen {address}")
-        self.wait_until(key.exists, second)
+        self.wait_until(key.exists, self.launch(f"second-server --folder {key.parent} --server.listen {address}"))
         keys = self.keys(f"--privacy.secure_aggregation two_servers --server.second {address} "
-                         f"--security.second_server_key {key} --data.standardize shared")
-        self.train(2, f"{keys} --run.rounds 1", first := self.new_path())
-        killed = self.new_path()
-        killed.mkdir()
-        for name in "config.ini", "metrics.jsonl":
-            shutil.copy(first / name, killed)
-        self.train(2, f"{keys} --run.resume", killed)
-        self.assertEqual((summary_in(killed)["rounds"], summary_in(killed)["sums_given_up"]), (3, 1))
-        self.assertEqual(scale_in(killed), scale_in(first))
-        self.assertIn("refused a second question for round 1", second.said())
+                         f"--security.second_server_key {key}")
+        self.train(2, f"{keys} --run.rounds 1", self.new_path())
+        said = self.finish(self.start("train", f"{keys} --run.resume --run.out {self.new_path()}"), code=3)
+        self.assertIn("nothing to go on from, so repeat it with another run.seed", said)
+        self.train(2, f"{keys} --run.seed 2", self.new_path())
 
 
 class Slow(Ways):

@@ -31,6 +31,7 @@ SUMS = ("ring", "grouped_ring", "reduction_tree", "all_to_all", "circle", "butte
 # Random keys may let the numbers diverge, or have every update dropped or refused. Such a run has to say so.
 EXCUSED_FAILURE = re.compile(r"diverged|not finite|^no update counted")
 REFUSAL_TO_RESUME = re.compile(r"run\.resume|client\.state_dir")
+BEGUN_BEFORE = re.compile(r"round twice; its folder has nothing to go on from|a second question for round 1;")
 RESULT = ("model_sha256", "rounds", "best_test_accuracy")
 TRAFFIC = ("bytes_up", "bytes_down")
 EMULATED_SHARE = 0.5
@@ -218,6 +219,7 @@ class Trial:
             end = self.interrupt_and_resume(run, killed, clients_stay, round_)
         has_state_dir = bool(self.words_for(run)) or keeps_states_by_default(self.plan)
         may_lose_states = way is Fleet and not clients_stay and not has_state_dir
+        has_checkpoint = round_ > self.plan.number("server.checkpoint_every") > 0
         # Rounds that are made again are paid again, so a budget may end the run sooner.
         out_of_budget = "target_epsilon" in (end.error or end.summary["stopped_by"])
         if end.code == 2 and REFUSAL_TO_RESUME.search(end.error) and "another configuration" not in end.error:
@@ -231,6 +233,8 @@ class Trial:
             if "has used its turns" not in end.error:  # a run without a checkpoint starts again
                 compare(end, expected, (), excused=True)
             self.note(f"{way.name} resumed without its used turns")
+        elif way is Cluster and killed and end.code == 3 and BEGUN_BEFORE.search(end.error) and not has_checkpoint:
+            self.note(f"{way.name} had no checkpoint, and needs another seed")
         elif way is Cluster and killed and any("refuses a second question" in line for line in end.warnings):
             compare(end, expected, (), excused=True)
             self.note(f"{way.name} resumed without the sums that the second server had answered")

@@ -44,8 +44,14 @@ void keep_peer_optimizer_state(Options& options) {
 
 void fit_cosine(Options& options) {
   const char* const key = "client.lr_schedule.cosine.rounds";
-  if (options.text("client.lr_schedule") != "cosine" || options.integer(key) > 0) return;
+  if (options.text("client.lr_schedule") != "cosine") return;
   const std::int64_t left = options.integer("run.rounds") - options.integer("client.warmup_rounds");
+  // A resumed run's further rounds would have a rate of 0. With the longer cosine it is refused, and told
+  // why.
+  const bool ends_too_soon = options.flag("run.resume") && options.source(key).origin == Origin::fitted &&
+                             options.integer(key) < left &&
+                             options.real("client.lr_schedule.cosine.final") == 0;
+  if (options.integer(key) > 0 && !ends_too_soon) return;
   options.fit(key, std::to_string(std::max<std::int64_t>(left, 1)), "the cosine ends with the run");
 }
 

@@ -82,8 +82,17 @@ bool is_accepted(Options& options) {
   }
 }
 
+// A run writes all settings of its methods, so a method without them was chosen by an edit.
+bool has_edited_method(const ConfigFile& file, const OptionSchema& schema) {
+  return std::ranges::any_of(schema.specs(), [&](const OptionSpec& spec) {
+    const auto is_chosen = [&](const std::string& chooser) { return file.find(chooser) == spec.method; };
+    return is_in_digest(spec) && !spec.is_new && std::ranges::any_of(spec.choosers, is_chosen) &&
+           !file.find(spec.key);
+  });
+}
+
 // An older file does not tell a given default from an open setting, except where a rule would have replaced
-// it. Returns whether the file has been edited, which shows only if its defaults contradict its other values.
+// it. Returns whether its defaults contradict its other values, which shows that it has been edited.
 bool find_given_defaults(Options& options) {
   Options whole = options, trial = options;
   trial.forget_stored();
@@ -164,7 +173,7 @@ bool read_config_file(Options& options, const std::string& path, std::vector<std
   if (is_older) {
     if (const std::string fill = measured_fill_in(file); !fill.empty())
       options.set_stored("data.measured_fill", fill, {Origin::fitted});
-    is_edited = find_given_defaults(options);
+    is_edited = has_edited_method(file, options.schema()) || find_given_defaults(options);
     fill_in_newer_settings(options, file);
   }
   if (is_of_run || is_older) {

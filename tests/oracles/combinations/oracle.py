@@ -296,10 +296,12 @@ class Trial:
 
     def with_fewer_peers(self, expected):
         peers = int(self.plan.number("data.clients"))
+        # A run may outlast its cosine only if the user gives its length.
+        cosine = {key: value for key, value in self.plan.keys.items() if key == "client.lr_schedule.cosine.rounds"}
         with self.open(Simulation, "fewer") as run:
             shutil.copytree("simulate-straight", run.out)
             run.start([f"{run.out}/config.ini", "--run.resume", "--data.clients", str(max(peers - 1, 1)),
-                       "--run.rounds", str(expected["rounds"] + 2)])
+                       "--run.rounds", str(expected["rounds"] + 2), *as_words(cosine)])
             end = run.finish()
         if end.code != 2 or "another configuration" in end.error:
             compare(end, expected, (), excused=True)

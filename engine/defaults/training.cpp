@@ -1,5 +1,6 @@
 #include <algorithm>
 
+#include "core/resumed_folder.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/kept_momentum.h"
 #include "core/settings/pruning_plan.h"
@@ -46,9 +47,8 @@ void fit_cosine(Options& options) {
   const char* const key = "client.lr_schedule.cosine.rounds";
   if (options.text("client.lr_schedule") != "cosine") return;
   const std::int64_t left = options.integer("run.rounds") - options.integer("client.warmup_rounds");
-  // A resumed run's further rounds would have a rate of 0. With the longer cosine it is refused, and told
-  // why.
-  const bool ends_too_soon = options.flag("run.resume") && options.source(key).origin == Origin::fitted &&
+  // A resumed run's further rounds would have a rate of 0. The longer cosine gets it refused.
+  const bool ends_too_soon = continues_stored_run(options) && options.source(key).origin == Origin::fitted &&
                              options.integer(key) < left &&
                              options.real("client.lr_schedule.cosine.final") == 0;
   if (options.integer(key) > 0 && !ends_too_soon) return;

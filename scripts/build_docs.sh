@@ -39,7 +39,7 @@ mkdir -p "$(dirname "$venv")"
 
 mkdir -p "$site"
 touch "$mark"
-# Material's notice on MkDocs 2 does not concern the pinned versions.
-NO_MKDOCS_2_WARNING=1 PYTHONDONTWRITEBYTECODE=1 \
+# The notices on MkDocs 2 do not concern the pinned versions.
+NO_MKDOCS_2_WARNING=1 DISABLE_MKDOCS_2_WARNING=true PYTHONDONTWRITEBYTECODE=1 \
   "$venv/bin/mkdocs" build --strict --config-file "$root/mkdocs.yml" --site-dir "$site"
 echo "To read it at http://127.0.0.1:8000: python3 -m http.server --bind 127.0.0.1 --directory ${site@Q}"

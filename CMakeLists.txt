@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 if(GOSSAMER_WHEEL)
   include(cmake/GossamerWheel.cmake)
 endif()
@@ -10,6 +10,7 @@ include(GossamerOptions)       # switches, language level, warnings, sanitizers
 include(GossamerConda)         # where packages are searched
 include(GossamerDependencies)  # every package, or one line that says how to install it
 include(GossamerTargets)       # gossamer_library(): layering, and compiling in groups
+include(GossamerRuntime)       # the compiler's C++ library, for an installation
 
 # The order is the dependency direction; gossamer_library() refuses a link line that points the other way.
 add_subdirectory(core)

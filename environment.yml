@@ -4,11 +4,11 @@ channels:
   - conda-forge
   - nodefaults
 dependencies:
-  - gcc=15
-  - gxx=15
+  - gcc=16
+  - gxx=16
   - binutils
   - sysroot_linux-64=2.28  # the oldest glibc on which the build runs
-  - cmake
+  - cmake>=4.4
   - ninja
   - ccache
   - pkg-config

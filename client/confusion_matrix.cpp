@@ -3,7 +3,7 @@
 #include <ATen/core/Tensor.h>
 
 #include <algorithm>
-#include <cstdio>
+#include <format>
 
 #include "core/text/printable.h"
 
@@ -16,10 +16,7 @@ std::optional<double> ratio_if_defined(std::int64_t right, std::int64_t all) {
 }
 
 std::string format_ratio(const std::optional<double>& value) {
-  if (!value) return "-";
-  char text[32];
-  std::snprintf(text, sizeof text, "%.4f", *value);
-  return text;
+  return value ? std::format("{:.4f}", *value) : "-";
 }
 
 // Formats rows as right-aligned columns, each as wide as its longest cell.

@@ -1,7 +1,7 @@
 # A compiler from conda has a C library of its own, which the system's headers do not fit. With it, all packages come from
 # its environment, GOSSAMER_CONDA, which need not be activated.
 get_filename_component(GOSSAMER_CONDA ${CMAKE_CXX_COMPILER}/../.. ABSOLUTE)
-if(NOT EXISTS ${GOSSAMER_CONDA}/conda-meta)
+if(NOT EXISTS ${GOSSAMER_CONDA}/conda-meta OR CMAKE_CROSSCOMPILING)
   set(GOSSAMER_CONDA "")
   return()
 endif()

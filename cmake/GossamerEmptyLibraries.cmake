@@ -21,4 +21,4 @@ install(DIRECTORY ${folder}/ DESTINATION lib/gossamer USE_SOURCE_PERMISSIONS)
 
 # As DT_RPATH, which holds for the libraries of libraries, too.
 target_link_options(gossamer PRIVATE -Wl,--disable-new-dtags)
-set_property(TARGET gossamer APPEND PROPERTY INSTALL_RPATH "$ORIGIN/empty" "$ORIGIN/../lib/gossamer")
+set_property(TARGET gossamer APPEND PROPERTY INSTALL_RPATH "$ORIGIN/empty")

@@ -14,7 +14,7 @@ add_custom_command(OUTPUT ${headers}/written
 add_custom_target(gossamer_headers DEPENDS ${headers}/written)
 add_dependencies(gossamer_cli gossamer_headers)
 target_include_directories(gossamer_cli SYSTEM INTERFACE $<BUILD_INTERFACE:${headers}>)
-target_compile_features(gossamer_cli INTERFACE cxx_std_20)
+target_compile_features(gossamer_cli INTERFACE cxx_std_23)
 # It brings libtorch as files, since another project does not see the imported targets.
 set(torch_files stdc++)
 set(torch_definitions "")

@@ -26,9 +26,19 @@ option(GOSSAMER_WHEEL "Build for the Python package, without the readers of data
 option(GOSSAMER_BUILD_FUZZERS "Build the fuzz targets (clang only)" OFF)
 set(GOSSAMER_SANITIZE "" CACHE STRING "Sanitizers, as -fsanitize takes them: address,undefined or thread")
 
-set(CMAKE_CXX_STANDARD 20)
+set(oldest_GNU 16)
+set(oldest_Clang 22)
+if(CMAKE_CROSSCOMPILING)
+  set(oldest_GNU 15)  # the newest cross compiler that the preset arm64 has been tested with
+endif()
+if(NOT CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL "${oldest_${CMAKE_CXX_COMPILER_ID}}")
+  message(FATAL_ERROR " Gossamer needs GCC 16, and ${CMAKE_CXX_COMPILER} has version ${CMAKE_CXX_COMPILER_VERSION}. "
+                      "Get it as docs/install.md shows, and remove ${CMAKE_BINARY_DIR}")
+endif()
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # there are none, and the scan would preprocess each file once more
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 if(NOT CMAKE_BUILD_TYPE)
@@ -66,9 +76,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # library's own code for a fault of ours (GCC bugs 105329, 105651, 105593).
   target_compile_options(gossamer_flags INTERFACE -fpch-preprocess -Wno-maybe-uninitialized -Wno-array-bounds
                                                   -Wno-stringop-overflow -Wno-restrict -Wno-alloc-size-larger-than)
-  if(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13)  # it suspects any reference that is looked up by a temporary key
-    target_compile_options(gossamer_flags INTERFACE -Wno-dangling-reference)
-  endif()
+  # It suspects any reference that is looked up by a temporary key.
+  target_compile_options(gossamer_flags INTERFACE -Wno-dangling-reference)
   # The program is a library (cli/CMakeLists.txt) whose functions nobody else replaces: calls may be inlined.
   target_compile_options(gossamer_flags INTERFACE -fno-semantic-interposition)
   # The compiler collects its garbage from 1 GiB on, instead of 128 MiB.
@@ -84,7 +93,7 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQUAL "Release")
   set(loops -ftree-vectorize -fvect-cost-model=dynamic -ftree-loop-distribute-patterns -fstrict-aliasing)
   set(GOSSAMER_OPTIMISE -O2 -funswitch-loops ${loops})
   set(GOSSAMER_OPTIMISE_SETUP -O1 ${loops})
-  if(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13 AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
     # As from -O2 on, or the precompiled header does not fit.
     list(APPEND GOSSAMER_OPTIMISE_SETUP -munroll-only-small-loops -mvzeroupper)
   endif()

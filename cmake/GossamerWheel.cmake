@@ -8,7 +8,8 @@ string(REGEX REPLACE ".*\\((.*)\\)" "\\1" GOSSAMER_WHEEL_PACKAGES "${GOSSAMER_WH
 get_filename_component(GOSSAMER_NAMED_COMPILER "$ENV{CXX}" PROGRAM PROGRAM_ARGS GOSSAMER_COMPILER_ARGUMENTS)
 find_program(GOSSAMER_COMPILER NAMES ${CMAKE_CXX_COMPILER} ${GOSSAMER_NAMED_COMPILER} c++ g++ clang++ NO_CACHE)
 if(NOT GOSSAMER_COMPILER)
-  message(FATAL_ERROR " A C++ compiler was not found. Install it with: apt-get install ${GOSSAMER_WHEEL_PACKAGES}")
+  message(FATAL_ERROR " A C++ compiler was not found. Install GCC 16 (docs/install.md), and: "
+                      "apt-get install ${GOSSAMER_WHEEL_PACKAGES}")
 endif()
 
 # pip starts Ninja, which counts only the cores.
@@ -23,12 +24,11 @@ function(gossamer_install_in_wheel)
   # A wheel cannot hold symbolic links: one file, without a version in its name.
   set_property(TARGET gossamer_c PROPERTY VERSION)
   set_property(TARGET gossamer_c PROPERTY SOVERSION)
-  if(GOSSAMER_CONDA)  # its C++ library is newer than that of any system, and so is the one that its spdlog needs
-    target_link_options(gossamer_c PRIVATE -static-libstdc++ -Wl,--as-needed)
-    set_property(TARGET spdlog::spdlog PROPERTY INTERFACE_COMPILE_DEFINITIONS SPDLOG_FMT_EXTERNAL FMT_HEADER_ONLY)
-    if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
-      target_sources(gossamer_c PRIVATE engine/c/highway_targets.cpp)
-    endif()
+  # Python may have loaded an older C++ library. spdlog is compiled in, so that only one of the two sees our objects.
+  target_link_options(gossamer_c PRIVATE -static-libstdc++ -Wl,--as-needed)
+  set_property(TARGET spdlog::spdlog PROPERTY INTERFACE_COMPILE_DEFINITIONS SPDLOG_FMT_EXTERNAL FMT_HEADER_ONLY)
+  if(GOSSAMER_CONDA AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+    target_sources(gossamer_c PRIVATE engine/c/highway_targets.cpp)
   endif()
   install(TARGETS gossamer_c LIBRARY DESTINATION gossamer COMPONENT wheel)
 endfunction()

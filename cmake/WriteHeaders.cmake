@@ -1,7 +1,7 @@
 # cmake -DSOURCE=... -DTO=... -P WriteHeaders.cmake: writes the three headers of the manual to TO/gossamer/, and those that
 # they include to TO/gossamer/detail/. Within the project they include one another from its root ("core/error.h"), where
 # another project may have a file of that name.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 set(public cli/added/torch.h cli/program.h compression/add_compressor.h)
 
 function(installed_name file result)

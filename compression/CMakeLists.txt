@@ -12,13 +12,13 @@ set(bench_links gossamer_compression)
 if(GOSSAMER_HAVE_CUDA)
   list(APPEND bench_links gossamer_compression_cuda)
   # nvcc sees the jobs and nothing else of ours. The bits of the processor: nothing fused, everything rounded as IEEE 754
-  # says. In C++17: CMake 3.25 does not know that nvcc has C++20.
+  # says. C++20 is the newest that nvcc has.
   add_library(gossamer_compression_kernels OBJECT cuda/kernels.cu)
   target_include_directories(gossamer_compression_kernels PRIVATE ${PROJECT_SOURCE_DIR})
   # Relaxed: constexpr functions are the GPU's, too.
   target_compile_options(gossamer_compression_kernels PRIVATE --expt-relaxed-constexpr
     --fmad=false --ftz=false --prec-div=true --prec-sqrt=true -Xcompiler=-Wall,-Wextra -Wno-deprecated-gpu-targets)
-  set_target_properties(gossamer_compression_kernels PROPERTIES CUDA_STANDARD 17)
+  set_target_properties(gossamer_compression_kernels PROPERTIES CUDA_STANDARD 20)
   gossamer_library(gossamer_compression_cuda
     SOURCES cuda/bench.cpp cuda/device.cpp cuda/device_method.cpp cuda/encoder.cpp $<TARGET_OBJECTS:gossamer_compression_kernels>
     LINKS gossamer_compression PACKAGES CUDA::cudart_static)

@@ -227,7 +227,7 @@ void compare_with_floor(nlohmann::ordered_json& row, double rate) {
       row["decode_floor_bytes"].get<double>() / rate / row["decode_add_ms"].get<double>() * 1e3;
 }
 
-void print(std::ostream& out, const std::string& where, const nlohmann::ordered_json& rows, double rate) {
+void print_table(std::ostream& out, const std::string& where, const nlohmann::ordered_json& rows, double rate) {
   char line[256];
   std::snprintf(line, sizeof line,
                 "%zu floats, %s; best copy of the run: %.1f GB/s, read and written.\n\n%-16s %9s %8s %9s "
@@ -258,7 +258,7 @@ nlohmann::ordered_json bench_methods(std::ostream& out, const MakeTwin& make_twi
   auto rows = nlohmann::ordered_json::array();
   for (const Case& one : cases()) rows.push_back(bench.measure(one));
   for (auto& row : rows) compare_with_floor(row, bench.rate);
-  print(out, "one thread", rows, bench.rate);
+  print_table(out, "one thread", rows, bench.rate);
   return rows;
 }
 
@@ -281,7 +281,7 @@ nlohmann::ordered_json bench_methods_on_cuda(std::ostream& out) {
                           relative_error(values, figures.decoded)));
   }
   for (auto& row : rows) compare_with_floor(row, bench.rate());
-  print(out, cuda::device_name(), rows, bench.rate());
+  print_table(out, cuda::device_name(), rows, bench.rate());
   return rows;
 #else
   static_cast<void>(out);

@@ -20,7 +20,7 @@ SharedBytes encode_partial_update(const ParameterLayout& layout, std::span<const
   Mask::Flags flags = sent.flags();
   for (const TensorSpec& tensor : layout.tensors()) {
     const auto own = std::span(flags).subspan(tensor.offset, tensor.size);
-    const bool has_any = std::ranges::find(own, 1) != own.end();
+    const bool has_any = std::ranges::contains(own, 1);
     bytes.push_back(static_cast<std::byte>(has_any));
     if (!has_any) std::ranges::fill(own, 1);
   }

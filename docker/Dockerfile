@@ -5,8 +5,11 @@
 
 FROM debian:bookworm-slim AS build
 WORKDIR /src
-COPY scripts/install_deps.sh scripts/conda.sh scripts/
-RUN scripts/install_deps.sh \
+COPY --from=mambaorg/micromamba /bin/micromamba /usr/local/bin/
+COPY --from=mambaorg/micromamba /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
+COPY scripts/install_toolchain.sh scripts/install_deps.sh scripts/conda.sh scripts/
+RUN scripts/install_toolchain.sh \
+ && scripts/install_deps.sh \
  && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends patchelf
 COPY . .
 RUN cmake --preset release -DGOSSAMER_BUILD_TESTS=OFF -DGOSSAMER_WARNINGS=OFF \

@@ -70,6 +70,11 @@ expect_simulations_model() {
   done
 }
 
+# Without a registry of images, out of this machine's files.
+if ! docker image inspect mambaorg/micromamba >/dev/null 2>&1 && command -v micromamba >/dev/null; then
+  tar --create --dereference --transform='s|^micromamba|bin/&|' -C / etc/ssl/certs/ca-certificates.crt \
+    -C "$(dirname "$(command -v micromamba)")" micromamba | docker import - mambaorg/micromamba >/dev/null
+fi
 docker build --network=host -t gossamer -f Dockerfile ..
 
 timeout 900 "${compose[@]}" up || fail "the federation did not end by itself"

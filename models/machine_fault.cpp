@@ -34,8 +34,7 @@ std::optional<std::string> out_of_memory_line(const std::exception& error) {
       system != nullptr && system->code() == std::errc::resource_unavailable_try_again)
     return "no further thread can be started (ulimit -u, or the memory); " + memory_limit_text();
   if (auto line = rest_of_line(text, "CUDA out of memory")) return line;
-  if (dynamic_cast<const std::bad_alloc*>(&error) == nullptr &&
-      text.find("DefaultCPUAllocator") == std::string_view::npos)
+  if (dynamic_cast<const std::bad_alloc*>(&error) == nullptr && !text.contains("DefaultCPUAllocator"))
     return std::nullopt;
   constexpr std::string_view kBeforeSize = "you tried to allocate ";
   std::uint64_t bytes = 0;

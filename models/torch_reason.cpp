@@ -21,7 +21,7 @@ std::string torch_reason(const std::exception& error) {
   constexpr std::string_view kInterpreter = "failed in the TorchScript interpreter", kKind = "Error: ";
   const std::string_view text = error.what();
   // An interpreter error has its tracebacks first, then the reason: "RuntimeError: ...".
-  if (text.find(kInterpreter) != std::string_view::npos) {
+  if (text.contains(kInterpreter)) {
     if (const std::size_t kind = text.rfind(kKind); kind != std::string_view::npos)
       return first_line(text.substr(kind + kKind.size()));
   }

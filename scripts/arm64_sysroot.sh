@@ -1,14 +1,18 @@
 #!/usr/bin/env bash
 # Unpacks Debian's libraries and headers for arm64 in build/arm64_sysroot, for `cmake --preset arm64`. They come from apt's
 # sources on this machine, whose own packages stay as they are. Nothing is done if the folder exists.
+# Debian's cross compiler is too old, so conda-forge's goes into build/arm64_compiler.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source scripts/conda.sh
+create_environment "$PWD/build/arm64_compiler" 'gxx_impl_linux-aarch64>=15'
+rm -f build/arm64_compiler/lib/gcc/aarch64*/*/specs  # or the programs would look for their libraries in this folder
 root=$PWD/build/arm64_sysroot
 [[ ! -d $root ]] || exit 0
 
 packages=(
   libtorch-dev libopenblas0-pthread libzmq3-dev cppzmq-dev libssl-dev libcereal-dev libboost-program-options-dev libspdlog-dev
-  nlohmann-json3-dev libxxhash-dev libutf8proc-dev libhwy-dev libsodium-dev zlib1g-dev libstdc++-12-dev
+  nlohmann-json3-dev libxxhash-dev libutf8proc-dev libhwy-dev libsodium-dev zlib1g-dev libc6-dev
   libstb-dev libpng-dev libjpeg-dev libtiff-dev libwebp-dev libonnx-dev
 )
 

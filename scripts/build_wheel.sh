@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the Python package as a wheel that carries the libraries it needs, and their licences. It runs on any Linux whose
-# glibc and libstdc++ are as new as this machine's. The tools come from PyPI, into build/wheel_tools.
+# glibc is as new as this machine's. The tools come from PyPI, into build/wheel_tools.
 #
 #   scripts/build_wheel.sh [--conda] [FOLDER=dist]     prints the wheel's path
 #
@@ -47,7 +47,8 @@ files=$(echo "$work"/files/*)
 
 # Debian's packages of all foreign code: those whose headers are compiled in, and those of the bundled libraries.
 copy_debian_licences() {
-  packages=(cppzmq-dev libcereal-dev nlohmann-json3-dev "$(dpkg-query --search /usr/include/boost/beast.hpp | sed 's/: .*//')")
+  packages=(cppzmq-dev libcereal-dev nlohmann-json3-dev libspdlog-dev libfmt-dev
+    "$(dpkg-query --search /usr/include/boost/beast.hpp | sed 's/: .*//')")
   for library in "$files"/gossamer.libs/*; do
     name=$(basename "$library" | sed -E 's/-[0-9a-f]{8}\././') # without the hash that auditwheel adds
     packages+=("$(dpkg-query --search "*/$(cc -print-multiarch)/$name" | sed -n '1s/: .*//p')")

@@ -23,7 +23,7 @@ elif [[ ${1:-} == -* ]]; then
   exit 2
 fi
 
-for tool in clang clang++; do
+for tool in clang-22 clang++-22; do
   command -v "$tool" >/dev/null || {
     echo "fuzz.sh: $tool was not found. Install it with: scripts/install_deps.sh --ci" >&2
     exit 1

@@ -14,7 +14,7 @@ mapfile -t -O ${#packages[@]} packages < <(dpkg-query -W -f='${db:Status-Status}
 
 wanted() {
   dpkg -L "${packages[@]}" | grep -E '^/usr/(bin/pkgconf$|include/|lib/|share/cmake/)' | grep -v '^/usr/include/boost/'
-  git grep -hoE '^#include <boost/[^>]+>' -- '*.h' '*.cpp' | sort -u | c++ -std=c++20 -M -x c++ - |
+  git grep -hoE '^#include <boost/[^>]+>' -- '*.h' '*.cpp' | sort -u | c++ -std=c++23 -M -x c++ - |
     grep -oE '/usr/include/boost/[^ ]+'
 }
 

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Installs what Gossamer is built from, out of the distribution's packages (Debian 12, Ubuntu 24.04).
 # Touches nothing, and needs neither root nor a network, when everything is there.
-# Where they cannot be installed, conda-forge's packages of environment.yml go into build/conda (scripts/conda.sh).
+# Without GCC 16 and CMake 4.4, or where the packages cannot be installed,
+# conda-forge's packages of environment.yml go into build/conda (scripts/conda.sh).
 #
 # Ubuntu 24.04 has no package of libtorch: there pip puts the PyTorch of tests/python/pinned.txt into .pytorch/, where the
 # configuration finds it. A libtorch that Torch_DIR, CMAKE_PREFIX_PATH or the build names, or in .libtorch/, comes first.
@@ -19,8 +20,9 @@ set -euo pipefail
 # shellcheck source=scripts/conda.sh
 source "$(dirname "$0")/conda.sh"
 
+# The distribution's g++ brings the C library's headers, and compiles for nvcc.
 packages=(
-  g++ cmake ninja-build ccache pkg-config ca-certificates curl dpkg-dev file
+  g++ ninja-build ccache pkg-config ca-certificates curl dpkg-dev file
   libtorch-dev libopenblas0-pthread libopenmpi-dev openmpi-bin libzmq3-dev cppzmq-dev libcereal-dev
   libboost-program-options-dev libgtest-dev libgmock-dev libbenchmark-dev libspdlog-dev nlohmann-json3-dev
   libxxhash-dev libutf8proc-dev libhwy-dev libsodium-dev libssl-dev libboost-dev zlib1g-dev gnuplot-nox libjs-chart.js
@@ -34,9 +36,9 @@ test_packages=(
 )
 test_packages+=("${short_test_packages[@]}")
 # Clang brings libFuzzer; Gloo is what all-reduce is compared with.
-ci_packages=(clang libclang-rt-dev libgloo-dev clang-format clang-tidy shellcheck flake8 mypy python3-venv
+ci_packages=(clang-22 libclang-rt-22-dev libgloo-dev clang-format clang-tidy-22 shellcheck flake8 mypy python3-venv
   python3-distributed python3-mpi4py iproute2 hostname)
-slow_packages=(debootstrap slurm-wlm munge g++-aarch64-linux-gnu qemu-user-static chromium nginx-light tinyproxy-bin)
+slow_packages=(debootstrap slurm-wlm munge qemu-user-static chromium nginx-light tinyproxy-bin)
 # One line, which cmake/GossamerWheel.cmake reads. pip brings CMake and Ninja.
 wheel_packages=(g++ pkg-config libzmq3-dev cppzmq-dev libsodium-dev libssl-dev libboost-dev libxxhash-dev libutf8proc-dev libhwy-dev libspdlog-dev nlohmann-json3-dev libcereal-dev)
 
@@ -45,10 +47,10 @@ fail() {
   exit 1
 }
 
-list_only=false wants_conda=false conda_serves=true
+list_only=false wants_conda=false conda_serves=true needs_cmake=true
 for argument in "$@"; do
   case $argument in
-    --python) packages=("${wheel_packages[@]}" python3-venv) conda_serves=false ;;
+    --python) packages=("${wheel_packages[@]}" python3-venv) conda_serves=false needs_cmake=false ;;
     --short-tests) packages+=("${short_test_packages[@]}") ;;
     --tests) packages+=("${test_packages[@]}") ;;
     --ci) packages+=("${test_packages[@]}" "${ci_packages[@]}") conda_serves=false ;;
@@ -83,6 +85,16 @@ fi
 command -v dpkg-query >/dev/null ||
   turn_to_conda "this system, which has no dpkg, needs these packages' counterparts: ${packages[*]}"
 
+# is_at_least VERSION COMMAND...: the first number that the command prints.
+is_at_least() {
+  [[ $("${@:2}" 2>/dev/null) =~ [0-9][0-9.]* ]] && printf '%s\n' "$1" "${BASH_REMATCH[0]}" | sort --version-sort --check=quiet
+}
+if ! $list_only; then
+  # shellcheck disable=SC2086  # CXX may have arguments
+  is_at_least 16 ${CXX:-c++} -dumpversion || turn_to_conda "GCC 16 is needed, as c++ or in CXX"
+  ! $needs_cmake || is_at_least 4.4 cmake --version || turn_to_conda "CMake 4.4 is needed"
+fi
+
 # An installed package counts under its own name and under every name that it provides.
 installed=$(dpkg-query -W -f='${db:Status-Status} ${Package}, ${Provides}\n' |
   sed -n 's/^installed //p' | tr ',' '\n' | sed 's/^ *//; s/ .*//' | sort -u)
@@ -103,7 +115,6 @@ for package in "${packages[@]}"; do
   grep -qxF -- "$package" <<<"$installed" && continue
   case $package in
     libtorch-dev) has_own_libtorch && continue ;;
-    clang-tidy) grep -qxF clang-tidy-22 <<<"$installed" && continue ;;
     python3-torch) has_own_libtorch && ! apt_has python3-torch && continue ;;
   esac
   missing+=("$package")
@@ -138,12 +149,6 @@ apt() {
   fail "$reason; docs/install.md shows the way with conda-forge's packages"
 }
 apt update
-
-# The faster linter if the distribution has it, also beside an older one.
-if [[ " ${packages[*]} " == *" clang-tidy "* ]] && apt_has clang-tidy-22 && ! grep -qxF clang-tidy-22 <<<"$installed"; then
-  missing=("${missing[@]/%clang-tidy/clang-tidy-22}")
-  [[ " ${missing[*]} " == *" clang-tidy-22 "* ]] || missing+=(clang-tidy-22)
-fi
 
 # Where apt has no libtorch it has no PyTorch for Python either.
 needs_pytorch=false

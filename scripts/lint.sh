@@ -27,7 +27,7 @@ fail() {
 
 # The system's linters, not those of a virtual environment, whose versions and packages give other findings.
 PATH=/usr/bin:$PATH
-for tool in clang-format "$(command -v clang-tidy-22 || echo clang-tidy)" shellcheck flake8 mypy; do
+for tool in clang-format clang-tidy-22 shellcheck flake8 mypy; do
   command -v "$tool" >/dev/null || fail "$tool was not found. Install it with: scripts/install_deps.sh --ci"
 done
 exempt=$(scripts/exempt_files.sh) || exit 1

@@ -12,7 +12,6 @@ import json
 import os
 import re
 import shlex
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -22,8 +21,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parent.parent
-# From version 22 on, clang-tidy skips the libraries' headers, and takes a third of the time.
-CLANG_TIDY = shutil.which("clang-tidy-22") or "clang-tidy"
+CLANG_TIDY = "clang-tidy-22"
 REMEMBERED = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "gossamer-lint"
 REMEMBERED_SECONDS = 60 * 24 * 3600
 # Checks that only --all runs: they take a quarter of the time, and find rare faults.
@@ -61,12 +59,12 @@ def read_builds(folder: Path) -> dict[str, CompileSettings]:
 
 def build_for_file(file: str, builds: dict[str, CompileSettings], folder: Path) -> CompileSettings:
     if file.endswith(".c"):  # a C file includes only gossamer.h
-        return CompileSettings(file, ("-std=c99", f"-I{ROOT}/engine/c"))
+        return CompileSettings(file, ("-std=c23", f"-I{ROOT}/engine/c"))
     if file.startswith("examples/"):  # a separate project, which includes the library's headers
         torch = (flag for flag in builds["models/model.cpp"].flags if not flag.startswith("-I"))
         return CompileSettings(file, (*torch, f"-I{folder}/include", *TORCH_FIRST))
     if file.startswith(("tests/fuzz/", "engine/c/highway_targets")):  # compiled by the preset asan, or for a wheel
-        return CompileSettings(file, ("-std=c++20", f"-I{ROOT}"))
+        return CompileSettings(file, ("-std=c++23", f"-I{ROOT}"))
     if file not in builds:
         sys.exit(f"{file}: no target of {folder} compiles it")
     build = builds[file]
@@ -85,7 +83,7 @@ class Checker:
 
     def mark(self, unit: str, flags: tuple[str, ...]) -> Path | None:
         """Returns the file that marks a group as clean, named by a hash of the tool, checks, flags and sources."""
-        listed = subprocess.run(["clang", *flags, "-M", unit], capture_output=True, text=True)
+        listed = subprocess.run(["clang-22", *flags, "-M", unit], capture_output=True, text=True)
         if listed.returncode != 0:
             return None
         sources = sorted({name.removeprefix(f"{ROOT}/") for name in listed.stdout.split()[1:]} - {"\\", unit})

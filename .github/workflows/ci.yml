@@ -58,6 +58,7 @@ jobs:
           for name in mnist cifar10_fifth heart shakespeare; do
             scripts/get_data.sh "$name" "$GOSSAMER_DATA/${name%_fifth}"
           done
+      - uses: ./.github/actions/toolchain
       - run: .ci/run
       # Also after a failed test, so that its fix need not compile everything again.
       - uses: actions/cache/save@v6
@@ -81,6 +82,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+      - uses: ./.github/actions/toolchain
       - run: scripts/quickstart.sh
       - run: scripts/test.sh
       - name: Compile the mock GPU
@@ -99,6 +101,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+      - uses: ./.github/actions/toolchain
       - run: scripts/build_wheel.sh dist
       - uses: actions/upload-artifact@v7
         with:
@@ -115,6 +118,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+      - uses: ./.github/actions/toolchain
       - run: scripts/quickstart.sh
       - run: cpack --config build/release/CPackConfig.cmake -B dist
       - uses: actions/upload-artifact@v7
@@ -223,8 +227,7 @@ jobs:
           echo "DOCKER_HOST=$DOCKER_HOST" >>"$GITHUB_ENV"
           setsid dockerd --host "$DOCKER_HOST" >/var/log/dockerd.log 2>&1 &
           timeout 60 sh -c 'until docker info >/dev/null 2>&1; do sleep 1; done' || { cat /var/log/dockerd.log; exit 1; }
-      - uses: mamba-org/setup-micromamba@v3
-        if: matrix.part == 'without-root' || matrix.part == 'ubuntu-versions'
+      - uses: ./.github/actions/toolchain
       - name: Install nvcc
         if: matrix.part == 'cuda'
         run: |

@@ -25,7 +25,7 @@ Provenance provenance_of(const std::vector<std::filesystem::path>& folders) {
     if (source.runs.size() == 1) source.configuration = config.text;
     for (const IniEntry& entry : config.entries) {
       std::vector<std::string>& values = source.values[entry.key];
-      if (std::ranges::count(values, entry.value) == 0) values.push_back(entry.value);
+      if (!std::ranges::contains(values, entry.value)) values.push_back(entry.value);
     }
   }
   return source;
@@ -33,7 +33,7 @@ Provenance provenance_of(const std::vector<std::filesystem::path>& folders) {
 
 // Returns the index of `name`, which is appended if it is new.
 std::size_t index_or_append(std::vector<std::string>& names, const std::string& name) {
-  if (std::ranges::count(names, name) == 0) names.push_back(name);
+  if (!std::ranges::contains(names, name)) names.push_back(name);
   return static_cast<std::size_t>(std::ranges::find(names, name) - names.begin());
 }
 

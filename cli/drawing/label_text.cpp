@@ -92,7 +92,7 @@ std::string html_escaped(std::string_view text) {
     const LabelLetter letter = take_letter(text);
     if (c == '\n' || c == '\t') {
       html += c;
-    } else if (std::string_view("&<>\"'").find(c) != std::string_view::npos) {
+    } else if (std::string_view("&<>\"'").contains(c)) {
       html += "&#" + std::to_string(static_cast<int>(c)) + ';';
     } else {
       html += letter.bytes;

@@ -68,7 +68,7 @@ std::optional<double> round_joules(const RoundMetrics& round) {
 PlotField::Values cumulative_traffic(const PlottedRun& run) {
   const std::string topology = run.setting("topology.name");
   // Count an unknown topology as peers: it must be an all-reduce that a user's executable has added.
-  const bool peers = !topology.empty() && (std::ranges::count(topologies().names(), topology) == 0 ||
+  const bool peers = !topology.empty() && (!std::ranges::contains(topologies().names(), topology) ||
                                            kind_of_topology(topology) != TopologyKind::server);
   return running_sums(run, [peers](const RoundMetrics& round) {
     return static_cast<double>(round.bytes_up) + (peers ? 0 : static_cast<double>(round.bytes_down));
@@ -226,7 +226,7 @@ PlotFields fields_for(const std::vector<PlottedRun>& runs, const std::vector<std
   }
   if (y.empty()) {
     for (const PlottedRun& run : runs) {
-      if (std::string name = run.metric_field(); std::ranges::count(y, name) == 0)
+      if (std::string name = run.metric_field(); !std::ranges::contains(y, name))
         y.push_back(std::move(name));
     }
   }

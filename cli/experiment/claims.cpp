@@ -89,7 +89,7 @@ Claim read_common_claim_fields(const Plan& plan, const Section& section) {
     if (claim.tolerance < 0) tolerance->refuse("expected a number from 0 on, such as 0.005 or 0.5%");
   }
   if (const Setting* judged = plan.experiment.quick.find("claims"); judged != nullptr && plan.request.quick)
-    claim.is_judged = std::ranges::count(split_and_trim(judged->value), section.name) > 0;
+    claim.is_judged = std::ranges::contains(split_and_trim(judged->value), section.name);
   return claim;
 }
 

@@ -140,7 +140,7 @@ int report_verdicts(const CommandLine& line, const Plan& plan, RunStore& store) 
   std::cout << terminal_text(plan, verdicts, store) << std::flush;
   if (const std::string out = flag_value(line, "out"); !out.empty())
     write_report(line, {plan.experiment.name(), {write_results(plan, store, out)}}, out);
-  return std::ranges::count(verdicts, Verdict::Kind::fails, &Verdict::kind) > 0 ? kClaimFails : 0;
+  return std::ranges::contains(verdicts, Verdict::Kind::fails, &Verdict::kind) ? kClaimFails : 0;
 }
 
 int run_experiment(const CommandLine& line, bool reports) {

@@ -17,7 +17,7 @@ namespace {
 constexpr std::size_t kLargestExperiment = std::size_t{1} << 18U;
 
 bool is_among(const std::vector<std::string>& names, std::string_view name) {
-  return std::ranges::find(names, name) != names.end();
+  return std::ranges::contains(names, name);
 }
 
 // Removes and returns the part of `name` before its first dot, or all of it if it has no dot.
@@ -58,7 +58,7 @@ void add_entry(Experiment& experiment, const IniEntry& entry, const OptionSchema
   const std::string kind = pop_name_prefix(rest);
   const auto is_in_section = [&](const OptionSpec& spec) { return spec.key.starts_with(kind + "."); };
   // [app] and [guess] are parts of a configuration, but [app.NAME] is a choice of a variable named app.
-  const bool is_own = (kind == "app" && rest.find('.') == std::string::npos) || kind == "guess";
+  const bool is_own = (kind == "app" && !rest.contains('.')) || kind == "guess";
   if (rest.empty() || is_own || whole.kind != Setting::Kind::plain ||
       std::ranges::any_of(schema.specs(), is_in_section))
     return add_setting(experiment.base, whole);
@@ -200,7 +200,7 @@ std::vector<Setting> parse_settings(std::string_view text, const Experiment& exp
                                     const OptionSchema& schema) {
   std::vector<std::string> pairs;
   for (const std::string& word : split_and_trim(text, " \t\n")) {
-    if (word.find('=') != std::string::npos) {
+    if (word.contains('=')) {
       pairs.push_back(word);
     } else if (pairs.empty()) {
       throw ConfigError("--set " + word + ": expected NAME=VALUE");

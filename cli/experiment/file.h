@@ -22,7 +22,7 @@ struct Setting {
   Kind kind = Kind::plain;
   std::string place{};  // the prefix of errors, such as "file:12: each.tau = 1, 4"
 
-  bool is_run_setting() const noexcept { return name.find('.') != std::string::npos; }
+  bool is_run_setting() const noexcept { return name.contains('.'); }
   // Throws ConfigError with `place` and the reason.
   [[noreturn]] void refuse(const std::string& reason) const;
 };

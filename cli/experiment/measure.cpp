@@ -21,8 +21,7 @@ bool is_test_score(const std::string& field) {
 
 void parse_clock_bound(Measure& measure, const std::string& clock, const std::string& bound) {
   const std::vector<std::string> clocks{"round", "time", "bytes", "bytes_up", "samples"};
-  if (std::ranges::find(clocks, clock) == clocks.end())
-    throw ConfigError(clock + ": " + expected_one_of(clock, clocks));
+  if (!std::ranges::contains(clocks, clock)) throw ConfigError(clock + ": " + expected_one_of(clock, clocks));
   const auto number = parse_number_or_percent(bound);
   if (!number || *number <= 0) throw ConfigError(bound + ": expected a number above 0");
   measure.clock = clock;

@@ -50,7 +50,7 @@ void add_pictures(const Plan& plan, RunStore& store, const std::filesystem::path
       auto figure = figure_of(plan, picture, store);
       if (!figure) continue;
       const Picture& drawn = section.figures.emplace_back(std::move(*figure)).picture;
-      if (std::ranges::count(plan.experiment.sweeps, picture.name, &Section::name) == 0)
+      if (!std::ranges::contains(plan.experiment.sweeps, picture.name, &Section::name))
         write_atomically(stem + ".csv", as_csv(points_table(drawn)));
       for (const char* ending : {".svg", ".png"}) draw(drawn, stem + ending);
     } catch (const Error& error) {

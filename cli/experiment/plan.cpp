@@ -163,7 +163,7 @@ class SweepPlanner {
     }
     if (const Setting* columns = scope.find("columns")) {
       sweep.columns = scope.text("columns");
-      if (std::ranges::find(axes, sweep.columns) == axes.end()) {
+      if (!std::ranges::contains(axes, sweep.columns)) {
         if (section_.find("columns") != nullptr)
           columns->refuse("not an axis of this sweep; " + expected_one_of(sweep.columns, axes));
         sweep.columns.clear();
@@ -232,14 +232,14 @@ class SweepPlanner {
 
   // Refuses a variable's value that has no section, which would silently train the base configuration.
   void check_choice_has_section(CellScope& scope, const Setting& setting) const {
-    if (std::ranges::count(experiment_.in_braces, setting.name) > 0) return;
+    if (std::ranges::contains(experiment_.in_braces, setting.name)) return;
     std::vector<std::string> known;
     for (const Section& choice : experiment_.choices) {
       if (choice.kind == setting.name) known.push_back(choice.name);
     }
     if (known.empty()) return;
     const std::string value = scope.text(setting.name);
-    if (std::ranges::find(known, value) == known.end())
+    if (!std::ranges::contains(known, value))
       setting.refuse("there is no section [" + setting.name + "." + value + "]; " +
                      expected_one_of(value, known));
   }
@@ -317,8 +317,7 @@ std::vector<std::string> read_section_names(const Setting& list, const std::vect
   const std::vector<std::string> known = names_of(sections);
   std::vector<std::string> names = split_and_trim(list.value);
   for (const std::string& name : names) {
-    if (std::ranges::find(known, name) == known.end())
-      list.refuse(name + ": " + expected_one_of(name, known));
+    if (!std::ranges::contains(known, name)) list.refuse(name + ": " + expected_one_of(name, known));
   }
   return names;
 }
@@ -369,7 +368,7 @@ Plan make_plan(const Experiment& experiment, const PlanOverrides& request, const
   }
   Plan plan{experiment, request};
   for (const Section& section : experiment.sweeps) {
-    if (only.empty() || std::ranges::find(only, section.name) != only.end())
+    if (only.empty() || std::ranges::contains(only, section.name))
       plan.sweeps.push_back(SweepPlanner(experiment, section, changes, defaults).plan());
   }
   return plan;

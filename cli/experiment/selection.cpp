@@ -16,7 +16,7 @@ std::vector<std::string> axis_values(const Sweep& sweep, const std::string& axis
   std::vector<std::string> values;
   for (const Cell& cell : sweep.cells) {
     const std::string& value = cell.coordinate_on(axis)->value;
-    if (std::ranges::count(values, value) == 0) values.push_back(value);
+    if (!std::ranges::contains(values, value)) values.push_back(value);
   }
   return values;
 }
@@ -44,7 +44,7 @@ bool add_selector_word(const Plan& plan, const Sweep& sweep, const Setting& sett
                    expected_one_of(word.substr(0, equals), axes));
   for (const std::string& value : values) {
     if (plan.request.changes_nothing() && !(names_axis && value == "*") &&
-        std::ranges::count(known, value) == 0)
+        !std::ranges::contains(known, value))
       setting.refuse("no run of " + sweep.name + " has " + value + "; " + expected_one_of(value, known));
   }
   if (fitting.empty()) return false;
@@ -64,7 +64,7 @@ void add_cell(CellSelection& selection, const Cell& cell, const WantedAxisValues
       continue;
     }
     const bool takes_all = named->second.front() == "*";
-    if (!takes_all && std::ranges::count(named->second, coordinate.value) == 0) return;
+    if (!takes_all && !std::ranges::contains(named->second, coordinate.value)) return;
     if (takes_all || named->second.size() > 1) open.push_back(coordinate);
   }
   const auto same = std::ranges::find_if(selection.groups, [&](const CellGroup& group) {
@@ -87,7 +87,7 @@ CellSelection select_cells(const Plan& plan, const Setting& setting, std::string
   CellSelection selection;
   if (picks) selection.pick = head[0] == "best" ? CellSelection::Pick::best : CellSelection::Pick::worst;
   const std::vector<std::string> sweeps = names_of(plan.experiment.sweeps);
-  if (std::ranges::count(sweeps, head.back()) == 0)
+  if (!std::ranges::contains(sweeps, head.back()))
     setting.refuse("there is no sweep " + head.back() + "; " + expected_one_of(head.back(), sweeps));
   const auto sweep = std::ranges::find(plan.sweeps, head.back(), &Sweep::name);
   if (sweep == plan.sweeps.end()) return selection;
@@ -105,7 +105,7 @@ CellSelection select_cells(const Plan& plan, const Setting& setting, std::string
 std::string coordinates_label(const std::vector<Coordinate>& coordinates, const Experiment& experiment) {
   std::vector<std::string> words;
   for (const Coordinate& coordinate : coordinates) {
-    const bool has_sections = std::ranges::count(experiment.choices, coordinate.axis, &Section::kind) > 0;
+    const bool has_sections = std::ranges::contains(experiment.choices, coordinate.axis, &Section::kind);
     words.push_back(has_sections && !parse_number_or_percent(coordinate.label)
                         ? coordinate.label
                         : coordinate.axis + " = " + coordinate.label);

@@ -103,7 +103,7 @@ const fs::path& RunStore::folder_of(const Keys& keys) {
   const Options options = options_of(keys);
   std::string identity;
   for (const auto& [key, value] : keys) {
-    if (std::ranges::count(kWithoutEffect, key) > 0) continue;
+    if (std::ranges::contains(kWithoutEffect, key)) continue;
     const OptionSpec* const spec = options.schema().find(key);
     const FileUse use = spec == nullptr ? FileUse::none : file_use_of(*spec, value);
     identity += key + '=' + (use == FileUse::input || use == FileUse::model ? fingerprint(value) : value);
@@ -132,8 +132,8 @@ std::optional<RunOutcome> RunStore::outcome_of(const Keys& keys) {
   constexpr auto kEnds = std::to_array<std::string_view>(
       {"rounds", "target_accuracy", "target_metric", "patience", "target_epsilon", "budget", "energy_budget",
        "converged", "converged_on_fewer_clients", "stalled"});
-  const bool diverged = summary.stopped_by.find(divergence()) != std::string::npos;
-  if (!diverged && std::ranges::count(kEnds, summary.stopped_by) == 0) return std::nullopt;
+  const bool diverged = summary.stopped_by.contains(divergence());
+  if (!diverged && !std::ranges::contains(kEnds, summary.stopped_by)) return std::nullopt;
   return outcomes_[folder.path()] = RunOutcome{summary.wall_s, diverged};
 }
 

@@ -21,7 +21,7 @@ std::vector<Coordinate> column_coordinates(const Sweep& sweep) {
   std::vector<Coordinate> columns;
   for (const Cell& cell : sweep.cells) {
     const Coordinate& column = *cell.coordinate_on(sweep.columns);
-    if (std::ranges::count(columns, column.value, &Coordinate::value) == 0) columns.push_back(column);
+    if (!std::ranges::contains(columns, column.value, &Coordinate::value)) columns.push_back(column);
   }
   const auto number = [](const Coordinate& column) { return parse_number_or_percent(column.value); };
   if (std::ranges::all_of(columns, [&](const Coordinate& column) { return number(column).has_value(); }))
@@ -78,7 +78,7 @@ Row headings_of(const std::vector<Measure>& measures) {
 Row searched_keys(const Sweep& sweep) {
   Row keys;
   for (const Cell& cell : sweep.cells) {
-    if (cell.search && std::ranges::count(keys, cell.search->key) == 0) keys.push_back(cell.search->key);
+    if (cell.search && !std::ranges::contains(keys, cell.search->key)) keys.push_back(cell.search->key);
   }
   return keys;
 }
@@ -186,7 +186,7 @@ std::string as_terminal_text(const ReportTable& table) {
 std::string escape_markdown(const std::string& text) {
   std::string escaped;
   for (const char c : printable(text)) {
-    if (std::string_view("\\|<*`[&").find(c) != std::string_view::npos) escaped += '\\';
+    if (std::string_view("\\|<*`[&").contains(c)) escaped += '\\';
     escaped += c;
   }
   return escaped;

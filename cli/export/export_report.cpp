@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
-#include <cstdio>
+#include <format>
 
 #include "client/evaluator.h"
 #include "core/metrics/measures.h"
@@ -38,9 +38,8 @@ void add_test_metrics(Model& model, const TestSets& tests, ExportStatistics& fig
     together += in_units(Evaluator(model, set.examples).evaluate(), set.target);
   if (together.count == 0) return;
   const auto add = [&](const char* name, double value, bool has_unit) {
-    char text[32];
-    std::snprintf(text, sizeof text, has_unit || std::abs(value) > 1e6 ? "%.6g" : "%.4f", value);
-    figures.emplace_back(name, text);
+    const bool is_of_any_size = has_unit || std::abs(value) > 1e6;
+    figures.emplace_back(name, is_of_any_size ? std::format("{:.6g}", value) : std::format("{:.4f}", value));
   };
   const Measures measures = measures_of(together);
   if (together.has_accuracy)

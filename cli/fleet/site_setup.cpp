@@ -95,7 +95,7 @@ UsedColumns columns_read_by(const Federation& site) {
 // Returns whether only one column can be the label: the table has no spare column, and lacks no feature.
 bool has_one_possible_label(const Federation& site) {
   const DataSource source = site.data->source();
-  return source.misfits.spare_columns == 0 && std::ranges::count(source.form.features, -1) == 0;
+  return source.misfits.spare_columns == 0 && !std::ranges::contains(source.form.features, -1);
 }
 
 }  // namespace

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
-#include <cstdio>
+#include <format>
 #include <nlohmann/json.hpp>
 
 #include "cli/fleet/status_chart.h"
@@ -69,8 +69,9 @@ std::string charts_html(const StatusBoard::Status& status) {
   const bool is_drawn =
       measure != nullptr && (measure->name == "accuracy" || measure->name == "r2" || measure->name == "loss");
   const std::string label = measure != nullptr ? "test " + std::string(measure->label) : metric.name;
-  return (is_drawn ? "" : status_chart({{escape_html(label), status.followed}}, false)) +
-         status_chart({{has_classes ? "test accuracy" : "test R^2", status.accuracy}}, has_classes) +
+  std::string html;
+  if (!is_drawn) html = status_chart({{escape_html(label), status.followed}}, false);
+  return html + status_chart({{has_classes ? "test accuracy" : "test R^2", status.accuracy}}, has_classes) +
          status_chart({{"test loss", status.test_loss}, {"training loss", status.train_loss}}, false);
 }
 
@@ -133,11 +134,7 @@ std::string status_html(const std::string& run, const StatusBoard::Status& statu
     if (!text.empty())
       page += statistic_html("test " + std::string(metric.label), text.substr(metric.label.size() + 1));
   }
-  if (status.epsilon) {
-    char epsilon[32];
-    std::snprintf(epsilon, sizeof epsilon, "%.3g", *status.epsilon);
-    page += statistic_html("epsilon spent", epsilon);
-  }
+  if (status.epsilon) page += statistic_html("epsilon spent", std::format("{:.3g}", *status.epsilon));
   if (shows_client_list(status))
     page += statistic_html("clients connected", std::to_string(count_connected_clients(status)) + " / " +
                                                     std::to_string(status.population));
@@ -193,9 +190,7 @@ std::string status_json(const std::string& run, const StatusBoard::Status& statu
 std::string status_for_prometheus(const StatusBoard::Status& status) {
   std::string text;
   const auto add = [&](const std::string& name, const char* type, double value) {
-    char number[40];
-    std::snprintf(number, sizeof number, " %.17g\n", value);
-    text += "# TYPE gossamer_" + name + ' ' + type + "\ngossamer_" + name + number;
+    text += std::format("# TYPE gossamer_{0} {1}\ngossamer_{0} {2:.17g}\n", name, type, value);
   };
   add("round", "gauge", static_cast<double>(status.last ? status.last->round : 0));
   if (shows_client_list(status))

@@ -37,7 +37,7 @@ std::vector<std::string> heading_words(const ColumnProfile& column) {
   return words;
 }
 
-bool is_among(std::string_view word, Names names) { return std::ranges::find(names, word) != names.end(); }
+bool is_among(std::string_view word, Names names) { return std::ranges::contains(names, word); }
 
 bool has_heading_among(const ColumnProfile& column, Names names) {
   return is_among(joined(heading_words(column), "_"), names);
@@ -98,8 +98,7 @@ bool has_dots_between_thousands(const std::string& text) {
 bool has_dates(const ColumnProfile& column) {
   const std::string& example = column.with_signs;
   if (has_dots_between_thousands(example)) return false;
-  return heading_has_word(column, {"date", "datetime", "timestamp", "dob"}) ||
-         example.find(':') != std::string::npos ||
+  return heading_has_word(column, {"date", "datetime", "timestamp", "dob"}) || example.contains(':') ||
          std::ranges::count_if(example, [](char c) { return c == '-' || c == '/' || c == '.'; }) >
              (example.starts_with('-') ? 2 : 1);
 }
@@ -226,7 +225,7 @@ class RoleFinder {
     } else {
       const std::vector<std::size_t> wanted = listed_columns("data.categorical");
       for (const std::size_t i : features()) {
-        if (!is_named_like_site(column(i)) || !column(i).are_whole || std::ranges::count(wanted, i) > 0)
+        if (!is_named_like_site(column(i)) || !column(i).are_whole || std::ranges::contains(wanted, i))
           continue;
         if (files_are_sites || column(i).sorted_distinct_values().size() == 1) {
           exclude_column(i, "the site's name");

@@ -56,7 +56,7 @@ std::optional<std::string> emnist_split_at(const fs::path& place) {
 
 // Returns the name of the published data set at `place`, if its file names identify one.
 std::optional<std::string> published_dataset_at(const fs::path& place) {
-  const bool is_fashion = in_lower_case(place.string()).find("fashion") != std::string::npos;
+  const bool is_fashion = in_lower_case(place.string()).contains("fashion");
   if (!is_fashion && has_idx_images(place, "train", "MNIST")) return "mnist";
   if (has_idx_images(place, "train", "FashionMNIST")) return "fashion_mnist";
   if (has_idx_images(place, "train", "MNIST")) return "mnist";
@@ -85,7 +85,7 @@ std::string detect_dataset_kind(const fs::path& place) {
 // Returns the folder if `place` is one of several files that belong together, and otherwise `place`.
 fs::path dataset_path_of(const fs::path& place) {
   const std::string name = in_lower_case(place.filename().string());
-  const bool is_part = ending_of(place) == ".npy" || name.find("-ubyte") != std::string::npos ||
+  const bool is_part = ending_of(place) == ".npy" || name.contains("-ubyte") ||
                        name.starts_with("data_batch_") || name.starts_with("test_batch");
   if (!is_part || has_token_files(place)) return place;
   return place.has_parent_path() ? place.parent_path() : fs::path(".");

@@ -88,13 +88,13 @@ Options Draft::resolve(Options loaded) {
 std::string Draft::text(const std::string& heading) const {
   std::vector<Setting> all = settings_;
   for (const OptionSpec& spec : given_.schema().specs()) {
-    if (given_.given(spec.key) && std::ranges::find(all, spec.key, &Setting::key) == all.end())
+    if (given_.given(spec.key) && !std::ranges::contains(all, spec.key, &Setting::key))
       all.push_back({spec.key, given_.raw(spec.key), ""});
   }
   for (const auto& [key, value] : given_.app()) all.push_back({key, value, ""});
   std::vector<std::string> sections{"run", "data", "model", "client"};
   for (const Setting& setting : all) {
-    if (std::ranges::find(sections, section_of(setting.key)) == sections.end())
+    if (!std::ranges::contains(sections, section_of(setting.key)))
       sections.push_back(section_of(setting.key));
   }
   const auto guesses = std::ranges::stable_partition(sections, std::not_fn(Options::is_guess_key));

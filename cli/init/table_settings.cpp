@@ -67,8 +67,7 @@ void suggest_merging_classes(Draft& draft, const std::vector<std::string>& class
 void choose_classes(Draft& draft, const ColumnProfile& label, bool has_all_sites) {
   if (!label.knows_all_distinct_values()) return;  // too many to list; the reader finds them
   const std::vector<std::string> classes = label.sorted_distinct_values();
-  const auto with_comma =
-      std::ranges::find_if(classes, [](const auto& name) { return name.find(',') != name.npos; });
+  const auto with_comma = std::ranges::find_if(classes, [](const auto& name) { return name.contains(','); });
   if (with_comma != classes.end())
     throw FileError("data.label = " + label.name + ": class " + shown(*with_comma) +
                     " has a comma, which separates the names of classes; rename it, or name another column");

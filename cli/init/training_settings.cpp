@@ -291,7 +291,7 @@ void choose_training_settings(Draft& draft, const Options& loaded, const Federat
   if (shape.kind == FeatureKind::tokens) {
     recipe = choose_text_training(draft);
   } else if (has_users_module(draft.given()) &&
-             std::ranges::count(shape.arrays, "input_ids", &InputArray::name) > 0) {
+             std::ranges::contains(shape.arrays, "input_ids", &InputArray::name)) {
     recipe = choose_token_training(draft, sizes);
   } else if (are_pictures) {
     recipe = choose_picture_training(draft, shape, sizes, module);

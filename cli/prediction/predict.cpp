@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdio>
+#include <format>
 #include <utility>
 
 #include "cli/commands.h"
@@ -57,9 +58,8 @@ class PredictionTable {
       const auto share = [&](float output) { return std::exp(static_cast<double>(output - *best)); };
       double sum = 0;
       for (const float output : outputs) sum += share(output);
-      char probability[32];
-      std::snprintf(probability, sizeof probability, ",%.7f", 1 / sum);
-      text_ += escaped_field(class_name(static_cast<std::size_t>(best - outputs.begin()))) + probability;
+      text_ += escaped_field(class_name(static_cast<std::size_t>(best - outputs.begin())));
+      text_ += std::format(",{:.7f}", 1 / sum);
       for (const float output : outputs.first(classes()))
         text_ += ',' + shortest_float(static_cast<float>(share(output) / sum));
     }

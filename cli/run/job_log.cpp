@@ -56,8 +56,7 @@ void log_once_per_job(const MpiSession& session, const std::function<void()>& wo
   if (bytes > 0) broadcast_bytes(session, std::as_writable_bytes(std::span(first)));
   std::istringstream lines(own);
   for (std::string line; std::getline(lines, line);) {
-    if (first.find(line + '\n') == std::string::npos)
-      log_warning("rank " + std::to_string(session.rank()) + ": " + line);
+    if (!first.contains(line + '\n')) log_warning("rank " + std::to_string(session.rank()) + ": " + line);
   }
 }
 

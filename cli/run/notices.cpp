@@ -1,9 +1,8 @@
 #include "cli/run/notices.h"
 
 #include <algorithm>
-#include <array>
 #include <cmath>
-#include <cstdio>
+#include <format>
 #include <stdexcept>
 
 #include "client/trainers/clipping/clipped_gradients.h"
@@ -30,9 +29,7 @@ void check_noise_covers_rounding(const Options& options, const PrivacyPlan& plan
 }
 
 std::string from_to_text(double first, double last) {
-  std::array<char, 64> text{};
-  std::snprintf(text.data(), text.size(), "from %.3g to %.3g", first, last);
-  return text.data();
+  return std::format("from {:.3g} to {:.3g}", first, last);
 }
 
 }  // namespace
@@ -40,7 +37,7 @@ std::string from_to_text(double first, double last) {
 void check_frozen_batch_norm(const Options& options, const Model& model, bool is_new_run) {
   for (const TensorSpec& tensor : model.layout()->tensors()) {
     if (!is_running_mean(tensor) || tensor.personal ||
-        std::ranges::count(model.traits().fixed_buffers, tensor.name) > 0)
+        std::ranges::contains(model.traits().fixed_buffers, tensor.name))
       continue;
     const std::string fault = model_message_prefix(options) + unfrozen_batch_norm_text(tensor);
     if (!is_new_run) return log_warning(fault);

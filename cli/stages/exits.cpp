@@ -5,6 +5,7 @@
 #include <cmath>
 #include <cstdio>
 #include <cstdlib>
+#include <format>
 #include <limits>
 #include <numeric>
 
@@ -89,11 +90,10 @@ std::string exit_report_row(const char* way, const std::vector<TimedTrial>& tria
   }
   std::ranges::sort(times);
   const auto count = static_cast<double>(trials.size());
-  char row[160];
-  std::snprintf(row, sizeof row, "%-10s  %8.4f  %6.4f  %9.1f  %8.3f  %9.3f  %8.3f\n", way, right / count,
-                exits / count, bytes / count, 1e3 * std::accumulate(times.begin(), times.end(), 0.0) / count,
-                1e3 * times[times.size() / 2], 1e3 * times[times.size() * 99 / 100]);
-  return row;
+  return std::format("{:<10}  {:8.4f}  {:6.4f}  {:9.1f}  {:8.3f}  {:9.3f}  {:8.3f}\n", way, right / count,
+                     exits / count, bytes / count,
+                     1e3 * std::accumulate(times.begin(), times.end(), 0.0) / count,
+                     1e3 * times[times.size() / 2], 1e3 * times[times.size() * 99 / 100]);
 }
 
 }  // namespace

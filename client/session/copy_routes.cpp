@@ -22,7 +22,7 @@ std::optional<Parcel> CopyRoutes::add(Rank from, const Frame& model) {
   const auto sender = static_cast<std::size_t>(from);
   const std::size_t range = model.header.shard;
   const auto held = sender == 0 ? std::array<std::size_t, 2>{} : plan_.ranges_of(sender);
-  if (std::ranges::find(held, range) == held.end()) return std::nullopt;
+  if (!std::ranges::contains(held, range)) return std::nullopt;
   ReceivedModelParts& servings = clients_[model.header.client];
   servings.newest[{range, sender}] = model;
 

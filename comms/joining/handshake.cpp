@@ -45,7 +45,7 @@ Handshake::News Handshake::hear(const Result<Message>& received, Clock::time_poi
   const FrameHeader& header = received.value().frame.header;
   if (header.type != FrameType::welcome) return News::none;
   if (clients_.size() == 1 && clients_[0] == kUnassignedClient) clients_[0] = header.client;
-  if (std::ranges::find(clients_, header.client) == clients_.end()) return News::none;
+  if (!std::ranges::contains(clients_, header.client)) return News::none;
   return welcomed_[static_cast<std::size_t>(rank)].insert(header.client).second ? News::welcome : News::none;
 }
 

@@ -76,7 +76,7 @@ CurvePair curve_pair_of(const std::string& secret_key) {
 
 bool is_curve_key(const std::string& text) {
   std::array<std::uint8_t, kCurveKeyCharacters / 5 * 4> bytes{};
-  if (text.size() != kCurveKeyCharacters || text.find('\0') != std::string::npos) return false;
+  if (text.size() != kCurveKeyCharacters || text.contains('\0')) return false;
   return zmq_z85_decode(bytes.data(), text.c_str()) != nullptr;
 }
 

@@ -92,7 +92,7 @@ std::optional<HostAndPort> split_host_and_port(std::string_view text, std::strin
 }
 
 std::string WebAddress::authority() const {
-  return (host.find(':') == std::string::npos ? host : '[' + host + ']') + ':' + port;
+  return (!host.contains(':') ? host : '[' + host + ']') + ':' + port;
 }
 
 std::string WebAddress::name() const {
@@ -106,7 +106,7 @@ bool is_web_address(std::string_view text) noexcept {
 WebAddress parse_web_address(const std::string& key, const std::string& text) {
   const std::size_t end = text.find("://");
   const std::string scheme = text.substr(0, end), rest = end == text.npos ? "" : text.substr(end + 3);
-  if (rest.find('@') != std::string::npos)
+  if (rest.contains('@'))
     throw ConfigError(key + ": an address takes no user or password; those of a proxy go into HTTPS_PROXY");
   if (auto address = parse_after_scheme(scheme, rest, scheme == "wss" ? "443" : "80"))
     return *std::move(address);
@@ -124,7 +124,7 @@ std::optional<Proxy> proxy_for(const WebAddress& server, std::string_view proxy,
   if (in_lower_case(proxy).starts_with("http://")) proxy.remove_prefix(7);
   const std::size_t at = proxy.rfind('@');
   const auto address = parse_after_scheme("http", at == proxy.npos ? proxy : proxy.substr(at + 1), "80");
-  if (!address || proxy.find("://") != proxy.npos)
+  if (!address || proxy.contains("://"))
     throw ConfigError("HTTPS_PROXY: expected http://HOST:PORT or http://USER:PASSWORD@HOST:PORT");
   return Proxy{*address, at == proxy.npos ? "" : percent_decoded(proxy.substr(0, at))};
 }
@@ -133,7 +133,7 @@ std::optional<Proxy> proxy_for(const WebAddress& server) {
   std::string_view proxy = environment_variable("https_proxy", "HTTPS_PROXY");
   // ALL_PROXY counts only if it is an HTTP proxy: it often names a SOCKS proxy for other programs.
   const std::string_view general = environment_variable("all_proxy", "ALL_PROXY");
-  if (proxy.empty() && (in_lower_case(general).starts_with("http://") || general.find("://") == general.npos))
+  if (proxy.empty() && (in_lower_case(general).starts_with("http://") || !general.contains("://")))
     proxy = general;
   return proxy_for(server, proxy, environment_variable("no_proxy", "NO_PROXY"));
 }

@@ -92,7 +92,7 @@ class Dialer : public std::enable_shared_from_this<Dialer> {
   bool lacks_basic_authentication() const {
     const auto [first, end] = answer_.get().equal_range(http::field::proxy_authenticate);
     return first != end && std::none_of(first, end, [](const auto& offer) {
-             return in_lower_case(std::string(offer.value())).find("basic") != std::string::npos;
+             return in_lower_case(std::string(offer.value())).contains("basic");
            });
   }
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
-#include <cstdio>
+#include <format>
 
 #include "core/metrics/class_scores.h"
 #include "core/text/text.h"
@@ -114,17 +114,10 @@ std::string to_text(const Metric& metric, const Measures& measures) {
   constexpr double kLarge = 1e4, kHuge = 1e9;
   const double size = std::abs(*value);
   const bool has_unit = metric.value == &Measures::rmse || metric.value == &Measures::mae;
-  std::array<char, 40> text{};
-  if (std::isnan(*value)) {
-    text = {"nan"};
-  } else if (metric.name.ends_with("accuracy")) {
-    std::snprintf(text.data(), text.size(), "%.2f%%", 100 * *value);
-  } else if (size >= kHuge || (has_unit && size < kLarge)) {
-    std::snprintf(text.data(), text.size(), "%.4g", *value);
-  } else {
-    std::snprintf(text.data(), text.size(), "%.*f", size < kLarge ? 4 : 0, *value);
-  }
-  return std::string(metric.label) + ' ' + text.data();
+  if (std::isnan(*value)) return std::format("{} nan", metric.label);
+  if (metric.name.ends_with("accuracy")) return std::format("{} {:.2f}%", metric.label, 100 * *value);
+  if (size >= kHuge || (has_unit && size < kLarge)) return std::format("{} {:.4g}", metric.label, *value);
+  return std::format("{} {:.{}f}", metric.label, *value, size < kLarge ? 4 : 0);
 }
 
 std::string headline(const Measures& measures, const Metric* chosen, std::string_view between) {

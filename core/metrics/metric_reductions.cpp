@@ -45,7 +45,7 @@ bool has_listed_word(std::string_view name, std::string_view list) {
   const std::string all = ' ' + std::string(list) + ' ';
   std::istringstream words(letters);
   for (std::string word; words >> word;) {
-    if (all.find(' ' + word + ' ') != std::string::npos) return true;
+    if (all.contains(' ' + word + ' ')) return true;
   }
   return false;
 }
@@ -71,7 +71,7 @@ MetricReductions::MetricReductions(const Options& options) {
 
 Reduction MetricReductions::of(const std::string& name) const {
   if (const auto found = given_.find(name); found != given_.end()) return found->second;
-  const bool is_epsilon = in_lower_case(name).find("epsilon") != std::string::npos;
+  const bool is_epsilon = in_lower_case(name).contains("epsilon");
   return is_epsilon ? Reduction::max : Reduction::mean;
 }
 

@@ -17,7 +17,7 @@ inline constexpr const char* kDerivedKey = "data.derived";
 inline bool is_derived(const Options& options, std::string_view key) {
   if (options.schema().find(kDerivedKey) == nullptr) return false;
   const std::vector<std::string> keys = split(options.text(kDerivedKey));
-  return std::ranges::find(keys, key) != keys.end();
+  return std::ranges::contains(keys, key);
 }
 
 }  // namespace gossamer

@@ -63,7 +63,7 @@ std::string setting_for_alias(std::string_view key, const std::vector<std::strin
   const std::string there =
       std::string(section_of(key)) + '.' + std::string(name_without_section(found->second));
   for (const std::string& candidate : {there, std::string(found->second)}) {
-    if (std::ranges::find(known, candidate) != known.end()) return candidate;
+    if (std::ranges::contains(known, candidate)) return candidate;
   }
   return {};
 }

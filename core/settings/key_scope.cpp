@@ -62,7 +62,7 @@ bool is_in_digest(const OptionSpec& spec) {
 bool is_file_path_value(std::string_view key, std::string_view value) {
   constexpr auto kGraphs =
       std::to_array<std::string_view>({"ring", "torus", "exponential", "random_regular", "complete"});
-  return key == "topology.graph" && std::ranges::find(kGraphs, value) == kGraphs.end();
+  return key == "topology.graph" && !std::ranges::contains(kGraphs, value);
 }
 
 FileUse file_use_of(const OptionSpec& spec, std::string_view value) {

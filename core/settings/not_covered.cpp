@@ -19,7 +19,7 @@ std::vector<std::string> not_covered(const Options& options) {
 
 bool is_not_covered(const Options& options, std::string_view name) {
   const std::vector<std::string> names = not_covered(options);
-  return std::ranges::find(names, name) != names.end();
+  return std::ranges::contains(names, name);
 }
 
 void set_not_covered(Options& options, std::string_view name, bool listed) {

@@ -18,7 +18,7 @@ inline constexpr const char* kStrategyKey = "server.strategy";
 // after_round, which every strategy has.
 inline bool strategy_has(const Options& options, std::string_view part) {
   return options.schema().find(kStrategyKey) != nullptr &&
-         std::ranges::count(split(options.text(kStrategyKey)), part) > 0;
+         std::ranges::contains(split(options.text(kStrategyKey)), part);
 }
 
 // Returns whether the strategy chooses clients and sends them settings.

@@ -21,7 +21,7 @@ std::vector<ControlGroup> control_groups(const std::filesystem::path& root, std:
     if (second == std::string::npos) continue;
     const std::string controllers = ',' + line.substr(first + 1, second - first - 1) + ',';
     const bool unified = controllers == ",,";
-    if (!unified && controllers.find(',' + controller + ',') == std::string::npos) continue;
+    if (!unified && !controllers.contains(',' + controller + ',')) continue;
     const std::filesystem::path top = unified ? root : root / controller;
     for (std::filesystem::path group = std::filesystem::path(line.substr(second + 1)).relative_path();;
          group = group.parent_path()) {

@@ -17,8 +17,8 @@ std::optional<T> parse_number(std::string_view text, Base... base) {
 }
 
 inline std::string_view trimmed(std::string_view text, std::string_view blanks = " \t\r") {
-  while (!text.empty() && std::ranges::count(blanks, text.front()) != 0) text.remove_prefix(1);
-  while (!text.empty() && std::ranges::count(blanks, text.back()) != 0) text.remove_suffix(1);
+  while (!text.empty() && std::ranges::contains(blanks, text.front())) text.remove_prefix(1);
+  while (!text.empty() && std::ranges::contains(blanks, text.back())) text.remove_suffix(1);
   return text;
 }
 

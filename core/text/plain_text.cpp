@@ -45,7 +45,7 @@ std::string from_utf16(std::string_view bytes, bool big_endian) {
 
 // Converts carriage returns to newlines if the text has no newline.
 std::string_view with_cr_as_newline(std::string_view text, std::string& converted) {
-  if (text.find('\n') != std::string_view::npos || text.find('\r') == std::string_view::npos) return text;
+  if (text.contains('\n') || !text.contains('\r')) return text;
   std::string lines(text);
   std::ranges::replace(lines, '\r', '\n');
   converted = std::move(lines);
@@ -100,8 +100,7 @@ std::string_view with_plain_blanks(std::string_view text, std::string& converted
 // comma stays, since it separates no fields.
 std::string_view without_full_width_letters(std::string_view text, std::string& converted) {
   constexpr std::string_view kFirst = "\xEF\xBC", kSecond = "\xEF\xBD";
-  if (text.find(kFirst) == std::string_view::npos && text.find(kSecond) == std::string_view::npos)
-    return text;
+  if (!text.contains(kFirst) && !text.contains(kSecond)) return text;
   std::string narrow;
   narrow.reserve(text.size());
   for (std::size_t at = 0; at < text.size(); ++at) {
@@ -126,7 +125,7 @@ std::string_view without_full_width_letters(std::string_view text, std::string& 
 // Removes byte order marks inside the text, as left by concatenating files.
 std::string_view without_inner_boms(std::string_view text, std::string& converted) {
   constexpr std::string_view kMark = "\xEF\xBB\xBF";
-  if (text.find(kMark) == std::string_view::npos) return text;
+  if (!text.contains(kMark)) return text;
   std::string plain;
   plain.reserve(text.size());
   for (std::size_t found = 0; (found = text.find(kMark)) != std::string_view::npos;) {

@@ -21,8 +21,7 @@ std::vector<std::string> input_names(const Options& options) {
   for (std::string name : split(in_lower_case(options.text("data.inputs")))) {
     name.erase(name.find_last_not_of(' ') + 1);
     name.erase(0, name.find_first_not_of(' '));
-    if (name.empty() || name == "y" || names.size() == kMostInputs ||
-        std::ranges::find(names, name) != names.end())
+    if (name.empty() || name == "y" || names.size() == kMostInputs || std::ranges::contains(names, name))
       throw ConfigError("data.inputs = " + options.text("data.inputs") + ": expected 1 to " +
                         std::to_string(kMostInputs) +
                         " different names with commas between them; y is the target");

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdio>
+#include <format>
 #include <span>
 #include <string>
 #include <vector>
@@ -49,11 +49,7 @@ void add_examples_to_checksum(std::uint64_t& sum, const ExampleSet& examples) {
   }
 }
 
-std::string checksum_text(std::uint64_t checksum) {
-  std::array<char, 17> text{};
-  std::snprintf(text.data(), text.size(), "%016llx", static_cast<unsigned long long>(checksum));
-  return text.data();
-}
+std::string checksum_text(std::uint64_t checksum) { return std::format("{:016x}", checksum); }
 
 std::string data_path_text(const Options& options) {
   return "data.path = " + data_path(options, options.text("data.dataset")).string();

@@ -19,7 +19,7 @@ namespace {
 bool has_file_ending(const std::filesystem::path& folder, std::initializer_list<std::string_view> endings) {
   std::error_code ignored;
   for (const auto& entry : std::filesystem::directory_iterator(folder, ignored)) {
-    if (std::ranges::find(endings, ending_of(entry.path())) != endings.end()) return true;
+    if (std::ranges::contains(endings, ending_of(entry.path()))) return true;
   }
   return false;
 }

@@ -12,7 +12,7 @@ bool has_word(std::string_view name, std::string_view word) {
   std::string words = ' ' + in_lower_case(name) + ' ';
   std::ranges::replace_if(
       words, [](unsigned char c) { return std::isalpha(c) == 0; }, ' ');
-  return words.find(' ' + std::string(word) + ' ') != std::string::npos;
+  return words.contains(' ' + std::string(word) + ' ');
 }
 
 void warn_of_unused_data(const std::vector<std::string>& names, const std::string& used) {

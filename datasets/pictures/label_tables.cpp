@@ -83,7 +83,7 @@ std::optional<PictureLabelRows> label_rows_of_pictures(const LabelTable& table, 
       auto place = places.find(path.filename().string());
       if (place == places.end()) place = places.find(path.stem().string());
       if (place == places.end()) continue;
-      const bool is_here = std::ranges::count(path, folder.filename()) > 0;
+      const bool is_here = std::ranges::contains(path, folder.filename());
       if (!is_here && (has_word(path.parent_path().string(), "train") ||
                        (!table.is_of_folder && trained.contains(place->first))))
         break;

@@ -119,7 +119,7 @@ bool lacks_class_folders(const std::filesystem::path& part, const std::vector<Cl
   return std::ranges::all_of(sorted_entries(part), [&](const std::filesystem::directory_entry& entry) {
     if (std::error_code ignored; !entry.is_directory(ignored) || has_hidden_name(entry)) return true;
     const std::filesystem::path name = entry.path().filename();
-    return (name == part.filename() || std::ranges::count(kNoClasses, in_lower_case(name.string())) > 0) &&
+    return (name == part.filename() || std::ranges::contains(kNoClasses, in_lower_case(name.string()))) &&
            std::ranges::none_of(train, [&](const ClassFolder& one) { return one.folder.filename() == name; });
   });
 }

@@ -37,7 +37,7 @@ std::vector<std::string> class_names(const Options& options, const PictureFolder
   names.reserve(folders.train.size());
   for (const ClassFolder& one : folders.train) {
     names.push_back(one.folder.filename().string());
-    if (names.back().find(',') != std::string::npos)
+    if (names.back().contains(','))
       throw FileError(one.folder.string() + ": the name has a comma, which separates the names of classes");
   }
   return names;

@@ -45,7 +45,7 @@ MergedClasses::MergedClasses(const std::string& text) {
     const std::size_t equals = entry.find('=');
     const std::string name = without_blanks_around(std::string_view(entry).substr(0, equals));
     if (name.empty()) refuse("a class without a name");
-    if (std::ranges::find(names_, name) != names_.end()) refuse("class " + name + " comes twice");
+    if (std::ranges::contains(names_, name)) refuse("class " + name + " comes twice");
     const std::vector<std::string> labels =
         equals == std::string::npos ? std::vector{name} : labels_between_pluses(entry.substr(equals + 1));
     for (const std::string& label : labels) {

@@ -30,9 +30,8 @@ bool is_number_with_symbols(std::string_view field) {
   const bool has_letters =
       std::ranges::any_of(field.substr(0, time), is_letter) || (time != std::string_view::npos && groups < 4);
   if (groups == 0 || has_letters) return false;
-  return groups > 2 || field.find(':') != std::string_view::npos ||
-         std::ranges::any_of(
-             kSigns, [&](std::string_view sign) { return field.find(sign) != std::string_view::npos; });
+  return groups > 2 || field.contains(':') ||
+         std::ranges::any_of(kSigns, [&](std::string_view sign) { return field.contains(sign); });
 }
 
 }  // namespace

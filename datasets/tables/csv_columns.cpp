@@ -149,7 +149,7 @@ class ColumnPlanner {
       return static_cast<std::size_t>(std::count(present.begin(), present.begin() + at, true));
     };
     if (const std::size_t label = here(wanted_.form.label); label != kAbsentColumn) plan_.label = label;
-    if (!wanted_.client.empty() && std::ranges::count(present, false) == 0)
+    if (!wanted_.client.empty() && !std::ranges::contains(present, false))
       plan_.client = find(wanted_.client);
     for (std::size_t i = 0; i < wanted_.form.features.size(); ++i) {
       const std::size_t at = here(wanted_.form.features[i]);
@@ -159,7 +159,7 @@ class ColumnPlanner {
       plan_.categories.push_back(column.categories);
       if (named_) plan_.names.push_back(column.name);
     }
-    if (has_row_numbers() && (plan_.label == 0U || std::ranges::count(plan_.features, 0U) > 0))
+    if (has_row_numbers() && (plan_.label == 0U || std::ranges::contains(plan_.features, 0U)))
       refuse_file(file_, 0,
                   "the first column has no name, as row numbers have; expected the columns of the training "
                   "data (in pandas, write with index=False)");
@@ -205,7 +205,7 @@ class ColumnPlanner {
     std::vector<std::size_t> found;
     for (std::size_t i = 0; named_ && i < names_.size(); ++i) {
       constexpr std::array<std::string_view, 3> kNames{"label", "class", "target"};
-      if (free_[i] && std::ranges::find(kNames, names_[i]) != kNames.end()) found.push_back(i);
+      if (free_[i] && std::ranges::contains(kNames, names_[i])) found.push_back(i);
     }
     if (named_ && found.size() != 1) found = non_feature_columns();
     plan_.label = found.size() == 1 ? found[0] : label;
@@ -272,7 +272,7 @@ class ColumnPlanner {
   void mark_categorical() {
     std::vector<bool> categorical(first_.size());
     for (const std::string& column : wanted_.categorical) {
-      const bool is_absent = std::ranges::find(absent_, plain_column_name(column)) != absent_.end();
+      const bool is_absent = std::ranges::contains(absent_, plain_column_name(column));
       if (!is_absent && (!wanted_.kinds_known || find(column)))
         categorical[require_column(column, "data.categorical")] = true;
     }

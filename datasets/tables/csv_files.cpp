@@ -50,7 +50,7 @@ CsvColumns column_settings(const Options& options) {
   columns.by_name = options.flag("data.own");
   columns.may_miss = missing_rule(options) != MissingRule::refuse;
   columns.categorical = split_name_list(options.text("data.categorical"));
-  if (const std::string& count = options.text("data.features"); count.find(',') == std::string::npos)
+  if (const std::string& count = options.text("data.features"); !count.contains(','))
     std::from_chars(count.data(), count.data() + count.size(), columns.known_features);
   columns.merges = options.text("data.merge_classes");
   return columns;
@@ -77,8 +77,7 @@ void warn_of_similar_names(const std::string& file, const std::string& what,
     std::string plain;
     for (const unsigned char c : name) {
       // Comparison signs count, since <=50 and >50 are different names.
-      const bool counts =
-          std::isalnum(c) != 0 || c >= 0x80 || std::string_view("<>=+").find(c) != std::string::npos;
+      const bool counts = std::isalnum(c) != 0 || c >= 0x80 || std::string_view("<>=+").contains(c);
       if (counts) plain += static_cast<char>(std::tolower(c));
     }
     const auto [like, is_new] = seen.emplace(plain, name);

@@ -18,9 +18,7 @@ namespace {
 std::string separators_to_blanks(std::string_view text, std::string_view marks) {
   std::string plain(text);
   std::ranges::replace_if(
-      plain,
-      [&](char c) { return static_cast<unsigned char>(c) < ' ' || marks.find(c) != std::string_view::npos; },
-      ' ');
+      plain, [&](char c) { return static_cast<unsigned char>(c) < ' ' || marks.contains(c); }, ' ');
   return plain;
 }
 

@@ -64,9 +64,7 @@ std::span<const std::string_view> missing_words() {
   return kWords;
 }
 
-bool is_missing(std::string_view field) {
-  return std::ranges::find(missing_words(), field) != missing_words().end();
-}
+bool is_missing(std::string_view field) { return std::ranges::contains(missing_words(), field); }
 
 bool is_missing_number(std::string_view field) {
   static constexpr std::array<std::string_view, 5> kWords{"-", "--", ".", "None", "none"};
@@ -75,8 +73,8 @@ bool is_missing_number(std::string_view field) {
       {"#DIV/0!",  "#VALUE!", "#REF!", "#NAME?",   "#NUM!",    "#NULL!", "#SPILL!",
        "#CALC!",   "#ERROR!", "#NV",   "#WERT!",   "#BEZUG!",  "#ZAHL!", "#VALEUR!",
        "#NOMBRE!", "#NOM?",   "#N/D",  "#¡DIV/0!", "#¡VALOR!", "#¡REF!", "#¡NUM!"});
-  return is_missing(field) || std::ranges::find(kWords, field) != kWords.end() ||
-         (field.starts_with('#') && std::ranges::find(kErrors, field) != kErrors.end());
+  return is_missing(field) || std::ranges::contains(kWords, field) ||
+         (field.starts_with('#') && std::ranges::contains(kErrors, field));
 }
 
 MissingCount count_missing(const ExampleSet& examples) {

@@ -44,8 +44,8 @@ bool is_non_data_file(const std::filesystem::path& file) {
   constexpr std::array<std::string_view, 19> kEndings{
       ".md", ".rst",   ".names", ".pdf", ".html", ".ini", ".json", ".yaml", ".yml", ".toml",
       ".py", ".ipynb", ".r",     ".sh",  ".log",  ".bak", ".orig", ".key",  ".pub"};
-  return file.string().ends_with('~') || std::ranges::count(kNames, bare_file_name(file)) > 0 ||
-         std::ranges::count(kEndings, ending_of(file)) > 0;
+  return file.string().ends_with('~') || std::ranges::contains(kNames, bare_file_name(file)) ||
+         std::ranges::contains(kEndings, ending_of(file));
 }
 
 CsvFiles find_table_files(const std::filesystem::path& place, bool all_endings) {
@@ -89,7 +89,7 @@ bool looks_like_table(const std::filesystem::path& file) {
   constexpr int kJudged = 20;
   if (std::error_code ignored; !std::filesystem::is_regular_file(file, ignored)) return false;
   const std::string text = read_first_lines(file);
-  if (text.find('\0') != std::string::npos) return false;
+  if (text.contains('\0')) return false;
   TableText rows(text);
   rows.skip_title();
   TableText::Row row;

@@ -83,7 +83,7 @@ std::vector<bool> blank_columns(TableText rows) {
   std::vector<bool> blank;
   blank.reserve(row.fields.size());
   for (const std::string_view field : row.fields) blank.push_back(field.empty());
-  while (std::ranges::find(blank, true) != blank.end() && rows.next(row)) {
+  while (std::ranges::contains(blank, true) && rows.next(row)) {
     for (std::size_t i = 0; i < std::min(blank.size(), row.fields.size()); ++i)
       blank[i] = blank[i] && row.fields[i].empty();
   }

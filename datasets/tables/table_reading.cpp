@@ -163,8 +163,7 @@ std::size_t count_missed_features(const CsvTable& first, const CsvTable& further
   std::size_t empty = 0;
   bool has_values = false;
   for (std::size_t i = 0; std::cmp_less(i, first.form.fields) && i < further.blank.size(); ++i) {
-    if (!first.blank[i] || std::ranges::count(first.form.features, static_cast<std::int64_t>(i)) > 0)
-      continue;
+    if (!first.blank[i] || std::ranges::contains(first.form.features, static_cast<std::int64_t>(i))) continue;
     ++empty;
     has_values = has_values || !further.blank[i];
   }
@@ -237,7 +236,7 @@ CsvTable read_tables(const std::vector<std::filesystem::path>& files, const CsvC
     all.unknown += table.unknown;
     all.classes = std::max(all.classes, table.classes);
     std::erase_if(all.absent,
-                  [&](const std::string& name) { return std::ranges::count(table.absent, name) == 0; });
+                  [&](const std::string& name) { return !std::ranges::contains(table.absent, name); });
   }
   if (all.class_names.size() == 1) refuse_class_names(files.front().parent_path().string(), all);
   return all;

@@ -163,7 +163,7 @@ std::string_view TableText::take_field(bool& ends) {
 std::optional<double> TableText::number(std::string_view field) const {
   if (field.starts_with('+')) field.remove_prefix(1);
   std::string with_point;
-  if (separator_ != ',' && std::ranges::count(field, ',') == 1 && field.find('.') == std::string_view::npos) {
+  if (separator_ != ',' && std::ranges::count(field, ',') == 1 && !field.contains('.')) {
     with_point = field;
     std::ranges::replace(with_point, ',', '.');
     field = with_point;
@@ -173,8 +173,7 @@ std::optional<double> TableText::number(std::string_view field) const {
   if (field.empty() || end != field.data() + field.size()) return std::nullopt;
   // An underflow counts as zero; an overflow is not a usable number.
   if (status == std::errc::result_out_of_range) {
-    const bool tiny =
-        field.find("e-") != std::string_view::npos || field.find("E-") != std::string_view::npos;
+    const bool tiny = field.contains("e-") || field.contains("E-");
     return tiny ? std::optional(0.0) : std::nullopt;
   }
   return status == std::errc{} ? std::optional(value) : std::nullopt;

@@ -17,7 +17,11 @@ target_compile_definitions(gossamer_c PRIVATE GOSSAMER_VERSION="${PROJECT_VERSIO
 set_target_properties(gossamer_c PROPERTIES OUTPUT_NAME gossamer EXPORT_NAME c
   VERSION ${interface_version} SOVERSION ${interface_major} LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}
   LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/gossamer.map)
-gossamer_search_path(gossamer_c)
+if(GOSSAMER_WHEEL)
+  gossamer_search_path(gossamer_c)
+else()
+  gossamer_search_path(gossamer_c "$ORIGIN/gossamer")
+endif()
 # Only the functions of the header are exported, so that nothing clashes with the host's libraries. MPI is not needed.
 target_link_options(gossamer_c PRIVATE LINKER:--version-script=${CMAKE_CURRENT_SOURCE_DIR}/gossamer.map
                                        LINKER:--as-needed LINKER:--gc-sections)
@@ -39,6 +43,11 @@ install(FILES ${CMAKE_CURRENT_BINARY_DIR}/gossamer.pc DESTINATION lib/pkgconfig 
 install(EXPORT GossamerCTargets FILE GossamerCConfig.cmake NAMESPACE Gossamer:: DESTINATION lib/cmake/GossamerC COMPONENT c)
 
 if(GOSSAMER_BUILD_TESTS)
+  # The header is also for programs in older C than the example's.
+  file(CONFIGURE OUTPUT header_as_c99.c CONTENT "#include <gossamer.h>\n")
+  add_library(gossamer_header_as_c99 OBJECT ${CMAKE_CURRENT_BINARY_DIR}/header_as_c99.c)
+  target_link_libraries(gossamer_header_as_c99 PRIVATE gossamer_c)
+  target_compile_options(gossamer_header_as_c99 PRIVATE -std=c99 -pedantic-errors)
   add_subdirectory(${PROJECT_SOURCE_DIR}/examples/c_client ${PROJECT_BINARY_DIR}/examples/c_client)
   target_compile_options(c_client PRIVATE -Wall -Wextra -Wpedantic -Wshadow -Wconversion)
   if(GOSSAMER_SANITIZE)

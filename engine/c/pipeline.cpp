@@ -25,7 +25,7 @@ void check_callback_pipeline_settings(const Options& options) {
   for (const OptionSpec& spec : options.schema().specs()) {
     if (options.changed(spec.key) &&
         (effect_in_foreign_loop(options.schema(), spec) == EffectInForeignLoop::built_in ||
-         std::ranges::find(unsupported, spec.key) != unsupported.end()))
+         std::ranges::contains(unsupported, spec.key)))
       throw ConfigError(
           spec.key + " = " + options.raw(spec.key) +
           ": only used with the CLI's models and data, not with a list of stages; leave it out");

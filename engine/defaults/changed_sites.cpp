@@ -42,7 +42,7 @@ void allow_changed_client_count(Options& options, RunsIn place) {
       {"cohort.sampler", {"uniform", "poisson"}},
       {"server.shards", {"1"}}};
   for (const auto& [key, values] : independent) {
-    refuse_if(std::ranges::count(values, options.raw(key)) == 0, options, "data.clients",
+    refuse_if(!std::ranges::contains(values, options.raw(key)), options, "data.clients",
               "the run in " + resumed_folder(options).string() + " has " + before + ", and its " +
                   setting_with_value(options, key) +
                   " rests on that number; begin a new run with its model as model.initial");

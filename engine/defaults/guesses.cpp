@@ -91,7 +91,7 @@ void apply_guesses(Options& options, const std::vector<Guess>& guesses,
   take("", "client.optimizer");
   const std::string optimizer = with_algorithm_preset(options).text("client.optimizer");
   take(optimizer);
-  if (optimizer == "sgd" && std::ranges::count(taken, "client.lr") > 0)
+  if (optimizer == "sgd" && std::ranges::contains(taken, "client.lr"))
     options.set("client.lr", lr_adjusted_to_momentum(options, guesses),
                 {Origin::guessed, "by gossamer init, for this momentum"});
   Options by_epochs = options;

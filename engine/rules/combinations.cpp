@@ -36,10 +36,6 @@ bool is_all_reduce(TopologyKind kind) {
   return kind == TopologyKind::all_reduce || kind == TopologyKind::library_all_reduce;
 }
 
-bool has_name(const Names& names, const std::string& name) {
-  return std::ranges::find(names, name) != names.end();
-}
-
 }  // namespace
 
 std::string join_as_prose(const std::vector<std::string>& names, const std::string& last) {
@@ -104,12 +100,13 @@ std::optional<std::string> refusal_of_combination(const std::string& topology, c
            (kind == TopologyKind::server ? " needs a server right above its clients;" : " needs a server;") +
            " use topology.name = parameter_server, or algorithm.name = " + traits.alternative;
   }
-  if (!traits.sync_modes.empty() && !has_name(with_similar_added_modes(traits.sync_modes), mode)) {
+  if (!traits.sync_modes.empty() &&
+      !std::ranges::contains(with_similar_added_modes(traits.sync_modes), mode)) {
     return "sync.mode = " + mode + ": algorithm.name = " + algorithm +
            " works with sync.mode = " + join_as_prose(traits.sync_modes) + " only, since " + traits.why;
   }
   const TopologyModes of_topology = topology_sync_modes(kind);
-  if (!has_name(with_similar_added_modes(of_topology.modes), mode)) {
+  if (!std::ranges::contains(with_similar_added_modes(of_topology.modes), mode)) {
     return "sync.mode = " + mode + ": not with topology.name = " + topology + ", where " + of_topology.why +
            "; use sync.mode = " + join_as_prose(of_topology.modes) +
            ", or topology.name = " + (mode == "async" ? "gossip or " : "") + "parameter_server";

@@ -37,7 +37,7 @@ std::string remedy_text(const Options& options, const Requirement& requirement, 
   if (key == "algorithm.name" && requirement.is_exclusion) {
     // Suggest only the nearest algorithm, since most others would not fit the remaining settings.
     const std::string& nearest = rules_of_algorithm(options).traits.alternative;
-    if (std::ranges::count(accepted, nearest) > 0) accepted = {nearest};
+    if (std::ranges::contains(accepted, nearest)) accepted = {nearest};
   }
   return "; use " + key + " = " + join_as_prose(accepted);
 }
@@ -47,7 +47,7 @@ void check_requirements(const Options& options, const Feature& feature) {
     for (const OptionSpec* spec : constrained_settings(requirement, options.schema())) {
       const std::string& key = spec->key;
       const std::vector<std::string> accepted = accepted_values(requirement, *spec);
-      if (accepted.empty() ? !options.changed(key) : std::ranges::count(accepted, options.raw(key)) > 0)
+      if (accepted.empty() ? !options.changed(key) : std::ranges::contains(accepted, options.raw(key)))
         continue;
       const std::string subject = feature.setting.empty() ? "" : setting_with_value(options, feature.setting);
       if (feature.when == CheckTime::after_presets && is_fixed_by_algorithm(options, key, accepted))
@@ -64,7 +64,7 @@ void check_requirements(const Options& options, const Feature& feature) {
 // Returns whether a setting's value is a neutral one that turns no feature on.
 bool is_off_value(const std::string& value) {
   constexpr auto kNeutral = std::to_array<std::string_view>({"", "0", "1", "-1", "false", "none", "auto"});
-  return std::ranges::count(kNeutral, value) > 0;
+  return std::ranges::contains(kNeutral, value);
 }
 
 }  // namespace
@@ -93,7 +93,7 @@ std::vector<std::string> accepted_values(const Requirement& requirement, const O
   const std::vector<std::string>& listed = requirement.values;
   if (!requirement.is_exclusion) return listed;
   std::vector<std::string> others = spec.choices;
-  std::erase_if(others, [&](const std::string& value) { return std::ranges::count(listed, value) > 0; });
+  std::erase_if(others, [&](const std::string& value) { return std::ranges::contains(listed, value); });
   return others;
 }
 
@@ -125,7 +125,7 @@ std::vector<std::string> unused_setting_warnings(const Options& options) {
       for (const OptionSpec* spec : constrained_settings(requirement, options.schema())) {
         const std::string& key = spec->key;
         if (!options.chosen(key) || options.changed(key) || is_off_value(options.raw(key)) ||
-            std::ranges::count(named, key) > 0)
+            std::ranges::contains(named, key))
           continue;
         named.push_back(key);
         lines.push_back(setting_with_value(options, key) +

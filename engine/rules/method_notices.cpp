@@ -102,7 +102,7 @@ std::vector<std::string> suspect_settings(const Options& options, Round rounds) 
   constexpr Round kFewRounds = 10;
   std::vector<std::string> keys;
   const auto suspect = [&](const char* key, bool likely) {
-    if (likely && std::ranges::find(keys, key) == keys.end()) keys.emplace_back(key);
+    if (likely && !std::ranges::contains(keys, key)) keys.emplace_back(key);
   };
   const bool is_private = is_private_run(options);
   suspect("server.aggregator", options.text("attack.name") != "none" || too_sparse_setting(options));

@@ -40,8 +40,7 @@ bool is_left_to_server(const Options& given, const OptionSpec& spec, const std::
   if (spec.key == "server.evaluate" && has_pooled_data(given)) return true;
   if (spec.key == "split.cut" || spec.key == "split.objective")
     return given.raw("split.cut") == "auto" && !theirs.empty();
-  return given.raw(spec.key) == spec.default_value &&
-         std::ranges::find(kWorkedOut, spec.key) != kWorkedOut.end();
+  return given.raw(spec.key) == spec.default_value && std::ranges::contains(kWorkedOut, spec.key);
 }
 
 // Returns whether the site has the config.ini of another run than the server's. It still enforces that run's

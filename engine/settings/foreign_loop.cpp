@@ -20,7 +20,7 @@ std::optional<EffectInForeignLoop> effect_in_foreign_loop(const OptionSchema& sc
     if (!feature.name.starts_with("foreign_loop")) continue;
     for (const Requirement& requirement : feature.requirements) {
       if (!requirement.keys.empty() &&
-          std::ranges::count(constrained_settings(requirement, schema), &spec) > 0)
+          std::ranges::contains(constrained_settings(requirement, schema), &spec))
         return EffectInForeignLoop::limited;
     }
   }

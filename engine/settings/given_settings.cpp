@@ -62,7 +62,7 @@ void set_entry_of_run(Options& options, const ConfigFile& file, bool is_unedited
 void set_entry_of_older_run(Options& options, const ConfigFile& file, const IniEntry& entry) {
   constexpr std::array kFoundByRun{"data.checksum", "data.first_clients", "data.measured_fill",
                                    "distillation.teacher_checksum", "model.file_checksum"};
-  const bool is_found = std::ranges::count(kFoundByRun, entry.key) > 0 ||
+  const bool is_found = std::ranges::contains(kFoundByRun, entry.key) ||
                         (entry.key == "data.fill" && entry.value == measured_fill_in(file));
   bool is_input = !is_found && !is_default(options, entry);
   // The defaults of these two depend on the data.
@@ -126,8 +126,8 @@ void list_derived_values_of_run(Options& options, const ConfigFile& file) {
   for (const std::string& key : all) {
     const Options::Input* const input = options.find_input(key);
     const bool is_unedited =
-        input != nullptr && file.has_checksums() && std::ranges::count(file.inputs, *input) > 0;
-    if (input != nullptr && !is_unedited && std::ranges::count(lasting, key) == 0) lasting.push_back(key);
+        input != nullptr && file.has_checksums() && std::ranges::contains(file.inputs, *input);
+    if (input != nullptr && !is_unedited && !std::ranges::contains(lasting, key)) lasting.push_back(key);
   }
   set_derived(options, lasting);
   options.set_stored(kDerivedKey, joined(all, ","), {Origin::fitted});
@@ -141,7 +141,7 @@ bool read_config_file(Options& options, const std::string& path, std::vector<std
   } catch (const FileError& e) {
     throw ConfigError(std::string("configuration file: ") + e.what());
   }
-  const bool is_of_init = file.text.find(kInitHeading) != std::string::npos, is_unedited = file.is_unedited();
+  const bool is_of_init = file.text.contains(kInitHeading), is_unedited = file.is_unedited();
   const bool is_of_run = file.has_checksums() && !is_of_init,
              is_older = !is_of_run && is_of_older_run(file, options);
   std::string place = path + ": ";
@@ -180,7 +180,7 @@ bool read_config_file(Options& options, const std::string& path, std::vector<std
     list_derived_values_of_run(options, file);
   } else if (options.schema().find(kDerivedKey) != nullptr) {
     // Older files of gossamer init do not list them.
-    const bool is_plain = is_of_init && file.text.find(kPrivateInitComment) == std::string::npos;
+    const bool is_plain = is_of_init && !file.text.contains(kPrivateInitComment);
     set_derived(options, options.changed(kDerivedKey)
                              ? split(options.text(kDerivedKey))
                              : derived_settings(options, is_plain && !options.given(kDerivedKey)));
@@ -261,7 +261,7 @@ std::vector<std::string> read_settings(Options& options, const std::optional<std
   std::vector<std::string> warnings;
   bool is_another_run = path && read_config_file(options, *path, warnings);
   const auto is_flag = [&](const std::string& key) {
-    return std::ranges::count(flags, key, &Flags::value_type::first) > 0;
+    return std::ranges::contains(flags, key, &Flags::value_type::first);
   };
   for (const auto& [key, value] : flags) {
     const Options::Input* const input = options.find_input(key);

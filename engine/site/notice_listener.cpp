@@ -106,7 +106,7 @@ class SiteNoticeListener final : public ForwardingTransport {
     const FrameHeader& header = frame.header;
     const std::string site = header.client < clients_ ? "client " + std::to_string(header.client) : "a site";
     const std::string text = decode_text(frame).value_or("");
-    if (header.sequence == kRunRefused && std::ranges::count(kPolicyRules, text) > 0)
+    if (header.sequence == kRunRefused && std::ranges::contains(kPolicyRules, text))
       warnings_.warn(site + " refuses this run by its policy: " + text);
     if (header.sequence == kDoubts) warnings_.warn(site + " reports: " + text);
     if (header.sequence == kSetupFailed)

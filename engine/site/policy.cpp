@@ -147,7 +147,7 @@ void SitePolicy::check_columns(const UsedColumns& used) const {
   if (!columns) return;
   if (!used) throw PolicyRefusal("columns", "the run reads no table with names of columns");
   for (const std::string& column : *used) {
-    if (std::ranges::count(*columns, column) == 0) throw PolicyRefusal("columns", "the run reads " + column);
+    if (!std::ranges::contains(*columns, column)) throw PolicyRefusal("columns", "the run reads " + column);
   }
 }
 

@@ -22,7 +22,7 @@ constexpr auto kKeysOfSums = std::to_array<std::string_view>(
 bool has_own_noise_settings(const Options& given) {
   return std::ranges::any_of(given.schema().specs(), [&](const OptionSpec& spec) {
     return spec.key.starts_with("privacy.") && scope_of(spec) == Scope::shared && given.changed(spec.key) &&
-           std::ranges::find(kKeysOfSums, spec.key) == kKeysOfSums.end();
+           !std::ranges::contains(kKeysOfSums, spec.key);
   });
 }
 

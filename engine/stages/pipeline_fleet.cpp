@@ -50,7 +50,6 @@ bool join_pipelines(RunSetup& setup, StageHost& host, std::int64_t shard) {
   const char* const listen = shard > 0 ? "server.listen" : "client.listen";
   check_reachable(listen, options.text(listen), shard > 0 ? "the stages" : "the other stages");
   if (shard > 0) raise_open_file_limit(plan.nodes());
-  // Assign the members one by one: if a braced initializer throws, g++ 12 destroys the earlier members twice.
   StageConnection connection;
   connection.inbox =
       stage_listener_settings(options, model, listen, shard > 0 ? server_keys(options) : peer_keys(options));

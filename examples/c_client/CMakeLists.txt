@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(c_client LANGUAGES C)
 
 # An installed Gossamer; CMAKE_PREFIX_PATH names one outside of /usr.
@@ -7,5 +7,5 @@ if(NOT TARGET Gossamer::c)
 endif()
 
 add_executable(c_client main.c softmax.c table.c)
-set_target_properties(c_client PROPERTIES C_STANDARD 99 C_EXTENSIONS OFF)
+set_target_properties(c_client PROPERTIES C_STANDARD 23 C_EXTENSIONS OFF)
 target_link_libraries(c_client PRIVATE Gossamer::c m)

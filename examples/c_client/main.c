@@ -18,7 +18,7 @@ static volatile sig_atomic_t stop_requested;
 static void request_stop(int signal_number) { stop_requested = signal_number; }
 
 // Also after an error, so that the server does not wait for this client.
-static void close_run(void) { gossamer_close(run); }
+static void close_run() { gossamer_close(run); }
 
 static void check(gossamer_status status) {
   if (status == GOSSAMER_OK) return;
@@ -27,15 +27,15 @@ static void check(gossamer_status status) {
 }
 
 static const char* setting(const char* key) {
-  const char* value = NULL;
+  const char* value = nullptr;
   check(gossamer_setting(run, key, &value));
   return value;
 }
 
-static size_t number_setting(const char* key) { return (size_t)strtoull(setting(key), NULL, 10); }
+static size_t number_setting(const char* key) { return (size_t)strtoull(setting(key), nullptr, 10); }
 
 // The library cannot see what a loop does. These keys would make it train something else than the others.
-static void check_keys(void) {
+static void check_keys() {
   static const char* const supported[][2] = {{"data.standardize", "false"},   {"data.mean", "0"},
                                              {"data.deviation", "1"},         {"data.merge_classes", ""},
                                              {"model.loss", "cross_entropy"}, {"model.label_smoothing", "0"},
@@ -56,10 +56,10 @@ static size_t position_in(const char* list, const char* name) {
   for (; *list != '\0'; ++position) {
     list += strspn(list, " ");
     const size_t length = strcspn(list, ",");
-    if (name != NULL && length == strlen(name) && strncmp(list, name, length) == 0) return position;
+    if (name != nullptr && length == strlen(name) && strncmp(list, name, length) == 0) return position;
     list += length + (list[length] == ',');
   }
-  return name == NULL ? position : SIZE_MAX;
+  return name == nullptr ? position : SIZE_MAX;
 }
 
 // Features and classes in the run's order. If it has no names: in the file's order, and classes by number.
@@ -76,10 +76,10 @@ static struct Examples examples_of(const struct Table* table, const struct Model
       data.features[row * model->features + feature] = number_in(table, row, column);
   }
   free(is_filled);
-  const int has_names = position_in(classes, NULL) > 1;
+  const bool has_names = position_in(classes, nullptr) > 1;
   for (size_t row = 0; row < table->rows; ++row) {
     const char* label = cell(table, row, model->features);
-    char* end = NULL;
+    char* end = nullptr;
     data.labels[row] = has_names ? position_in(classes, label) : (size_t)strtoull(label, &end, 10);
     if (data.labels[row] >= model->classes || (!has_names && (end == label || *end != '\0')))
       refuse_file(table->path, "row %zu: label \"%s\"; expected one of the run's %zu classes%s%s", row + 1,
@@ -121,7 +121,7 @@ int main(int argc, char** argv) {
   atexit(close_run);
 
   for (int is_over = 0; !is_over && !stop_requested;) {
-    const gossamer_request* request = NULL;
+    const gossamer_request* request = nullptr;
     check(gossamer_next(run, 200, &request));
     gossamer_result result = {
         .size = sizeof result, .tensors = tensors, .tensor_count = 2, .examples = (int64_t)table.rows};

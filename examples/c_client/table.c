@@ -23,7 +23,7 @@ void refuse_file(const char* path, const char* format, ...) {
 
 void* allocate(size_t count, size_t size) {
   void* memory = calloc(count + 1, size);
-  if (memory == NULL) {
+  if (memory == nullptr) {
     fputs("c_client: out of memory\n", stderr);
     exit(3);
   }
@@ -32,7 +32,7 @@ void* allocate(size_t count, size_t size) {
 
 static char* read_text(const char* path) {
   FILE* file = fopen(path, "rb");
-  if (file == NULL || (fgetc(file) == EOF && ferror(file)) || fseek(file, 0, SEEK_END) != 0 ||
+  if (file == nullptr || (fgetc(file) == EOF && ferror(file)) || fseek(file, 0, SEEK_END) != 0 ||
       ftell(file) < 0)
     refuse_file(path, "%s", strerror(errno));
   const size_t size = (size_t)ftell(file);
@@ -46,7 +46,7 @@ static char* read_text(const char* path) {
 
 static char* without_blanks(char* text) {
   text += strspn(text, " \t");
-  for (size_t end = strlen(text); end > 0 && strchr(" \t", text[end - 1]) != NULL; --end)
+  for (size_t end = strlen(text); end > 0 && strchr(" \t", text[end - 1]) != nullptr; --end)
     text[end - 1] = '\0';
   return text;
 }
@@ -55,14 +55,14 @@ struct Table read_table(const char* path) {
   struct Table table = {.path = path, .text = read_text(path)};
   char* start = table.text + (strncmp(table.text, "\xEF\xBB\xBF", 3) == 0 ? 3 : 0);  // a byte-order mark
   size_t separators = 0, filled = 0;
-  for (const char* at = start; (at = strpbrk(at, ",\r\n")) != NULL; ++at) ++separators;
+  for (const char* at = start; (at = strpbrk(at, ",\r\n")) != nullptr; ++at) ++separators;
   table.cells = (char**)allocate(separators + 1, sizeof(char*));
-  for (char* line = strtok(start, "\r\n"); line != NULL; line = strtok(NULL, "\r\n")) {
+  for (char* line = strtok(start, "\r\n"); line != nullptr; line = strtok(nullptr, "\r\n")) {
     size_t columns = 0;
-    for (char* next = line; next != NULL; ++columns) {
+    for (char* next = line; next != nullptr; ++columns) {
       char* text = next;
       next = strchr(text, ',');
-      if (next != NULL) *next++ = '\0';
+      if (next != nullptr) *next++ = '\0';
       table.cells[filled++] = without_blanks(text);
     }
     if (table.columns == 0) {
@@ -89,7 +89,7 @@ const char* cell(const struct Table* table, size_t row, size_t column) {
 
 float number_in(const struct Table* table, size_t row, size_t column) {
   const char* text = cell(table, row, column);
-  char* end = NULL;
+  char* end = nullptr;
   const float number = strtof(text, &end);
   if (end == text || *end != '\0' || !isfinite(number))
     refuse_file(table->path, "row %zu: %s = \"%s\"; expected a number", row + 1, column_name(table, column),

@@ -26,7 +26,7 @@ class PowersOfTwo final : public gossamer::Method {
   }
 
   bool is_valid(std::span<const std::byte> payload, std::size_t floats) const noexcept override {
-    return payload.size() == floats && std::ranges::find(payload, kSign) == payload.end();
+    return payload.size() == floats && !std::ranges::contains(payload, kSign);
   }
 
   void add(std::span<const std::byte> payload, float weight, std::span<float> sum) const noexcept override {

@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(own_module LANGUAGES C CXX)
 
 # An installed Gossamer (CMAKE_PREFIX_PATH names one outside of /usr), or else its sources.

@@ -20,7 +20,7 @@ typedef float Vector __attribute__((vector_size(lanes * sizeof(float))));
 static volatile float factor = 0.5F;
 static volatile Vector sink;
 
-static double rate(void) {
+static double rate() {
   Vector chains[chain_count];
   const Vector by = (Vector){0} + factor;
 #pragma GCC unroll 24
@@ -35,7 +35,7 @@ static double rate(void) {
   return 2.0 * lanes * chain_count * steps * CLOCKS_PER_SEC / (double)(clock() - start);
 }
 
-int main(void) {
+int main() {
   double best = 0;
   for (int i = 0; i < tries; ++i) {
     const double found = rate();

@@ -180,7 +180,7 @@ ConvGeometry geometry_of_call(const BatchedCall& call, const at::Tensor& weight,
     geometry.padding[axis] = both / 2;
     at_ends[2 * (axes - axis) - 1] = both % 2;
   }
-  if (std::ranges::count(at_ends, 1) > 0) x = at::constant_pad_nd(x, at_ends);
+  if (std::ranges::contains(at_ends, 1)) x = at::constant_pad_nd(x, at_ends);
   return geometry;
 }
 

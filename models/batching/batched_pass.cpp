@@ -202,7 +202,7 @@ void BatchedPass::run_operator(torch::jit::Node* node, torch::jit::Stack& stack,
   if (known == operators_.end()) {
     if (node->maybeOperator() == nullptr || node->hasAttributes() || !node->blocks().empty())
       throw NotBatchable(missing_rule_message(std::string(name)));
-    const bool draws = node->isNondeterministic() || name.find("dropout") != std::string_view::npos;
+    const bool draws = node->isNondeterministic() || name.contains("dropout");
     known = operators_.emplace(node, Operator{node->getOperation(), batching_rule(name), draws}).first;
   }
   auto& [operation, rule, draws] = known->second;

@@ -250,7 +250,7 @@ constexpr RuleForOperators kBatchingRules[] = {
 
 bool is_among(std::string_view name, std::string_view names) {
   if (name.starts_with("aten::")) name.remove_prefix(std::string_view("aten::").size());
-  return names.find(' ' + std::string(name) + ' ') != std::string_view::npos;
+  return names.contains(' ' + std::string(name) + ' ');
 }
 
 }  // namespace

@@ -103,7 +103,7 @@ bool remove_dead_of_group(const ChannelGroup& group, TrainedNetwork& trained) {
   for (const TensorByChannel& runs : tensors) runs.mark_nonzero(runs.axis == 0 ? written : kept);
   for (std::size_t channel = 0; channel < group.channels; ++channel)
     kept[channel] = kept[channel] && written[channel];
-  if (std::ranges::count(kept, true) == 0) kept.front() = true;
+  if (!std::ranges::contains(kept, true)) kept.front() = true;
   const std::int64_t count = std::ranges::count(kept, true);
   if (count == std::ssize(kept)) return false;
   for (const TensorByChannel& runs : tensors) runs.keep_channels(kept);

@@ -24,7 +24,7 @@ std::optional<std::vector<float>> categories_as_numbers(const FeatureColumn& col
     const char* const end = category.data() + category.size();
     const auto parsed = std::from_chars(category.data(), end, number);
     if (parsed.ec != std::errc{} || parsed.ptr != end || !(std::abs(number) < kFirstInexact) ||
-        std::ranges::count(numbers, number) > 0)
+        std::ranges::contains(numbers, number))
       return std::nullopt;
     numbers.push_back(number);
   }

@@ -77,7 +77,7 @@ void make_mask_follow_mode(jit::Node* division) {
 }
 
 bool is_single_use_result_of(const jit::Value* value, std::initializer_list<c10::Symbol> sources) {
-  return value->uses().size() == 1 && std::ranges::count(sources, value->node()->kind()) > 0;
+  return value->uses().size() == 1 && std::ranges::contains(sources, value->node()->kind());
 }
 
 // Returns a node's input as a number; NaN unless it is a constant.

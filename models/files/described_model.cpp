@@ -88,7 +88,7 @@ bool is_key_of_model_file(const OptionSpec& spec) {
         "data.pictures.crop", "data.tokens.window", "data.tokens.type"}) {
     if (spec.key == key) return true;
   }
-  return std::ranges::find(spec.choosers, "model.name") != spec.choosers.end();
+  return std::ranges::contains(spec.choosers, "model.name");
 }
 
 void check_key_of_model_file(const OptionSchema& schema, const std::string& key) {

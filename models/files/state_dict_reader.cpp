@@ -159,7 +159,7 @@ class Unpickler {
       case kStackGlobal: {
         const Value member = pop();
         const std::string global = *as<Text>(pop()) + ' ' + *as<Text>(member);
-        if (global.find('\n') != std::string::npos) refuse("is not a valid pickle");
+        if (global.contains('\n')) refuse("is not a valid pickle");
         stack_.push_back({Global{checked_name(global)}});
         break;
       }

@@ -28,8 +28,7 @@ std::string why_no_cut(const ModelOutline& model, const std::string& name) {
       return &block == &model.blocks.back() ? name + " is the last layer" : block.no_cut_behind;
   }
   for (const BlockOutline& block : model.blocks) {
-    if (std::ranges::find(block.parts, name) != block.parts.end())
-      return name + " is inside the block " + block.name;
+    if (std::ranges::contains(block.parts, name)) return name + " is inside the block " + block.name;
   }
   return "no layer is named '" + name + "'";
 }

@@ -24,7 +24,7 @@ constexpr std::uint64_t kLargeRecord = 1U << 14U;
 
 // Returns whether a record has code that runs while the module loads, and so may read its tensors.
 bool needs_tensors_to_load(const std::string& name, std::string_view bytes) {
-  const auto has = [&](std::string_view word) { return bytes.find(word) != std::string_view::npos; };
+  const auto has = [&](std::string_view word) { return bytes.contains(word); };
   if (name.ends_with(".py")) return has("__setstate__");
   return name == "data.pkl" && (has("_rebuild_sparse") || has("_rebuild_qtensor") || has("torch.classes"));
 }

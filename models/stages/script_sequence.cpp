@@ -110,7 +110,7 @@ void ScriptSequence::find_links() {
     if (const std::string part = called_submodule(nodes_[i]); !part.empty()) {
       link.calls.push_back(part);
       // Only a submodule's first call names a block after it, so that the blocks' names are unique.
-      link.name = std::ranges::find(links_, part, &Link::name) == links_.end() ? part : link.name;
+      link.name = !std::ranges::contains(links_, part, &Link::name) ? part : link.name;
     }
     if (link.name.empty() || i >= last_call || live.size() != 1 ||
         !live.front()->type()->cast<c10::TensorType>())

@@ -256,8 +256,7 @@ class ScriptSource final : public BlockSource {
     add(trial.state.tensors().buffers, TensorRole::buffer);
     const std::vector<TensorSpec> values = outline_.tensors(outline_.whole());
     for (const auto& attribute : trial.lazy.module().named_attributes()) {
-      if (attribute.value.isTensor() &&
-          std::ranges::find(values, attribute.name, &TensorSpec::name) == values.end())
+      if (attribute.value.isTensor() && !std::ranges::contains(values, attribute.name, &TensorSpec::name))
         outline_.other_tensors.push_back(attribute.name);
     }
   }

@@ -51,8 +51,7 @@ std::string why_module_fails(const std::string& path, const std::exception& erro
     return lacks_operator_clause(unknown);
   // A call of a stub fails to compile with keywords or several results; the message then quotes the call.
   for (const std::string& stub : operator_stubs()) {
-    if (message.find('.' + stub.substr(stub.find("::") + 2) + '(') != std::string_view::npos)
-      return lacks_operator_clause(stub);
+    if (message.contains('.' + stub.substr(stub.find("::") + 2) + '(')) return lacks_operator_clause(stub);
   }
   // If no overload fits, the compiler's message begins with the schemas that it has tried.
   const std::string reason = torch_reason(error);
@@ -80,7 +79,7 @@ torch::jit::Module load_module(const std::string& path, std::istream& bytes) {
       return torch::jit::load(bytes, at::Device(at::kCPU));
     } catch (const std::exception& error) {
       const std::string unknown = operator_name_after(error.what(), "Unknown builtin op: aten::");
-      if (unknown.empty() || unknown.find(':') != std::string::npos || stubs.size() == kMostStubs ||
+      if (unknown.empty() || unknown.contains(':') || stubs.size() == kMostStubs ||
           !stubs.insert(unknown).second)
         throw FileError(path + ": " + why_module_fails(path, error));
       add_operator_stub("aten::" + unknown);

@@ -19,8 +19,7 @@ bool may_use_rng(const torch::jit::Node* node) {
   for (const std::string_view drawn : {"aten::rand", "aten::normal", "aten::bernoulli"}) {
     if (name.starts_with(drawn)) return true;
   }
-  return find_input_index(node, {"generator"}) || applies_dropout(node) ||
-         name.find("dropout") != std::string_view::npos;
+  return find_input_index(node, {"generator"}) || applies_dropout(node) || name.contains("dropout");
 }
 
 void add_effects(torch::jit::Function& function, ScriptEffects& effects) {
@@ -52,14 +51,13 @@ std::optional<std::size_t> find_input_index(const torch::jit::Node* node,
   const c10::FunctionSchema* const schema = node->kind().is_aten() ? node->maybeSchema() : nullptr;
   if (schema == nullptr) return std::nullopt;
   for (std::size_t i = 0; i < std::min(schema->arguments().size(), node->inputs().size()); ++i) {
-    if (std::ranges::find(names, std::string_view(schema->arguments()[i].name())) != names.end()) return i;
+    if (std::ranges::contains(names, std::string_view(schema->arguments()[i].name()))) return i;
   }
   return std::nullopt;
 }
 
 bool applies_dropout(const torch::jit::Node* node) {
-  const bool is_dropout =
-      std::string_view(node->kind().toQualString()).find("dropout") != std::string_view::npos;
+  const bool is_dropout = std::string_view(node->kind().toQualString()).contains("dropout");
   const auto position =
       is_dropout ? find_input_index(node, {"p"}) : find_input_index(node, {"dropout", "dropout_p"});
   if (!position) return false;

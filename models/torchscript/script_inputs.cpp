@@ -85,7 +85,7 @@ std::vector<ScriptInputs::ArgumentForm> ScriptInputs::candidate_forms(const Inpu
   }
   std::vector<ArgumentForm> different;
   for (ArgumentForm& form : forms) {
-    if (std::ranges::find(different, form) == different.end()) different.push_back(std::move(form));
+    if (!std::ranges::contains(different, form)) different.push_back(std::move(form));
   }
   return different;
 }

@@ -21,7 +21,7 @@ namespace {
 namespace jit = torch::jit;
 
 bool is_one_of_operators(const jit::Node* node, std::initializer_list<std::string_view> names) {
-  return node != nullptr && std::ranges::find(names, node->kind().toQualString()) != names.end();
+  return node != nullptr && std::ranges::contains(names, node->kind().toQualString());
 }
 
 // Returns whether a node may change the gradient mode, as a `with` block or a call that is not inlined may.
@@ -256,8 +256,7 @@ bool is_in_attention_layer(const jit::Node* node) {
   const auto source = node->sourceRange().source();
   if (!source || !source->filename()) return false;
   const std::string& file = *source->filename();
-  return file.find("torch/nn/modules/transformer") != std::string::npos ||
-         file.find("torch/nn/modules/activation") != std::string::npos;
+  return file.contains("torch/nn/modules/transformer") || file.contains("torch/nn/modules/activation");
 }
 
 // Turns off an attention layer's fused inference by its autocast check, which has no other purpose.

@@ -141,7 +141,7 @@ void PeerRecorder::perform(PeerActions actions) {
 
 void PeerRecorder::perform(const Grant& grant) {
   for (const ClientId client : grant.present) {
-    const bool shows = std::ranges::find(grant.show, client) != grant.show.end();
+    const bool shows = std::ranges::contains(grant.show, client);
     send_to_peer(client, encode_signal(FrameType::grant, run_id_, client, grant.round, shows ? 1 : 0));
   }
 }

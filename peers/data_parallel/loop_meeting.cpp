@@ -135,7 +135,7 @@ void LoopMeeting::take_introduction(const membership::Introduction& own) {
 // Compares the votes' terms before the leader gets the last vote, so that a mismatched sum does not count.
 void LoopMeeting::compare_step_terms(const membership::Vote& vote) {
   if (!peers_.contains(vote.from) || vote.number != group_.number ||
-      std::ranges::count(group_.members, vote.from) == 0)
+      !std::ranges::contains(group_.members, vote.from))
     return;
   votes_.insert_or_assign(vote.from, vote);
   if (votes_.size() < group_.members.size()) return;
@@ -251,7 +251,7 @@ void LoopMeeting::find_stuck_peers() {
 // Before the leader's first membership, every peer that has trained counts as a member.
 bool LoopMeeting::is_member(const Peer& peer) const {
   return peer.introduction.is_running &&
-         (group_.members.empty() || std::ranges::count(group_.members, peer.introduction.from) > 0);
+         (group_.members.empty() || std::ranges::contains(group_.members, peer.introduction.from));
 }
 
 void LoopMeeting::warn(ClientId client, const std::string& text) {

@@ -14,7 +14,7 @@ void Member::set_initial_state(const StateId& state) noexcept {
 void Member::handle_order(const Order& order) {
   if (const auto* formed = std::get_if<Membership>(&order)) {
     const auto& members = formed->group.members;
-    if (phase_ != Phase::ready || std::ranges::find(members, self_) == members.end()) return;
+    if (phase_ != Phase::ready || !std::ranges::contains(members, self_)) return;
     if (voted_for_ == formed->state) {  // our last sum counted, but its verdict was lost
       state_ = voted_for_;
       has_verdict_ = true;

@@ -179,7 +179,7 @@ void PeerProtocol::handle_copy(const PeerShare& share) {
   Peer& peer = peers_.at(share.to);
   peer.bytes.received += wire_bytes(share.content);
   const auto row = plan_->row(static_cast<Rank>(share.to), share.round);
-  const bool is_neighbour = std::ranges::find(row, share.from, &MixingWeight::peer) != row.end();
+  const bool is_neighbour = std::ranges::contains(row, share.from, &MixingWeight::peer);
   if (!is_neighbour || share.round != peer.completed)
     return drop_share(share, "a copy that nobody waits for");
   if (const auto held = copies_->hold(share.from, share.content, share.round); !held)

@@ -13,7 +13,7 @@ GatheredResiduals gathered_residuals(const Options& options, std::span<const Ten
       static_cast<std::size_t>(options.integer("algorithm.sync_sgd.bucket_kb")) * 1024 / sizeof(float);
   GatheredResiduals all{{}, has_short_parts ? 1U : 0U};
   for (const TensorSpec& tensor : tensors) {
-    if (tensor.role != TensorRole::parameter || std::ranges::count(factored, tensor.offset) > 0) continue;
+    if (tensor.role != TensorRole::parameter || std::ranges::contains(factored, tensor.offset)) continue;
     for_parts(tensor, longest, [&](std::size_t begin, std::size_t count) {
       TensorSpec part = layout_of_part(tensor, count).tensors()[0];
       if (!has_short_parts) part.cut_from = 0;

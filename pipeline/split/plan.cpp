@@ -108,7 +108,7 @@ std::uint64_t SplitPlan::most_payload_bytes(std::int64_t examples) const {
 }
 
 bool is_cut_undecided(const Options& options, const ModelOutline& model) {
-  return options.text("split.cut") == "auto" && std::ranges::count(model.possible_cuts(), "auto") == 0;
+  return options.text("split.cut") == "auto" && !std::ranges::contains(model.possible_cuts(), "auto");
 }
 
 std::vector<TensorSpec> early_exit_tensors(const SplitPlan& plan) {

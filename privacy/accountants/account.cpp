@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <charconv>
 #include <cmath>
-#include <cstdio>
 #include <cstdlib>
+#include <format>
 #include <limits>
 #include <numeric>
 #include <optional>
@@ -25,7 +25,7 @@ class AccountSettings {
         "sampling_rate", "noise_multiplier", "steps",     "delta",     "target_epsilon", "mechanism",
         "accountant",    "conversion",       "clip_norm", "dimension", "sigma",          "honest_clients"};
     for (const auto& [key, text] : given) {
-      if (std::ranges::find(known, key) == known.end())
+      if (!std::ranges::contains(known, key))
         fail("unknown setting " + name(key) + "; expected one of " + joined(known));
     }
   }
@@ -70,8 +70,7 @@ class AccountSettings {
   // Returns the setting's value, which must be one of `choices`; the first is the default.
   std::string choice(const std::string& key, const std::vector<std::string>& choices) const {
     if (!has(key)) return choices.front();
-    if (std::ranges::find(choices, given_.at(key)) == choices.end())
-      refuse(key, "expected " + joined(choices, " or "));
+    if (!std::ranges::contains(choices, given_.at(key))) refuse(key, "expected " + joined(choices, " or "));
     return given_.at(key);
   }
 
@@ -84,11 +83,7 @@ class AccountSettings {
   bool as_flags_;
 };
 
-std::string format_nine_digits(double value) {
-  char text[40];
-  std::snprintf(text, sizeof text, "%.9g", value);
-  return text;
-}
+std::string format_nine_digits(double value) { return std::format("{:.9g}", value); }
 
 // Formats the value with nine digits, rounded up.
 std::string format_rounded_up(double value) {

@@ -49,7 +49,7 @@ Connections::News Connections::take(Result<Message> received) {
 bool Connections::is_flood(const Message& message, bool is_admitted) {
   if (!rules_.guards_floods) return false;
   const FrameHeader& header = message.frame.header;
-  if (is_admitted && std::ranges::find(rules_.answers, header.type) != rules_.answers.end())
+  if (is_admitted && std::ranges::contains(rules_.answers, header.type))
     return !flood_.admits_answer(header.client);
   if (is_admitted && header.type == rules_.once_per_round && flood_.is_of_new_round(header)) {
     flood_.ask(header.client, 1);

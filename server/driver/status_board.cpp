@@ -18,8 +18,7 @@ void append_curve_point(std::vector<std::pair<Round, double>>& points, Round rou
     const auto are_close = [&](const auto& a, const auto& b) {
       return a.first / spacing == b.first / spacing;
     };
-    // Clang 14 cannot compile the subrange that std::ranges::unique returns.
-    points.erase(std::unique(points.begin(), points.end(), are_close), points.end());
+    points.erase(std::ranges::unique(points, are_close).begin(), points.end());
   }
   points.emplace_back(round, *value);
 }

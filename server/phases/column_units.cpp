@@ -44,7 +44,7 @@ NumericColumns numeric_columns(const Options& options, std::size_t features) {
   std::size_t feature = 0;
   for (const std::string& column : split(options.text("data.columns"))) {
     if (column.empty() || feature >= features) break;
-    if (column.find('=') == std::string::npos) columns[feature] = column;
+    if (!column.contains('=')) columns[feature] = column;
     feature += 1 + static_cast<std::size_t>(std::ranges::count(column, '|'));
   }
   for (; feature < features; ++feature)

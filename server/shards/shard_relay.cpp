@@ -40,8 +40,7 @@ std::vector<Event> ShardRelay::handle_shard_frame(std::size_t shard, const Frame
   if (type == FrameType::lost && gate_.unlink(client, shard))
     return {Left{client, "shard " + std::to_string(shard) + " has lost it"}};
   if (type == FrameType::part) return handle_notice(shard, frame);
-  if (type == FrameType::model && std::ranges::find(local_.clients(), client) != local_.clients().end())
-    local_.add(shard, frame);
+  if (type == FrameType::model && std::ranges::contains(local_.clients(), client)) local_.add(shard, frame);
   return {};
 }
 

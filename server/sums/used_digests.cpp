@@ -35,7 +35,7 @@ void UsedDigests::open_round(Round round) {
   if (uses_.size() <= 2 * kKeptDigests) return;
   std::vector<DigestUse> kept;
   for (auto use = uses_.rbegin(); use != uses_.rend() && kept.size() < kKeptDigests; ++use) {
-    if (std::ranges::find(kept, use->digest, &DigestUse::digest) == kept.end()) kept.push_back(*use);
+    if (!std::ranges::contains(kept, use->digest, &DigestUse::digest)) kept.push_back(*use);
   }
   uses_.assign(kept.rbegin(), kept.rend());
 }
@@ -43,7 +43,7 @@ void UsedDigests::open_round(Round round) {
 void UsedDigests::add(const secure_sum::Digest& digest) { uses_.push_back({round_, digest}); }
 
 bool UsedDigests::has(const secure_sum::Digest& digest) {
-  const bool found = std::ranges::find(uses_, digest, &DigestUse::digest) != uses_.end();
+  const bool found = std::ranges::contains(uses_, digest, &DigestUse::digest);
   if (found) add(digest);
   return found;
 }

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdio>
+#include <format>
 #include <stdexcept>
 
 #include "core/error.h"
@@ -36,11 +36,7 @@ Seconds median(std::vector<Seconds> rounds) {
   return *middle;
 }
 
-std::string format_three_digits(double value) {
-  char text[32];
-  std::snprintf(text, sizeof text, "%.3g", value);
-  return text;
-}
+std::string format_three_digits(double value) { return std::format("{:.3g}", value); }
 
 }  // namespace
 

@@ -163,8 +163,6 @@ endif()
 
 gossamer_python_test(large_data large_data CASES Arrays Pictures Crops Tokens)
 set_tests_properties(integration.large_data PROPERTIES LABELS integration)
-# Up to GCC 13, the leak checker misreads a library's thread-local block at some addresses, and crashes.
-set_property(TEST integration.large_data APPEND PROPERTY ENVIRONMENT ASAN_OPTIONS=intercept_tls_get_addr=0)
 
 # Published figures, reproduced: minutes each, with real data where the script says so.
 function(gossamer_reproduction name)

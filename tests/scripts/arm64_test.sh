@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
 # Compiles the program for arm64 on this machine and runs it in an emulator: a server trains with one client on loopback,
 # to the model of a simulation, and then with a client for arm64 below this machine's own server. Ends with 77 (skipped)
-# without the cross compiler or the emulator.
+# without micromamba or the emulator.
 #
 #   tests/scripts/arm64_test.sh
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-for tool in aarch64-linux-gnu-g++ qemu-aarch64-static; do
+for tool in micromamba qemu-aarch64-static; do
   command -v "$tool" >/dev/null || {
-    echo "arm64_test.sh: skipped: $tool is not installed (scripts/install_deps.sh --slow)"
+    echo "arm64_test.sh: skipped: $tool is not installed"
     exit 77
   }
 done

@@ -36,7 +36,7 @@ pretend conda 'mkdir -p "$4"; echo "no space left"; exit 1'
 expect 1 'no space left.*conda failed' install_deps
 for tool in conda mamba micromamba; do
   pretend $tool "$noted"'; mkdir -p "$4"'
-  expect 0 "$tool create .* conda-forge gcc=15 .*=2.28 cmake .* libtorch=\*=cpu\* openmpi " install_deps
+  expect 0 "$tool create .* conda-forge gcc=16 .*=2.28 cmake>=4.4 .* libtorch=\*=cpu\* openmpi " install_deps
   expect 0 '^$' install_deps --tests
   rm -r build
 done
@@ -47,6 +47,15 @@ pretend apt-cache 'echo libtorch-dev'
 pretend apt-get "$noted"
 pretend id 'echo 1000'
 pretend sudo '[ "$1" = -nl ] || exec "$@"'
+pretend c++ 'echo 15.2.0'
+pretend cmake 'echo cmake version 4.3.4'
+expect 1 '^install_deps.sh: GCC 16 is needed' install_deps --python
+pretend c++ 'echo 16'
+expect 0 'apt-get -q install' install_deps --python
+expect 1 '^install_deps.sh: CMake 4.4 is needed' install_deps --ci
+expect 0 'micromamba create' install_deps
+rm -r build
+pretend cmake 'echo cmake version 4.10.0'
 expect 0 'apt-get -q install' install_deps
 pretend apt-get 'echo "E: Failed to fetch"; exit 100'
 expect 1 'Failed to fetch' install_deps

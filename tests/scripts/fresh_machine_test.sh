@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# What a newcomer does: in a fresh container, from a clean clone, scripts/quickstart.sh, the README's mpirun and
-# scripts/test.sh; a second quickstart finds everything done. Ends with 77 (skipped) without Docker.
+# What a newcomer does: in a fresh container with GCC 16, from a clean clone, scripts/quickstart.sh, the README's mpirun
+# and scripts/test.sh; a second quickstart finds everything done. Ends with 77 (skipped) without Docker or micromamba.
 #
 #   tests/scripts/fresh_machine_test.sh [IMAGE=debian:bookworm-slim]     also ubuntu:24.04
 set -euo pipefail
@@ -23,6 +23,7 @@ git clone --quiet . "$clone/gossamer"
 docker run --detach --init --network=host --name "$container" "$image" sleep infinity >/dev/null
 docker cp -q "$clone/gossamer" "$container:/root/gossamer" 2>/dev/null ||
   docker cp "$clone/gossamer" "$container:/root/gossamer"
+tests/scripts/give_toolchain.sh "$container"
 
 step() {
   local start=$SECONDS

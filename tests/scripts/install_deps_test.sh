@@ -25,7 +25,7 @@ export PATH=$work/bin:$PATH
 all=$(sed -n '/packages=(/,/^)/p; /^test_packages=/p; /^ci_packages=/p; /^slow_packages=/p' "$script" | sed 's/^[a-z_]*=//; s/[()]//g; s/#.*//' | tr -s ' \n' '\n')
 grep -qx libzmq3-dev <<<"$all" || fail "could not read the package list of $script"
 {
-  grep -vxE 'libxxhash-dev|pkg-config|clang-tidy-22|' <<<"$all" | sed 's/.*/installed &, /'
+  grep -vxE 'libxxhash-dev|pkg-config|' <<<"$all" | sed 's/.*/installed &, /'
   echo "installed pkgconf, pkg-config (= 1.8.1)"
   echo "config-files libxxhash-dev, "
 } >"$work/packages"
@@ -34,13 +34,7 @@ pretend dpkg-query "cat $work/packages"
 pretend sudo '[ "$1" = -nl ] || exec "$@"'
 pretend apt-get "echo \"\$*\" >>$work/calls"
 
-pretend apt-cache 'echo "clang-tidy-22 - a linter"'
-"$script" --ci >"$work/out"
-grep -qx -- '-q install --yes --no-install-recommends libxxhash-dev clang-tidy-22 -o DPkg::Lock::Timeout=600' "$work/calls" ||
-  fail "an older linter keeps the faster one away: $(cat "$work/calls")"
-echo "installed clang-tidy-22, " >>"$work/packages"
-rm "$work/calls"
-
+pretend apt-cache 'echo libtorch-dev'
 "$script" --tests >"$work/out"
 grep -qx -- '-q update' "$work/calls" || fail "no apt-get update: $(cat "$work/calls")"
 grep -qx -- '-q install --yes --no-install-recommends libxxhash-dev -o DPkg::Lock::Timeout=600' "$work/calls" ||

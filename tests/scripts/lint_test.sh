@@ -24,7 +24,7 @@ mkdir privacy/moved
 mv privacy/privacy_plan.cpp privacy/moved/
 echo 's,^privacy/privacy_plan.cpp,privacy/moved/privacy_plan.cpp,' >scripts/moved.sed
 mkdir -p build/release
-printf '[{\n  "command": "c++ -std=c++20 -I%s -c core/new.cpp",\n  "file": "%s"\n}]\n' \
+printf '[{\n  "command": "c++ -std=c++23 -I%s -c core/new.cpp",\n  "file": "%s"\n}]\n' \
   "$PWD" "$PWD/core/new.cpp" >build/release/compile_commands.json
 
 scripts/lint.sh >"$work/log" 2>&1 || fail "it complains of old files: $(cat "$work/log")"
@@ -44,7 +44,7 @@ expect core/new.c 'int CamelCase(void) { return 0; }\n' 'readability-identifier-
 
 # Files of one group are checked together, the slowest checks only on request, and a clean result is not kept too long.
 printf '#include "core/first.cpp"\n#include "core/second.cpp"\n' >build/release/core_0.cpp
-printf '[{"command": "c++ -std=c++20 -I%s -c x", "file": "%s"}]' "$PWD" "$PWD/build/release/core_0.cpp" \
+printf '[{"command": "c++ -std=c++23 -I%s -c x", "file": "%s"}]' "$PWD" "$PWD/build/release/core_0.cpp" \
   >build/release/compile_commands.json
 echo '#include "core/new.h"' >core/first.cpp
 printf '#define _SECOND 2\n' >core/second.cpp

@@ -17,7 +17,7 @@ if [[ $how == installed ]]; then
   cmake --install "$build" --prefix "$work/prefix" >/dev/null
   options=(-DCMAKE_PREFIX_PATH="$work/prefix")
   mkdir "$work/older"
-  printf '%s\n' 'cmake_minimum_required(VERSION 3.25)' 'project(older NONE)' 'find_package(Gossamer 0.1 REQUIRED)' \
+  printf '%s\n' 'cmake_minimum_required(VERSION 4.4)' 'project(older NONE)' 'find_package(Gossamer 0.1 REQUIRED)' \
     >"$work/older/CMakeLists.txt"
   cmake -S "$work/older" -B "$work/older/build" -G Ninja "${options[@]}" || fail "a project that asks for 0.1 is refused"
   headers=$(cd "$work/prefix/include" && find . -type f -not -path './gossamer/detail/*' -printf '%P\n' | LC_ALL=C sort | xargs)

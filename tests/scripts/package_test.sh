@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Makes the Debian package, installs it in a fresh container without the checkout, and runs the program there as an
 # ordinary user. Then builds and runs the examples of programs that use the library, which find_package() finds in the
-# package. Ends with 77 (skipped) without Docker.
+# package. Ends with 77 (skipped) without Docker or micromamba.
 #
 #   tests/scripts/package_test.sh [RELEASE=this machine's]    bookworm, trixie: another release builds in its container
 #   PACKAGE=FILE tests/scripts/package_test.sh [RELEASE]      tests this package
@@ -49,6 +49,7 @@ else
   git clone --quiet . "$work/gossamer"
   docker run --detach --init --network=host --name "$container-build" "$image" sleep infinity >/dev/null
   docker cp "$work/gossamer" "$container-build:/gossamer"
+  tests/scripts/give_toolchain.sh "$container-build"
   for step in scripts/install_deps.sh scripts/configure.sh \
     'cmake --build --preset release --target gossamer' \
     'cpack --config build/release/CPackConfig.cmake -B /made'; do
@@ -74,7 +75,8 @@ as_user 'dpkg --listfiles gossamer | grep /man1/gossamer.1'
 as_user '. /usr/share/bash-completion/completions/gossamer && complete -p gossamer'
 as_user 'bash /package/three_ways.sh gossamer /usr/share/gossamer/federation.ini'
 
-install --no-install-recommends g++ cmake ninja-build
+tests/scripts/give_toolchain.sh "$container"
+install --no-install-recommends libc6-dev binutils ninja-build
 as_user 'cmake -G Ninja -S /package/own_compressor -B example && cmake --build example'
 as_user 'bash /package/three_ways.sh example/own_compressor --compression.up powers_of_two'
 

@@ -1,10 +1,10 @@
-# The versions of Ubuntu 24.04's packages, or the nearest that conda-forge has.
+# The versions of Ubuntu 24.04's packages, or the nearest that conda-forge has, with the compiler and CMake that Gossamer needs.
 dependencies:
-  - gcc=13.3
-  - gxx=13.3
+  - gcc=16
+  - gxx=16
   - binutils
   - sysroot_linux-64=2.34
-  - cmake=3.28.3
+  - cmake=4.4
   - ninja=1.11.1
   - ccache=4.9.1
   - pkg-config

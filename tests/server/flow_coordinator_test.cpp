@@ -376,7 +376,7 @@ TEST(Flow, AResumedRunTakesUpTheWorkUnderWay) {
     whole.take(join_all(whole.coordinator));
     ByteBuffer saved;
     Round saved_at = 0;
-    for (int step = 0; whole.coordinator.version() < 12; ++step) {
+    while (whole.coordinator.version() < 12) {
       if (whole.step()) continue;
       EXPECT_TRUE(whole.coordinator.can_save());
       if (whole.coordinator.version() == 5) {

@@ -56,10 +56,9 @@ bool is_picture_file(const std::filesystem::path& file) {
   // Cameras' raw files are skipped: they begin as TIFF does, but mostly duplicate a photo beside them.
   constexpr auto kRawEndings = std::to_array<std::string_view>({".arw", ".cr2", ".dng", ".nef", ".pef"});
   const std::string ending = ending_of(file);
-  if (std::ranges::find(kEndings, ending) != kEndings.end()) return true;
+  if (std::ranges::contains(kEndings, ending)) return true;
   std::error_code ignored;
-  if (std::ranges::find(kRawEndings, ending) != kRawEndings.end() ||
-      !std::filesystem::is_regular_file(file, ignored))
+  if (std::ranges::contains(kRawEndings, ending) || !std::filesystem::is_regular_file(file, ignored))
     return false;
   std::array<char, kSignatureBytes> start{};
   std::ifstream in(file, std::ios::binary);

@@ -27,7 +27,7 @@ Condition described_condition(const std::string& key, OptionsPredicate test, con
 Condition setting_is(const char* key, const std::string& values) {
   const std::vector<std::string> listed = split_words(values);
   const auto test = [key, listed](const Options& options) {
-    return std::ranges::count(listed, options.raw(key)) > 0;
+    return std::ranges::contains(listed, options.raw(key));
   };
   return described_condition(key, test, '`' + joined(listed, "` or `") + '`');
 }

@@ -47,6 +47,7 @@ LONGER_TESTS = {
     "scripts/get_data.sh cifar10_fifth data/cifar10":
         ("tests/datasets/get_data_test.sh", '"$script" cifar10_fifth'),
     "experiments/fedavg_vs_easgd.sh --only curves": (USES, 'command("experiments/fedavg_vs_easgd.sh")'),
+    'sudo env PATH="$PATH" scripts/install_toolchain.sh': ("tests/scripts/give_toolchain.sh", "/install_toolchain.sh"),
     "scripts/build_wheel.sh": (WHEEL, '"$source/scripts/build_wheel.sh"'),
     "scripts/install_deps.sh --python": ("scripts/build_wheel.sh", "scripts/install_deps.sh --python"),
     "python3 -m venv .venv": (WHEEL, "python3 -m venv .venv"),

@@ -26,6 +26,8 @@ function(gossamer_install_in_wheel)
   set_property(TARGET gossamer_c PROPERTY SOVERSION)
   # Python may have loaded an older C++ library. spdlog is compiled in, so that only one of the two sees our objects.
   target_link_options(gossamer_c PRIVATE -static-libstdc++ -Wl,--as-needed)
+  # Its conversions of 16-bit floats would need GCC 13's libgcc_s. Not -static-libgcc: a process must have one unwinder.
+  target_link_libraries(gossamer_core INTERFACE -l:libstdc++.a -lgcc)
   set_property(TARGET spdlog::spdlog PROPERTY INTERFACE_COMPILE_DEFINITIONS SPDLOG_FMT_EXTERNAL FMT_HEADER_ONLY)
   if(GOSSAMER_CONDA AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
     target_sources(gossamer_c PRIVATE engine/c/highway_targets.cpp)

@@ -40,7 +40,7 @@ PATH=$tools/bin:$PATH
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-CC=${CC:-cc} CXX=${CXX:-c++} pip wheel --no-deps --wheel-dir "$work/plain" .
+pip wheel --no-deps --wheel-dir "$work/plain" .
 auditwheel repair --wheel-dir "$work/repaired" "$work"/plain/*.whl
 wheel unpack --dest "$work/files" "$work"/repaired/*.whl
 files=$(echo "$work"/files/*)

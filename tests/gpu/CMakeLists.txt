@@ -39,7 +39,8 @@ gossamer_test(kernels_on_fibres_tests LABELS unit slow TIMEOUT 600
 
 gossamer_test(trainer_on_fibres_tests TORCH LABELS unit slow TIMEOUT 600
   SOURCES trainer_and_kernels_test.cpp ${PROJECT_SOURCE_DIR}/client/device.cpp
-  LINKS gossamer_engine gossamer_simulation cuda_on_fibres ENVIRONMENT LD_PRELOAD=${GOSSAMER_STAND_IN} STAND_IN_OPEN=1)
+  LINKS gossamer_engine gossamer_data_defaults gossamer_simulation cuda_on_fibres
+  ENVIRONMENT LD_PRELOAD=${GOSSAMER_STAND_IN} STAND_IN_OPEN=1)
 set_source_files_properties(${PROJECT_SOURCE_DIR}/client/device.cpp PROPERTIES
   COMPILE_DEFINITIONS GOSSAMER_HAVE_CUDA SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
 add_dependencies(trainer_on_fibres_tests torch_stand_in c10_stand_in)

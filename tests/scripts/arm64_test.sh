@@ -44,7 +44,7 @@ fleet() {
   }
   wait $!
 }
-value() { sed -n "s/.*\"$2\": *\"\{0,1\}\([^\",]*\).*/\1/p" "$work/$1/summary.json"; }
+value() { sed -n "s/.*\"$2\": *\"\{0,1\}\([^\",]*\).*/\1/p" "$work/$1/summary.json" | head -n 1; }
 
 "${emulated[@]}" --version
 timeout 600 "${emulated[@]}" simulate "${words[@]}" --run.out "$work/simulated"

@@ -14,7 +14,10 @@ if(TARGET gossamer_c)
   gossamer_test(c_interface_tests THREADS LABELS zmq
     SOURCES c_interface_test.cpp c_runs_test.cpp c_tools_test.cpp c_peers_test.cpp
     LINKS gossamer_c gossamer_core ENVIRONMENT ${libzmq})
-  target_compile_options(c_interface_tests PRIVATE -Wno-missing-field-initializers)  # unused fields of C are 0
+  # Unused fields of C are 0. Linked, so that the option comes after -Wextra, as Clang needs.
+  add_library(partial_initializers INTERFACE)
+  target_compile_options(partial_initializers INTERFACE -Wno-missing-field-initializers)
+  target_link_libraries(c_interface_tests PRIVATE partial_initializers)
   gossamer_test(loop_simulation_tests THREADS LABELS zmq
     SOURCES simulate_test.cpp simulated_loop.cpp LINKS gossamer_c gossamer_core ENVIRONMENT ${libzmq})
 endif()

@@ -101,7 +101,7 @@ library=$packages/gossamer/libgossamer.so
 ! nm --dynamic --defined-only "$library" | grep -viE ' gossamer_' || fail "the library exports foreign symbols"
 ! ldd "$library" | grep -E 'lib(torch|c10|mpi)|not found' || fail "the library needs libtorch, MPI or a missing library"
 if [[ $way == wheel ]]; then
-  ! ldd "$library" | grep -vE "gossamer\.libs/|ld-linux|linux-vdso|lib(c|m|pthread|resolv|gcc_s|stdc\+\+)\.so" ||
+  ! ldd "$library" | grep -vE "gossamer\.libs/|ld-linux|linux-vdso|lib(c|dl|m|pthread|resolv|gcc_s|stdc\+\+)\.so" ||
     fail "the library needs more of the system than its C and C++ libraries"
   licences=$(echo "$packages"/gossamer-*.dist-info)/licenses
   for file in README libzmq5.txt libsodium23.txt nlohmann-json3-dev.txt common-licenses/Apache-2.0; do

@@ -1,16 +1,9 @@
 # Keys and rules of the clients' methods, and the code that these call. No libtorch.
 gossamer_library(gossamer_descriptions
   SOURCES
-    device_choice.cpp attacks/descriptions.cpp optimizers/adadelta.cpp optimizers/adagrad.cpp optimizers/adam.cpp
-    optimizers/adamax.cpp optimizers/adamw.cpp optimizers/amsgrad.cpp optimizers/nadam.cpp optimizers/registry.cpp
-    optimizers/rmsprop.cpp optimizers/selective_decay.cpp optimizers/sgd.cpp trainers/rules/client_options.cpp
-    trainers/rules/descriptions.cpp trainers/rules/elastic_rules.cpp trainers/rules/learning_rate.cpp
-    trainers/rules/line_search_rules.cpp trainers/rules/training_checks.cpp
-    trainers/vectors.cpp
+    device_choice.cpp attacks/descriptions.cpp trainers/rules/client_options.cpp trainers/rules/descriptions.cpp
+    trainers/rules/elastic_rules.cpp trainers/rules/line_search_rules.cpp trainers/rules/training_checks.cpp
   LINKS gossamer_core gossamer_compression gossamer_comms gossamer_model_descriptions)
-# Each has its own type Rates.
-set_source_files_properties(optimizers/adam.cpp optimizers/rmsprop.cpp optimizers/sgd.cpp
-  PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 # A client without its training loop, and without libtorch.
 gossamer_library(gossamer_session

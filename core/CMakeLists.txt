@@ -22,6 +22,7 @@ set(sources
   shard_plan.cpp
   text/text.cpp
   tuning.cpp
+  vectors.cpp
   system/launcher.cpp
   system/folder_lock.cpp
   settings/not_covered.cpp
@@ -52,7 +53,13 @@ set(sources
   cohort/turn_list.cpp
   metrics/stopwatch.cpp
   settings/added_methods.cpp
-  settings/sync_kind.cpp)
+  settings/sync_kind.cpp
+  optimizers/adadelta.cpp optimizers/adagrad.cpp optimizers/adam.cpp optimizers/adamax.cpp optimizers/adamw.cpp
+  optimizers/amsgrad.cpp optimizers/learning_rate.cpp optimizers/nadam.cpp optimizers/registry.cpp
+  optimizers/rmsprop.cpp optimizers/selective_decay.cpp optimizers/sgd.cpp)
+# Each has its own type Rates.
+set_source_files_properties(optimizers/adam.cpp optimizers/rmsprop.cpp optimizers/sgd.cpp
+  PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|AMD64)$")
   list(APPEND sources checksum_avx2.cpp)
   set_source_files_properties(checksum_avx2.cpp PROPERTIES COMPILE_OPTIONS "-mavx2;${GOSSAMER_OPTIMISE_KERNELS}"

@@ -6,11 +6,11 @@
 #include <ostream>
 #include <utility>
 
-#include "client/trainers/rules/learning_rate.h"
 #include "core/checkpoint.h"
 #include "core/error.h"
 #include "core/errors/data_error.h"
 #include "core/logging.h"
+#include "core/optimizers/learning_rate.h"
 #include "core/settings/line_search.h"
 #include "core/settings/run_kind.h"
 #include "engine/coordinators.h"

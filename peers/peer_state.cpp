@@ -3,12 +3,12 @@
 #include <algorithm>
 
 #include "client/descriptions.h"
-#include "client/optimizers/client_optimizer.h"
 #include "client/trainers/exchange/gradient_parts.h"
 #include "client/trainers/rules/training_rules.h"
 #include "compression/model_codec.h"
 #include "compression/state_migration.h"
 #include "core/error.h"
+#include "core/optimizers/client_optimizer.h"
 #include "core/settings/kept_momentum.h"
 #include "core/settings/line_search.h"
 #include "core/settings/sync_kind.h"

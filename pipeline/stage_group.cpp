@@ -5,9 +5,9 @@
 #include <tuple>
 #include <utility>
 
-#include "client/optimizers/client_optimizer.h"
 #include "compression/compressor.h"
 #include "core/error.h"
+#include "core/optimizers/client_optimizer.h"
 #include "pipeline/served_range.h"
 
 namespace gossamer {

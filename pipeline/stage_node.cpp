@@ -5,8 +5,8 @@
 #include <string_view>
 #include <utility>
 
-#include "client/optimizers/selective_decay.h"
 #include "core/error.h"
+#include "core/optimizers/selective_decay.h"
 #include "core/settings/kept_momentum.h"
 #include "pipeline/served_range.h"
 

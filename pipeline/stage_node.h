@@ -6,7 +6,7 @@
 #include <set>
 #include <vector>
 
-#include "client/trainers/rules/learning_rate.h"
+#include "core/optimizers/learning_rate.h"
 #include "pipeline/stage_round.h"
 
 namespace gossamer {

@@ -5,7 +5,7 @@
 #include <optional>
 #include <vector>
 
-#include "client/optimizers/client_optimizer.h"
+#include "core/optimizers/client_optimizer.h"
 #include "pipeline/cut_codec.h"
 #include "pipeline/ring_mean.h"
 #include "pipeline/stage_host.h"

@@ -27,3 +27,5 @@ s,^models/((char_lstm|cnn|dp_cnn|easgd_cnn|lenet|logistic|mlp|resnet18)\.),model
 s,^models/((model_file|state_dict)\.),models/files/\1,
 s,^client/trainers/rules/presets\.cpp,engine/defaults/algorithms.cpp,
 s,^models/(script_model\.),models/torchscript/\1,
+s,^client/optimizers/,core/optimizers/,
+s,^client/trainers/(vectors\.),core/\1,

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "cli/bench/parts.h"
-#include "client/optimizers/client_optimizer.h"
+#include "core/optimizers/client_optimizer.h"
 #include "client/trainers/algorithms/dp_sgd.h"
 #include "client/trainers/clipping/clipped_gradients.h"
 #include "client/trainers/gradients/gradients.h"

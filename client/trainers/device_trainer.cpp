@@ -5,11 +5,11 @@
 #include <utility>
 
 #include "client/device.h"
-#include "client/optimizers/selective_decay.h"
+#include "core/optimizers/selective_decay.h"
 #include "client/trainers/batches/client_batches.h"
 #include "client/trainers/foreign_state.h"
 #include "client/trainers/gradients/gradients.h"
-#include "client/trainers/rules/learning_rate.h"
+#include "core/optimizers/learning_rate.h"
 #include "compression/compressor.h"
 #include "core/error.h"
 #include "core/settings/kept_momentum.h"
@@ -170,7 +170,7 @@ void DeviceTrainer::clip_gradient() {
   for (const at::Tensor& gradient : gradients) gradient.mul_(factor);
 }
 
-// As client/optimizers/sgd.cpp.
+// As core/optimizers/sgd.cpp.
 void DeviceTrainer::descend(const at::Tensor& velocity) {
   const at::NoGradGuard no_grad;
   if (settings_.clip_norm > 0) clip_gradient();

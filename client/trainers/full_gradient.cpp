@@ -7,10 +7,10 @@
 #include <utility>
 #include <vector>
 
-#include "client/optimizers/selective_decay.h"
 #include "client/trainers/batches/client_batches.h"
 #include "client/trainers/gradients/device_gradients.h"
 #include "client/trainers/methods.h"
+#include "core/optimizers/selective_decay.h"
 
 namespace gossamer {
 namespace {

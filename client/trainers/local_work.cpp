@@ -8,11 +8,11 @@
 #include <string>
 #include <utility>
 
-#include "client/optimizers/selective_decay.h"
+#include "core/optimizers/selective_decay.h"
 #include "client/trainers/clipping/example_kernels.h"
 #include "client/trainers/foreign_state.h"
 #include "client/trainers/gradients/device_gradients.h"
-#include "client/trainers/vectors.h"
+#include "core/vectors.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/settings/gradient_exchange.h"

@@ -11,7 +11,7 @@
 #include "client/trainers/clipping/private_steps.h"
 #include "client/trainers/exchange/gradient_exchange.h"
 #include "client/trainers/gradients/gradients.h"
-#include "client/trainers/rules/learning_rate.h"
+#include "core/optimizers/learning_rate.h"
 #include "client/trainers/trainer.h"
 
 namespace gossamer {

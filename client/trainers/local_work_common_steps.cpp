@@ -9,8 +9,8 @@
 #include <utility>
 
 #include "client/trainers/local_work.h"
-#include "client/trainers/vectors.h"
 #include "core/error.h"
+#include "core/vectors.h"
 
 namespace gossamer {
 

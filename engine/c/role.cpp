@@ -1,8 +1,8 @@
 #include "engine/c/role.h"
 
 #include "client/state/loop_state.h"
-#include "client/trainers/rules/learning_rate.h"
 #include "core/metrics/site_report.h"
+#include "core/optimizers/learning_rate.h"
 #include "core/rng.h"
 #include "engine/c/lots.h"
 

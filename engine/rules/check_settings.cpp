@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "client/optimizers/client_optimizer.h"
+#include "core/optimizers/client_optimizer.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/pooled_data.h"
 #include "core/settings/run_kind.h"

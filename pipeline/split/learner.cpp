@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "client/optimizers/selective_decay.h"
+#include "core/optimizers/selective_decay.h"
 
 namespace gossamer {
 

@@ -3,8 +3,8 @@
 #include <memory>
 #include <span>
 
-#include "client/optimizers/client_optimizer.h"
-#include "client/trainers/rules/learning_rate.h"
+#include "core/optimizers/client_optimizer.h"
+#include "core/optimizers/learning_rate.h"
 #include "models/stages/stage.h"
 #include "pipeline/split/plan.h"
 

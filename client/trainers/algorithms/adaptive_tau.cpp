@@ -11,7 +11,7 @@
 #include "client/trainers/foreign_state.h"
 #include "client/trainers/local_work.h"
 #include "client/trainers/methods.h"
-#include "client/trainers/vectors.h"
+#include "core/vectors.h"
 #include "core/notes/tau_report.h"
 
 namespace gossamer {

@@ -5,7 +5,7 @@
 // one worker with one local step is sequential SGD, bit for bit.
 #include "client/trainers/local_work.h"
 #include "client/trainers/methods.h"
-#include "client/trainers/vectors.h"
+#include "core/vectors.h"
 
 namespace gossamer {
 namespace {

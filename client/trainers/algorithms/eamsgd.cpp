@@ -2,7 +2,7 @@
 // x <- x + v, and keep v from one exchange to the next.
 #include "client/trainers/algorithms/elastic.h"
 #include "client/trainers/methods.h"
-#include "client/trainers/vectors.h"
+#include "core/vectors.h"
 
 namespace gossamer {
 namespace {

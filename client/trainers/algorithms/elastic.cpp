@@ -4,7 +4,7 @@
 #include <stdexcept>
 
 #include "client/trainers/foreign_state.h"
-#include "client/trainers/vectors.h"
+#include "core/vectors.h"
 
 namespace gossamer {
 namespace {

@@ -5,8 +5,8 @@
 #include "client/trainers/foreign_state.h"
 #include "client/trainers/local_work.h"
 #include "client/trainers/methods.h"
-#include "client/trainers/vectors.h"
 #include "core/cohort/cohort_size.h"
+#include "core/vectors.h"
 
 namespace gossamer {
 namespace {

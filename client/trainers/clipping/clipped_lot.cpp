@@ -4,7 +4,7 @@
 #include <cmath>
 #include <utility>
 
-#include "client/trainers/vectors.h"
+#include "core/vectors.h"
 #include "privacy/noise/noise.h"
 
 namespace gossamer {

@@ -9,7 +9,7 @@
 
 #include "client/trainers/gradients/stack_kernels.h"
 #include "client/trainers/gradients/stack_pass.h"
-#include "client/trainers/vectors.h"
+#include "core/vectors.h"
 
 namespace gossamer {
 namespace {

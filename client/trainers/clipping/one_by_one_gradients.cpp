@@ -10,7 +10,7 @@
 #include "client/trainers/clipping/clipped_gradients.h"
 #include "client/trainers/clipping/example_kernels.h"
 #include "client/trainers/gradients/gradients.h"
-#include "client/trainers/vectors.h"
+#include "core/vectors.h"
 #include "core/buffers.h"
 #include "core/error.h"
 #include "core/logging.h"

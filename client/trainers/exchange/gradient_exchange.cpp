@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "client/trainers/exchange/gradient_means.h"
-#include "client/trainers/vectors.h"
+#include "core/vectors.h"
 #include "core/metrics/stopwatch.h"
 
 namespace gossamer {

@@ -6,7 +6,7 @@
 #include <optional>
 #include <span>
 
-#include "client/optimizers/client_optimizer.h"
+#include "core/optimizers/client_optimizer.h"
 #include "client/trainers/gradients/gradient_flow.h"
 #include "models/model.h"
 

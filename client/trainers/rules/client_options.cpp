@@ -1,8 +1,8 @@
 #include "client/trainers/rules/client_options.h"
 
 #include "client/descriptions.h"
-#include "client/optimizers/client_optimizer.h"
-#include "client/trainers/rules/learning_rate.h"
+#include "core/optimizers/client_optimizer.h"
+#include "core/optimizers/learning_rate.h"
 
 namespace gossamer {
 

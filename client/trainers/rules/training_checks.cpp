@@ -1,10 +1,10 @@
 #include <string>
 
-#include "client/trainers/rules/learning_rate.h"
 #include "client/trainers/rules/training_rules.h"
 #include "comms/topologies/topology.h"
 #include "compression/model_codec.h"
 #include "core/error.h"
+#include "core/optimizers/learning_rate.h"
 #include "core/settings/kept_momentum.h"
 #include "core/settings/run_kind.h"
 

@@ -1,4 +1,4 @@
-#include "client/trainers/rules/learning_rate.h"
+#include "core/optimizers/learning_rate.h"
 
 #include <gtest/gtest.h>
 

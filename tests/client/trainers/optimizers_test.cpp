@@ -1,4 +1,4 @@
-#include "client/optimizers/client_optimizer.h"
+#include "core/optimizers/client_optimizer.h"
 
 #include <gtest/gtest.h>
 #include <torch/torch.h>

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/optimizers/client_optimizer.h"
+#include "core/optimizers/client_optimizer.h"
 #include "client/trainers/rules/client_options.h"
 #include "client/trainers/trainer.h"
 #include "core/rng.h"

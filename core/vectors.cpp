@@ -1,4 +1,4 @@
-#include "client/trainers/vectors.h"
+#include "core/vectors.h"
 
 #include <cstddef>
 

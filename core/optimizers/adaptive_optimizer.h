@@ -4,8 +4,8 @@
 #include <cmath>
 #include <string>
 
-#include "client/optimizers/client_optimizer.h"
 #include "core/buffers.h"
+#include "core/optimizers/client_optimizer.h"
 
 namespace gossamer {
 

@@ -1,6 +1,6 @@
 // Kingma, Ba: "Adam: a method for stochastic optimization", ICLR 2015, section 7.1.
-#include "client/optimizers/adaptive_optimizer.h"
-#include "client/optimizers/methods.h"
+#include "core/optimizers/adaptive_optimizer.h"
+#include "core/optimizers/methods.h"
 #include "core/simd.h"
 
 namespace gossamer {

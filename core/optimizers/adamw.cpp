@@ -2,8 +2,8 @@
 // gradient; before each step the weights shrink by rate * decay.
 #include <utility>
 
-#include "client/optimizers/methods.h"
-#include "client/trainers/vectors.h"
+#include "core/optimizers/methods.h"
+#include "core/vectors.h"
 
 namespace gossamer {
 namespace {

@@ -2,7 +2,7 @@
 // momentum w -= lr (g + momentum v).
 #include <algorithm>
 
-#include "client/optimizers/methods.h"
+#include "core/optimizers/methods.h"
 #include "core/buffers.h"
 #include "core/error.h"
 #include "core/simd.h"

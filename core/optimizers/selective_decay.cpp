@@ -1,4 +1,4 @@
-#include "client/optimizers/selective_decay.h"
+#include "core/optimizers/selective_decay.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,6 +1,6 @@
 // RMSprop (Hinton, Srivastava, Swersky, 2012), as torch.optim has it: the epsilon lies outside of the root.
-#include "client/optimizers/adaptive_optimizer.h"
-#include "client/optimizers/methods.h"
+#include "core/optimizers/adaptive_optimizer.h"
+#include "core/optimizers/methods.h"
 #include "core/simd.h"
 
 namespace gossamer {

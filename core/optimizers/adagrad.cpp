@@ -1,7 +1,7 @@
 // Duchi, Hazan, Singer: "Adaptive subgradient methods for online learning and stochastic optimization",
 // JMLR 2011.
-#include "client/optimizers/adaptive_optimizer.h"
-#include "client/optimizers/methods.h"
+#include "core/optimizers/adaptive_optimizer.h"
+#include "core/optimizers/methods.h"
 #include "core/simd.h"
 
 namespace gossamer {

@@ -1,6 +1,6 @@
 // Zeiler: "ADADELTA: an adaptive learning rate method", 2012.
-#include "client/optimizers/adaptive_optimizer.h"
-#include "client/optimizers/methods.h"
+#include "core/optimizers/adaptive_optimizer.h"
+#include "core/optimizers/methods.h"
 #include "core/simd.h"
 
 namespace gossamer {

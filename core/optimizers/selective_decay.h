@@ -2,8 +2,8 @@
 
 #include <memory>
 
-#include "client/optimizers/client_optimizer.h"
 #include "core/layout.h"
+#include "core/optimizers/client_optimizer.h"
 
 namespace gossamer {
 

@@ -1,6 +1,6 @@
 // Reddi, Kale, Kumar: "On the convergence of Adam and beyond", ICLR 2018, with Adam's correction of the bias.
-#include "client/optimizers/adaptive_optimizer.h"
-#include "client/optimizers/methods.h"
+#include "core/optimizers/adaptive_optimizer.h"
+#include "core/optimizers/methods.h"
 #include "core/simd.h"
 
 namespace gossamer {

@@ -1,7 +1,7 @@
 // Dozat: "Incorporating Nesterov momentum into Adam", ICLR workshop 2016, with a momentum that grows from
 // beta1 / 2 to beta1.
-#include "client/optimizers/adaptive_optimizer.h"
-#include "client/optimizers/methods.h"
+#include "core/optimizers/adaptive_optimizer.h"
+#include "core/optimizers/methods.h"
 #include "core/simd.h"
 
 namespace gossamer {

@@ -1,4 +1,4 @@
-#include "client/optimizers/methods.h"
+#include "core/optimizers/methods.h"
 
 namespace gossamer {
 namespace {

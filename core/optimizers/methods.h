@@ -3,7 +3,7 @@
 #include <memory>
 #include <string>
 
-#include "client/optimizers/client_optimizer.h"
+#include "core/optimizers/client_optimizer.h"
 
 namespace gossamer {
 

@@ -130,7 +130,7 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
     withdraw_guesses_of_data(options, place);
     if (begins_run && is_private_run(options)) use_public_characters(options);
     if (is_new_private_run) options.unset("data.shared_scale");  // an earlier run has measured it
-    data = make_dataset(options, user);
+    data = make_dataset(options, user, is_new_run);
   };
   read_data();
   if (is_new_run && has_other_examples(line.options, options)) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "comms/peer_codec.h"
+#include "core/cohort/client_sizes.h"
 #include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 
@@ -12,6 +13,7 @@ PeerPace::PeerPace(const Options& options)
     : has_common_rounds_(kind_of_sync(options) != SyncKind::single_updates),
       exchanges_together_(in_lockstep(options) || !is_gossip_run(options)),
       is_private_(is_private_run(options)),
+      scales_updates_(scales_gossip_updates(options)),
       rounds_(options.integer("run.rounds")),
       staleness_(kind_of_sync(options) == SyncKind::bounded
                      ? std::min(options.integer("sync.staleness"), rounds_)
@@ -22,7 +24,9 @@ PeerPace::PeerPace(const Options& options)
 // recorder's delay. A larger lead would need more noise; a smaller one would let slow peers set the pace.
 Round PeerPace::last_round_granted_after(Round version) const noexcept {
   // Grant one round at a time with backup workers, or a peer that also evaluates would always be late.
-  const Round ahead = exchanges_together_ && backups_ == 0 ? kRoundsAhead : 1;
+  // The second grant has to wait for the sizes in the first reports.
+  const bool waits = backups_ > 0 || (scales_updates_ && version == 0);
+  const Round ahead = exchanges_together_ && !waits ? kRoundsAhead : 1;
   if (has_common_rounds_) return std::min(version + staleness_ + ahead, rounds_);
   return is_private_ ? version + 2 + (version + 5) / 4 : version + 1;
 }

@@ -34,7 +34,7 @@ class PeerPace {
   Round completed_rounds_at(Round version) const noexcept;
 
  private:
-  bool has_common_rounds_, exchanges_together_, is_private_;
+  bool has_common_rounds_, exchanges_together_, is_private_, scales_updates_;
   Round rounds_, staleness_;
   std::int64_t backups_;
 };

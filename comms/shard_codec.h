@@ -30,8 +30,11 @@ struct ShardOrder {
     show_base,         // with the version that `client` is at work on, as base number `round`
     show_end,          // with a section of kind `end`
     serve_difference,  // as `serve`, to a client that holds the model of the round before
+    shorten,           // the update of `client` that is added next counts times `value`
+    keep_companions,   // the next commit multiplies the algorithm's companions by `value`
+    count_companions,  // and counts the round's updates as `value` clients in them
   };
-  static constexpr Kind kLast = Kind::serve_difference;
+  static constexpr Kind kLast = Kind::count_companions;
 
   Kind kind = Kind::begin;
   ClientId client = 0;

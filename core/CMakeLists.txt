@@ -50,6 +50,7 @@ set(sources
   metrics/metric_reductions.cpp
   byte_source.cpp
   tensors/narrow_form.cpp
+  cohort/client_sizes.cpp
   cohort/turn_list.cpp
   metrics/stopwatch.cpp
   settings/added_methods.cpp

@@ -92,14 +92,14 @@ void check_app_setting(std::string_view key, std::string_view value) {
 Options::Guess parse_guess(const OptionSchema& schema, std::string_view name, std::string_view value) {
   const std::string rest(name.substr(name.find('.') + 1));
   const std::string section = rest.substr(0, rest.find('.'));
-  std::vector<std::string> sections{"client", "cohort", "steps"};
+  std::vector<std::string> sections{"client", "cohort", "steps", "async"};
   if (const OptionSpec* optimizer = schema.find("client.optimizer"))
     sections.insert(sections.end(), optimizer->choices.begin(), optimizer->choices.end());
   const std::string given = std::string(name) + " = " + std::string(value);
   if (std::ranges::find(sections, section) == sections.end())
     throw ConfigError(given + ": expected one of " + joined(sections) + " after guess.");
   const bool is_general = section == "client" || section == "cohort";
-  const std::string key = is_general ? rest : "client" + rest.substr(section.size());
+  const std::string key = is_general ? rest : (section == "async" ? "sync" : "client") + rest.substr(section.size());
   const OptionSpec* spec = schema.find(key);
   if (spec == nullptr)
     throw ConfigError(given + ": unknown setting " + key + "; the nearest known one is " + schema.nearest(key));
@@ -385,7 +385,9 @@ const std::string& Options::raw(std::string_view key) const { return values_[ind
 
 bool Options::applies(const OptionSpec& spec) const {
   return spec.choosers.empty() || std::ranges::any_of(spec.choosers, [&](const std::string& chooser) {
-           return raw(chooser) == spec.method;
+           // topology.tree.sync lists a method for each level.
+           const std::string& value = raw(chooser);
+           return value == spec.method || (value.contains(',') && std::ranges::contains(split(value), spec.method));
          });
 }
 

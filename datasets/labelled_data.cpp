@@ -231,9 +231,10 @@ std::unique_ptr<FederatedData> divide_among_owners(const Options& options, const
     facts.names = {has_names && train.owner_names.size() == 1 ? train.owner_names.front()
                                                               : site_name(data_path(options, dataset))};
   }
-  facts.preparation = measure_preparation(options, dataset, train.set);
+  const Options scaling = with_needed_scales(options, train.set);
+  facts.preparation = measure_preparation(scaling, dataset, train.set);
   if (missing_rule(options) == MissingRule::mean) log_missing_values(options, *train.set, *test.set);
-  warn_of_unscaled_data(options, train.set);
+  warn_of_unscaled_data(scaling, train.set);
   Division division = divide_training_examples(options, dataset, *partition, train, clients);
   if (by_site && !is_private_run(options)) warn_of_empty_clients(division);
   if (by_site && natural && computes_own_statistics(options)) {

@@ -100,6 +100,7 @@ PeerProtocol::Actions PeerProtocol::heard(const Frame& frame) {
       while (follows_recorder_ && peer.recorded + 1 < rounds_ &&
              pace_.last_round_granted_after(peer.recorded) < header.round)
         ++peer.recorded;
+      if (header.weight > 0) peer.scales[lockstep_ ? header.round : 0] = static_cast<float>(header.weight);
       if (header.sequence == 1) peer.shown.insert(header.round);
       start_round_if_granted(header.client);
       break;
@@ -168,6 +169,7 @@ PeerProtocol::Actions PeerProtocol::trained(ClientId client, PrivateUpdate updat
     // Leave out a peer that took no step, as it would shrink the mean. A private peer must not reveal this.
     if (!is_private_ && peer.info.samples == 0) peer.info.weight = 0;
   }
+  scale_update(peer, update.values);
   run_or_remove_peer(client, [&] {
     if (exchanges_gradients_ || (is_codistillation_ && lockstep_)) {
       peer.model.add(update.values);

@@ -127,8 +127,9 @@ class PeerProtocol {
     Round completed = 0;
     Round granted = 0;
     Round cancelled = 0;
-    Round recorded = 0;     // the recorder's version, as far as its grants tell
-    std::set<Round> shown;  // rounds after which the recorder wants the peer's state
+    Round recorded = 0;             // the recorder's version, as far as its grants tell
+    std::set<Round> shown;          // rounds after which the recorder wants the peer's state
+    std::map<Round, float> scales;  // the factor on its updates, from each of these rounds on
     bool has_model = false;
     bool is_at_work = false;        // in a round; if the peer trains ahead, in an all-reduce
     UpdateInfo info;                // describes the current round's update, once trained
@@ -167,6 +168,7 @@ class PeerProtocol {
 
   // Gossip, in peer_gossip.cpp.
   void init_public_copies(ClientId client, Round round);
+  void scale_update(Peer& peer, std::span<float> update) const;
   void share_model(ClientId client);
   void publish_update(ClientId client, FloatBuffer update);
   void mix_arrived_models(ClientId client);

@@ -18,7 +18,8 @@ gossamer_library(gossamer_server
     staleness/polynomial.cpp staleness/registry.cpp
     sync/async.cpp sync/bsp.cpp sync/buffered.cpp sync/registry.cpp sync/ssp.cpp
     terms/adaptive_tau.cpp terms/clip_norm.cpp terms/compression_method.cpp terms/local_steps.cpp terms/method_choice.cpp
-    terms/registry.cpp
+    terms/registry.cpp terms/companion_weights.cpp terms/equal_steps.cpp optimizers/client_steps.cpp
+    staleness/example_weights.cpp
     driver/status_board.cpp tree/tree_coordinator.cpp coordinator.cpp
     keeper/privacy_limits.cpp staleness/value_staleness.cpp terms/effective_steps.cpp
     keeper/time_book.cpp keeper/straggler_watch.cpp keeper/run_checkpoints.cpp

@@ -1,6 +1,7 @@
 #include "server/flow_coordinator.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "core/error.h"
@@ -15,6 +16,7 @@ namespace {
 
 constexpr std::uint32_t kNoTask = UINT32_MAX;
 constexpr const char* kWarmsUpByVersions = "warms up by versions";
+constexpr const char* kAppliedBeforeTasks = "examples before tasks";
 
 }  // namespace
 
@@ -31,6 +33,7 @@ FlowCoordinator::FlowCoordinator(const Options& options, std::shared_ptr<const P
       value_staleness_(children.are_aggregators ? nullptr : make_value_staleness(options)),
       task_index_(static_cast<std::size_t>(population()), kNoTask),
       clocks_(static_cast<std::size_t>(population())) {
+  if (weighs_by_examples(options)) by_examples_.emplace(options);
   open_round();
 }
 
@@ -108,10 +111,19 @@ Actions FlowCoordinator::hear(Arrived&& event, Seconds now) {
   at_commit_ = false;
   const Task task = std::move(*found);
   const Round staleness = model_version_ - task.version;
-  const double weight = staleness_weight_->of(staleness);
-  const auto received = value_staleness_ ? value_staleness_->pass_to(server_, update, weight, *task.base)
-                                         : server_.receive_stale(update, weight, *task.base);
-  if (received) {
+  const auto receive = [&]() -> Result<std::monostate> {
+    ExampleWeights::Weighed weighed{1, staleness};
+    if (by_examples_) {
+      if (update.info.weight <= 0) return malformed("an update without weight");
+      progress_.workers = members_.present();
+      weighed = by_examples_->weigh(client, update.info.weight, task.applied, sync_->denominator(progress_));
+    }
+    const double weight = weighed.weight * staleness_weight_->of(weighed.staleness);
+    return value_staleness_ ? value_staleness_->pass_to(server_, update, weight, *task.base)
+                            : server_.receive_stale(update, weight, *task.base);
+  };
+  if (const auto received = receive()) {
+    if (by_examples_) by_examples_->add(client);
     ++progress_.arrived;
     ++progress_.pending;
     count_update(update.info, staleness);
@@ -119,14 +131,7 @@ Actions FlowCoordinator::hear(Arrived&& event, Seconds now) {
     refuse(update.info, received.fault().reason);
   }
   Actions actions = refusals();
-  if (sync_->apply(progress_)) {
-    progress_.workers = members_.present();
-    server_.commit(sync_->denominator(progress_));
-    if (value_staleness_) value_staleness_->commit();
-    ++model_version_;
-    progress_.applied += progress_.pending;
-    progress_.pending = 0;
-  }
+  if (sync_->apply(progress_)) commit_pending();
   end_task(client);
   if (auto commit = advance(now)) {
     actions.emplace_back(std::move(*commit));
@@ -134,6 +139,22 @@ Actions FlowCoordinator::hear(Arrived&& event, Seconds now) {
     append(actions, start_work(now));
   }
   return actions;
+}
+
+void FlowCoordinator::commit_pending() {
+  progress_.workers = members_.present();
+  server_.commit(sync_->denominator(progress_));
+  if (value_staleness_) value_staleness_->commit();
+  if (by_examples_) by_examples_->commit();
+  ++model_version_;
+  // The round goes on if the run has had too few examples for it.
+  const bool counts = rounds_of(by_examples_ ? by_examples_->applied() : 0, progress_.round) == progress_.round;
+  if (counts) progress_.applied += progress_.pending;
+  progress_.pending = 0;
+}
+
+Round FlowCoordinator::rounds_of(double applied, Round versions) const {
+  return by_examples_ ? by_examples_->rounds_of(applied, versions) : versions;
 }
 
 Actions FlowCoordinator::hear(const Deadline& event, Seconds now) {
@@ -231,7 +252,8 @@ void FlowCoordinator::give(ClientId client, Seconds now, Actions& actions) {
   Task* const given = task_of(client);
   const bool again = given != nullptr;
   Task& task = again ? *given : add_task(client);
-  if (!again) task = {client, model_version_, server_.model(), given_++, now};
+  if (!again)
+    task = {client, model_version_, server_.model(), given_++, now, by_examples_ ? by_examples_->applied() : 0};
   if (value_staleness_) value_staleness_->watch(task.base);
   if (encoded_ != task.base) {
     encoded_ = task.base;
@@ -249,7 +271,7 @@ void FlowCoordinator::give(ClientId client, Seconds now, Actions& actions) {
 
 Round FlowCoordinator::model_round_of(const Task& task) {
   if (!tells_round_) return 0;
-  return keeps_released_warmup_ ? clock_of(task.client) + 2 : task.version + 1;
+  return keeps_released_warmup_ ? clock_of(task.client) + 2 : rounds_of(task.applied, task.version) + 1;
 }
 
 ClientId FlowCoordinator::draw_idle() {
@@ -269,12 +291,14 @@ FlowCoordinator::Task* FlowCoordinator::task_of(ClientId client) {
 
 FlowCoordinator::Task& FlowCoordinator::add_task(ClientId client) {
   task_index_[members_.index_of(client)] = static_cast<std::uint32_t>(tasks_.size());
+  if (by_examples_) by_examples_->begin_work(client);
   return tasks_.emplace_back();
 }
 
 bool FlowCoordinator::remove_task(ClientId client) {
   std::uint32_t& index = task_index_[members_.index_of(client)];
   if (index == kNoTask) return false;
+  if (by_examples_) by_examples_->end_work(client);
   if (index + 1 < tasks_.size()) {
     tasks_[index] = std::move(tasks_.back());
     task_index_[members_.index_of(tasks_[index].client)] = index;
@@ -319,6 +343,9 @@ void FlowCoordinator::save(CheckpointWriter& writer) {
     saved.push_back({task.client, task.version, task.order, held[i].base, task.since});
   }
   add("tasks", saved);
+  if (!by_examples_) return;
+  by_examples_->save(writer);
+  add(kAppliedBeforeTasks, tasks_ | std::views::transform(&Task::applied) | std::ranges::to<std::vector>());
 }
 
 std::vector<HeldWork> FlowCoordinator::held_work() const {
@@ -342,7 +369,9 @@ void FlowCoordinator::restore(const CheckpointReader& reader) {
   clocks_.assign(clocks.begin(), clocks.end());
   open_round();
   std::map<std::uint64_t, std::shared_ptr<const Parameters>> bases;
-  for (const SavedTask& saved : reader.array<SavedTask>("tasks")) {
+  if (by_examples_) by_examples_->restore(reader);
+  const auto applied = by_examples_ ? reader.array<double>(kAppliedBeforeTasks) : std::span<const double>();
+  for (const auto& [i, saved] : std::views::enumerate(reader.array<SavedTask>("tasks"))) {
     auto& base = bases[saved.base];
     if (!base) {
       base = read_version(reader, "base " + std::to_string(saved.base), *model());
@@ -356,6 +385,7 @@ void FlowCoordinator::restore(const CheckpointReader& reader) {
       throw FileError("checkpoint: work of a client that does not exist, or twice");
     Task& task = on_request_ ? shelved_[saved.client] : add_task(saved.client);
     task = {saved.client, saved.version, base, saved.order, saved.since};
+    if (i < std::ssize(applied)) task.applied = applied[static_cast<std::size_t>(i)];
   }
   if (!on_request_) standing_.assign(idle.begin(), idle.end());
 }

@@ -5,6 +5,7 @@
 
 #include "server/lap_counts.h"
 #include "server/server_coordinator.h"
+#include "server/staleness/example_weights.h"
 #include "server/staleness/staleness_weight.h"
 
 namespace gossamer {
@@ -34,6 +35,7 @@ class FlowCoordinator final : public ServerCoordinator {
     std::shared_ptr<const Parameters> base;
     std::uint64_t order = 0;  // in which tasks were given out
     Seconds since = 0;
+    double applied = 0;  // ExampleWeights::applied() of that version
   };
 
   struct SavedTask {
@@ -58,6 +60,9 @@ class FlowCoordinator final : public ServerCoordinator {
   // Ends the round where the policy says that it is over.
   std::optional<Commit> advance(Seconds now);
   void give(ClientId client, Seconds now, Actions& actions);
+  void commit_pending();
+  // The rounds that so many versions make.
+  Round rounds_of(double applied, Round versions) const;
   Round model_round_of(const Task& task);
   ClientId draw_idle();
   // Null where the client has none. Pointers are good until the next task is added or removed.
@@ -78,6 +83,7 @@ class FlowCoordinator final : public ServerCoordinator {
   const bool only_dgc_counts_;
   bool keeps_released_warmup_ = false;
   const std::shared_ptr<ValueStaleness> value_staleness_;  // null unless adacomp needs it
+  std::optional<ExampleWeights> by_examples_;  // not set with server.weighting = uniform
   std::vector<Task> tasks_;                // in no order
   std::vector<std::uint32_t> task_index_;  // of each client, in tasks_
   std::vector<Round> clocks_;              // rounds of work that each client has completed

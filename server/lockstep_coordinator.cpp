@@ -381,6 +381,12 @@ std::optional<std::string> LockstepCoordinator::objection_to(const CompressedUpd
   return std::nullopt;
 }
 
+void LockstepCoordinator::note_shortened(const UpdateInfo& info, const std::string& reason) {
+  ++metrics_.shortened;
+  if (shortened_.insert(info.client).second)
+    phases_.view().add_note("shortened the update of " + children().name_of(info.client) + ": " + reason);
+}
+
 void LockstepCoordinator::note_added(const CompressedUpdate& update) {
   count_update(update.info, 0);
   for (const auto& chosen : chosen_) chosen->observe(update);

@@ -67,6 +67,7 @@ class LockstepCoordinator final : public ServerCoordinator, private RoundSum::Li
   bool waits_only_for_stalled() const;
   std::optional<std::string> objection_to(const CompressedUpdate& update) const override;
   void note_refused(const UpdateInfo& info, const std::string& reason) override { refuse(info, reason); }
+  void note_shortened(const UpdateInfo& info, const std::string& reason) override;
   void note_added(const CompressedUpdate& update) override;
   void note_sum(const AnswerSum& sum, double weight, std::optional<double> denominator) override;
   void lose(Participant& participant);
@@ -89,6 +90,7 @@ class LockstepCoordinator final : public ServerCoordinator, private RoundSum::Li
   std::map<ClientId, Participant> participants_;
   std::map<ClientId, Round> late_;  // who had not answered when that round was over, and has not since
   LateStreaks late_streaks_;
+  std::set<ClientId> shortened_;  // whose outliers have been reported
   Strategy* planner_ = nullptr;
   RoundPlan plan_;
   bool is_training_ = false;    // the round's models are sent, and its sum is open

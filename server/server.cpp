@@ -13,6 +13,7 @@
 #include "core/settings/strategy_rules.h"
 #include "core/settings/sync_kind.h"
 #include "core/tensors/narrow_form.h"
+#include "core/vectors.h"
 #include "privacy/clip.h"
 #include "server/guards/normed_source.h"
 
@@ -42,17 +43,24 @@ bool takes_partial_updates(const Options& options) {
          !privacy_plan(options).is_private() && !strategy_has(options, "aggregate");
 }
 
+std::string companion_prefix(const Options& options) {
+  if (options.schema().find("algorithm.name") == nullptr) return "";
+  const std::string& name = options.text("algorithm.name");
+  return name == "scaffold" || name == "feddyn" ? name + '.' : "";
+}
+
 }  // namespace
 
 Server::Server(const Options& options, std::shared_ptr<const Parameters> initial)
     : uniform_weights_(options.text("server.weighting") == "uniform"),
       cohort_size_(cohort_size(options)),
+      companion_prefix_(companion_prefix(options)),
       model_(std::move(initial)),
       up_(make_update_compressor(options, *model_->layout)),
       stream_(options, *model_->layout),
       aggregator_(make_aggregator(options)),
       correction_(corrections().make(options)),
-      optimizer_(server_optimizers().make(options)),
+      optimizer_(make_server_optimizer(options, *model_->layout)),
       statistics_(options, *model_->layout),
       takes_partial_updates_(takes_partial_updates(options)),
       is_private_(privacy_plan(options).is_private()) {
@@ -91,6 +99,9 @@ void Server::begin(Round round) {
 
 void Server::clear() {
   clients_below_ = 0;
+  shortened_.clear();
+  companions_kept_.reset();
+  companions_counted_.reset();
   if (received_ == 0) return;
   if (private_sum_) private_sum_->begin();
   unmasked_.reset();
@@ -141,6 +152,25 @@ void Server::receive_stale(const UpdateInfo& info, FloatBuffer values, double we
   ++received_;
   received_weight_ += weight;
   note(ShardOrder::Kind::add_stale, info.client, info.round, weight);
+}
+
+void Server::shorten(ClientId client, double factor) {
+  note(ShardOrder::Kind::shorten, client, 0, factor);
+  shortened_[client] = static_cast<float>(factor);
+}
+
+// A strategy's extras are no part of an update's norm, and stay as they are.
+void Server::apply_shortening(ClientId client, std::span<float> values) const {
+  const auto found = shortened_.find(client);
+  if (found == shortened_.end()) return;
+  for (const TensorSpec& tensor : model_->layout->tensors()) {
+    if (!is_extra(tensor)) scale(values.subspan(tensor.offset, tensor.size), found->second);
+  }
+}
+
+void Server::weigh_companions(ShardOrder::Kind kind, double value) {
+  note(kind, 0, 0, value);
+  (kind == ShardOrder::Kind::keep_companions ? companions_kept_ : companions_counted_) = value;
 }
 
 void Server::receive_mean(FloatBuffer mean, std::int64_t updates, double weight) {
@@ -225,9 +255,11 @@ std::optional<double> Server::norm_of(const CompressedUpdate& update) {
 Result<std::monostate> Server::accumulate(const CompressedUpdate& update, double weight) {
   if (round_clip_norm() && !update.info.notes.get<ClipReport>())
     return Fault{FaultKind::malformed, "an update that does not say whether it was clipped"};
-  const auto partial = partial_of(update);
+  const bool is_shortened = shortened_.contains(update.info.client);
+  auto partial = partial_of(update);
   if (partial) {
     if (!*partial) return partial->fault();
+    apply_shortening(update.info.client, partial->value().values);
     aggregator().accumulate(partial->value().values, weight);
     coverage_.add_partial(partial->value().sent, weight);
   } else if (strategy_ != nullptr && strategy_->parts().aggregates) {
@@ -237,11 +269,12 @@ Result<std::monostate> Server::accumulate(const CompressedUpdate& update, double
     auto decoded = decode(update.content);
     if (!decoded) return decoded.fault();
     if (private_sum_->add(decoded.value(), says_within(update.info))) ++*reclipped_;
-  } else if (const auto ranges = ranges_of(update.content)) {
+  } else if (const auto ranges = ranges_of(update.content); ranges && !is_shortened) {
     aggregator().accumulate_ranges(*ranges, weight);
-  } else if (spills()) {
+  } else if (spills() || is_shortened) {
     auto decoded = decode(update.content);
     if (!decoded) return decoded.fault();
+    apply_shortening(update.info.client, decoded.value());
     accumulate_decoded(std::move(decoded).value(), weight);
   } else if (auto accumulated = aggregator().accumulate(loaded(update.content), weight, *up_); !accumulated) {
     return accumulated;
@@ -280,8 +313,11 @@ FloatBuffer Server::take_direction(std::optional<double> denominator) {
     return mean;
   }
   if (!replies_.empty()) {
-    return strategy_->aggregate(round_, *model_, replies_,
-                                [&](const CompressedUpdate& reply) { return decode(reply.content).value(); });
+    return strategy_->aggregate(round_, *model_, replies_, [&](const CompressedUpdate& reply) {
+      FloatBuffer values = decode(reply.content).value();
+      apply_shortening(reply.info.client, values);
+      return values;
+    });
   }
   FloatBuffer direction =
       unmasked_ ? std::move(*unmasked_) : aggregator_->take_result(model_->layout->size(), denominator);
@@ -300,11 +336,15 @@ FloatBuffer Server::take_direction(std::optional<double> denominator) {
 
 // A companion is a mean over all clients, who scale their changes for a cohort of the configured size.
 void Server::scale_companions(std::span<float> direction) const {
-  if (received_ == cohort_size_) return;
-  const float factor = static_cast<float>(received_) / static_cast<float>(cohort_size_);
+  const auto count = static_cast<float>(companions_counted_.value_or(static_cast<double>(received_)));
+  const float factor = count / static_cast<float>(cohort_size_);
+  const auto change = static_cast<float>(companions_kept_.value_or(1) - 1);
   for (const TensorSpec& tensor : model_->layout->tensors()) {
     if (tensor.role != TensorRole::companion) continue;
-    for (float& value : direction.subspan(tensor.offset, tensor.size)) value *= factor;
+    const std::span<float> part = direction.subspan(tensor.offset, tensor.size);
+    if (factor != 1) scale(part, factor);
+    if (change != 0 && tensor.name.starts_with(companion_prefix_))
+      add_scaled(part, change, std::span(model_->values).subspan(tensor.offset, tensor.size));
   }
 }
 

@@ -1,7 +1,9 @@
 #pragma once
 
+#include <map>
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -50,6 +52,12 @@ class Server {
   Result<std::monostate> receive(const CompressedUpdate& update);
   Result<std::monostate> receive(const CompressedUpdate& update, double weight);
   Result<std::monostate> receive_stale(const CompressedUpdate& update, double weight, const Parameters& base);
+  // Multiplies this round's update of the client by `factor`, when it is taken in.
+  void shorten(ClientId client, double factor);
+  // Whether the algorithm has a companion that is a mean over all clients by their examples.
+  bool weighs_companions() const noexcept { return !uniform_weights_ && !companion_prefix_.empty(); }
+  // Prepares the next commit(), as ShardOrder::Kind::keep_companions and count_companions say.
+  void weigh_companions(ShardOrder::Kind kind, double value);
   // Takes in all updates of the round at once: the mean that a secure sum has given, and its weight.
   void receive_mean(FloatBuffer mean, std::int64_t updates, double weight);
   // The floats of an update, and receive_stale() of floats that the caller has decoded and changed.
@@ -118,6 +126,7 @@ class Server {
   std::optional<UpdateRanges> ranges_of(const Compressed& update) const;
   std::optional<Result<PartialUpdate>> partial_of(const CompressedUpdate& update) const;
   Result<std::monostate> accumulate(const CompressedUpdate& update, double weight);
+  void apply_shortening(ClientId client, std::span<float> values) const;
   bool spills() const noexcept;
   void accumulate_decoded(FloatBuffer values, double weight);
   FloatBuffer take_direction(std::optional<double> denominator);
@@ -132,6 +141,9 @@ class Server {
 
   bool uniform_weights_;
   std::int64_t cohort_size_;
+  std::string companion_prefix_;  // of the names of the algorithm's companions; empty without any
+  std::optional<double> companions_kept_, companions_counted_;
+  std::map<ClientId, float> shortened_;
   std::shared_ptr<const Parameters> model_;
   std::unique_ptr<Compressor> up_;
   std::shared_ptr<const NarrowForm> narrow_;  // null unless updates may have this form

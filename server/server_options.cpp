@@ -81,11 +81,15 @@ void add_server_options(OptionSchema& schema) {
       text_option("server.weighting", "examples", "weight of an update: the number of its examples, or 1")
           .one_of({"examples", "uniform"}).in(Mode::common));
   schema.add(real_option("server.outlier_factor", 100,
-                         "sync.mode = bsp: refuses an update whose norm exceeds this multiple of its round's "
+                         "sync.mode = bsp: an update is an outlier if its norm exceeds this multiple of its round's "
                          "median, in rounds of three or more updates; more local steps than the median raise "
-                         "the limit in proportion, by this factor at most; 0: off. Private runs refuse none")
+                         "the limit in proportion, by this factor at most; 0: off, as in private runs")
                  .at_least(0)
                  .newer().in(Mode::averaging));
+  schema.add(text_option("server.outliers", "shorten",
+                         "whether an outlier is shortened to the usual norm, or refused")
+                 .one_of({"shorten", "refuse"})
+                 .local().in(Mode::common));
   schema.add(
       text_option("server.status_listen", "",
                   "HOST:PORT of a page that shows the run, such as 127.0.0.1:8080, with "
@@ -137,7 +141,8 @@ void add_server_options(OptionSchema& schema) {
 
   add_methods(schema, cohort_samplers().describe(), Mode::federated);
   schema.add(real_option("cohort.fraction", 0.1,
-                         "fraction of the clients that takes part in a round (C); at least one client does")
+                         "fraction of the clients that takes part in a round (C); if not set, a tenth, but ten "
+                         "clients or all outside private runs")
                  .at_least(0)
                  .at_most(1).in(Mode::common));
   schema.add(integer_option("cohort.size", 0, "clients per round; 0: cohort.fraction decides").at_least(0)
@@ -168,6 +173,11 @@ void add_server_options(OptionSchema& schema) {
                  .at_least(0).in(Mode::federated));
 
   add_methods(schema, sync_policies().describe(), Mode::averaging);
+  schema.add(integer_option("sync.update_examples", 0,
+                            "async and buffered: an update of a client with fewer examples counts only in part "
+                            "towards run.rounds; 0: each counts in full; if neither is set, the clients' mean")
+                 .at_least(0)
+                 .newer().in(Mode::loop));
   add_methods(schema, staleness_weights().describe(), Mode::loop | Mode::pipeline_server);
   add_methods(schema, corrections().describe(), Mode::loop | Mode::pipeline_server);
   schema.add(

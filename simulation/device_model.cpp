@@ -117,6 +117,8 @@ DeviceModel::DeviceModel(const Options& options)
       epochs_(options.integer("client.local_epochs")),
       steps_(options.integer("client.local_steps")),
       batch_(options.integer("client.batch_size")),
+      has_equal_steps_(options.schema().find("sync.local_steps") != nullptr &&
+                       options.text("sync.local_steps") == "equal"),
       straggler_fraction_(options.real("devices.straggler_fraction")),
       straggler_slowdown_(options.real("devices.straggler_slowdown")) {
   const std::string& name = options.text("devices.distribution");
@@ -168,7 +170,9 @@ std::int64_t DeviceModel::planned_samples(std::int64_t examples, ClientId client
 
 Seconds DeviceModel::training_seconds(std::int64_t examples, ClientId client, Round round,
                                       std::int64_t steps) const {
-  const std::int64_t samples = planned_samples(examples, client, round, steps);
+  // Equal steps take equally long: the few examples that a short batch lacks must not decide who is late.
+  const std::int64_t samples =
+      has_equal_steps_ && steps > 0 ? steps * batch_ : planned_samples(examples, client, round, steps);
   return static_cast<double>(samples) / device(client).speed * slowness(client, round) *
          step_factor(samples, client, round, steps);
 }

@@ -85,6 +85,7 @@ class DeviceModel {
   double dropout_;
   std::uint64_t seed_;
   std::int64_t epochs_, steps_, batch_;
+  bool has_equal_steps_;
   double straggler_fraction_, straggler_slowdown_;
 };
 

@@ -79,7 +79,8 @@ void PeerLoop::perform(const PeerProtocol::Train& work) {
   round_[i] = work.round;
   began_[i] = start_time_of(work);
   began_[i] += devices_.waiting_seconds(work.client, began_[i]);
-  ready_[i] = began_[i] + devices_.training_seconds(peers_.examples(work.client), work.client, work.round);
+  ready_[i] = began_[i] + devices_.training_seconds(peers_.examples(work.client), work.client, work.round) *
+                              peers_.relative_batch(work.client);
   if (pace_.backups() > 0) {
     held_.push_back(work);
   } else {

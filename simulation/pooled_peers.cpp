@@ -15,6 +15,13 @@ namespace {
 
 constexpr int kBusyTurns = 64;  // polls before a trainer that waits for others yields
 
+ProportionalBatches batches_of_peers(const Options& options, const FederatedData& data) {
+  std::vector<float> sizes(static_cast<std::size_t>(data.clients()));
+  for (ClientId client = 0; client < data.clients(); ++client)
+    sizes[static_cast<std::size_t>(client)] = static_cast<float>(data.examples(client));
+  return {sizes, ProportionalBatches::batch_of(options)};
+}
+
 }  // namespace
 
 int threads_for_peers(const Options& options, int wanted) {
@@ -29,6 +36,8 @@ int threads_for_peers(const Options& options, int wanted) {
 
 std::int64_t common_steps_per_round(const Options& options, const FederatedData& data) {
   if (const std::int64_t steps = options.integer("client.local_steps"); steps > 0) return steps;
+  if (const ProportionalBatches batches = batches_of_peers(options, data); batches.are_needed())
+    return options.integer("client.local_epochs") * batches.steps_per_epoch();
   std::int64_t most = 1;
   for (ClientId client = 0; client < data.clients(); ++client) most = std::max(most, data.examples(client));
   const std::int64_t batch = options.integer("client.batch_size");
@@ -48,6 +57,10 @@ PooledPeers::PooledPeers(const Options& options, const FederatedData& data, Trai
   const StepPlan plan(options, pool.clients().front()->model(), *topology_, peers);
   step_floats_ = plan.floats();
   step_means_ = plan.means();
+  if (const ProportionalBatches batches = batches_of_peers(options, data); batches.are_needed()) {
+    if (options.integer("client.local_steps") > 0) proportional_ = batches;
+    if (step_means_.empty()) step_floats_ = {pool.clients().front()->model().layout()->parameter_count(), 0};
+  }
   for (auto& link : make_in_process_links(*topology_, peers)) {
     gradient_sums_.push_back(make_all_reduce(*topology_, std::move(link)));
     exchanges_.push_back(std::make_unique<GradientExchange>(

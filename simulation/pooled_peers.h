@@ -3,9 +3,11 @@
 #include <atomic>
 #include <future>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "client/trainers/exchange/gradient_exchange.h"
+#include "core/cohort/proportional_batches.h"
 #include "simulation/trainer_pool.h"
 #include "simulation/virtual_peers.h"
 
@@ -30,6 +32,9 @@ class PooledPeers final : public VirtualPeers {
   Result<PrivateUpdate> outcome(ClientId client) override;
 
   bool exchanges_gradients() const override { return !exchanges_.empty(); }
+  double relative_batch(ClientId client) const override {
+    return proportional_ ? proportional_->relative_size(examples(client)) : 1;
+  }
   StepExchange wait_for_all() override;
   ExchangeBytes take_exchanged_bytes(ClientId client) override;
 
@@ -51,6 +56,7 @@ class PooledPeers final : public VirtualPeers {
   // The vectors below are by client; the first two are empty if peers exchange no gradients.
   std::vector<std::unique_ptr<AllReduce>> gradient_sums_;
   std::vector<std::unique_ptr<GradientExchange>> exchanges_;
+  std::optional<ProportionalBatches> proportional_;  // set if a round's given steps follow them
   StepFloats step_floats_;
   std::vector<RoutedMessages> step_means_;
   std::vector<Training> training_;

@@ -28,6 +28,8 @@ class VirtualPeers {
 
   // Returns whether peers exchange gradients while they train. The functions below serve only such peers.
   virtual bool exchanges_gradients() const { return false; }
+  // Returns the peer's examples per step over client.batch_size, if a round has a given number of steps.
+  virtual double relative_batch(ClientId /*client*/) const { return 1; }
   // Waits until all peers have trained, and returns their traffic per step.
   virtual StepExchange wait_for_all() { return {}; }
   // Returns the bytes that a peer has exchanged since the last call.

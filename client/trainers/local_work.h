@@ -16,6 +16,8 @@
 
 namespace gossamer {
 
+class ProportionalBatches;
+
 // The loop that the algorithms share: gradient steps on one client's examples, with the client's optimizer.
 // Holds the model replica. The weights are model().values(): an algorithm sets them before begin(), and may
 // change them between steps. Nothing is allocated in a step by us. Not thread-safe.
@@ -69,6 +71,8 @@ class LocalWork {
   std::int64_t steps_per_epoch() const noexcept { return epoch_steps_; }
   // The size of the batch of each of the next steps(); 0 for a client without examples.
   std::vector<float> batch_sizes(std::int64_t steps) const;
+  // After begin(): makes the batches of the next `steps` follow this plan, and returns their sizes.
+  std::vector<float> draw_in_proportion(const ProportionalBatches& plan, std::int64_t steps);
 
   // The loss and the gradient (parameters only) of the batch that comes next, at the weights as they are; the
   // batch still comes, and nothing is counted. The weights' statistics may move. Not for private work

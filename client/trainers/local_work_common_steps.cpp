@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "client/trainers/local_work.h"
+#include "core/cohort/proportional_batches.h"
 #include "core/error.h"
 #include "core/vectors.h"
 
@@ -19,6 +20,24 @@ std::vector<float> LocalWork::batch_sizes(std::int64_t steps) const {
   if (epoch_steps_ == 0) return sizes;
   for (std::int64_t i = 0; i < steps; ++i)
     sizes[static_cast<std::size_t>(i)] = static_cast<float>(batches_.size_of(i % epoch_steps_));
+  return sizes;
+}
+
+std::vector<float> LocalWork::draw_in_proportion(const ProportionalBatches& plan, std::int64_t steps) {
+  std::vector<float> sizes(static_cast<std::size_t>(steps));
+  if (epoch_steps_ == 0) return sizes;
+  const std::int64_t examples = task_.examples->size(), unit = model_->smallest_batch();
+  const auto round = static_cast<std::uint64_t>(task_.round);
+  const double phase = Rng(settings_.batches.seed, Purpose::ties, task_.stream_key(), round).uniform();
+  const std::int64_t epoch = std::min(plan.steps_per_epoch(), steps);
+  std::vector<std::int64_t> ends;
+  for (std::int64_t step = 0, drawn = 0; step < epoch; ++step) {
+    ends.push_back(plan.drawn_after(step + 1, examples, unit, phase));
+    const auto size = static_cast<float>(ends.back() - std::exchange(drawn, ends.back()));
+    for (std::int64_t again = step; again < steps; again += epoch)
+      sizes[static_cast<std::size_t>(again)] = size;
+  }
+  batches_.end_batches_at(std::move(ends), unit);
   return sizes;
 }
 

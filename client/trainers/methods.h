@@ -32,6 +32,9 @@ std::unique_ptr<Algorithm> make_conjugate_gradient(const Options&);
 // The trainer of fedavg and of what is a preset of it: local steps from the global model, and the difference.
 std::unique_ptr<LocalTrainer> make_averaging_trainer(const Options& options, std::unique_ptr<Model> model);
 
+// The trainer of client.optimizer_state = server, whose update is the negative gradient.
+std::unique_ptr<LocalTrainer> make_gradient_trainer(const Options& options, std::unique_ptr<Model> model);
+
 using TrainerFactory = std::unique_ptr<LocalTrainer> (*)(const Options&, std::unique_ptr<Model>);
 
 // The algorithm that descriptions.cpp has under this name, with its trainer.

@@ -393,6 +393,7 @@ std::string to_json(const RoundMetrics& m) {
   write_measures(object, "test_", m.measures, beyond_loss());
   object["absent_clients"] = m.absent_clients;
   write_energy(object, m.energy);
+  if (m.shortened > 0) object["shortened"] = m.shortened;
   if (m.gradient_max) object["gradient_max"] = number(m.gradient_max);
   if (m.exchanges) object["exchanges"] = *m.exchanges;
   if (m.epsilon_outsiders) object["epsilon_outsiders"] = number(m.epsilon_outsiders);
@@ -422,6 +423,7 @@ RoundMetrics round_from_json(std::string_view json) {
     m.train_loss = number_or_nan(object, "train_loss");
     m.clients = integer_or_zero<std::int64_t>(object, "clients");
     m.dropped = integer_or_zero<std::int64_t>(object, "dropped");
+    m.shortened = integer_or_zero<std::int64_t>(object, "shortened");
     m.rejected = integer_or_zero<std::int64_t>(object, "rejected");
     m.bytes_up = integer_or_zero<std::uint64_t>(object, "bytes_up");
     m.bytes_down = integer_or_zero<std::uint64_t>(object, "bytes_down");

@@ -37,6 +37,7 @@ struct RoundMetrics {
   std::int64_t clients = 0;   // whose updates went into the round
   std::int64_t dropped = 0;   // asked, but gone or too late
   std::int64_t rejected = 0;  // answered with an update that was refused
+  std::int64_t shortened = 0;  // outliers among the updates that count
   std::uint64_t bytes_up = 0;
   std::uint64_t bytes_down = 0;
   std::uint64_t bytes_control = 0;

@@ -15,6 +15,12 @@ inline bool keeps_momentum(const Options& options) {
   return options.text("client.optimizer_state") == "keep" && has_momentum(options);
 }
 
+// Returns whether clients send gradients, and the server makes the steps of their optimizer.
+inline bool steps_at_server(const Options& options) {
+  const char* const key = "client.optimizer_state";
+  return options.schema().find(key) != nullptr && options.text(key) == "server";
+}
+
 // Returns whether momentum holds gradients that a private run must protect. DP-SGD's are already noised.
 inline bool is_momentum_secret(const Options& options) {
   return is_private_run(options) && !has_example_noise(options);

@@ -21,6 +21,7 @@ struct OlderSetting {
   std::string_view key;
   const char* absent = nullptr;
   bool (*matters)(const Options&) = [](const Options&) { return true; };
+  bool needs_preset = false;  // its method may be chosen by the algorithm, which has not yet had its turn
 };
 
 bool has_arrays_or_tokens(const Options& options) {
@@ -39,9 +40,27 @@ bool may_be_stale(const Options& options) {
 
 bool has_target(const Options& options) { return options.changed("privacy.target_epsilon"); }
 
+bool has_teacher(const Options& options) { return !options.text("distillation.teacher").empty(); }
+
+bool has_buffer(const Options& options) {
+  return options.text("sync.mode") == "buffered" || options.text("algorithm.name") == "fedbuff";
+}
+
+bool may_drop_late_clients(const Options& options) {
+  return options.text("sync.mode") == "bsp" &&
+         (options.integer("sync.backup_workers") > 0 || options.real("cohort.deadline_s") > 0);
+}
+
+bool may_keep_state(const Options& options) { return has_no_server(options) || may_be_stale(options); }
+
 constexpr auto kOlderSettings = std::to_array<OlderSetting>({
+    {"algorithm.sync_sgd.batches", "equal"},
     {"client.local_steps", nullptr, has_no_server},
-    {"client.optimizer_state", nullptr, has_no_server},
+    {"client.lr", nullptr, has_teacher},
+    {"client.lr_schedule", nullptr, is_private_run},
+    {"client.optimizer_state", nullptr, may_keep_state},
+    {"cohort.fraction"},
+    {"cohort.size"},
     {"compression.all_reduce"},
     {"compression.dgc.density"},
     {"compression.dgc.values"},
@@ -52,11 +71,19 @@ constexpr auto kOlderSettings = std::to_array<OlderSetting>({
     {"compression.one_bit.scales"},
     {"data.pictures.scaler", "stb", scales_pictures},
     {"data.reader_version", "1", has_arrays_or_tokens},
+    {"data.standardize"},
+    {"data.standardize_target"},
     {"privacy.delta"},
     {"privacy.lot_size"},
     {"privacy.noise_multiplier", nullptr, has_target},
     {"privacy.sampling_rate"},
+    {"run.rounds", nullptr, has_buffer},
     {"server.lr", nullptr, may_be_stale},
+    {"server.outliers", "refuse"},
+    {"server.weighting"},
+    {"sync.buffer", nullptr, has_buffer, true},
+    {"sync.local_steps", nullptr, may_drop_late_clients},
+    {"sync.update_examples", nullptr, may_be_stale},
     {"topology.gossip.consensus_step"},
     {"topology.gossip.trains_from"},
 });
@@ -74,7 +101,7 @@ std::string value_in(const ConfigFile& file, const OptionSpec& spec) {
 
 bool may_be_older(const Options& options, const OptionSpec& spec) {
   const OlderSetting* const older = find_older_setting(spec.key);
-  return older != nullptr && options.applies(spec) && older->matters(options);
+  return older != nullptr && (older->needs_preset || options.applies(spec)) && older->matters(options);
 }
 
 // Returns the inputs that identify a run. A run may gain or lose clients.

@@ -73,6 +73,37 @@ double feature_rms(const FeatureSums& sums, std::size_t feature) {
   return std::hypot(sums.mean(feature), sums.deviation(feature));
 }
 
+// The default learning rates assume magnitudes near 1.
+bool is_far_from_one(double size) { return size > 20 || (size > 0 && size < 0.06); }
+
+// Returns the largest feature and its size, if that is far from 1.
+std::optional<std::pair<std::size_t, double>> far_feature(const Options& options,
+                                                          const std::shared_ptr<const ExampleSet>& training) {
+  const ExampleShape& shape = training->shape();
+  // A module may take integers for tokens, which have no scale.
+  const bool may_be_tokens = std::ranges::any_of(shape.arrays, [&](const InputArray& array) {
+    return array.type == InputArray::Type::integers && has_users_module(options);
+  });
+  if (shape.kind != FeatureKind::reals || !Normalisation(options).is_identity() || may_be_tokens)
+    return std::nullopt;
+  const auto width = static_cast<std::size_t>(shape.feature_count());
+  FeatureSums sums(width);
+  for_each_example(*spaced_sample(training), [&](std::span<const float> features) { sums.add(features); });
+  std::size_t largest = 0;
+  for (std::size_t f = 1; f < width; ++f) {
+    if (feature_rms(sums, f) > feature_rms(sums, largest)) largest = f;
+  }
+  const double size = feature_rms(sums, largest);
+  return is_far_from_one(size) ? std::optional(std::pair(largest, size)) : std::nullopt;
+}
+
+// Returns the size of the numbers to learn, if that is far from 1.
+std::optional<double> far_target(const std::shared_ptr<const ExampleSet>& training) {
+  if (training->shape().kind != FeatureKind::reals || !training->shape().has_numbers()) return std::nullopt;
+  const double size = feature_rms(sums_of_targets(*spaced_sample(training)), 0);
+  return is_far_from_one(size) ? std::optional(size) : std::nullopt;
+}
+
 std::string format_two_digits(double value) {
   if (!(value > 0)) return "0";
   const double digits = 1 - std::floor(std::log10(value));
@@ -81,9 +112,6 @@ std::string format_two_digits(double value) {
   const double rounded = std::round(value / unit) * unit;
   return rounded < 1e15 ? std::to_string(std::llround(rounded)) : shortest(rounded);
 }
-
-// The default learning rates assume magnitudes near 1.
-bool is_far_from_one(double size) { return size > 20 || (size > 0 && size < 0.06); }
 
 }  // namespace
 
@@ -144,36 +172,29 @@ Preparation measure_preparation(const Options& options, const std::string& datas
   return steps;
 }
 
+Options with_needed_scales(Options options, const std::shared_ptr<const ExampleSet>& training) {
+  const auto is_open = [&](const char* key) { return options.flag(key) && !options.given(key); };
+  if (is_open("data.standardize") && !far_feature(options, training)) options.unset("data.standardize");
+  if (is_open("data.standardize_target") && !far_target(training)) options.unset("data.standardize_target");
+  return options;
+}
+
 void warn_of_unscaled_data(const Options& options, const std::shared_ptr<const ExampleSet>& training) {
-  const ExampleShape& shape = training->shape();
   // A private run must not log statistics of its examples.
-  if (shape.kind != FeatureKind::reals || is_private_run(options)) return;
-  const auto sample = spaced_sample(training);
-  // A module may take integers for tokens, which have no scale.
-  const bool may_be_tokens = std::ranges::any_of(shape.arrays, [&](const InputArray& array) {
-    return array.type == InputArray::Type::integers && has_users_module(options);
-  });
-  if (options.raw("data.standardize") == "false" && Normalisation(options).is_identity() && !may_be_tokens) {
-    const auto width = static_cast<std::size_t>(shape.feature_count());
-    FeatureSums sums(width);
-    for_each_example(*sample, [&](std::span<const float> features) { sums.add(features); });
-    std::size_t largest = 0;
-    for (std::size_t f = 1; f < width; ++f) {
-      if (feature_rms(sums, f) > feature_rms(sums, largest)) largest = f;
-    }
-    if (const double size = feature_rms(sums, largest); is_far_from_one(size)) {
-      const std::vector<std::string> names = feature_names(shape.names);
-      log_warning("data.standardize = false: the largest feature, " +
-                  (largest < names.size() ? names[largest] : "number " + std::to_string(largest + 1)) +
-                  ", has values around " + format_two_digits(size) +
-                  ", and training works best near 1; data.standardize = " +
-                  (options.flag("data.own") ? "shared" : "true") + " scales all features");
-    }
+  if (is_private_run(options)) return;
+  if (const auto far =
+          options.raw("data.standardize") == "false" ? far_feature(options, training) : std::nullopt) {
+    const auto [largest, size] = *far;
+    const std::vector<std::string> names = feature_names(training->shape().names);
+    log_warning("data.standardize = false: the largest feature, " +
+                (largest < names.size() ? names[largest] : "number " + std::to_string(largest + 1)) +
+                ", has values around " + format_two_digits(size) +
+                ", and training works best near 1; data.standardize = " +
+                (options.flag("data.own") ? "shared" : "true") + " scales all features");
   }
-  if (!shape.has_numbers() || options.flag("data.standardize_target")) return;
-  if (const double size = feature_rms(sums_of_targets(*sample), 0); is_far_from_one(size))
+  if (const auto size = options.flag("data.standardize_target") ? std::nullopt : far_target(training))
     log_warning("data.standardize_target = false: the number to learn has values around " +
-                format_two_digits(size) +
+                format_two_digits(*size) +
                 ", and training works best near 1; data.standardize_target = true scales it for training");
 }
 

@@ -68,5 +68,8 @@ Preparation measure_preparation(const Options& options, const std::string& datas
 
 // Warns if features or regression targets are far from unit scale and no setting scales them.
 void warn_of_unscaled_data(const Options& options, const std::shared_ptr<const ExampleSet>& training);
+// If data.standardize or data.standardize_target is true only by default, turns it off for data that is
+// near 1.
+Options with_needed_scales(Options options, const std::shared_ptr<const ExampleSet>& training);
 
 }  // namespace gossamer

@@ -6,6 +6,7 @@
 #include "client/trainers/rules/algorithm_parts.h"
 #include "core/error.h"
 #include "core/settings/added_methods.h"
+#include "core/settings/kept_momentum.h"
 #include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 #include "core/text/text.h"
@@ -29,6 +30,12 @@ void preset_constant_rate(Options& options, const std::string& algorithm) {
   options.preset("client.warmup_rounds", "0", algorithm);
 }
 
+// A secure sum hides the single sizes, by which these methods would weigh.
+void keep_secure_sums_uniform(Options& options, const std::string& algorithm) {
+  if (has_secure_aggregation(options))
+    options.preset("server.weighting", "uniform", algorithm + " with secure aggregation");
+}
+
 void preset_local_steps(Options& options, const std::string& algorithm) {
   options.set_default("client.local_steps", "10", algorithm + " counts steps, not epochs");
   if (options.integer("client.local_steps") < 1) {
@@ -44,6 +51,9 @@ void preset_fedsgd(Options& options) {
   options.preset("client.batch_size", "0", "fedsgd");
   if (options.text("client.optimizer") == "sgd")
     options.set_default("client.lr", "0.3", "a round is one step, and its gradient has little noise");
+  if (has_momentum(options))
+    fit_if_accepted(options, "client.optimizer_state", "server", "steps_at_server",
+                    "the optimizer needs the mean gradient");
 }
 
 void preset_scaffold(Options& options) {
@@ -52,7 +62,7 @@ void preset_scaffold(Options& options) {
                       ": algorithm.name = scaffold sends control variates, which no noise protects; use "
                       "algorithm.name = fedavg");
   preset_sync_kind(options, "bsp", "scaffold");
-  options.preset("server.weighting", "uniform", "scaffold");
+  keep_secure_sums_uniform(options, "scaffold");
   // The common variate has to stay the mean of the clients' own.
   options.preset("server.aggregator", "mean", "scaffold");
   preset_plain_steps(options, "scaffold");
@@ -75,7 +85,7 @@ void preset_feddyn(Options& options) {
                       ": algorithm.name = feddyn sends sums of earlier updates, which no noise protects; use "
                       "algorithm.name = fedavg");
   preset_sync_kind(options, "bsp", "feddyn");
-  options.preset("server.weighting", "uniform", "feddyn");
+  keep_secure_sums_uniform(options, "feddyn");
   // The common sum has to stay the mean of the clients' own.
   options.preset("server.aggregator", "mean", "feddyn");
   options.preset("client.optimizer_state", "reset", "feddyn");
@@ -87,7 +97,7 @@ void preset_feddyn(Options& options) {
 // update with Nesterov momentum.
 void preset_diloco(Options& options) {
   preset_whole_cohort(options, "diloco");
-  options.preset("server.weighting", "uniform", "diloco");
+  keep_secure_sums_uniform(options, "diloco");
   const char* const paper = "as in DiLoCo's paper";
   const bool asks_for_sgd = options.changed("client.momentum") && options.source("client.momentum").origin != Origin::guessed;
   if (!asks_for_sgd) options.set_default("client.optimizer", "adamw", paper);
@@ -104,11 +114,11 @@ void preset_diloco(Options& options) {
 }
 
 // Local SGD (Stich: "Local SGD converges fast and communicates little", ICLR 2019): every worker makes
-// client.local_steps steps, then the models are averaged, each with the same weight.
+// client.local_steps steps, then the models are averaged.
 void preset_local_sgd(Options& options) {
   preset_whole_cohort(options, "local_sgd");
   preset_local_steps(options, "local_sgd");
-  options.preset("server.weighting", "uniform", "local_sgd");
+  keep_secure_sums_uniform(options, "local_sgd");
 }
 
 void preset_elastic(Options& options, const std::string& method) {
@@ -131,7 +141,7 @@ void preset_elastic(Options& options, const std::string& method) {
   }
   options.preset("server.optimizer", "sgd", method);
   options.preset("server.lr", async ? "1" : shortest(beta), method);
-  options.preset("server.weighting", "uniform", method);
+  keep_secure_sums_uniform(options, method);
   if (options.given("client.momentum") && options.real("client.momentum") > 0) {
     const std::string& momentum = options.raw("client.momentum");
     throw ConfigError("client.momentum = " + momentum +
@@ -208,6 +218,8 @@ void preset_sync_sgd(Options& options) {
   } else if (!options.given("client.local_epochs")) {
     options.set_default("client.local_steps", "10", "sync_sgd counts steps, unless client.local_epochs is given");
   }
+  if (options.text("server.weighting") == "uniform")
+    options.set_default("algorithm.sync_sgd.batches", "equal", "server.weighting = uniform");
   // A round ends when models are evaluated, which does not concern the optimizer.
   options.preset("client.optimizer_state", "keep", "sync_sgd");
   options.preset("compression.down", "none", "sync_sgd");  // models do not travel

@@ -7,6 +7,7 @@
 #include "core/resumed_folder.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/derived_values.h"
+#include "core/settings/line_search.h"
 #include "core/settings/not_covered.h"
 #include "core/settings/pooled_data.h"
 #include "core/settings/run_kind.h"
@@ -169,6 +170,31 @@ void choose_crop(Options& options) {
     options.fit(centre, "0.875", "test images are cropped, since training images are");
 }
 
+// Given weights fit only their own scale, a private run must not measure one, sites have to agree on theirs,
+// and an exact regression has its coefficients in the file's units.
+bool may_choose_scale(const Options& options) {
+  const std::string& name = options.text("data.dataset");
+  return (name == "csv" || name == "npy" || name == "leaf") && !has_users_module(options) &&
+         options.text("model.initial").empty() && options.text("distillation.teacher").empty() &&
+         !is_private_run(options) && !has_secure_aggregation(options) && !options.flag("data.own") &&
+         !splits_by_site(options) && !scales_together(options) &&
+         !(has_line_search(options) && options.text("model.name") == "logistic");
+}
+
+// Leaves the choice to with_needed_scales().
+Options with_open_scales(Options options) {
+  options.set_default("data.standardize", "true", "");
+  if (has_numbers(options)) options.set_default("data.standardize_target", "true", "");
+  return options;
+}
+
+void record_chosen_scales(Options& options, const Preparation& preparation) {
+  if (!preparation.scales.empty() && !options.given("data.standardize"))
+    options.fit("data.standardize", "true", "the largest feature is far from 1");
+  if (!preparation.target.is_identity() && !options.given("data.standardize_target"))
+    options.fit("data.standardize_target", "true", "the number to learn is far from 1");
+}
+
 void choose_before_reading(Options& options) {
   choose_dataset(options);
   keep_stored_values(options, StoredPart::data);
@@ -251,7 +277,7 @@ void choose_dataset(Options& options) {
   options.fit("data.dataset", *kind, "judging by " + key);
 }
 
-std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user) {
+std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user, bool is_new_run) {
   choose_before_reading(options);
   const std::string& name = options.text("data.dataset");
   const bool own = options.flag("data.own");
@@ -273,9 +299,13 @@ std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user) {
   if (has_natural_clients(options) && !one_site)
     options.set_default("data.partition", "natural", "the data names the owners of its examples");
   if (one_site && user == DataUser::client && name == "csv") check_own_tables(options);
+  const bool may_scale = is_new_run && may_choose_scale(options);
   std::unique_ptr<FederatedData> data = within_memory(data_path(options, name).string(), [&] {
-    return datasets().make(one_site ? for_one_client(options) : options);
+    return datasets().make(one_site    ? for_one_client(options)
+                           : may_scale ? with_open_scales(options)
+                                       : options);
   });
+  if (may_scale) record_chosen_scales(options, data->preparation(std::nullopt));
   const bool held_out = data->source().held_out;
   if (user != DataUser::client) settle_checksum(options, *data);
   if (one_site) {

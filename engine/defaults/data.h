@@ -14,7 +14,9 @@ namespace gossamer {
 // is held out, and so has the server, which trains on nothing. Also chooses what depends on the data, such as
 // data.partition, data.clients and data.columns, so that the written configuration repeats the run. Throws
 // like datasets().make().
-std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user = DataUser::all_clients);
+// A new run also standardizes data that is far from 1, if it trains a new built-in model.
+std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user = DataUser::all_clients,
+                                            bool is_new_run = false);
 
 // Sets data.dataset by data.path if only the latter is given. Throws ConfigError if the kind is not clear.
 void choose_dataset(Options& options);

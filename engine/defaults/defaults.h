@@ -18,6 +18,11 @@ namespace gossamer {
 // user, or the run that is resumed, has another.
 bool adopt_fact(Options& options, const std::string& key, const std::string& value, std::string reason);
 
+// Gives an open setting a value that turns on a feature of the table, unless the other settings rule that
+// out.
+void fit_if_accepted(Options& options, const char* key, const std::string& value, const char* feature,
+                     std::string reason);
+
 // The shape of the run: shape.cpp
 // Chooses the algorithm and topology that other settings need, and the defaults of pipelines. Call it before
 // reading the data, since they include data.clients.
@@ -52,7 +57,9 @@ void preset_plain_sum(Options& options, const std::string& method);
 void fit_client_lr(Options& options);
 // Returns whether clients can keep their optimizer's state from round to round.
 bool may_keep_momentum(const Options& options);
-void keep_peer_optimizer_state(Options& options);
+void keep_optimizer_state(Options& options);
+// Call it after the algorithm has chosen its rate.
+void lower_rate_of_trained_student(Options& options);
 // Each fixes a schedule that ends with the run, since run.rounds may differ between processes and between the
 // parts of a resumed run.
 void fit_cosine(Options& options);
@@ -60,11 +67,18 @@ void fit_pruning_rounds(Options& options);
 void fit_quantization_warmup(Options& options);
 
 // The server's rounds: rounds.cpp. `tree` is null without a tree.
-void shrink_cohort_for_backups(Options& options);
+void choose_cohort(Options& options);
+// Gives rounds that may end early equal steps, so that the largest client is not always the last.
+void choose_equal_steps(Options& options);
+// Multiplies the defaults and guesses of the settings that count rounds.
+void stretch_rounds(Options& options, double factor, const Source& source);
+// Lets small clients' updates count in part, unless the user has given run.rounds.
+void count_rounds_in_examples(Options& options, double examples_a_client);
 // Sets a small default server.lr for adam, yogi and adagrad, whose steps have the length of that rate however
-// short the updates are; a rate of 1 ruins a model at once. Returns false for any other optimizer.
-bool fit_adaptive_server_lr(Options& options, std::int64_t steps_a_round);
+// short the updates are; a rate of 1 ruins a model at once.
+void fit_adaptive_server_lr(Options& options);
 void fit_cohort_to_secure_sums(Options& options, const TreePlan* tree);
+// Also fits sync.buffer to the cohort.
 void fit_rounds_to_aggregator(Options& options, const TreePlan* tree);
 void choose_for_sync_mode(Options& options, const AlgorithmTraits& algorithm, const TreePlan* tree);
 // What an inner node of a tree is configured by: the root by sync.mode and all of [server], an aggregator by

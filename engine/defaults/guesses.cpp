@@ -47,12 +47,17 @@ bool is_given_or_implied(const Options& options, const std::string& key) {
 // better, since it knows nothing of the data.
 bool is_chosen_by_algorithm(Options options, const Guess& guess) {
   if (guess.key == "client.lr" && rules_of_algorithm(options).traits.adds_up) return true;
+  // Updates shrink with the rate, but noise that is added to them does not.
+  if (guess.key == "client.lr_schedule" && is_private_run(options) && !has_example_noise(options))
+    return true;
+  const bool has_users_state =
+      options.given("client.optimizer_state") && !options.is_stored("client.optimizer_state");
   options.set_default(guess.key, guess.value, "");
   options = with_algorithm_preset(std::move(options));
   // Skip these guesses if a server's clients make one step per round, since they reset their momentum each
   // round.
   if ((guess.key == "client.momentum" || guess.key == "client.optimizer") && is_update_one_step(options) &&
-      !options.given("client.optimizer_state") && !are_peers(options))
+      !has_users_state && !steps_at_server(options) && !are_peers(options))
     return true;
   return options.raw(guess.key) != guess.value &&
          (guess.key != "client.local_steps" || options.given(guess.key));
@@ -70,6 +75,24 @@ std::string lr_adjusted_to_momentum(const Options& options, const std::vector<Gu
   constexpr double kMostFactor = 5;  // caps the rise, since momentum also smooths the steps
   rate << options.real("client.lr") * std::min(kMostFactor, (1 - momentum) / (1 - planned));
   return rate.str();
+}
+
+// The guessed rounds stand for a number of examples, also if a round of the algorithm or sync mode has fewer.
+void keep_guessed_examples(Options& options, const std::vector<Guess>& guesses) {
+  if (options.source("run.rounds").origin != Origin::guessed || options.is_stored("run.rounds")) return;
+  const auto guessed = [&](const char* condition) {
+    const auto found = std::ranges::find(guesses, condition, &Guess::condition);
+    return found == guesses.end() ? 0 : std::stod(found->value);
+  };
+  Options preset = with_algorithm_preset(options);
+  count_rounds_in_examples(preset, guessed("async"));
+  if (const char* key = "sync.update_examples"; !options.given(key) && preset.given(key))
+    options.fit(key, preset.raw(key), "the mean examples of a client, by gossamer init");
+  const auto steps = static_cast<double>(preset.integer("client.local_steps"));
+  if (steps > 0 && steps < guessed("steps") && !options.given("client.local_steps") &&
+      preset.text("sync.local_steps") != "adaptive")
+    stretch_rounds(options, guessed("steps") / steps,
+                   {Origin::guessed, "by gossamer init, for shorter rounds"});
 }
 
 // Applies the guesses that fit and are not `withdrawn`. `taken` gets the names of their settings.
@@ -98,6 +121,7 @@ void apply_guesses(Options& options, const std::vector<Guess>& guesses,
   by_epochs.set("client.local_epochs", "1");
   if (with_algorithm_preset(by_epochs).integer("client.local_steps") > 0) take("steps");
   take("");
+  keep_guessed_examples(options, guesses);
 }
 
 // Returns the position of the whole name of a setting in a message, or npos: client.lr is not in
@@ -176,11 +200,6 @@ void announce_guesses(const Options& given, const Options& resolved) {
       continue;
     if (!is_taken(guess.key))
       changes.push_back(setting_with_value(resolved, guess.key) + " in place of " + guess.value);
-    if (guess.key == "client.local_epochs" && resolved.integer("client.local_steps") > 0 &&
-        !is_taken("client.local_steps"))
-      log_warning(setting_with_value(resolved, "algorithm.name") + ": a round is not the guessed epoch but " +
-                  setting_with_value(resolved, "client.local_steps") + ", so " +
-                  setting_with_value(resolved, "run.rounds") + " may be too few");
   }
   for (const Options::Input& input : given.inputs()) {
     if (given.schema().find(input.key) != nullptr && is_withdrawn(resolved, input.key))

@@ -29,13 +29,15 @@ AlgorithmTraits apply_presets(Options& options) {
   derive_stage_count(options);
   fit_client_lr(options);
   preset_algorithm(options);
-  keep_peer_optimizer_state(options);
-  shrink_cohort_for_backups(options);
+  lower_rate_of_trained_student(options);
+  keep_optimizer_state(options);
+  choose_cohort(options);
+  choose_equal_steps(options);
   AlgorithmTraits traits = rules_of_algorithm(options).traits;
   traits.client_state = trainer_keeps_state(options);
   options.preset("devices.partial_work", traits.keeps_partial_work ? "keep" : "drop",
                  setting_with_value(options, "algorithm.name"));
-  fit_adaptive_server_lr(options, 1);
+  fit_adaptive_server_lr(options);
   choose_gossip_method(options);
   return traits;
 }
@@ -94,9 +96,11 @@ void resolve_after_presets(Options& options, const AlgorithmTraits& traits, Runs
   check_pipeline(options);
   const auto topology = topologies().make(options);
   const auto tree = topology->tree_plan(options.integer("data.clients"));
+  count_rounds_in_examples(options, examples_a_client);
   resolve_rounds(options, traits, *topology, tree.get(), place);
   fit_cosine(options);  // needs run.rounds, which the sync mode has settled
   resolve_compression(options, *topology, /*has_known_length=*/true, examples_a_client);
+  check_updates_are_dense(options);
   check_shards(options);
   // Accept a loop's metric names over ZeroMQ, since a site does not know yet whether it has a user's loop.
   // The CLI checks again once it has the data.
@@ -162,6 +166,7 @@ void resolve_data_parallel(Options& options) {
   if (options.text("algorithm.name") == "sync_sgd") {
     options.set("client.local_steps", "1");
   } else {
+    options.preset("server.weighting", "uniform", "data-parallel training");
     preset_algorithm(options);
     check_fragments(options);
   }

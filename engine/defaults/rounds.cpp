@@ -4,6 +4,7 @@
 #include "compression/qsgd_schedule.h"
 #include "core/cohort/cohort_size.h"
 #include "core/settings/run_kind.h"
+#include "core/settings/sync_kind.h"
 #include "core/text/text.h"
 #include "engine/defaults/defaults.h"
 #include "engine/rules/configuration_checks.h"
@@ -25,53 +26,37 @@ std::int64_t concurrent_senders(const Options& options, const TreePlan* tree) {
   return tree != nullptr ? tree->root().children : cohort_size(options);
 }
 
-// Returns the rate of a single update, without which a cohort's updates would add up to many times their
-// mean.
-double share_of_one(std::int64_t senders) { return 1 / static_cast<double>(senders); }
-
 // Returns the default server.lr of adam, yogi and adagrad in rounds without staleness, and 0 for the others.
 double adaptive_server_lr(const Options& options) {
   const std::string& optimizer = options.text("server.optimizer");
   return optimizer == "adagrad" ? 0.1 : optimizer == "adam" || optimizer == "yogi" ? 0.03 : 0;
 }
 
-// Momentum makes steps 1 / (1 - beta) times as long, which stale updates do not bear. So lowers the `rate`
-// that would suit sgd by that factor. Returns false for any other optimizer, or if no update can be stale.
-bool fit_momentum_server_lr(Options& options, double rate, std::int64_t senders) {
-  if (options.text("server.optimizer") != "momentum" || senders < 2) return false;
-  const double share = std::max(0.001, 1 - options.real("server.momentum.beta"));
-  options.set_default("server.lr", shortest_float(static_cast<float>(std::min(1.0, rate * share))),
-                      "stale updates do not bear the longer steps of momentum");
-  return true;
+// Returns how many updates make a version of the model.
+double updates_per_step(const Options& options) {
+  return options.text("sync.mode") == "buffered" ? static_cast<double>(options.integer("sync.buffer")) : 1;
 }
 
-// Staleness acts as a momentum (Mitliagkas et al. 2016), so full steps of small buffers oscillate or diverge.
-// Mixing has its own rate.
-void fit_buffered_server_lr(Options& options, std::int64_t senders) {
-  if (senders < 2 || options.text("sync.correction") == "mixing") return;
-  const auto buffer = static_cast<double>(options.integer("sync.buffer"));
-  const auto cohort = static_cast<double>(senders);
-  // The rate under async, times the root of the buffer, as Adam's rate grows with the root of a batch.
-  if (const double rate = adaptive_server_lr(options); rate > 0)
-    return options.set_default(
-        "server.lr", shortest_float(static_cast<float>(rate * std::min(1.0, std::sqrt(buffer) / cohort))),
-        "the rate of " + options.text("server.optimizer") + ", for the buffer's share of the cohort");
-  if (fit_momentum_server_lr(options, buffer / cohort, senders)) return;
-  if (buffer < cohort && options.text("server.optimizer") == "sgd")
-    options.set_default("server.lr", std::to_string(buffer / cohort), kOneStep);
-}
-
-void fit_to_single_updates(Options& options, const AlgorithmTraits& algorithm, std::int64_t cohort) {
-  // Mixing has its own rate, and so has an algorithm that sums updates, if the user has chosen client.lr for
-  // it.
-  const bool adds_up = algorithm.adds_up && options.given("client.lr");
-  if (!fit_adaptive_server_lr(options, cohort) && options.text("sync.correction") == "none" && !adds_up &&
-      !fit_momentum_server_lr(options, share_of_one(cohort), cohort))
-    options.set_default("server.lr", std::to_string(share_of_one(cohort)), kOneStep);
-  for (const char* key : {"run.eval_every", "run.rounds", "server.checkpoint_every"}) {
-    options.set_default(key, std::to_string(std::stoll(options.schema().find(key)->default_value) * cohort),
-                        "a round is a single update, of a cohort of " + std::to_string(cohort));
+// Returns the default server.lr of stale updates: those of all `senders` together make one step of bsp.
+// Staleness acts as a momentum (Mitliagkas et al. 2016), so longer steps oscillate or diverge.
+std::string stale_server_lr(const Options& options, std::int64_t senders) {
+  const double updates = updates_per_step(options), all = static_cast<double>(senders);
+  // ssp divides each update by the number of workers itself.
+  double rate = kind_of_sync(options) == SyncKind::bounded ? 1 : updates / all;
+  if (const double adaptive = adaptive_server_lr(options); adaptive > 0) {
+    // These steps are as long as the rate however short the updates are, and it may grow with the root of a
+    // batch.
+    rate = adaptive * std::min(1.0, std::sqrt(updates) / all);
+  } else if (options.text("server.optimizer") == "momentum") {
+    if (senders > 1) rate *= std::max(0.001, 1 - options.real("server.momentum.beta"));
+  } else if (options.text("sync.correction") == "mixing") {
+    rate = 1;  // each step also takes back what the model has moved since the client began
   }
+  return shortest_float(static_cast<float>(std::min(1.0, rate)));
+}
+
+bool has_users_rounds(const Options& options) {
+  return options.given("run.rounds") && options.source("run.rounds").origin != Origin::guessed;
 }
 
 // An aggregator compresses its models by its own rounds, of which each of the root's has many.
@@ -86,24 +71,58 @@ void stretch_schedules(Options& own, const TreeNode& node) {
 
 }  // namespace
 
-void shrink_cohort_for_backups(Options& options) {
+void choose_cohort(Options& options) {
+  constexpr double kFewest = 10, kDigits = 1000;
+  const char* const key = "cohort.fraction";
   const std::int64_t backups = options.integer("sync.backup_workers"),
                      clients = options.integer("data.clients");
-  if (backups > 0 && backups < clients && options.real("cohort.fraction") == 1 &&
-      options.integer("cohort.size") == 0 && has_parameter_server(options) && !is_pipelined(options) &&
-      !states_need_every_update(options))
+  if (options.integer("cohort.size") != 0) return;
+  // A round of fewer clients undoes what the others have taught the model. A private run's epsilon rests on
+  // its fraction.
+  const double enough = std::min(1.0, std::ceil(kFewest * kDigits / static_cast<double>(clients)) / kDigits);
+  if (enough > options.real(key) && !is_private_run(options))
+    options.set_default(key, shortest(enough), "ten clients per round, or all");
+  if (backups > 0 && backups < clients && cohort_size(options) + backups > clients &&
+      (options.real(key) == 1 || !options.given(key)) && has_parameter_server(options) &&
+      !is_pipelined(options) && !states_need_every_update(options))
     options.fit("cohort.size", std::to_string(clients - backups),
                 "all clients train, the backup workers among them");
 }
 
-bool fit_adaptive_server_lr(Options& options, std::int64_t steps_a_round) {
-  const double rate = adaptive_server_lr(options);
-  if (rate == 0) return false;
-  options.set_default(
-      "server.lr", shortest(rate / static_cast<double>(steps_a_round)),
-      "the rate of " + options.text("server.optimizer") +
-          (steps_a_round > 1 ? ", shared by a cohort's updates" : ", whose steps have that length"));
-  return true;
+void choose_equal_steps(Options& options) {
+  const char* const epochs = "client.local_epochs";
+  const bool is_sized = options.chosen(epochs) && options.source(epochs).origin != Origin::guessed;
+  if (options.text("sync.mode") == "bsp" && !is_sized &&
+      (options.integer("sync.backup_workers") > 0 || options.real("cohort.deadline_s") > 0))
+    fit_if_accepted(options, "sync.local_steps", "equal", "equal_steps",
+                    "the largest client would always be the last");
+}
+
+void stretch_rounds(Options& options, double factor, const Source& source) {
+  for (const char* key : {"run.eval_every", "run.rounds", "server.checkpoint_every"}) {
+    const bool is_guessed = options.source(key).origin == Origin::guessed && !options.is_stored(key);
+    const double rounds =
+        std::stod(is_guessed ? options.raw(key) : options.schema().find(key)->default_value);
+    const std::string stretched = std::to_string(std::llround(std::ceil(rounds * factor)));
+    if (is_guessed || (source.origin == Origin::guessed && !options.given(key))) {
+      options.set(key, stretched, source);
+    } else {
+      options.set_default(key, stretched, source.reason);
+    }
+  }
+}
+
+void count_rounds_in_examples(Options& options, double examples_a_client) {
+  if (examples_a_client >= 1 && !has_users_rounds(options))
+    fit_if_accepted(options, "sync.update_examples",
+                    std::to_string(static_cast<std::int64_t>(examples_a_client)), "rounds_in_examples",
+                    "the mean examples of a client");
+}
+
+void fit_adaptive_server_lr(Options& options) {
+  if (const double rate = adaptive_server_lr(options); rate > 0)
+    options.set_default("server.lr", shortest(rate),
+                        "the rate of " + options.text("server.optimizer") + ", whose steps have that length");
 }
 
 void fit_cohort_to_secure_sums(Options& options, const TreePlan* tree) {
@@ -117,6 +136,10 @@ void fit_cohort_to_secure_sums(Options& options, const TreePlan* tree) {
 }
 
 void fit_rounds_to_aggregator(Options& options, const TreePlan* tree) {
+  // A larger buffer would hold several updates that one client has made from the same model.
+  const std::int64_t senders = concurrent_senders(options, tree);
+  if (options.text("sync.mode") == "buffered" && senders < options.integer("sync.buffer") && tree == nullptr)
+    options.set_default("sync.buffer", std::to_string(senders), "the size of the cohort");
   const AggregatorTraits traits = aggregators().make(options)->traits();
   if (!traits.whole_rounds) return;
   const std::string chosen = setting_with_value(options, "server.aggregator");
@@ -142,18 +165,20 @@ void choose_for_sync_mode(Options& options, const AlgorithmTraits& algorithm, co
     options.set_default("sync.budget_s", "30", reason);
   }
   if (policy->lockstep()) return;
-  // Each update has the weight 1, since no cohort exists whose examples could normalize it.
-  options.preset("server.weighting", "uniform", chosen);
-  if (policy->everybody_works()) {
-    preset_whole_cohort(options, chosen);
-    fit_adaptive_server_lr(options, options.integer("data.clients"));  // each update is a step
-    fit_momentum_server_lr(options, 1, options.integer("data.clients"));
-    return;
+  if (policy->everybody_works()) preset_whole_cohort(options, chosen);
+  const std::int64_t senders =
+      policy->everybody_works() ? options.integer("data.clients") : concurrent_senders(options, tree);
+  // An algorithm that sums updates has its own rate, if the user has chosen client.lr for it.
+  if (!algorithm.adds_up || !options.given("client.lr") || adaptive_server_lr(options) > 0) {
+    if (const std::string rate = stale_server_lr(options, senders);
+        rate != options.raw("server.lr") || options.given("server.lr"))
+      options.set_default("server.lr", rate, kOneStep);
   }
-  if (options.text("sync.mode") == "buffered")
-    fit_buffered_server_lr(options, concurrent_senders(options, tree));
-  if (policy->applies_single_updates())
-    fit_to_single_updates(options, algorithm, concurrent_senders(options, tree));
+  const double factor = static_cast<double>(senders) / updates_per_step(options);
+  if (!policy->everybody_works() && factor > 1)
+    stretch_rounds(options, factor,
+                   {Origin::fitted,
+                    "a round has only a part of the updates of " + std::to_string(senders) + " clients"});
 }
 
 Options options_of_node(const Options& options, const TreePlan& plan, const TreeNode& node) {
@@ -178,9 +203,9 @@ Options options_of_node(const Options& options, const TreePlan& plan, const Tree
   own.set("run.target_accuracy", "0");
   own.set("server.optimizer", "sgd");
   own.set("server.centered_clipping.history", "false");  // checkpoints have only the root's state
-  own.set("server.lr", mode == "async" ? std::to_string(share_of_one(at_work)) : "1");
   own.set("sync.staleness_weight", "constant");
   own.set("sync.correction", "none");
+  own.set("server.lr", in_lockstep(own) ? "1" : stale_server_lr(own, at_work));
   stretch_schedules(own, node);
   return own;
 }

@@ -93,6 +93,19 @@ bool adopt_fact(Options& options, const std::string& key, const std::string& val
   return true;
 }
 
+void fit_if_accepted(Options& options, const char* key, const std::string& value, const char* feature,
+                     std::string reason) {
+  if (options.given(key)) return;
+  Options trial = options;
+  trial.fit(key, value, reason);
+  try {
+    check_feature(trial, feature);
+  } catch (const ConfigError&) {
+    return;
+  }
+  options.fit(key, value, std::move(reason));
+}
+
 void choose_shape(Options& options) {
   choose_algorithm(options);
   if (is_pipelined(options)) choose_for_pipelines(options);
@@ -194,7 +207,8 @@ void choose_for_peers(Options& options, const Topology& topology) {
   preset_whole_cohort(options, chosen);
   preset_plain_sum(options, chosen);
   if (topology.kind() != TopologyKind::gossip) return;
-  options.preset("server.weighting", "uniform", chosen);
+  if (options.text("topology.gossip.method") == "codistillation")
+    options.preset("server.weighting", "uniform", "codistillation");
   if (options.text("topology.gossip.method") == "gaia")
     options.preset("topology.graph", "complete", "topology.gossip.method = gaia");
 }

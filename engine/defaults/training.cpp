@@ -5,6 +5,9 @@
 #include "core/settings/kept_momentum.h"
 #include "core/settings/pruning_plan.h"
 #include "core/settings/run_kind.h"
+#include "core/settings/split_learning.h"
+#include "core/settings/sync_kind.h"
+#include "core/text/text.h"
 #include "engine/defaults/defaults.h"
 #include "engine/rules/notices.h"
 #include "pipeline/plan.h"
@@ -31,16 +34,31 @@ bool may_keep_momentum(const Options& options) {
   return options.text("sync.late") != "finish" && !(has_peers && is_momentum_secret(options));
 }
 
-// A server's clients are exempt, since they may take part too rarely.
-void keep_peer_optimizer_state(Options& options) {
+// Keeps it if a round is too short for it, or if the workers stand for one process. Otherwise a server's
+// clients are exempt, since they may take part too rarely.
+void keep_optimizer_state(Options& options) {
   const char* const key = "client.optimizer_state";
-  if (options.given(key) || !is_update_one_step(options) || !has_momentum(options) || keeps_momentum(options))
+  if (options.given(key) || !has_momentum(options) || keeps_momentum(options) ||
+      !may_keep_momentum(options) || options.flag("server.tensors_only") ||
+      is_added(options, "algorithm.name") || is_pipelined(options))
     return;
+  if (options.text("algorithm.name") == "local_sgd" && in_lockstep(options) && !is_private_run(options) &&
+      !is_split_learning(options))
+    return options.fit(key, "keep", "the workers of local_sgd train as one process would");
+  if (!is_update_one_step(options)) return;
   // Keep no state beside momentum correction, since two momenta on top of each other diverge.
   if (options.text("client.optimizer") == "sgd" && asks_for_momentum_correction(options)) return;
-  if (kind_of_topology(options.text("topology.name")) != TopologyKind::server && may_keep_momentum(options) &&
-      !options.flag("server.tensors_only") && !is_added(options, "algorithm.name") && !is_pipelined(options))
+  if (kind_of_topology(options.text("topology.name")) != TopologyKind::server)
     options.fit(key, "keep", "a round of one step would have no momentum");
+}
+
+// The teacher's term grows with the temperature, and a trained student has no room for longer steps.
+void lower_rate_of_trained_student(Options& options) {
+  if (options.text("model.initial").empty() || options.text("distillation.teacher").empty() ||
+      options.given("client.lr"))
+    return;
+  options.fit("client.lr", shortest_float(static_cast<float>(options.real("client.lr") / 10)),
+              "a tenth of the usual rate, for a trained student");
 }
 
 void fit_cosine(Options& options) {

@@ -1,8 +1,13 @@
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "compression/compressor.h"
+#include "compression/trial.h"
 #include "core/cohort/cohort_size.h"
+#include "core/resumed_folder.h"
+#include "core/settings/run_kind.h"
 #include "engine/defaults/defaults.h"
 #include "engine/rules/configuration_checks.h"
 #include "server/sync/sync_policy.h"
@@ -70,7 +75,31 @@ void check_node_suits_aggregator(const AggregatingNode& place, const AggregatorT
          std::to_string(updates) + " here; use " + join_as_prose(ways));
 }
 
+// Returns the setting that makes updates too sparse for the aggregator, or nothing. An aggregator that sorts
+// each coordinate's values cuts off those that only a few updates have.
+std::optional<std::string> too_sparse_setting(const Options& options) {
+  const AggregatorTraits traits = make_aggregator(options)->traits();
+  if (!traits.elementwise || !traits.whole_rounds) return std::nullopt;
+  const bool trims = options.text("server.aggregator") == "trimmed_mean";
+  const double cut = trims ? options.real("server.trimmed_mean.share") : 0.5;
+  if (cut == 0) return std::nullopt;
+  if (options.text("topology.tree.filter") != "none") return "topology.tree.filter";
+  if (has_update_compressor(options) &&
+      try_compressor(options, up_compressors(), options.integer("run.rounds")).values <= cut)
+    return "compression.up";
+  return std::nullopt;
+}
+
 }  // namespace
+
+void check_updates_are_dense(const Options& options) {
+  if (continues_stored_run(options)) return;
+  if (const auto key = too_sparse_setting(options))
+    refuse(setting_with_value(options, "server.aggregator") + ": with " + setting_with_value(options, *key) +
+           " most values of an update are 0, and the others are cut off as extremes, so nothing is learned; "
+           "use server.aggregator = centered_clipping, or " +
+           *key + " = none");
+}
 
 void check_aggregator(const Options& options, const TreePlan* tree) {
   const AggregatorTraits traits = aggregators().make(options)->traits();

@@ -68,6 +68,8 @@ void check_deadline(const Options& options);
 
 // Checks that the server or tree suits an aggregator that needs all updates of a round, such as the median.
 void check_aggregator(const Options& options, const TreePlan* tree);
+// Refuses sparse updates if the aggregator sorts each coordinate's values.
+void check_updates_are_dense(const Options& options);
 
 // Checks the method of each direction, and the settings that it needs.
 void check_compression(const Options& options, const Topology& topology);

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "compression/compressor.h"
-#include "compression/trial.h"
 #include "core/cohort/cohort_size.h"
 #include "core/logging.h"
 #include "core/metrics/measures.h"
@@ -24,21 +23,6 @@
 namespace gossamer {
 namespace {
 
-// Returns the setting that makes updates too sparse for the aggregator, or nothing. An aggregator that sorts
-// each coordinate's values cuts off those that only a few updates have.
-std::optional<std::string> too_sparse_setting(const Options& options) {
-  const AggregatorTraits traits = make_aggregator(options)->traits();
-  if (!traits.elementwise || !traits.whole_rounds) return std::nullopt;
-  const bool trims = options.text("server.aggregator") == "trimmed_mean";
-  const double cut = trims ? options.real("server.trimmed_mean.share") : 0.5;
-  if (cut == 0) return std::nullopt;
-  if (options.text("topology.tree.filter") != "none") return "topology.tree.filter";
-  if (has_update_compressor(options) &&
-      try_compressor(options, up_compressors(), options.integer("run.rounds")).values <= cut)
-    return "compression.up";
-  return std::nullopt;
-}
-
 // Warns if a round has too few updates for a robust aggregator, or more bad ones than it is set to tolerate.
 void warn_of_weak_robust_aggregator(const Options& options) {
   const std::string& name = options.text("server.aggregator");
@@ -47,11 +31,6 @@ void warn_of_weak_robust_aggregator(const Options& options) {
   if (aggregators().make(options)->traits().whole_rounds && at_once < 3)
     log_warning("server.aggregator = " + name + ": withstands no bad client in rounds of " +
                 std::to_string(at_once) + (at_once == 1 ? " update" : " updates") + "; use larger cohorts");
-  if (const auto key = too_sparse_setting(options))
-    log_warning("server.aggregator = " + name + ": with " + setting_with_value(options, *key) +
-                " most floats of an update are 0, and the others are cut off as extremes, which may stop "
-                "all learning; use server.aggregator = centered_clipping, or " +
-                *key + " = none");
   if (options.text("attack.name") == "none") return;
   const auto cohort = static_cast<double>(cohort_size(options));
   const double bad = cohort * static_cast<double>(options.integer("attack.clients")) /
@@ -86,17 +65,6 @@ void warn_of_short_cosine_schedule(const Options& options) {
               options.raw("run.rounds") + "; give more rounds, or client.lr_schedule.cosine.final above 0");
 }
 
-// Warns if the default cohort.fraction, meant for hundreds of devices, picks only one site per round. Each
-// round would then undo what the other sites have taught the model.
-void warn_of_single_site_cohort(const Options& options) {
-  const std::int64_t clients = options.integer("data.clients");
-  if (clients < 2 || cohort_size(options) > 1 || options.given("cohort.fraction") ||
-      options.changed("cohort.size") || !in_lockstep(options) || !has_parameter_server(options))
-    return;
-  log_warning(setting_with_value(options, "cohort.fraction") + ": each round trains only 1 of the " +
-              std::to_string(clients) + " clients; cohort.fraction = 1 takes all of them");
-}
-
 // Returns the settings that may keep a run from learning, the likeliest first.
 std::vector<std::string> suspect_settings(const Options& options, Round rounds) {
   constexpr Round kFewRounds = 10;
@@ -105,7 +73,7 @@ std::vector<std::string> suspect_settings(const Options& options, Round rounds) 
     if (likely && !std::ranges::contains(keys, key)) keys.emplace_back(key);
   };
   const bool is_private = is_private_run(options);
-  suspect("server.aggregator", options.text("attack.name") != "none" || too_sparse_setting(options));
+  suspect("server.aggregator", options.text("attack.name") != "none");
   suspect("privacy.target_epsilon", is_private && options.changed("privacy.target_epsilon"));
   suspect("privacy.noise_multiplier", is_private && !options.changed("privacy.target_epsilon"));
   suspect("privacy.clip_norm", is_private);
@@ -173,8 +141,7 @@ void warn_of_optimizer_resets(const Options& options) {
   if (is_update_one_step(options))
     return log_warning(start + "which has only one step; give " +
                        (may_keep ? "keep or reset" : "more client.local_steps, or reset"));
-  const bool is_like_one_process =
-      options.text("algorithm.name") == "local_sgd" || options.integer("data.clients") == 1;
+  const bool is_like_one_process = options.integer("data.clients") == 1;
   if (is_like_one_process && is_bsp && may_keep)
     log_warning(start + "unlike in one process; give keep or reset");
 }
@@ -234,14 +201,9 @@ void announce_choices(const Options& options) {
   if (options.integer("client.warmup_rounds") > options.integer("run.rounds"))
     log_warning(setting_with_value(options, "client.warmup_rounds") + ": " +
                 setting_with_value(options, "run.rounds") + " ends before client.lr is reached");
-  if (options.text("algorithm.name") == "sync_sgd" && options.changed("server.weighting") &&
-      options.integer("pipeline.stages") == 1)
-    log_warning(setting_with_value(options, "server.weighting") +
-                ": not used, since sync_sgd weights all examples alike");
   warn_of_ineffective_settings(options);
   warn_of_optimizer_resets(options);
   warn_of_settings_left_to_loop(options);
-  warn_of_single_site_cohort(options);
   warn_that_wait_skips_lost_sites(options);
   warn_of_weak_robust_aggregator(options);
   warn_of_short_cosine_schedule(options);

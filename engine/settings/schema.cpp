@@ -345,6 +345,11 @@ std::shared_ptr<const OptionSchema> full_schema() {
                   .newer());
   add_methods(*schema, update_filters().describe(), "topology.name", "tree");
   add_server_options(*schema);
+  for (const char* key : {"sync.staleness", "sync.buffer"}) {  // aggregators may have these modes too
+    OptionSpec spec = *schema->find(key);
+    spec.choosers = {"topology.tree.sync"};
+    schema->add(std::move(spec));
+  }
   add_compression_options(*schema);
   add_pruning_options(*schema);
   add_privacy_options(*schema);

@@ -7,6 +7,7 @@ namespace gossamer {
 
 bool AsynchronousRounds::add_report(const PeerReport& report) {
   reports_.push_back(report);
+  spare_examples_ += report.info.weight;
   reached_[report.info.client] = report.info.round;
   return true;
 }
@@ -24,9 +25,12 @@ RoundStep AsynchronousRounds::advance(PeerProgress& progress, PeerCheckpoints& c
   if (!closing_) {
     // Close the round with too few reports if no peer may train further, as after the loss of slow peers.
     const bool all_wait = has_used_all_grants(progress);
-    if (std::ssize(reports_) < present && !all_wait) return {};
+    const double needed = update_examples_ * static_cast<double>(present);
+    if ((std::ssize(reports_) < present || spare_examples_ < needed) && !all_wait) return {};
+    spare_examples_ -= needed;
+    const std::int64_t taken = needed > 0 ? std::ssize(reports_) : present;
     closing_.emplace();
-    for (ClientId place = 0; place < present && !reports_.empty(); ++place) {
+    for (ClientId place = 0; place < taken && !reports_.empty(); ++place) {
       closing_->reports.try_emplace(place, reports_.front());
       reports_.pop_front();
     }

@@ -28,7 +28,8 @@ PeerCoordinator::PeerCoordinator(const Options& options, std::shared_ptr<const P
       progress_{Members({}, options.integer("data.clients")), options.integer("run.rounds"),
                 pace_.last_grant()},
       checkpoints_(options, std::move(initial)),
-      rounds_(AsynchronousRounds(pace_)) {
+      rounds_(AsynchronousRounds(pace_, options.integer("sync.update_examples"))) {
+  if (scales_gossip_updates(options)) scales_.emplace(options);
   if (pace_.has_common_rounds()) rounds_ = SynchronousRounds(pace_, asks_late());
 }
 
@@ -135,8 +136,9 @@ PeerActions PeerCoordinator::committed(std::optional<double> accuracy, Seconds n
   if (auto reason = reason_to_end()) return finish(true, std::move(*reason));
   if (progress_.is_stopping && version() >= progress_.stop_round.value_or(0)) return finish(true, "signal");
   if (asks_late()) checkpoints_.plan_extra_checkpoint(progress_.next_round(), progress_);
-  // Peers with a learning rate schedule get grants even if they need none, to learn the run's round.
-  const bool grants = (pace_.obeys_grants() || has_rate_schedule(options_)) && !progress_.is_stopping;
+  // Peers get grants even if they need none, to learn the run's round for their schedule, or their scales.
+  const bool grants =
+      (pace_.obeys_grants() || has_rate_schedule(options_) || scales_) && !progress_.is_stopping;
   PeerActions actions = grants ? grant_rounds() : PeerActions{};
   for (PeerAction& action : advance(now)) actions.push_back(std::move(action));
   return actions;
@@ -199,6 +201,7 @@ Commit PeerCoordinator::close_round(const CollectedRound& round, Seconds now) {
   for (const auto& [place, report] : round.reports) {
     if (min_peers_ > 0 && report.info.samples == 0 && report.bytes_sent == 0) continue;
     ++metrics.clients;
+    if (scales_) scales_->note(report.info.client, report.info.weight);
     metrics.samples += report.info.samples;
     loss_sum += loss_of(report.info) * static_cast<double>(report.info.samples);
     if (!is_private_) reductions_.count(report.info, /*is_of_aggregator=*/false, metrics);
@@ -251,12 +254,14 @@ ClientId PeerCoordinator::stand_in_for(ClientId client) const {
 void PeerCoordinator::save(CheckpointWriter& writer) {
   writer.add_pod("version", progress_.version);
   checkpoints_.save(writer);
+  if (scales_) scales_->save(writer);
   if (goal_) writer.add_pod("search end", search_end_);
 }
 
 void PeerCoordinator::restore(const CheckpointReader& reader) {
   progress_.version = reader.pod<Round>("version");
   checkpoints_.restore(reader, options_, progress_.version);
+  if (scales_) scales_->restore(reader);
   if (goal_) search_end_ = reader.pod<SearchEnd>("search end");
 }
 

@@ -10,6 +10,7 @@
 #include "core/metrics/metric_reductions.h"
 #include "core/versioned_model.h"
 #include "peers/coordinator/peer_rounds.h"
+#include "peers/gossip/update_scales.h"
 #include "peers/peer_state.h"
 #include "server/coordinator.h"
 
@@ -94,6 +95,9 @@ class PeerCoordinator final : public VersionedModel {
   // Returns how long the last round has waited for states.
   Seconds gathering_s() const noexcept { return gathering_s_; }
 
+  // Returns the factor on the peer's updates, or 0 if they have none.
+  double scale_of(ClientId client) const { return scales_ ? scales_->of(client) : 0; }
+
   bool is_running() const noexcept { return running_; }
   std::int64_t population() const noexcept { return progress_.members.population(); }
   bool is_present(ClientId client) const { return progress_.members.is_present(client); }
@@ -130,6 +134,7 @@ class PeerCoordinator final : public VersionedModel {
   const double target_accuracy_;
   const MetricReductions reductions_;
   const std::shared_ptr<const SearchGoal> goal_;  // null without a line search
+  std::optional<UpdateScales> scales_;
   PeerProgress progress_;
   PeerCheckpoints checkpoints_;
   std::variant<SynchronousRounds, AsynchronousRounds> rounds_;

@@ -142,7 +142,9 @@ void PeerRecorder::perform(PeerActions actions) {
 void PeerRecorder::perform(const Grant& grant) {
   for (const ClientId client : grant.present) {
     const bool shows = std::ranges::contains(grant.show, client);
-    send_to_peer(client, encode_signal(FrameType::grant, run_id_, client, grant.round, shows ? 1 : 0));
+    Frame frame = encode_signal(FrameType::grant, run_id_, client, grant.round, shows ? 1 : 0);
+    frame.header.weight = coordinator_.scale_of(client);
+    send_to_peer(client, frame);
   }
 }
 

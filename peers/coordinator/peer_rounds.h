@@ -40,10 +40,12 @@ class SynchronousRounds {
   std::set<ClientId> asked_;  // peers whose states were requested for the next round
 };
 
-// Under async: N present peers complete a round with any N reports.
+// Under async: N present peers complete a round with any N reports, or with more until the run has had N
+// times `update_examples` per round.
 class AsynchronousRounds {
  public:
-  explicit AsynchronousRounds(const PeerPace& pace) : obeys_grants_(pace.obeys_grants()) {}
+  AsynchronousRounds(const PeerPace& pace, std::int64_t update_examples)
+      : obeys_grants_(pace.obeys_grants()), update_examples_(static_cast<double>(update_examples)) {}
 
   bool add_report(const PeerReport& report);
   bool add_state(const FrameHeader& header, std::shared_ptr<FloatBuffer> state, const PeerProgress&,
@@ -54,6 +56,8 @@ class AsynchronousRounds {
   bool has_used_all_grants(const PeerProgress& progress) const;
 
   bool obeys_grants_;
+  double update_examples_;
+  double spare_examples_ = 0;              // of all reports, beyond what the closed rounds have needed
   std::deque<PeerReport> reports_;         // reports that are not yet part of a round
   std::map<ClientId, Round> reached_;      // the last round that each peer has reported
   std::optional<CollectedRound> closing_;  // the round that waits for states

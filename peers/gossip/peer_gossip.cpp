@@ -1,6 +1,7 @@
 // The rules of peers that gossip, in lockstep or each at its own pace.
 #include <algorithm>
 
+#include "core/vectors.h"
 #include "peers/peer_protocol.h"
 
 namespace gossamer {
@@ -16,6 +17,14 @@ void PeerProtocol::init_public_copies(ClientId client, Round round) {
       send(FrameType::share, {client, entry.peer, round, 0, copy});
     }
   }
+}
+
+// Batch-norm statistics never go beyond the peer's own, where a variance could be negative.
+void PeerProtocol::scale_update(Peer& peer, std::span<float> update) const {
+  const auto later = peer.scales.upper_bound(peer.completed + 1);
+  if (later == peer.scales.begin()) return;
+  const float factor = peer.scales.erase(peer.scales.begin(), std::prev(later))->second;
+  if (factor != 1) scale(factor < 1 ? update : update.first(trained_floats_), factor);
 }
 
 // Sends the same message, the peer's model or its difference, to all neighbours of the round.

@@ -26,7 +26,7 @@ class OutlierGuard {
   // Returns whether an update of this norm counts whatever else arrives, so it need not be held back. With
   // kMany clients or more this is an estimate, wrong only if most later norms are far below the first ones.
   bool is_safe(double norm);
-  // Returns whether an update of this norm is refused. Call once all updates have arrived.
+  // Returns whether an update of this norm is an outlier. Call once all updates have arrived.
   bool is_outlier(double norm) const;
   // Returns how many times longer than others an update of `steps` steps may be: `steps` over the round's
   // median. At least 1, and at most the factor, since nobody can check the claim.

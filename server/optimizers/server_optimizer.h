@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "core/buffers.h"
+#include "core/layout.h"
 #include "core/registry.h"
 
 namespace gossamer {
@@ -31,5 +32,7 @@ class ServerOptimizer {
 
 // `server.optimizer`.
 const Registry<ServerOptimizer>& server_optimizers();
+// That optimizer, or the clients' if client.optimizer_state = server.
+std::unique_ptr<ServerOptimizer> make_server_optimizer(const Options& options, const ParameterLayout& layout);
 
 }  // namespace gossamer

@@ -31,6 +31,11 @@ void Shard::carry_out(const ShardOrder& order, const Answers& answers) {
       return commit(std::nullopt);
     case Kind::commit_over:
       return commit(order.value);
+    case Kind::shorten:
+      return server_.shorten(order.client, order.value);
+    case Kind::keep_companions:
+    case Kind::count_companions:
+      return server_.weigh_companions(order.kind, order.value);
     case Kind::forget:
       work_.erase(order.client);
       return;

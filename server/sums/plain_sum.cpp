@@ -14,7 +14,9 @@ namespace {
 class PlainSum final : public RoundSum {
  public:
   PlainSum(const Options& options, bool has_backups)
-      : has_backups_(has_backups), examples_per_step_(examples_per_step(options)) {
+      : has_backups_(has_backups),
+        refuses_outliers_(options.text("server.outliers") == "refuse"),
+        examples_per_step_(examples_per_step(options)) {
     if (const double factor = outlier_factor(options); factor > 0) guard_.emplace(factor);
   }
 
@@ -73,10 +75,17 @@ class PlainSum final : public RoundSum {
   // Adds an update to the server, or returns why it does not count.
   std::optional<std::string> add_to_server(const HeldUpdate& held) {
     if (auto reason = listener_->objection_to(held.update)) return reason;
-    if (guard_ && guard_->is_outlier(held.norm) &&
-        guard_->is_outlier(held.norm / guard_->allowance(local_steps_of(held.update.info))))
-      return "its norm is " + shortest(held.norm) + ", the median of its round " +
-             shortest(guard_->median()) + " (server.outlier_factor)";
+    const UpdateInfo& info = held.update.info;
+    if (guard_ && guard_->is_outlier(held.norm)) {
+      const double allowance = guard_->allowance(local_steps_of(info));
+      if (guard_->is_outlier(held.norm / allowance)) {
+        const std::string reason = "its norm is " + shortest(held.norm) + ", the median of its round " +
+                                   shortest(guard_->median()) + " (server.outlier_factor)";
+        if (refuses_outliers_ || !std::isfinite(held.norm)) return reason;
+        view_->server.shorten(info.client, allowance * guard_->median() / held.norm);
+        listener_->note_shortened(info, reason);
+      }
+    }
     if (const auto received = view_->server.receive(held.update); !received) return received.fault().reason;
     return std::nullopt;
   }
@@ -86,7 +95,7 @@ class PlainSum final : public RoundSum {
     return std::ceil(static_cast<double>(info.samples) / static_cast<double>(examples_per_step_));
   }
 
-  const bool has_backups_;
+  const bool has_backups_, refuses_outliers_;
   const std::int64_t examples_per_step_;
   std::optional<OutlierGuard> guard_;
 

@@ -22,6 +22,7 @@ class RoundSum {
     // Returns the reason to refuse the update, or nothing if it may be added.
     virtual std::optional<std::string> objection_to(const CompressedUpdate& update) const = 0;
     virtual void note_refused(const UpdateInfo& info, const std::string& reason) = 0;
+    virtual void note_shortened(const UpdateInfo&, const std::string& /*reason*/) {}
     virtual void note_added(const CompressedUpdate& update) = 0;
     // Reports all updates at once, as secure aggregation reveals them. `weight` is that of their mean, and
     // `denominator` is as in RoundEnd.
@@ -51,7 +52,7 @@ class RoundSum {
   virtual void restore(const CheckpointReader&) {}
 };
 
-// Creates a sum that adds updates in client order, and refuses outliers (server.outlier_factor).
+// Creates a sum that adds updates in client order, and shortens outliers (server.outlier_factor).
 std::unique_ptr<RoundSum> make_plain_sum(const Options& options, bool has_backups);
 
 }  // namespace gossamer

@@ -27,8 +27,9 @@ const Registry<SyncPolicy>& sync_policies() {
               .one_of({"cancel", "finish"}),
           text_option(
               "sync.local_steps", "configured",
-              "local steps per round: as configured, or chosen by the server (adaptive_tau presets that)")
-              .one_of({"configured", "adaptive"}),
+              "local steps per round: as configured; equal, those of a client of mean size, which is the "
+              "default with backup workers or a deadline unless you size the rounds; or adaptive, by adaptive_tau")
+              .one_of({"configured", "equal", "adaptive"}),
           real_option("sync.budget_s", 15,
                       "adaptive local steps: seconds of training, on the run's clock; 30 if neither it nor "
                       "client.lr is set")
@@ -64,7 +65,7 @@ const Registry<SyncPolicy>& sync_policies() {
          "Nguyen, Malik, Zhan, Yousefpour, Rabbat, Malek, Huba: Federated learning with buffered "
          "asynchronous "
          "aggregation, 2022",
-         {integer_option("sync.buffer", 10, "updates per new model version (K)").at_least(1)}},
+         {integer_option("sync.buffer", 10, "updates per new model version (K); if not set, at most the cohort's size").at_least(1)}},
         make_buffered}})};
   return table;
 }

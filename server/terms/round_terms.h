@@ -62,12 +62,15 @@ class RoundTerms {
 
 // Creates the RoundTerms that this configuration needs. `server` must outlive them.
 std::vector<std::unique_ptr<RoundTerms>> make_round_terms(const Options& options, const Server& server);
-// Like make_round_terms(), plus the pruner, which changes `server`. Throws ConfigError if it cannot prune.
+// Like make_round_terms(), plus those that change `server`, such as the pruner. Throws ConfigError if it
+// cannot prune.
 std::vector<std::unique_ptr<RoundTerms>> make_round_terms_with_pruning(const Options& options,
                                                                        Server& server);
 
 std::unique_ptr<RoundTerms> make_clip_norm_terms(const Server& server);
+std::unique_ptr<RoundTerms> make_companion_terms(const Options& options, Server& server);
 std::unique_ptr<RoundTerms> make_effective_steps_terms();
+std::unique_ptr<RoundTerms> make_equal_steps_terms(const Options& options);
 std::unique_ptr<RoundTerms> make_local_steps_terms(const Options& options);
 std::unique_ptr<RoundTerms> make_method_terms(const Options& options);
 std::unique_ptr<RoundTerms> make_pruning_terms(const Options& options, Server& server);

@@ -33,6 +33,8 @@ add_test(NAME oracles.reused_settings COMMAND ${reused_settings} 1-20)
 add_test(NAME oracles.reused_settings_long COMMAND ${reused_settings} 21-1000)
 set_tests_properties(oracles.reused_settings PROPERTIES LABELS integration TIMEOUT 300 PROCESSORS 2)
 set_tests_properties(oracles.reused_settings_long PROPERTIES LABELS "integration;slow" TIMEOUT 3600 PROCESSORS 2)
+gossamer_oracle(learning oracle.py FEW 1-12 MANY 1001-1300)
+set_tests_properties(oracles.learning oracles.learning_long PROPERTIES PROCESSORS 2)
 gossamer_oracle(neighbours neighbours.py FEW --pairs 15 MANY --pairs 630 --seed 1000)
 gossamer_oracle(pytorch oracle.py FEW --modules 12 MANY --first 13 --modules 1038)
 add_test(NAME oracles.optimizers

@@ -39,6 +39,15 @@ class DownpourTrainer final : public LocalTrainer {
 
 }  // namespace
 
+std::unique_ptr<LocalTrainer> make_gradient_trainer(const Options& options, std::unique_ptr<Model> model) {
+  Options plain = options;
+  for (const char* key : {"client.optimizer", "client.momentum", "client.nesterov", "client.weight_decay",
+                          "client.lr_schedule", "client.warmup_rounds"})
+    plain.unset(key);
+  plain.set("client.lr", "1");
+  return std::make_unique<DownpourTrainer>(plain, std::move(model));
+}
+
 std::unique_ptr<Algorithm> make_downpour(const Options&) { return make_algorithm<DownpourTrainer>("downpour"); }
 std::unique_ptr<Algorithm> make_dc_asgd(const Options&) { return make_algorithm<DownpourTrainer>("dc_asgd"); }
 

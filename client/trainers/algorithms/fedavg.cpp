@@ -5,6 +5,7 @@
 #include "client/trainers/device_trainer.h"
 #include "client/trainers/local_work.h"
 #include "client/trainers/methods.h"
+#include "core/settings/kept_momentum.h"
 
 namespace gossamer {
 namespace {
@@ -41,7 +42,9 @@ std::unique_ptr<LocalTrainer> make_averaging_trainer(const Options& options, std
 }
 
 std::unique_ptr<Algorithm> make_fedavg(const Options&) { return make_algorithm("fedavg", make_averaging_trainer); }
-std::unique_ptr<Algorithm> make_fedsgd(const Options&) { return make_algorithm("fedsgd", make_averaging_trainer); }
+std::unique_ptr<Algorithm> make_fedsgd(const Options& options) {
+  return make_algorithm("fedsgd", steps_at_server(options) ? make_gradient_trainer : make_averaging_trainer);
+}
 std::unique_ptr<Algorithm> make_local_sgd(const Options&) { return make_algorithm("local_sgd", make_averaging_trainer); }
 std::unique_ptr<Algorithm> make_fedasync(const Options&) { return make_algorithm("fedasync", make_averaging_trainer); }
 std::unique_ptr<Algorithm> make_fedbuff(const Options&) { return make_algorithm("fedbuff", make_averaging_trainer); }

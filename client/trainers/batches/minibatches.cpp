@@ -45,12 +45,21 @@ void Minibatches::start(std::shared_ptr<const ExampleSet> examples, std::int64_t
   batch_size_ = batch_size == 0 ? size_ : std::min(batch_size, size_);
   smallest_part_ = smallest_part;
   micro_batch_ = micro_batch;
+  ends_.clear();
   longest_ = std::max(batch_size_, size_of(batches_per_epoch() - 1));
   // The order of the examples of one and the same batch makes no difference.
   shuffled_ = batches_per_epoch() > 1;
   position_ = batch_end_ = drawn_ = 0;
   whole_epoch_ = false;
   swaps_.clear();
+}
+
+void Minibatches::end_batches_at(std::vector<std::int64_t> ends, std::int64_t smallest_part) {
+  ends_ = std::move(ends);
+  smallest_part_ = smallest_part;
+  shuffled_ = true;
+  longest_ = ends_.front();
+  for (std::size_t i = 1; i < ends_.size(); ++i) longest_ = std::max(longest_, ends_[i] - ends_[i - 1]);
 }
 
 // The examples of the next part.

@@ -2,6 +2,7 @@
 
 #include <ATen/core/Tensor.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <future>
 #include <vector>
@@ -36,6 +37,9 @@ class Minibatches {
   // Requires at least so many examples, and as large a batch_size.
   void start(std::shared_ptr<const ExampleSet> examples, std::int64_t batch_size, Rng rng,
              std::int64_t smallest_part = 1, std::int64_t micro_batch = kMicroBatch);
+  // After start(): the batches of an epoch end at these ascending positions, and none follows the last
+  // unless that ends the epoch. batches_per_epoch() and size_of() know nothing of them.
+  void end_batches_at(std::vector<std::int64_t> ends, std::int64_t smallest_part);
   // After start(): so many batches will follow. If they are read on demand, and that takes long enough, a
   // thread gathers each part while the one before it is used.
   void prefetch(std::int64_t batches) noexcept { expected_ = batches; }
@@ -60,6 +64,7 @@ class Minibatches {
  private:
   // Where the batch that begins at `begin` ends.
   std::int64_t end_after(std::int64_t begin) const noexcept {
+    if (!ends_.empty()) return *std::ranges::upper_bound(ends_, begin);
     const std::int64_t end = begin + batch_size_;
     return size_ - end < smallest_part_ ? size_ : end;
   }
@@ -78,6 +83,7 @@ class Minibatches {
   std::int64_t position_ = 0;   // in the epoch: examples given out
   std::int64_t batch_end_ = 0;  // of the batch that is being given out
   bool shuffled_ = false;
+  std::vector<std::int64_t> ends_;  // empty: by batch_size_
 
   // A permutation of 0 .. size_ - 1. Positions before drawn_ are shuffled (Fisher and Yates, only as far as
   // is needed); swaps_ holds the partners of those, so that a short piece of work can be undone without

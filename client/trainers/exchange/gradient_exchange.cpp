@@ -107,7 +107,7 @@ std::span<float> GradientExchange::part(std::size_t offset, std::size_t count) {
 
 std::span<float> GradientExchange::factors(const TensorSpec& weight) {
   const FactorRule& rule = settings_.factors;
-  if (rule.way_of(weight) == DenseWay::gradient) return {};
+  if (!allows_factors_ || rule.way_of(weight) == DenseWay::gradient) return {};
   if (rule.peers != static_cast<std::size_t>(world_size()))
     throw std::logic_error("GradientExchange: factors of another number of peers");
   come_next(weight.offset, weight.size);

@@ -90,6 +90,8 @@ class GradientExchange final : public GradientFlow {
   // Sums values over the peers, all at once. Requires that no step is under way. Throws ExchangeBroken.
   void sum(std::span<float> values);
 
+  // Factors need batches of at most client.batch_size. All peers must say the same, between rounds.
+  void allow_factors(bool allows) noexcept { allows_factors_ = allows; }
   // Opens steps of these parameters, which rows that others have made are written to.
   void open(std::span<float> parameters, Step step);
   // A step is: before_use() of what is read, then all parts. They throw ExchangeBroken.
@@ -136,6 +138,7 @@ class GradientExchange final : public GradientFlow {
   const Topology& topology_;
   ExchangeSettings settings_;
   Idle idle_;
+  bool allows_factors_ = true;
   std::mutex* overlapping_ = nullptr;  // guards the collective during overlap()
 
   // Memory of buckets. What was free last is taken first: it is still in a cache.

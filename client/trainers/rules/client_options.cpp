@@ -12,17 +12,18 @@ void add_client_options(OptionSchema& schema) {
                          "learning rate; if not set, 0.001 with adam, adamw, amsgrad and rmsprop, 0.002 with "
                          "adamax and nadam, 0.01 with adagrad, 1 with adadelta, "
                          "0.3 with fedsgd, 0.05 with dc_asgd, 0.0004 with diloco, and 0.1 times (1 - its "
-                         "momentum) with eamsgd")
+                         "momentum) with eamsgd; a tenth of that with both model.initial and distillation.teacher")
                  .above(0).in(Mode::training));
   add_learning_rate_options(schema);
   schema.add(
       real_option("client.weight_decay", 0, "L2 penalty: this times the weights is added to their gradient")
           .at_least(0).in(Mode::training));
   schema.add(text_option("client.optimizer_state", "reset",
-                         "the state of clients' optimizers, such as momentum: reset in each round, or kept "
-                         "between rounds; if not set, keep with sync_sgd, diloco and pipeline.stages, and "
-                         "among peers whose rounds have one step")
-                 .one_of({"reset", "keep"})
+                         "the state of clients' optimizers, such as momentum: reset in each round, kept "
+                         "between rounds, or at the server, which steps by fedsgd's mean gradient; if not set, "
+                         "server with fedsgd, and keep with sync_sgd, local_sgd, diloco, pipeline.stages, "
+                         "and among peers whose rounds have one step")
+                 .one_of({"reset", "keep", "server"})
                  .newer().in(Mode::advice | Mode::pipeline));
   schema.add(flag_option("client.decay_all", true,
                          "false: client.weight_decay leaves out biases and the parameters of norms")

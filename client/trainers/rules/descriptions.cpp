@@ -106,7 +106,7 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
                   .why = "workers keep their optimizer from round to round"},
        .plain_training = true},
       {.info = {"local_sgd",
-                "client.local_steps steps on every worker, then the plain mean",
+                "client.local_steps steps on every worker, then their mean",
                 "Stich: Local SGD converges fast and communicates little, 2019",
                 {}},
        .plain_training = true},
@@ -174,7 +174,13 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
                  "are under an eighth of its size, and every peer multiplies all of them (on machines of one "
                  "kind), or under half, and every peer computes some rows of the weights for all; shorter "
                  "(slow networks): whenever they are smaller, and every peer multiplies all; never")
-                 .one_of({"auto", "shorter", "never"})}},
+                 .one_of({"auto", "shorter", "never"}),
+             text_option("algorithm.sync_sgd.batches", "proportional",
+                         "a peer's share of each step: in proportion to its examples, or client.batch_size "
+                         "while it has any, which is the default with server.weighting = uniform")
+                 .one_of({"proportional", "equal"})
+                 .local()
+                 .shared()}},
        .traits = {.needs = Needs::summing_peers,
                   .sync_modes = {"bsp"},
                   .why = "all make each step together",

@@ -141,6 +141,26 @@ void add_round_features(FeatureList& t) {
   t.feature("asynchronous", !has_synchronous_rounds(), {{"sync.mode", "async"}});
   t.require_default("cohort.deadline_s", "{} has no synchronous rounds that a deadline could end");
 
+  const std::string configured = "sync.local_steps = configured";
+  t.feature("equal_steps", setting_is("sync.local_steps", "equal"));
+  t.require("topology.name", "parameter_server", "{} needs one server that hears all sizes", configured);
+  t.require("privacy.mechanism privacy.secure_aggregation", "none", "hides the sizes that {} needs",
+            configured);
+  t.require_default("client.local_steps server.tensors_only pipeline.stages pipeline.cuts split.cut",
+                    "{} sizes the rounds of a built-in loop", configured);
+  t.exclude("client.batch_size", "0", "gives all clients equal steps without {}", configured);
+  t.require("algorithm.name", "fedavg fedprox fednova scaffold feddyn", "counts its own steps, without {}",
+            configured);
+
+  t.feature("rounds_in_examples", is_set("sync.update_examples"));
+  t.require("sync.mode", modes_and_similar_added("async buffered"), "has whole rounds without {}");
+  t.require("server.weighting", "examples", "counts no examples, which {} needs");
+  t.require("privacy.mechanism", "none", "hides the sizes that {} needs");
+  t.require("topology.name", "parameter_server gossip", "{} counts the updates of clients");
+  t.require("server.aggregator", linear_aggregators(), "counts no examples, which {} needs");
+  t.exclude("algorithm.name", "codistillation", "counts no examples, which {} needs");
+  t.require_default("pipeline.stages pipeline.cuts split.cut", "{} counts the updates of whole models");
+
   t.feature("adaptive_steps", setting_is("sync.local_steps", "adaptive") && server);
   t.require("algorithm.name", algorithms_with_trait(&AlgorithmTraits::reports_on_tau),
             "sends none of the reports that {} needs");

@@ -15,7 +15,7 @@ void add_compression_features(FeatureList& t) {
   t.require("topology.name", "parameter_server", "{} needs one server that times rounds and chooses");
   t.require("sync.mode", modes_and_similar_added("bsp"), "{} times synchronous rounds");
   t.require("server.shards", "1", "{} would time an update's parts together");
-  t.require("sync.local_steps", "configured", "{} compares rounds with equal numbers of steps");
+  t.require("sync.local_steps", "configured equal", "{} compares rounds with equal numbers of steps");
   t.exclude("compression.error_feedback", "off", "{} goes from method to method by their residual");
   t.exclude("compression.momentum_correction", "on", "{} keeps a residual and nothing else");
 
@@ -76,7 +76,7 @@ void add_pruning_features(FeatureList& t) {
 
   t.feature("masks", !setting_is(method, "none"));
   t.require("server.shards", "1", "{} needs the whole model at one server");
-  t.require("sync.local_steps", "configured", "{} needs a fixed number of local steps");
+  t.require("sync.local_steps", "configured equal", "{} needs a fixed number of local steps");
 
   t.feature("pruned_weights", setting_is(method, "magnitude"));
   t.exclude("compression.up compression.down", "powersgd low_rank", no_matrices);
@@ -94,6 +94,22 @@ void add_training_features(FeatureList& t) {
   t.topic = "DiLoCo";
   t.feature("diloco", setting_is("algorithm.name", "diloco"));
   t.require_default("algorithm.diloco.", "only gossamer.torch.DistributedDataParallel sends fragments");
+
+  t.topic = "FedSGD";
+  const std::string reset = "client.optimizer_state = reset";
+  t.feature("steps_at_server", setting_is("client.optimizer_state", "server"));
+  t.require("algorithm.name", "fedsgd", "{} needs one gradient per round");
+  t.require("topology.name", "parameter_server", "{} needs one server", reset);
+  t.require("sync.mode", modes_and_similar_added("bsp"), "{} steps by the mean gradient of a round", reset);
+  t.require_default("server.optimizer server.lr server.strategy", "with {} client.optimizer makes the step",
+                    reset);
+  t.require_default(
+      "server.shards server.tensors_only pipeline.stages pipeline.cuts split.cut model.personal "
+      "pruning.method "
+      "quantization.method",
+      "{} needs the whole gradient of a built-in loop at one server", reset);
+  t.require("privacy.mechanism privacy.secure_aggregation", "none",
+            "bounds updates, and with {} clients send gradients", reset);
 
   t.topic = "GPUs";
   t.feature("gpu", !setting_is("run.device", "cpu"));

@@ -222,7 +222,7 @@ class RoutedAllReduce final : public AllReduce {
 
   Result<std::size_t> progress() override {
     if (!fault_ && !advance() && complete_ < sums_.size()) {
-      const auto going = link_->pause(awaited(), 0, Clock::time_point::min());
+      const auto going = link_->pause(awaited(), 0, Clock::time_point{});
       if (!going) fault_ = going.fault();
     }
     if (fault_) return *fault_;

@@ -34,7 +34,7 @@ class MessageExchange::State {
     }
     if (!is_under_way() && !link_->owes()) return true;
     if (!any) {
-      const auto going = link_->pause(pass_ ? pass_->awaited() : -1, 0, Clock::time_point::min());
+      const auto going = link_->pause(pass_ ? pass_->awaited() : -1, 0, Clock::time_point{});
       if (!going) fault_ = going.fault();
       if (fault_) return *fault_;
     }

@@ -14,7 +14,7 @@ Handshake::Handshake(std::vector<ClientId> clients, std::chrono::duration<double
       patience_(patience),
       attempt_(attempt),
       last_heard_(now),
-      next_hello_(Clock::time_point::min()) {}
+      next_hello_(Clock::time_point{}) {}
 
 std::vector<Handshake::Greeting> Handshake::due(Clock::time_point now) {
   std::vector<Greeting> greetings;
@@ -62,19 +62,19 @@ std::string Handshake::silence(std::string_view server) const {
 void Handshake::reach(std::size_t ranks) {
   if (ranks <= welcomed_.size()) return;
   welcomed_.resize(ranks);
-  next_hello_ = Clock::time_point::min();
+  next_hello_ = Clock::time_point{};
 }
 
 void Handshake::start_anew(ClientId client) {
   for (auto& clients : welcomed_) clients.erase(client);
   ++attempt_;
-  next_hello_ = Clock::time_point::min();
+  next_hello_ = Clock::time_point{};
 }
 
 void Handshake::greet_again(Rank rank) {
   if (!is_server(rank)) return;
   welcomed_[static_cast<std::size_t>(rank)].clear();
-  next_hello_ = Clock::time_point::min();
+  next_hello_ = Clock::time_point{};
 }
 
 void Handshake::remove(ClientId client) {

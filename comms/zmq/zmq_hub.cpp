@@ -91,7 +91,7 @@ class Hub final : public ZmqHub {
   Result<Message> look_at(std::size_t place) {
     const bool is_server = place < servers_.size();
     if (is_server && !servers_[place]) return Fault{FaultKind::timeout, "nothing arrived"};
-    auto message = (is_server ? servers_[place] : own_)->receive(Clock::time_point::min());
+    auto message = (is_server ? servers_[place] : own_)->receive(Clock::time_point{});
     const auto rank = [&](Rank there) {
       if (is_server) return static_cast<Rank>(place);
       return there < 1 ? -1 : there + static_cast<Rank>(servers_.size()) - 1;

@@ -124,7 +124,7 @@ class ZmqTransport final : public Transport {
     const bool has_limit = limits_.crawl_timeout.count() > 0;
     return departures_->has_advanced(has_limit
                                          ? Clock::now() - limits_.heartbeat_timeout - limits_.crawl_timeout
-                                         : Clock::time_point::min());
+                                         : Clock::time_point{});
   }
 
   void disconnect(Rank peer) override {
@@ -306,7 +306,7 @@ class ZmqTransport final : public Transport {
   // A server asks for megabytes at a time. Its heartbeats count meanwhile, since it ends an upload that stalls.
   bool is_progress(const FrameHeader& header) const {
     return header.type == FrameType::chunk || header.type == FrameType::want || is_long(header) ||
-           (header.type == FrameType::heartbeat && departures_->has_advanced(Clock::time_point::min()));
+           (header.type == FrameType::heartbeat && departures_->has_advanced(Clock::time_point{}));
   }
 
   // Parts of long payloads are for this transport alone.

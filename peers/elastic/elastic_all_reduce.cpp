@@ -108,7 +108,7 @@ ElasticAllReduce::Outcome ElasticAllReduce::progress(Link::Clock::time_point unt
   switch (member_.duty()) {
     case Duty::wait:
       // Ignore link faults: any peer that lacks the sum reports one, and this peer may still get its verdict.
-      if (link_) static_cast<void>(link_->pause(-1, 0, Link::Clock::time_point::min()));
+      if (link_) static_cast<void>(link_->pause(-1, 0, Link::Clock::time_point{}));
       break;
     case Duty::listen:
       listen();

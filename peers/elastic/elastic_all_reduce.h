@@ -82,7 +82,7 @@ class ElasticAllReduce {
   void start(Input input);
   // Advances the all-reduce. Blocks while it connects a link, and for the next segment up to `until`. Throws
   // RunError if the input of a mean is not finite.
-  Outcome progress(Link::Clock::time_point until = Link::Clock::time_point::min());
+  Outcome progress(Link::Clock::time_point until = Link::Clock::time_point{});
 
   // An alternative to start(), if is_at_rest(): the caller runs its own collectives, then calls vote() with a
   // checksum of their result or report_broken_link() with the rank that failed. It gives up once is_at_rest()
@@ -138,7 +138,7 @@ class ElasticAllReduce {
   std::uint64_t links_made_ = 0;
   LinkGroup group_by_rank_;                                         // the members in link rank order
   Rank first_rank_ = 0;                                             // the link rank of all_reduce_'s rank 0
-  Link::Clock::time_point until_ = Link::Clock::time_point::min();  // the deadline of the last progress()
+  Link::Clock::time_point until_ = Link::Clock::time_point{};  // the deadline of the last progress()
   // Buffers are declared before the link, which may read them until it is destroyed.
   std::deque<FloatBuffer> values_;
   FloatBuffer length_, state_;

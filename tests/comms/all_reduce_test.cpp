@@ -146,7 +146,7 @@ TEST_F(TwoRanks, AMissingPeerIsATimeoutThatNamesIt) {
 TEST_F(TwoRanks, ADeadlineThatHasPassedStillLetsWhatIsThereBeUsed) {
   FloatBuffer mine(1000, 1.0F), theirs(1000, 2.0F);
   second_->start(theirs);
-  EXPECT_TRUE(first_->all_reduce(mine, AllReduce::Clock::time_point::min()).ok());
+  EXPECT_TRUE(first_->all_reduce(mine, AllReduce::Clock::time_point{}).ok());
   EXPECT_EQ(mine[999], 3.0F);
 }
 

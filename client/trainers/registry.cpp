@@ -31,7 +31,7 @@ class DescribedAlgorithm final : public Algorithm {
 
 std::unique_ptr<Algorithm> make_algorithm(const std::string& name, TrainerFactory trainer) {
   const AlgorithmRules& rules = rules_of_algorithm(name);
-  if (rules.plain_training != (trainer == make_averaging_trainer))
+  if (rules.plain_training != (trainer == make_averaging_trainer || trainer == make_gradient_trainer))
     throw std::logic_error("plain_training of " + name + " does not fit its trainer");
   return std::make_unique<DescribedAlgorithm>(rules, trainer);
 }

@@ -69,7 +69,9 @@ std::string lr_adjusted_to_momentum(const Options& options, const std::vector<Gu
       guesses, [](const Guess& guess) { return guess.condition == "sgd" && guess.key == "client.momentum"; });
   const double planned = guessed == guesses.end() ? 0 : std::stod(guessed->value);
   const double momentum = with_algorithm_preset(options).real("client.momentum");
-  if (momentum == planned) return options.raw("client.lr");
+  // Elastic clients keep models of their own, which long steps drive so far apart that their mean is useless.
+  if (momentum == planned || rules_of_algorithm(options).traits.exchanges_on_request)
+    return options.raw("client.lr");
   std::ostringstream rate;
   rate.precision(3);
   constexpr double kMostFactor = 5;  // caps the rise, since momentum also smooths the steps

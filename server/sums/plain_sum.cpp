@@ -1,9 +1,11 @@
 // Floating-point sums depend on their order, so updates are added in client order whatever the order of
 // arrival: each waits until those before it have been added, or until the sum is closed.
+#include <algorithm>
 #include <cmath>
 #include <map>
 #include <utility>
 
+#include "core/optimizers/learning_rate.h"
 #include "core/text/text.h"
 #include "server/guards/outlier_guard.h"
 #include "server/sums/round_sum.h"
@@ -18,6 +20,8 @@ class PlainSum final : public RoundSum {
         refuses_outliers_(options.text("server.outliers") == "refuse"),
         examples_per_step_(examples_per_step(options)) {
     if (const double factor = outlier_factor(options); factor > 0) guard_.emplace(factor);
+    if (options.schema().find("client.optimizer") != nullptr && options.text("client.optimizer") == "sgd")
+      rates_.emplace(options);
   }
 
   void open(RoundView& view, std::int64_t, Listener& listener) override {
@@ -30,6 +34,7 @@ class PlainSum final : public RoundSum {
 
   ModelStream::Broadcast requests(const WorkTerms& terms, std::set<ClientId>&) override {
     has_equal_steps_ = examples_per_step_ == 0 || terms.steps > 0;
+    if (rates_) sgd_rate_ = rates_->at(terms.model_round > 0 ? terms.model_round : view_->round);
     return view_->server.broadcast(view_->round);
   }
 
@@ -75,18 +80,25 @@ class PlainSum final : public RoundSum {
   // Adds an update to the server, or returns why it does not count.
   std::optional<std::string> add_to_server(const HeldUpdate& held) {
     if (auto reason = listener_->objection_to(held.update)) return reason;
-    const UpdateInfo& info = held.update.info;
-    if (guard_ && guard_->is_outlier(held.norm)) {
-      const double allowance = guard_->allowance(local_steps_of(info));
-      if (guard_->is_outlier(held.norm / allowance)) {
-        const std::string reason = "its norm is " + shortest(held.norm) + ", the median of its round " +
-                                   shortest(guard_->median()) + " (server.outlier_factor)";
-        if (refuses_outliers_ || !std::isfinite(held.norm)) return reason;
-        view_->server.shorten(info.client, allowance * guard_->median() / held.norm);
-        listener_->note_shortened(info, reason);
-      }
-    }
+    if (auto reason = guard_against_outlier(held)) return reason;
     if (const auto received = view_->server.receive(held.update); !received) return received.fault().reason;
+    return std::nullopt;
+  }
+
+  // Has an outlier shortened, or returns why it is refused.
+  std::optional<std::string> guard_against_outlier(const HeldUpdate& held) {
+    if (!guard_ || !guard_->is_outlier(held.norm)) return std::nullopt;
+    const double allowance = guard_->allowance(local_steps_of(held.update.info));
+    if (!guard_->is_outlier(held.norm / allowance)) return std::nullopt;
+    std::string reason = "its norm is " + shortest(held.norm) + ", the median of its round " +
+                         shortest(guard_->median()) + " (server.outlier_factor)";
+    if (refuses_outliers_ || !std::isfinite(held.norm)) return reason;
+    // Clients that the model already fits send next to nothing, and at their pace a site with a new class would
+    // need thousands of rounds. So one step of SGD by a gradient of norm 1 is always usual.
+    const double usual = std::max(allowance * guard_->median(), sgd_rate_);
+    if (usual >= held.norm) return std::nullopt;
+    view_->server.shorten(held.update.info.client, usual / held.norm);
+    listener_->note_shortened(held.update.info, reason);
     return std::nullopt;
   }
 
@@ -98,11 +110,13 @@ class PlainSum final : public RoundSum {
   const bool has_backups_, refuses_outliers_;
   const std::int64_t examples_per_step_;
   std::optional<OutlierGuard> guard_;
+  std::optional<LearningRate> rates_;  // set if clients use SGD
 
   // The state of the open round.
   RoundView* view_ = nullptr;
   Listener* listener_ = nullptr;
   bool has_equal_steps_ = true;
+  double sgd_rate_ = 0;
   std::map<ClientId, HeldUpdate> held_;
   std::size_t next_in_cohort_ = 0;  // an index into the cohort; all earlier clients' updates have been added
 };

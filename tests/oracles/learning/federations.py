@@ -5,7 +5,7 @@ from pathlib import Path
 import numpy as np
 
 FEATURES, SIDE, BLOCKS, TESTS = 12, 16, 4, 1000
-CLASSES = (2, 4, 8)
+CLASSES = (3, 6, 10)
 
 
 @dataclasses.dataclass
@@ -48,7 +48,7 @@ def draw_labels(rng, federation):
 
 
 def draw_centres(rng, federation, features):
-    """Returns the mean of each class. With noise of deviation 1, the best model has 92% to 99%."""
+    """Returns the mean of each class. With noise of deviation 1, the best model has 92% to 98%."""
     return np.linalg.qr(rng.normal(size=(features, features)))[0][:federation.classes] * 3.2
 
 

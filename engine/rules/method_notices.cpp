@@ -180,7 +180,9 @@ void warn_that_wait_skips_lost_sites(const Options& options) {
 
 void warn_of_unconverged_search(const Options& options, const RunSummary& summary) {
   // A network has no single optimum that a run could have missed.
-  if (!has_line_search(options) || options.text("model.name") != "logistic" || summary.stopped_by == name_of(SearchEnd::converged)) return;
+  if (!has_line_search(options) || options.text("model.name") != "logistic" ||
+      summary.stopped_by == name_of(SearchEnd::converged))
+    return;
   log_warning(options.text("algorithm.name") + " has not converged on all clients' data (stopped_by = " +
               summary.stopped_by + "), so the model may differ from that of the pooled rows");
 }

@@ -136,8 +136,8 @@ class ElasticAllReduce {
   Counted voted_for_;
   ActiveCollective under_way_ = ActiveCollective::nothing;
   std::uint64_t links_made_ = 0;
-  LinkGroup group_by_rank_;                                         // the members in link rank order
-  Rank first_rank_ = 0;                                             // the link rank of all_reduce_'s rank 0
+  LinkGroup group_by_rank_;                                    // the members in link rank order
+  Rank first_rank_ = 0;                                        // the link rank of all_reduce_'s rank 0
   Link::Clock::time_point until_ = Link::Clock::time_point{};  // the deadline of the last progress()
   // Buffers are declared before the link, which may read them until it is destroyed.
   std::deque<FloatBuffer> values_;

@@ -20,7 +20,7 @@ class PlainSum final : public RoundSum {
         refuses_outliers_(options.text("server.outliers") == "refuse"),
         examples_per_step_(examples_per_step(options)) {
     if (const double factor = outlier_factor(options); factor > 0) guard_.emplace(factor);
-    if (options.schema().find("client.optimizer") != nullptr && options.text("client.optimizer") == "sgd")
+    if (options.schema().find("client.lr_schedule") != nullptr && options.text("client.optimizer") == "sgd")
       rates_.emplace(options);
   }
 
@@ -93,8 +93,8 @@ class PlainSum final : public RoundSum {
     std::string reason = "its norm is " + shortest(held.norm) + ", the median of its round " +
                          shortest(guard_->median()) + " (server.outlier_factor)";
     if (refuses_outliers_ || !std::isfinite(held.norm)) return reason;
-    // Clients that the model already fits send next to nothing, and at their pace a site with a new class would
-    // need thousands of rounds. So one step of SGD by a gradient of norm 1 is always usual.
+    // Clients that the model already fits send next to nothing, and at their pace a site with a new class
+    // would need thousands of rounds. So one step of SGD by a gradient of norm 1 is always usual.
     const double usual = std::max(allowance * guard_->median(), sgd_rate_);
     if (usual >= held.norm) return std::nullopt;
     view_->server.shorten(held.update.info.client, usual / held.norm);

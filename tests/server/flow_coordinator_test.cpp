@@ -485,5 +485,35 @@ TEST_F(OnRequest, AResumedRunIsAskedAnew) {
   EXPECT_EQ(send_in(resumed->ready(1, 3))->round, 2);
 }
 
+// Returns the model after client 0, which claims these examples, has sent 1 and all others 0, twice each.
+float model_after_claim(std::map<std::string, std::string> given, double examples) {
+  given.insert({{"server.weighting", "examples"}, {"data.clients", "8"}, {"run.rounds", "99"}});
+  FlowCoordinator coordinator(flow(given), model_of({0}));
+  join_all(coordinator);
+  for (Round round = 1; round <= 2; ++round) {
+    for (ClientId client = 7; client >= 0; --client) {
+      const bool lies = client == 0 && round == 2;
+      const Actions actions =
+          coordinator.arrived(update_of(client, round, {lies ? 1.0F : 0.0F}, lies ? examples : 10), 1);
+      if (!actions.empty() && std::holds_alternative<Commit>(actions.back())) coordinator.committed({}, 1);
+    }
+  }
+  return coordinator.model()->values[0];
+}
+
+TEST(ExampleWeights, NoClaimMovesTheModelFurtherThanTheUpdate) {
+  using Settings = std::map<std::string, std::string>;
+  for (const auto& [settings, share] : std::vector<std::pair<Settings, float>>{
+           {{{"sync.mode", "async"}, {"server.lr", "0.125"}}, 0.125},
+           {{{"sync.mode", "async"}}, 1},
+           {{{"sync.mode", "async"}, {"sync.correction", "mixing"}}, 0.6},
+           {{{"sync.mode", "buffered"}, {"sync.buffer", "2"}}, 0.5},
+           {{{"sync.mode", "ssp"}}, 0.125}}) {
+    EXPECT_FLOAT_EQ(model_after_claim(settings, 10), share);
+    EXPECT_NEAR(model_after_claim(settings, 1), share / 8.875, 1e-6);
+    EXPECT_NEAR(model_after_claim(settings, 1e12), 1, 1e-6);
+  }
+}
+
 }  // namespace
 }  // namespace gossamer

@@ -21,7 +21,9 @@ from processes import LIMIT_S, Finding, Process, load, settle_environment, worke
 
 BOUND = 0.05
 # The methods that trail by their nature: how far, and why. docs/algorithms.md lists them too.
-TRAILING = {}
+TRAILING = {
+    "codistillation": (0.9, "one peer's model is evaluated, and it has seen only that peer's examples"),
+}
 # The settings whose methods are drawn, each as often as it stands here.
 CHOOSERS = ["algorithm.name"] * 4 + ["sync.mode", "topology.name", "server.optimizer", "client.optimizer",
                                      "sync.correction"]

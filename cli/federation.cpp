@@ -94,7 +94,8 @@ void do_work_of_sites(const Options& given, Options& options, const FederatedDat
   log_info(std::string("these rounds cannot ask the sites, so this process, which has all their data, ") +
            (measures ? "computes the normalization statistics" : "") + (measures && evaluates ? " and " : "") +
            (evaluates ? "evaluates on all held-out examples" : ""));
-  if (kind_of_sync(options) == SyncKind::single_updates && !are_peers(options) && given.given("run.rounds"))
+  if (kind_of_sync(options) == SyncKind::single_updates && !are_peers(options) &&
+      given.source("run.rounds").origin == Origin::given)
     log_info("sync.mode = async: each round is a single update, so " + std::to_string(cohort_size(options)) +
              " of them train as much as one round of bsp");
 }

@@ -173,9 +173,10 @@ void add_server_options(OptionSchema& schema) {
                  .at_least(0).in(Mode::federated));
 
   add_methods(schema, sync_policies().describe(), Mode::averaging);
-  schema.add(integer_option("sync.update_examples", 0,
-                            "async and buffered: an update of a client with fewer examples counts only in part "
-                            "towards run.rounds; 0: each counts in full; if neither is set, the clients' mean")
+  schema.add(integer_option("sync.total_examples", 0,
+                            "async and buffered: the training examples of all clients; the update of one "
+                            "with less than their mean counts only in part towards run.rounds; 0: each counts "
+                            "in full; found in the data if neither is set")
                  .at_least(0)
                  .newer().in(Mode::loop));
   add_methods(schema, staleness_weights().describe(), Mode::loop | Mode::pipeline_server);

@@ -170,9 +170,9 @@ void write_recipe(Draft& draft, const Recipe& recipe, const FederationSizes& siz
   if (!is_cut_short)
     write("steps", "local_steps", std::to_string(epoch),
           "An epoch, for algorithms that count steps, such as easgd.");
-  if (!is_private_run(given))
-    draft.add_run_time_guess({"async", "sync.update_examples", std::to_string(sizes.per_client())},
-                             "The mean examples of a client, by which asynchronous runs count their work.");
+  if (draft.options().flag("data.own") && !is_private_run(given))
+    draft.add_run_time_guess({"async", "sync.total_examples", std::to_string(sizes.examples)},
+                             "The examples of all sites, by which asynchronous runs count their work.");
 }
 
 // Chooses an mlp: with weight decay it is as good as a linear model on small tables, and better on others.

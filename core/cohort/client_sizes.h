@@ -18,6 +18,11 @@ inline bool scales_gossip_updates(const Options& options) {
   return is_gossip_run(options) && weighs_by_examples(options);
 }
 
+// Returns the examples with which an update counts in full towards run.rounds; 0: any.
+inline std::int64_t examples_of_full_update(const Options& options) {
+  return options.integer("sync.total_examples") / options.integer("data.clients");
+}
+
 // The number of examples of each client that has reported one. Nobody can check these numbers.
 class ClientSizes {
  public:

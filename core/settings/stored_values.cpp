@@ -83,7 +83,7 @@ constexpr auto kOlderSettings = std::to_array<OlderSetting>({
     {"server.weighting"},
     {"sync.buffer", nullptr, has_buffer, true},
     {"sync.local_steps", nullptr, may_drop_late_clients},
-    {"sync.update_examples", nullptr, may_be_stale},
+    {"sync.total_examples", nullptr, may_be_stale},
     {"topology.gossip.consensus_step"},
     {"topology.gossip.trains_from"},
 });

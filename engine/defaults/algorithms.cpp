@@ -53,7 +53,7 @@ void preset_fedsgd(Options& options) {
     options.set_default("client.lr", "0.3", "a round is one step, and its gradient has little noise");
   if (has_momentum(options))
     fit_if_accepted(options, "client.optimizer_state", "server", "steps_at_server",
-                    "the optimizer needs the mean gradient");
+                    {Origin::fitted, "the optimizer needs the mean gradient"});
 }
 
 void preset_scaffold(Options& options) {

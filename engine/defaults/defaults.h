@@ -21,7 +21,7 @@ bool adopt_fact(Options& options, const std::string& key, const std::string& val
 // Gives an open setting a value that turns on a feature of the table, unless the other settings rule that
 // out.
 void fit_if_accepted(Options& options, const char* key, const std::string& value, const char* feature,
-                     std::string reason);
+                     Source source);
 
 // The shape of the run: shape.cpp
 // Chooses the algorithm and topology that other settings need, and the defaults of pipelines. Call it before
@@ -73,7 +73,8 @@ void choose_equal_steps(Options& options);
 // Multiplies the defaults and guesses of the settings that count rounds.
 void stretch_rounds(Options& options, double factor, const Source& source);
 // Lets small clients' updates count in part, unless the user has given run.rounds.
-void count_rounds_in_examples(Options& options, double examples_a_client);
+// `examples` are those of all clients; 0: not known.
+void count_rounds_in_examples(Options& options, double examples);
 // Sets a small default server.lr for adam, yogi and adagrad, whose steps have the length of that rate however
 // short the updates are; a rate of 1 ruins a model at once.
 void fit_adaptive_server_lr(Options& options);

@@ -57,7 +57,7 @@ bool is_chosen_by_algorithm(Options options, const Guess& guess) {
   // Skip these guesses if a server's clients make one step per round, since they reset their momentum each
   // round.
   if ((guess.key == "client.momentum" || guess.key == "client.optimizer") && is_update_one_step(options) &&
-      !has_users_state && !steps_at_server(options) && !are_peers(options))
+      !has_users_state && !are_peers(options))
     return true;
   return options.raw(guess.key) != guess.value &&
          (guess.key != "client.local_steps" || options.given(guess.key));
@@ -87,9 +87,10 @@ void keep_guessed_examples(Options& options, const std::vector<Guess>& guesses) 
     return found == guesses.end() ? 0 : std::stod(found->value);
   };
   Options preset = with_algorithm_preset(options);
-  count_rounds_in_examples(preset, guessed("async"));
-  if (const char* key = "sync.update_examples"; !options.given(key) && preset.given(key))
-    options.fit(key, preset.raw(key), "the mean examples of a client, by gossamer init");
+  // Without data.own, the run counts the examples itself.
+  count_rounds_in_examples(preset, options.flag("data.own") ? guessed("async") : 0);
+  if (const char* key = "sync.total_examples"; !options.given(key) && preset.given(key))
+    options.set(key, preset.raw(key), preset.source(key));
   const auto steps = static_cast<double>(preset.integer("client.local_steps"));
   if (steps > 0 && steps < guessed("steps") && !options.given("client.local_steps") &&
       preset.text("sync.local_steps") != "adaptive")

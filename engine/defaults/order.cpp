@@ -96,7 +96,7 @@ void resolve_after_presets(Options& options, const AlgorithmTraits& traits, Runs
   check_pipeline(options);
   const auto topology = topologies().make(options);
   const auto tree = topology->tree_plan(options.integer("data.clients"));
-  count_rounds_in_examples(options, examples_a_client);
+  count_rounds_in_examples(options, examples_a_client * static_cast<double>(options.integer("data.clients")));
   resolve_rounds(options, traits, *topology, tree.get(), place);
   fit_cosine(options);  // needs run.rounds, which the sync mode has settled
   resolve_compression(options, *topology, /*has_known_length=*/true, examples_a_client);

@@ -55,10 +55,6 @@ std::string stale_server_lr(const Options& options, std::int64_t senders) {
   return shortest_float(static_cast<float>(std::min(1.0, rate)));
 }
 
-bool has_users_rounds(const Options& options) {
-  return options.given("run.rounds") && options.source("run.rounds").origin != Origin::guessed;
-}
-
 // An aggregator compresses its models by its own rounds, of which each of the root's has many.
 void stretch_schedules(Options& own, const TreeNode& node) {
   const double factor = std::pow(static_cast<double>(own.integer("topology.tree.rounds")), node.level);
@@ -92,10 +88,10 @@ void choose_cohort(Options& options) {
 void choose_equal_steps(Options& options) {
   const char* const epochs = "client.local_epochs";
   const bool is_sized = options.chosen(epochs) && options.source(epochs).origin != Origin::guessed;
-  if (options.text("sync.mode") == "bsp" && !is_sized &&
+  if (options.text("sync.mode") == "bsp" && !is_sized && options.integer("client.batch_size") > 0 &&
       (options.integer("sync.backup_workers") > 0 || options.real("cohort.deadline_s") > 0))
     fit_if_accepted(options, "sync.local_steps", "equal", "equal_steps",
-                    "the largest client would always be the last");
+                    {Origin::fitted, "the largest client would always be the last"});
 }
 
 void stretch_rounds(Options& options, double factor, const Source& source) {
@@ -112,11 +108,12 @@ void stretch_rounds(Options& options, double factor, const Source& source) {
   }
 }
 
-void count_rounds_in_examples(Options& options, double examples_a_client) {
-  if (examples_a_client >= 1 && !has_users_rounds(options))
-    fit_if_accepted(options, "sync.update_examples",
-                    std::to_string(static_cast<std::int64_t>(examples_a_client)), "rounds_in_examples",
-                    "the mean examples of a client");
+void count_rounds_in_examples(Options& options, double examples) {
+  const bool is_guessed = options.source("run.rounds").origin == Origin::guessed;
+  if (examples < 1 || (options.given("run.rounds") && !is_guessed)) return;
+  fit_if_accepted(
+      options, "sync.total_examples", std::to_string(std::llround(examples)), "rounds_in_examples",
+      {is_guessed ? Origin::guessed : Origin::fitted, "so that small clients' updates count in part"});
 }
 
 void fit_adaptive_server_lr(Options& options) {
@@ -165,6 +162,8 @@ void choose_for_sync_mode(Options& options, const AlgorithmTraits& algorithm, co
     options.set_default("sync.budget_s", "30", reason);
   }
   if (policy->lockstep()) return;
+  // Only the policy of a user's mode knows its buffer.
+  if (kind_of_sync(options) == SyncKind::buffered && options.text("sync.mode") != "buffered") return;
   if (policy->everybody_works()) preset_whole_cohort(options, chosen);
   const std::int64_t senders =
       policy->everybody_works() ? options.integer("data.clients") : concurrent_senders(options, tree);

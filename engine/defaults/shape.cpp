@@ -94,16 +94,16 @@ bool adopt_fact(Options& options, const std::string& key, const std::string& val
 }
 
 void fit_if_accepted(Options& options, const char* key, const std::string& value, const char* feature,
-                     std::string reason) {
+                     Source source) {
   if (options.given(key)) return;
   Options trial = options;
-  trial.fit(key, value, reason);
+  trial.set(key, value);
   try {
     check_feature(trial, feature);
   } catch (const ConfigError&) {
     return;
   }
-  options.fit(key, value, std::move(reason));
+  options.set(key, value, std::move(source));
 }
 
 void choose_shape(Options& options) {

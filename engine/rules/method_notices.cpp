@@ -77,9 +77,6 @@ std::vector<std::string> suspect_settings(const Options& options, Round rounds) 
   suspect("privacy.target_epsilon", is_private && options.changed("privacy.target_epsilon"));
   suspect("privacy.noise_multiplier", is_private && !options.changed("privacy.target_epsilon"));
   suspect("privacy.clip_norm", is_private);
-  const bool is_raw_table =
-      options.text("data.dataset") == "csv" && options.raw("data.standardize") == "false";
-  suspect("data.standardize", is_raw_table && !is_private);
   const bool adds_up = options.text("algorithm.name") == "downpour" && options.real("server.lr") >= 1;
   suspect("server.lr", adds_up);
   const bool is_round_one_update = kind_of_sync(options) == SyncKind::single_updates;

@@ -28,7 +28,7 @@ PeerCoordinator::PeerCoordinator(const Options& options, std::shared_ptr<const P
       progress_{Members({}, options.integer("data.clients")), options.integer("run.rounds"),
                 pace_.last_grant()},
       checkpoints_(options, std::move(initial)),
-      rounds_(AsynchronousRounds(pace_, options.integer("sync.update_examples"))) {
+      rounds_(AsynchronousRounds(pace_, examples_of_full_update(options))) {
   if (scales_gossip_updates(options)) scales_.emplace(options);
   if (pace_.has_common_rounds()) rounds_ = SynchronousRounds(pace_, asks_late());
 }

@@ -23,7 +23,7 @@ double rate_of_update(const Options& options) {
 
 ExampleWeights::ExampleWeights(const Options& options)
     : cohort_(cohort_size(options)),
-      update_examples_(options.integer("sync.update_examples")),
+      update_examples_(examples_of_full_update(options)),
       rate_(rate_of_update(options)) {}
 
 void ExampleWeights::count_work(ClientId client, int change) {

@@ -29,7 +29,7 @@ class ExampleWeights {
 
   // Returns the sum, over all versions, of the mean size of their updates.
   double applied() const noexcept { return applied_; }
-  // Returns how many rounds' worth of examples `applied` is, by sync.update_examples, but at most `versions`.
+  // Returns how many rounds' worth of examples `applied` is, by sync.total_examples, but at most `versions`.
   Round rounds_of(double applied, Round versions) const;
 
   void save(CheckpointWriter& writer) const;

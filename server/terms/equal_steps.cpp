@@ -18,6 +18,7 @@ class EqualSteps final : public RoundTerms {
 
   // No size is known in the first round, which has 0 and so the configured epochs.
   void propose(WorkTerms& terms, RoundMetrics&) const override {
+    if (batch_ == 0) return;  // each epoch is one step
     terms.steps = epochs_ * static_cast<std::int64_t>(std::ceil(sizes_.mean() / static_cast<double>(batch_)));
   }
 

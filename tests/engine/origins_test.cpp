@@ -69,8 +69,7 @@ TEST_F(Origins, AreNamedWithTheirReasons) {
   EXPECT_EQ(options.source("server.optimizer").origin, Origin::given);
   EXPECT_EQ(options.source("server.lr").origin, Origin::fitted);
   EXPECT_EQ(options.source("client.lr").origin, Origin::by_default);
-  EXPECT_THAT(short_config_text(options),
-              HasSubstr("# required server.weighting = uniform  # by local_sgd\n"));
+  EXPECT_THAT(short_config_text(options), HasSubstr("# required cohort.fraction = 1  # by local_sgd\n"));
   EXPECT_EQ(config_text(run(file_of(flags))), file_of(flags));
 }
 
@@ -164,7 +163,8 @@ TEST_F(Origins, DefaultsYield) {
   EXPECT_EQ(run("", {{"algorithm.name", "sync_sgd"}}).raw("topology.name"), "ring");
   EXPECT_EQ(run("", {{"algorithm.name", "codistillation"}}).raw("topology.name"), "gossip");
   EXPECT_EQ(run("", {{"sync.local_steps", "adaptive"}}).raw("algorithm.name"), "adaptive_tau");
-  EXPECT_EQ(run("", {{"server.aggregator", "krum"}, {"data.clients", "20"}}).raw("cohort.size"), "7");
+  EXPECT_EQ(run("", {{"server.aggregator", "krum"}, {"server.krum.bad_clients", "5"}}).raw("cohort.size"),
+            "13");
   EXPECT_EQ(run("", {{"pipeline.stages", "2"}, {"compression.up", "int8"}}).raw("topology.name"),
             "parameter_server");
   EXPECT_EQ(run("", {{"algorithm.name", "diloco"}, {"client.momentum", "0.9"}}).raw("client.optimizer"),

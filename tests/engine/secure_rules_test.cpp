@@ -29,7 +29,8 @@ TEST(SecureRules, OneKeyIsEnoughForAnyNumberOfClientsFromThree) {
     for (const char* roster : {"", "roster.txt"}) {
       Options options =
           with_secure_sum({{"data.clients", std::to_string(clients)}, {"security.roster", roster}});
-      EXPECT_EQ(cohort_size(options), clients < 25 ? clients : (clients + 5) / 10);
+      EXPECT_EQ(cohort_size(options),
+                std::clamp<std::int64_t>((clients + 5) / 10, std::min<std::int64_t>(clients, 10), clients));
       EXPECT_EQ(options.integer("cohort.min_size"), 3);
       EXPECT_EQ(options.flag("privacy.signed"), *roster != '\0');
       const std::uint64_t digest = options.digest();

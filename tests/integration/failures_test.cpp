@@ -138,6 +138,7 @@ class Diverging : public ::testing::TestWithParam<Shape> {
                  "csv",
                  "--data.path",
                  (folder_ / "data.csv").string(),
+                 "--data.standardize=false",
                  "--data.partition",
                  "shards",
                  "--data.shards_per_client",

@@ -95,8 +95,10 @@ class Guesses(WithRows):
         self.init("rows.npz", "--data.clients", "32")
         self.assert_has(self.resolved(), {"cohort.size": "20"})
         self.assert_has(self.resolved(*RING), {"cohort.size": "0", "cohort.fraction": "1"})
-        self.resolved("--algorithm.name", "dc_asgd")
-        self.assertIn("warning: algorithm.name = dc_asgd: a round is not the guessed epoch", self.said)
+        epochs = self.resolved("--algorithm.name", "downpour")
+        steps = self.resolved("--algorithm.name", "dc_asgd")
+        self.assertEqual(int(steps["run.rounds"]), int(epochs["run.rounds"]) * int(epochs["client.local_steps"]))
+        self.assertEqual(int(epochs["run.rounds"]), 20 * int(self.resolved()["run.rounds"]))
 
     def test_a_run_stores_plain_values_and_resumes_from_either_file(self):
         self.init("rows.npz", "--run.rounds", "4", "--client.lr_schedule", "constant")

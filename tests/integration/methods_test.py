@@ -146,8 +146,8 @@ class Aggregators(Runs):
             refusal = self.simulate(f"--algorithm.name {algorithm} --server.aggregator trimmed_mean", code=2).stderr
             self.assertIn(f"server.aggregator = trimmed_mean: {algorithm}", refusal)
 
-    def test_that_cut_extremes_warn_of_sparse_updates(self):
-        for aggregator, method, warns in [
+    def test_that_cut_extremes_refuse_sparse_updates(self):
+        for aggregator, method, refuses in [
             ("median", "random_k", True),
             ("median", "random_k --compression.random_k.density 0.3", True),
             ("trimmed_mean", "random_k --compression.random_k.density 0.3", False),
@@ -157,8 +157,9 @@ class Aggregators(Runs):
             ("centered_clipping", "top_k", False),
         ]:
             with self.subTest(aggregator=aggregator, method=method):
-                said = self.warnings(f"--server.aggregator {aggregator} --compression.up {method}")
-                self.assertEqual("most floats of an update are 0" in said, warns, said)
+                said = self.simulate(f"--dry-run --server.aggregator {aggregator} --compression.up {method}",
+                                     code=2 * refuses).stderr
+                self.assertEqual("most values of an update are 0" in said, refuses, said)
 
     def test_centered_clipping_resumes_with_its_history(self):
         for topology in "parameter_server", "tree --topology.tree.fanout 3":

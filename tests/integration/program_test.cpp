@@ -254,7 +254,7 @@ TEST(Program, AnAggregatorThatIsSetForFewerBadClientsSaysSo) {
   for (const Words& few :
        {Words{"multi_krum"}, Words{"trimmed_mean"}, Words{"median", "--server.neighbour_mixing", "5"}})
     EXPECT_THAT(say(keys + few).text, HasSubstr(warning)) << few[0];
-  EXPECT_THAT(say({"simulate", "--dry-run", "--data.clients", "10", "--server.aggregator", "median"}).text,
+  EXPECT_THAT(say({"simulate", "--dry-run", "--cohort.size", "1", "--server.aggregator", "median"}).text,
               HasSubstr("withstands no bad client in rounds of 1 update;"));
   for (const Words& enough : {Words{"multi_krum", "--server.multi_krum.bad_clients", "6"},
                               Words{"trimmed_mean", "--server.trimmed_mean.share", "0.3"}, Words{"mean"}})

@@ -222,7 +222,7 @@ class Defaults(Recipes):
                 self.assertIn(given.split()[0], self.warnings_of(f"{stored} --{given}"))
 
     def test_a_setting_without_effect_is_named(self):
-        for flags, given in ((SYNC_SGD, "server.weighting uniform"), (SYNC_SGD, "compression.error_feedback on"),
+        for flags, given in ((SYNC_SGD, "compression.error_feedback on"),
                              (SYNC_SGD, "compression.momentum_correction on"),
                              (f"{SYNC_SGD} --compression.up one_bit", "compression.local_clip 0.01"),
                              ("--topology.name gossip --compression.up one_bit", "compression.momentum 0.5")):
@@ -252,7 +252,7 @@ class Defaults(Recipes):
                 ("--topology.name ring --compression.up dgc", "compression.all_reduce", "auto", "fitted"),
                 (f"{SYNC_SGD} --compression.up one_bit", "compression.all_reduce", "auto", "fitted"),
                 (f"{SYNC_SGD} {ADAM} --compression.up one_bit", "compression.one_bit.block", "8192", "256"),
-                (f"{SERVERS[-1]} {ADAM} {KEEP}", "server.lr", "1", "0.666667"),
+                (f"{SERVERS[-1]} {ADAM} {KEEP}", "server.lr", "1", "0.6666667"),
                 ("--sync.mode ssp --server.optimizer momentum", "server.lr", "1", "0.1"),
                 ("--cohort.size 2 --sync.mode async --server.optimizer momentum", "server.lr", "0.5", "0.05"),
                 ("--cohort.size 2 --sync.mode buffered --sync.buffer 1 --server.optimizer adam", "server.lr", "0.03",

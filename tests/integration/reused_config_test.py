@@ -93,7 +93,7 @@ class Reuse(Runs):
     def test_the_defaults_of_a_file_without_comments_yield_to_its_edits(self):
         plain = self.run_of("--data.path pets.csv --data.clients 4 --run.rounds 1") / "config.ini"
         edited = rewrite(plain, algorithm={"name": "local_sgd"})
-        self.assertEqual(setting_in(self.run_of(edited), "server.weighting"), "uniform")
+        self.assertEqual(setting_in(self.run_of(edited), "client.local_steps"), "10")
 
     def test_a_method_that_is_edited_in_a_file_without_comments_gets_its_own_rate(self):
         first = "--data.path pets.csv --data.clients 4 --run.rounds 2"

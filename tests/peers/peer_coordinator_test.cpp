@@ -32,6 +32,7 @@ class Peers : public ::testing::Test {
     options.set("topology.name", "gossip");
     options.set("data.clients", "3");
     options.set("run.rounds", "5");
+    options.set("server.weighting", "uniform");
     options.set("server.checkpoint_every", "0");
     for (const auto& [key, value] : keys) options.set(key, value);
     coordinator_.emplace(options, initial());
@@ -211,6 +212,16 @@ TEST_F(Peers, OfGossipGoOnWithoutOne) {
   ASSERT_TRUE(finish_);
   EXPECT_FALSE(finish_->success);
   EXPECT_THAT(finish_->reason, HasSubstr("client 0 (gone too)"));
+}
+
+TEST_F(Peers, WaitForTheirSizesAndNoClaimOutweighsTheMixing) {
+  begin({{"server.weighting", "examples"}});
+  EXPECT_EQ(granted_, 1);
+  Options options = server_options({{"topology.name", "gossip"}, {"data.clients", "30"}});
+  UpdateScales scales(options);
+  for (ClientId peer = 0; peer < 30; ++peer) scales.note(peer, peer == 7 ? 1e12 : 10);
+  EXPECT_NEAR(scales.of(7), 3, 1e-6) << "a third of it reaches each of three models";
+  EXPECT_LT(scales.of(8), 1);
 }
 
 TEST_F(Peers, WithAMalformedModelLeave) {

@@ -83,10 +83,25 @@ TEST(OutlierGuard, AllowsForClaimedStepsUpToItsFactor) {
   EXPECT_EQ(guard.allowance(1e12), 10);
 }
 
+TEST(Coordinator, ShortensAnOutlierToTheMedianAndNamesItsClientOnce) {
+  LockstepCoordinator coordinator(server_options({{"cohort.fraction", "1"}}), model_of({0, 0}));
+  join_all(coordinator);
+  for (const Round round : {1, 2}) {
+    for (const ClientId client : {0, 2, 3}) coordinator.arrived(update_of(client, round, {2, 0}), 1);
+    const Actions actions = coordinator.arrived(update_of(1, round, {0, -2048}), 1);
+    ASSERT_NE(commit_in(actions), nullptr);
+    EXPECT_THAT(coordinator.model()->values, ElementsAre(1.5 * round, -0.5 * round));
+    EXPECT_EQ(commit_in(actions)->metrics.shortened, 1);
+    EXPECT_EQ(commit_in(actions)->metrics.clients, 4);
+    EXPECT_EQ(commit_in(actions)->note.contains("shortened the update of client 1"), round == 1);
+    coordinator.committed(std::nullopt, 1);
+  }
+}
+
 // One site whose features have another scale.
 TEST(Coordinator, RefusesAnUpdateThatIsFarTooLargeAndGoesOn) {
-  const Options options =
-      server_options({{"data.clients", "4"}, {"cohort.fraction", "1"}, {"run.rounds", "2"}});
+  const Options options = server_options(
+      {{"data.clients", "4"}, {"cohort.fraction", "1"}, {"run.rounds", "2"}, {"server.outliers", "refuse"}});
   LockstepCoordinator coordinator(options, model_of({0, 0}));
   join_all(coordinator);
   Actions actions;

@@ -105,7 +105,7 @@ TEST(PlainSum, WithBackupWorkersAddsNothingBeforeItIsClosed) {
 }
 
 TEST(PlainSum, LeavesOutOutliersAndUnreadableAndUnwantedUpdates) {
-  SumOwner owner = plain_owner({});
+  SumOwner owner = plain_owner({{"server.outliers", "refuse"}});
   owner.unwanted = 2;
   owner.open(1, {0, 1, 2, 3, 4});
   owner.sum->add(update_of(0, 1, {1e6F}));

@@ -302,7 +302,6 @@ TEST(Configuration, SyncKeysThatContradictAreRefused) {
   refused({{"sync.mode", "ssp"}, {"cohort.fraction", "0.5"}});
   refused({{"sync.mode", "ssp"}, {"sync.correction", "mixing"}});
   refused({{"sync.correction", "mixing"}});
-  refused({{"sync.mode", "async"}, {"server.weighting", "examples"}});
   refused({{"sync.mode", "async"}, {"cohort.deadline_s", "3"}});
   refused({{"sync.backup_workers", "2"}, {"data.clients", "4"}, {"cohort.fraction", "0.75"}});
   refused({{"sync.backup_workers", "4"}, {"data.clients", "4"}});

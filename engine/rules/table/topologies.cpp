@@ -148,11 +148,10 @@ void add_round_features(FeatureList& t) {
             configured);
   t.require_default("client.local_steps server.tensors_only pipeline.stages pipeline.cuts split.cut",
                     "{} sizes the rounds of a built-in loop", configured);
-  t.exclude("client.batch_size", "0", "gives all clients equal steps without {}", configured);
   t.require("algorithm.name", "fedavg fedprox fednova scaffold feddyn", "counts its own steps, without {}",
             configured);
 
-  t.feature("rounds_in_examples", is_set("sync.update_examples"));
+  t.feature("rounds_in_examples", is_set("sync.total_examples"));
   t.require("sync.mode", modes_and_similar_added("async buffered"), "has whole rounds without {}");
   t.require("server.weighting", "examples", "counts no examples, which {} needs");
   t.require("privacy.mechanism", "none", "hides the sizes that {} needs");

@@ -244,7 +244,7 @@ TEST(Presets, FixWhatTheAlgorithmMeans) {
   const Options local_sgd = make_options({{"algorithm.name", "local_sgd"}});
   EXPECT_EQ(local_sgd.integer("client.local_steps"), 10);
   EXPECT_EQ(local_sgd.real("cohort.fraction"), 1);
-  EXPECT_EQ(local_sgd.text("server.weighting"), "uniform");
+  EXPECT_EQ(local_sgd.text("server.weighting"), "examples");
   EXPECT_EQ(make_options({{"algorithm.name", "local_sgd"}, {"client.local_steps", "7"}})
                 .integer("client.local_steps"),
             7);

@@ -127,7 +127,7 @@ TEST_P(ElasticMethods, RefuseWhatTheyCannotMean) {
   EXPECT_THROW(make_options(method({{"cohort.fraction", "0.1"}})), ConfigError);
   const Options options = make_options(method({{"data.clients", "6"}}));
   EXPECT_EQ(options.real("server.lr"), 0.9);
-  EXPECT_EQ(options.text("server.weighting"), "uniform");
+  EXPECT_EQ(options.text("server.weighting"), "examples");
   EXPECT_EQ(make_options(method({{key("alpha"), "0.15"}, {"data.clients", "6"}})).real("server.lr"),
             0.15 * 6);
 }

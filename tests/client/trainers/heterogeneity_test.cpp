@@ -110,7 +110,7 @@ TEST(DiLoCo, KeepsItsInnerOptimizer) {
 TEST(ForDifferingClients, RefuseWhatTheyCannotMean) {
   EXPECT_THROW(make_options({{"algorithm.name", "fednova"}, {"client.optimizer", "adam"}}), ConfigError);
   EXPECT_THROW(make_options({{"algorithm.name", "fednova"}, {"server.weighting", "uniform"}}), ConfigError);
-  EXPECT_THROW(make_options({{"algorithm.name", "feddyn"}, {"server.weighting", "examples"}}), ConfigError);
+  EXPECT_THROW(make_options({{"algorithm.name", "feddyn"}, {"server.aggregator", "median"}}), ConfigError);
   EXPECT_THROW(make_options({{"algorithm.name", "diloco"}, {"cohort.fraction", "0.5"}}), ConfigError);
 }
 

@@ -45,8 +45,9 @@ std::string stale_server_lr(const Options& options, std::int64_t senders) {
   double rate = kind_of_sync(options) == SyncKind::bounded ? 1 : updates / all;
   if (const double adaptive = adaptive_server_lr(options); adaptive > 0) {
     // These steps are as long as the rate however short the updates are, and it may grow with the root of a
-    // batch.
-    rate = adaptive * std::min(1.0, std::sqrt(updates) / all);
+    // batch. Adagrad's shrink with the root of their number.
+    const bool shrinks = options.text("server.optimizer") == "adagrad";
+    rate = adaptive * std::min(1.0, std::sqrt(updates) / (shrinks ? std::sqrt(all) : all));
   } else if (options.text("server.optimizer") == "momentum") {
     if (senders > 1) rate *= std::max(0.001, 1 - options.real("server.momentum.beta"));
   } else if (options.text("sync.correction") == "mixing") {

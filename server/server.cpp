@@ -159,7 +159,7 @@ void Server::shorten(ClientId client, double factor) {
   shortened_[client] = static_cast<float>(factor);
 }
 
-// A strategy's extras are no part of an update's norm, and stay as they are.
+// A strategy's extras do not count in an update's norm, and stay as they are.
 void Server::apply_shortening(ClientId client, std::span<float> values) const {
   const auto found = shortened_.find(client);
   if (found == shortened_.end()) return;

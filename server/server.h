@@ -141,7 +141,7 @@ class Server {
 
   bool uniform_weights_;
   std::int64_t cohort_size_;
-  std::string companion_prefix_;  // of the names of the algorithm's companions; empty without any
+  std::string companion_prefix_;  // begins the names of the algorithm's companions; empty without any
   std::optional<double> companions_kept_, companions_counted_;
   std::map<ClientId, float> shortened_;
   std::shared_ptr<const Parameters> model_;

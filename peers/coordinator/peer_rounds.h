@@ -57,7 +57,7 @@ class AsynchronousRounds {
 
   bool obeys_grants_;
   double update_examples_;
-  double spare_examples_ = 0;              // of all reports, beyond what the closed rounds have needed
+  double spare_examples_ = 0;              // reported examples that no closed round has needed
   std::deque<PeerReport> reports_;         // reports that are not yet part of a round
   std::map<ClientId, Round> reached_;      // the last round that each peer has reported
   std::optional<CollectedRound> closing_;  // the round that waits for states

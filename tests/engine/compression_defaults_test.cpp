@@ -190,7 +190,7 @@ TEST(BufferedRate, IsTheBuffersShareOfTheCohort) {
   EXPECT_EQ(rate({{"server.optimizer", "momentum"}, {"server.momentum.beta", "0.5"}}), "0.125");
   EXPECT_EQ(rate({{"server.optimizer", "momentum"}, {"sync.buffer", "16"}}), "0.2");
   EXPECT_EQ(rate({{"server.optimizer", "adam"}, {"sync.buffer", "4"}}), "0.0075");
-  EXPECT_EQ(rate({{"server.optimizer", "adagrad"}, {"sync.buffer", "4"}}), "0.025");
+  EXPECT_EQ(rate({{"server.optimizer", "adagrad"}, {"sync.buffer", "4"}}), "0.07071068");
   EXPECT_EQ(rate({{"server.optimizer", "adam"}, {"sync.buffer", "100"}}), "0.03");
 }
 

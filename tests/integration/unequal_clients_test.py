@@ -208,7 +208,8 @@ class Defaults(Sites):
         self.assertNotIn("warning", self.said)
         self.assertEqual(model_in(folder), model_in(self.run_of("--run.rounds 2 --data.standardize true")))
         self.assertEqual(model_in(folder), model_in(self.run_of("--run.rounds 1", "--run.rounds 2")))
-        self.assertEqual(setting_in(self.run_of("--run.rounds 2 --data.standardize false"), "data.standardize"), "false")
+        raw = self.run_of("--run.rounds 2 --data.standardize false")
+        self.assertEqual(setting_in(raw, "data.standardize"), "false")
 
 
 if __name__ == "__main__":

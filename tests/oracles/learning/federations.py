@@ -12,7 +12,7 @@ CLASSES = (3, 6, 10)
 class Federation:
     sizes: list
     classes: int
-    skew: float  # of the Dirichlet distribution of each client's labels
+    skew: float  # the Dirichlet parameter of each client's labels
     has_images: bool
     has_module: bool
     has_init: bool

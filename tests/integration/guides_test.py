@@ -100,8 +100,10 @@ class Guides(PageTest):
     def test_a_client_that_never_counts_is_named_once(self):
         run = ("gossamer simulate --model.name logistic --data.clients 4 --cohort.fraction 1 --run.rounds 25 "
                "--data.partition quantity_skew --data.alpha 5 --client.batch_size 1 --sync.backup_workers 1")
-        self.assertEqual(len(re.findall(r"warning: client \d was too late", self.shell(run))), 1)
+        by_epochs = self.shell(run + " --client.local_epochs 1")
+        self.assertEqual(len(re.findall(r"warning: client \d was too late", by_epochs)), 1)
         self.assertNotIn("too late", self.shell(run + " --client.local_steps 8"))
+        self.assertNotIn("too late", self.shell(run))
 
     def test_easgd_names_its_own_momentum(self):
         said = self.shell("gossamer simulate --algorithm.name easgd --client.momentum 0.9 || echo exit code $?")

@@ -32,6 +32,7 @@
 #include "engine/defaults/data.h"
 #include "engine/defaults/defaults.h"
 #include "engine/defaults/guesses.h"
+#include "engine/rules/configuration_checks.h"
 #include "engine/rules/forecast.h"
 #include "engine/rules/notices.h"
 #include "engine/settings/configuration.h"
@@ -144,8 +145,12 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
   if (is_new_private_run) require_public_names(options, data->shape());
   has_data = user != DataUser::server || !needs_no_data(options);
   choose_default_model(options, data->shape());
-  const Options given = options;
+  refuse_if(is_new_run && options.text("model.loss") == "nll" && !has_users_module(options), options, "model.loss",
+            "is for a module that returns log-probabilities, and built-in models return logits; use "
+            "model.loss = cross_entropy");
   const auto settle = [&](Options& any) { resolve(any, place, examples_a_client(any, *data)); };
+  const bool keeps_zeros = is_new_run && keep_pruning(options, settle);
+  const Options given = options;
   settle(options);
   if (place != RunsIn::anywhere && evaluates_at_clients(given)) check_tested(options, *data);
   if (begins_run) announce_guesses(given, options);
@@ -163,6 +168,7 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
     set_up_split(*this);
   } else {
     make_whole_model();
+    if (keeps_zeros) fit_sparsity(options, *model);
     if (begins_run && is_private_run(options)) check_frozen_batch_norm(options, *model, is_new_private_run);
     if (begins_run && is_first && !model->traits().predicts())
       log_info("the run has no built-in metrics, since " +

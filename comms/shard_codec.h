@@ -33,8 +33,9 @@ struct ShardOrder {
     shorten,           // the update of `client` that is added next counts times `value`
     keep_companions,   // the next commit multiplies the algorithm's companions by `value`
     count_companions,  // and counts the round's updates as `value` clients in them
+    count_step,        // the next commit counts as `value` steps of the optimizer
   };
-  static constexpr Kind kLast = Kind::count_companions;
+  static constexpr Kind kLast = Kind::count_step;
 
   Kind kind = Kind::begin;
   ClientId client = 0;

@@ -111,10 +111,10 @@ Actions FlowCoordinator::hear(Arrived&& event, Seconds now) {
   at_commit_ = false;
   const Task task = std::move(*found);
   const Round staleness = model_version_ - task.version;
+  ExampleWeights::Weighed weighed{1, staleness};
   const auto receive = [&]() -> Result<std::monostate> {
-    ExampleWeights::Weighed weighed{1, staleness};
     if (by_examples_) {
-      if (update.info.weight <= 0) return malformed("an update without weight");
+      if (update.info.weight <= 0) return malformed(kWithoutWeight);
       progress_.workers = members_.present();
       weighed = by_examples_->weigh(client, update.info.weight, task.applied, sync_->denominator(progress_));
     }
@@ -123,7 +123,7 @@ Actions FlowCoordinator::hear(Arrived&& event, Seconds now) {
                             : server_.receive_stale(update, weight, *task.base);
   };
   if (const auto received = receive()) {
-    if (by_examples_) by_examples_->add(client);
+    if (by_examples_) by_examples_->add(client, weighed.weight);
     ++progress_.arrived;
     ++progress_.pending;
     count_update(update.info, staleness);
@@ -143,9 +143,9 @@ Actions FlowCoordinator::hear(Arrived&& event, Seconds now) {
 
 void FlowCoordinator::commit_pending() {
   progress_.workers = members_.present();
+  if (by_examples_) server_.count_next_step_as(by_examples_->commit());
   server_.commit(sync_->denominator(progress_));
   if (value_staleness_) value_staleness_->commit();
-  if (by_examples_) by_examples_->commit();
   ++model_version_;
   // The round goes on if the run has had too few examples for it.
   const bool counts = rounds_of(by_examples_ ? by_examples_->applied() : 0, progress_.round) == progress_.round;

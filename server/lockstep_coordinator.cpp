@@ -377,7 +377,7 @@ std::optional<std::string> LockstepCoordinator::objection_to(const CompressedUpd
     if (auto reason = chosen->refuse(update)) return reason;
   }
   // An aggregator that made no model reports zeros, which would count if weights are uniform.
-  if (members_.children().are_aggregators && update.info.weight <= 0) return "an update without weight";
+  if (members_.children().are_aggregators && update.info.weight <= 0) return kWithoutWeight;
   return std::nullopt;
 }
 

@@ -120,7 +120,7 @@ Aggregator& Server::aggregator() {
 
 Result<std::monostate> Server::receive(const CompressedUpdate& update) {
   const double weight = weight_of(update.info);
-  if (weight <= 0) return Fault{FaultKind::malformed, "an update without weight"};
+  if (weight <= 0) return malformed(kWithoutWeight);
   return receive(update, weight);
 }
 
@@ -171,6 +171,12 @@ void Server::apply_shortening(ClientId client, std::span<float> values) const {
 void Server::weigh_companions(ShardOrder::Kind kind, double value) {
   note(kind, 0, 0, value);
   (kind == ShardOrder::Kind::keep_companions ? companions_kept_ : companions_counted_) = value;
+}
+
+void Server::count_next_step_as(double steps) {
+  if (steps == 1) return;
+  note(ShardOrder::Kind::count_step, 0, 0, steps);
+  optimizer_->count_next_step_as(steps);
 }
 
 void Server::receive_mean(FloatBuffer mean, std::int64_t updates, double weight) {

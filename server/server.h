@@ -22,6 +22,8 @@
 
 namespace gossamer {
 
+inline constexpr const char* kWithoutWeight = "an update without weight";
+
 class NarrowForm;
 class Packing;
 struct PartialUpdate;
@@ -58,6 +60,8 @@ class Server {
   bool weighs_companions() const noexcept { return !uniform_weights_ && !companion_prefix_.empty(); }
   // Prepares the next commit(), as ShardOrder::Kind::keep_companions and count_companions say.
   void weigh_companions(ShardOrder::Kind kind, double value);
+  // Tells the optimizer that the next commit() has the examples of so many usual ones.
+  void count_next_step_as(double steps);
   // Takes in all updates of the round at once: the mean that a secure sum has given, and its weight.
   void receive_mean(FloatBuffer mean, std::int64_t updates, double weight);
   // The floats of an update, and receive_stale() of floats that the caller has decoded and changed.

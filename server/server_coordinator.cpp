@@ -116,6 +116,8 @@ void ServerCoordinator::refuse(const UpdateInfo& info, const std::string& reason
   server_.forget(info.client);
   last_refusal_ = "that of " + members_.children().name_of(info.client) + " in round " +
                   std::to_string(info.round) + " was refused: " + reason;
+  // A client without examples sends one in every round.
+  if (reason == kWithoutWeight && !weightless_.insert(info.client).second) return;
   refusals_.emplace_back(Refuse{info.client, info.round, reason});
 }
 

@@ -118,6 +118,7 @@ class ServerCoordinator : public Coordinator {
   double staleness_sum_ = 0;
   bool finished_ = false;
   Actions refusals_;
+  std::set<ClientId> weightless_;
   bool counted_ = false;  // whether any update has counted so far
   Round lost_sums_ = 0;   // rounds whose secure sum was given up
   std::string last_refusal_;

@@ -65,8 +65,9 @@ void add_server_options(OptionSchema& schema) {
   add_methods(schema, server_optimizers().describe(), Mode::averaging | Mode::data_parallel);
   schema.add(
       real_option("server.lr", 1,
-                  "learning rate of the server optimizer; if not set, 0.03 with adam and yogi and 0.1 "
-                  "with adagrad; sync.mode = ssp, async and buffered may lower it, since their updates are "
+                  "learning rate of the server optimizer; if not set, 0.01 with adam and yogi, 0.1 with "
+                  "adagrad, and 2 (1 - beta) with momentum unless the run is private or a round is one step; "
+                  "sync.mode = ssp, async and buffered may lower it, since their updates are "
                   "stale (but it is 1 with downpour if client.lr is set)")
           .above(0).in(Mode::averaging | Mode::data_parallel));
   add_methods(schema, aggregators().describe(), Mode::averaging);

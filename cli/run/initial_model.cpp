@@ -4,6 +4,7 @@
 
 #include "cli/run/initial_scale.h"
 #include "cli/run/model_files.h"
+#include "compression/pruning/prunable.h"
 #include "core/error.h"
 #include "core/settings/added_methods.h"
 #include "core/text/text.h"
@@ -132,6 +133,41 @@ void take_keys_of_initial_model(Options& options, DataUser user) {
   } catch (const ConfigError& error) {
     throw ConfigError("model.initial = " + options.text("model.initial") + ": " + error.what());
   }
+}
+
+bool keep_pruning(Options& options, const std::function<void(Options&)>& resolve) {
+  const std::optional<ModelDescription> description = initial_model_description(options);
+  if (!description || !description->is_pruned ||
+      gives_any_of(options,
+                   {"pruning.method", "pruning.sparsity", "pruning.start_round", "pruning.end_round"}))
+    return false;
+  Options dense = options;
+  resolve(dense);  // first, for the errors that pruning has not caused
+  adopt(options, "pruning.method", "magnitude");
+  adopt(options, "pruning.magnitude.scope", "model");
+  adopt(options, "pruning.end_round", "0");
+  try {
+    Options sparse = options;
+    resolve(sparse);
+  } catch (const ConfigError& error) {
+    const std::string_view refusal = error.what();
+    throw ConfigError("model.initial = " + options.text("model.initial") + ": is pruned, and with " +
+                      std::string(refusal.substr(0, refusal.find(": "))) +
+                      " its zeros cannot be kept; pruning.method = none trains them again");
+  }
+  return true;
+}
+
+void fit_sparsity(Options& options, const Model& model) {
+  double zeros = 0, all = 0;
+  for (const TensorSpec& weight : prunable_weights(options, *model.layout())) {
+    zeros +=
+        static_cast<double>(std::ranges::count(model.values().subspan(weight.offset, weight.size), 0.0F));
+    all += static_cast<double>(weight.size);
+  }
+  // A run that has ended early may have pruned nothing, and a quarter of a weight rounds to that.
+  const char* const key = "pruning.sparsity";
+  adopt(options, key, shortest(std::clamp(zeros / all, 0.25 / all, options.schema().find(key)->maximum)));
 }
 
 std::optional<FeatureKind> load_initial_model(const Options& options, Model& model) {

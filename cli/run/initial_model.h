@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <optional>
 
 #include "core/options.h"
@@ -17,6 +18,12 @@ bool serves_bare_tensors(const Options& options);
 // that names no data also takes the kind of data, the columns, classes and scale. Given settings stay. Throws
 // ConfigError and FileError.
 void take_keys_of_initial_model(Options& options, DataUser user);
+
+// Lets a run from a pruned model.initial keep its zeros, unless the user has given settings of pruning.
+// Returns whether it does; then call fit_sparsity() with the loaded model. Throws ConfigError if `resolve`
+// refuses.
+bool keep_pruning(Options& options, const std::function<void(Options&)>& resolve);
+void fit_sparsity(Options& options, const Model& model);
 
 // Loads model.initial. Returns the kind of features that it describes.
 std::optional<FeatureKind> load_initial_model(const Options& options, Model& model);

@@ -9,6 +9,7 @@
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/not_covered.h"
+#include "core/settings/pruning_plan.h"
 #include "core/text/text.h"
 #include "datasets/data_options.h"
 #include "datasets/preparation/shared_scale.h"
@@ -57,6 +58,7 @@ ModelDescription describe_model(const Federation& federation, std::optional<Clie
   const Options& options = federation.options;
   ModelDescription description;
   description.is_torchscript = !options.text("model.file").empty();
+  description.is_pruned = pruning_plan(options).prunes();
   for (const OptionSpec& spec : options.schema().specs()) {
     if (!is_key_of_model_file(spec)) continue;
     const std::string& chooser = spec.choosers.empty() ? spec.key : spec.choosers.front();

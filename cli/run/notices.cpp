@@ -9,6 +9,7 @@
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/metrics/metrics.h"
+#include "core/settings/added_methods.h"
 #include "core/settings/line_search.h"
 #include "engine/rules/notices.h"
 #include "privacy/noise/noise.h"
@@ -71,7 +72,9 @@ void announce_privacy(const Options& options, const FederatedData& data) {
 }
 
 void warn_of_unpooled_rows(const Options& options, const FederatedData& data, bool is_fill_given) {
-  if (!has_line_search(options)) return;
+  // A built-in network has no single optimum, not even on the pooled rows.
+  if (!has_line_search(options) || !(has_users_module(options) || options.text("model.name") == "logistic"))
+    return;
   const auto warn = [](const std::string& cause, const std::string& remedy) {
     log_warning(cause + ", so the result is not that of the pooled rows; for that, give " + remedy);
   };

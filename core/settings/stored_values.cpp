@@ -30,8 +30,9 @@ bool has_arrays_or_tokens(const Options& options) {
 
 bool scales_pictures(const Options& options) { return options.integer("data.pictures.size") > 0; }
 
-bool has_no_server(const Options& options) {
-  return !has_parameter_server(options) || options.text("algorithm.name") == "sync_sgd";
+bool may_count_steps(const Options& options) {
+  const std::string& name = options.text("algorithm.name");
+  return !has_parameter_server(options) || name == "sync_sgd" || name == "diloco";
 }
 
 bool may_be_stale(const Options& options) {
@@ -40,7 +41,11 @@ bool may_be_stale(const Options& options) {
 
 bool has_target(const Options& options) { return options.changed("privacy.target_epsilon"); }
 
-bool has_teacher(const Options& options) { return !options.text("distillation.teacher").empty(); }
+bool is_fedsgd(const Options& options) { return options.text("algorithm.name") == "fedsgd"; }
+
+bool has_fitted_rate(const Options& options) {
+  return is_fedsgd(options) || !options.text("distillation.teacher").empty();
+}
 
 bool has_buffer(const Options& options) {
   return options.text("sync.mode") == "buffered" || options.text("algorithm.name") == "fedbuff";
@@ -51,14 +56,14 @@ bool may_drop_late_clients(const Options& options) {
          (options.integer("sync.backup_workers") > 0 || options.real("cohort.deadline_s") > 0);
 }
 
-bool may_keep_state(const Options& options) { return has_no_server(options) || may_be_stale(options); }
-
 constexpr auto kOlderSettings = std::to_array<OlderSetting>({
     {"algorithm.sync_sgd.batches", "equal"},
-    {"client.local_steps", nullptr, has_no_server},
-    {"client.lr", nullptr, has_teacher},
+    {"client.local_steps", nullptr, may_count_steps},
+    {"client.lr", nullptr, has_fitted_rate},
     {"client.lr_schedule", nullptr, is_private_run},
-    {"client.optimizer_state", nullptr, may_keep_state},
+    {"client.momentum", nullptr, is_fedsgd},
+    {"client.optimizer", nullptr, is_fedsgd},
+    {"client.optimizer_state"},
     {"cohort.fraction"},
     {"cohort.size"},
     {"compression.all_reduce"},
@@ -78,7 +83,7 @@ constexpr auto kOlderSettings = std::to_array<OlderSetting>({
     {"privacy.noise_multiplier", nullptr, has_target},
     {"privacy.sampling_rate"},
     {"run.rounds", nullptr, has_buffer},
-    {"server.lr", nullptr, may_be_stale},
+    {"server.lr"},
     {"server.outliers", "refuse"},
     {"server.weighting"},
     {"sync.buffer", nullptr, has_buffer, true},

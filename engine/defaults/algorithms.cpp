@@ -50,7 +50,8 @@ void preset_fedsgd(Options& options) {
   options.preset("client.local_steps", "0", "fedsgd");
   options.preset("client.batch_size", "0", "fedsgd");
   if (options.text("client.optimizer") == "sgd")
-    options.set_default("client.lr", "0.3", "a round is one step, and its gradient has little noise");
+    options.set_default("client.lr", has_momentum(options) ? "0.1" : "0.3",
+                        "a round is one step, and its gradient has little noise");
   if (has_momentum(options))
     fit_if_accepted(options, "client.optimizer_state", "server", "steps_at_server",
                     {Origin::fitted, "the optimizer needs the mean gradient"});

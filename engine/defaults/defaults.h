@@ -58,6 +58,8 @@ void fit_client_lr(Options& options);
 // Returns whether clients can keep their optimizer's state from round to round.
 bool may_keep_momentum(const Options& options);
 void keep_optimizer_state(Options& options);
+// `examples_a_client` is as in resolve().
+void fit_diloco_round(Options& options, double examples_a_client);
 // Call it after the algorithm has chosen its rate.
 void lower_rate_of_trained_student(Options& options);
 // Each fixes a schedule that ends with the run, since run.rounds may differ between processes and between the

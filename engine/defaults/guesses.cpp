@@ -54,11 +54,14 @@ bool is_chosen_by_algorithm(Options options, const Guess& guess) {
       options.given("client.optimizer_state") && !options.is_stored("client.optimizer_state");
   options.set_default(guess.key, guess.value, "");
   options = with_algorithm_preset(std::move(options));
-  // Skip these guesses if a server's clients make one step per round, since they reset their momentum each
-  // round.
-  if ((guess.key == "client.momentum" || guess.key == "client.optimizer") && is_update_one_step(options) &&
-      !has_users_state && !are_peers(options))
-    return true;
+  if (is_update_one_step(options) && !has_users_state) {
+    // A server's clients would reset their momentum after each step. FedSGD keeps it, but its few steps need
+    // more than Adam's rate.
+    const bool is_fedsgd = options.text("algorithm.name") == "fedsgd";
+    if (guess.key == "client.optimizer" && (is_fedsgd || !are_peers(options))) return true;
+    if (guess.key == "client.momentum" && (is_fedsgd ? is_private_run(options) : !are_peers(options)))
+      return true;
+  }
   return options.raw(guess.key) != guess.value &&
          (guess.key != "client.local_steps" || options.given(guess.key));
 }

@@ -81,6 +81,7 @@ void resolve_privacy(Options& options, const TreePlan* tree, double examples_a_c
 void resolve_after_presets(Options& options, const AlgorithmTraits& traits, RunsIn place,
                            double examples_a_client) {
   options.check_methods();
+  fit_diloco_round(options, examples_a_client);
   check_added_loop(options);
   if (is_pipelined(options))
     check_feature(options, "pipeline");  // first, since later advice may not fit pipelines

@@ -8,6 +8,7 @@
 #include "core/text/text.h"
 #include "engine/defaults/defaults.h"
 #include "engine/rules/configuration_checks.h"
+#include "engine/rules/notices.h"
 #include "pipeline/plan.h"
 #include "privacy/secure_sum/settings.h"
 #include "server/sync/sync_policy.h"
@@ -29,7 +30,7 @@ std::int64_t concurrent_senders(const Options& options, const TreePlan* tree) {
 // Returns the default server.lr of adam, yogi and adagrad in rounds without staleness, and 0 for the others.
 double adaptive_server_lr(const Options& options) {
   const std::string& optimizer = options.text("server.optimizer");
-  return optimizer == "adagrad" ? 0.1 : optimizer == "adam" || optimizer == "yogi" ? 0.03 : 0;
+  return optimizer == "adagrad" ? 0.1 : optimizer == "adam" || optimizer == "yogi" ? 0.01 : 0;
 }
 
 // Returns how many updates make a version of the model.
@@ -44,16 +45,27 @@ std::string stale_server_lr(const Options& options, std::int64_t senders) {
   // ssp divides each update by the number of workers itself.
   double rate = kind_of_sync(options) == SyncKind::bounded ? 1 : updates / all;
   if (const double adaptive = adaptive_server_lr(options); adaptive > 0) {
-    // These steps are as long as the rate however short the updates are, and it may grow with the root of a
-    // batch. Adagrad's shrink with the root of their number.
-    const bool shrinks = options.text("server.optimizer") == "adagrad";
-    rate = adaptive * std::min(1.0, std::sqrt(updates) / (shrinks ? std::sqrt(all) : all));
+    // These steps are as long as the rate however short the updates are. Adagrad's shrink with the root of
+    // their number.
+    const double share = std::min(1.0, updates / all);
+    rate = adaptive * (options.text("server.optimizer") == "adagrad" ? std::sqrt(share) : share);
   } else if (options.text("server.optimizer") == "momentum") {
     if (senders > 1) rate *= std::max(0.001, 1 - options.real("server.momentum.beta"));
   } else if (options.text("sync.correction") == "mixing") {
     rate = 1;  // each step also takes back what the model has moved since the client began
   }
   return shortest_float(static_cast<float>(std::min(1.0, rate)));
+}
+
+// Momentum makes steps 1 / (1 - beta) times as long. Updates of many local steps bear twice the plain length;
+// single steps and clipped updates are short.
+void fit_server_momentum(Options& options) {
+  if (options.text("server.optimizer") != "momentum" || options.text("algorithm.name") == "diloco" ||
+      is_update_one_step(options) || is_private_run(options))
+    return;
+  const double rate = std::clamp(2 * (1 - options.real("server.momentum.beta")), 0.001, 1.0);
+  options.set_default("server.lr", shortest_float(static_cast<float>(rate)),
+                      "with its momentum, steps are twice as long as plain ones");
 }
 
 // An aggregator compresses its models by its own rounds, of which each of the root's has many.
@@ -162,7 +174,7 @@ void choose_for_sync_mode(Options& options, const AlgorithmTraits& algorithm, co
     options.set_default("sync.phi", "5e-5", reason);
     options.set_default("sync.budget_s", "30", reason);
   }
-  if (policy->lockstep()) return;
+  if (policy->lockstep()) return fit_server_momentum(options);
   // Only the policy of a user's mode knows its buffer.
   if (kind_of_sync(options) == SyncKind::buffered && options.text("sync.mode") != "buffered") return;
   if (policy->everybody_works()) preset_whole_cohort(options, chosen);

@@ -1,5 +1,7 @@
 #include <algorithm>
+#include <cmath>
 
+#include "core/error.h"
 #include "core/resumed_folder.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/kept_momentum.h"
@@ -38,18 +40,36 @@ bool may_keep_momentum(const Options& options) {
 // clients are exempt, since they may take part too rarely.
 void keep_optimizer_state(Options& options) {
   const char* const key = "client.optimizer_state";
-  if (options.given(key) || !has_momentum(options) || keeps_momentum(options) ||
-      !may_keep_momentum(options) || options.flag("server.tensors_only") ||
-      is_added(options, "algorithm.name") || is_pipelined(options))
+  if (options.given(key) || !has_momentum(options) || keeps_momentum(options) || has_own_loop(options) ||
+      is_pipelined(options))
     return;
-  if (options.text("algorithm.name") == "local_sgd" && in_lockstep(options) && !is_private_run(options) &&
-      !is_split_learning(options))
-    return options.fit(key, "keep", "the workers of local_sgd train as one process would");
-  if (!is_update_one_step(options)) return;
+  const std::string& name = options.text("algorithm.name");
+  const bool is_sgd = options.text("client.optimizer") == "sgd",
+             is_alone = options.integer("data.clients") == 1;
   // Keep no state beside momentum correction, since two momenta on top of each other diverge.
-  if (options.text("client.optimizer") == "sgd" && asks_for_momentum_correction(options)) return;
-  if (kind_of_topology(options.text("topology.name")) != TopologyKind::server)
+  if (is_sgd && is_update_one_step(options) && asks_for_momentum_correction(options)) return;
+  const bool may_keep = may_keep_momentum(options) && !is_split_learning(options);
+  const bool is_plain = may_keep && !is_private_run(options);
+  if ((name == "local_sgd" || is_alone) && in_lockstep(options) && is_plain)
+    return options.fit(key, "keep", "the clients train as one process would");
+  if (name == "fedsgd" && !is_sgd && !is_alone)
+    throw ConfigError(
+        setting_with_value(options, "client.optimizer") +
+        ": with algorithm.name = fedsgd it needs the mean gradient at one server, under bsp and "
+        "without privacy, since the clients' own steps cancel; use client.optimizer = sgd");
+  const bool has_peers = kind_of_topology(options.text("topology.name")) != TopologyKind::server;
+  if (is_update_one_step(options) && (has_peers ? may_keep : name == "fedsgd" && is_plain))
     options.fit(key, "keep", "a round of one step would have no momentum");
+}
+
+// The paper's 500 steps would be many epochs of a small client, which overfits them.
+void fit_diloco_round(Options& options, double examples_a_client) {
+  const auto batch = static_cast<double>(options.integer("client.batch_size"));
+  if (options.text("algorithm.name") != "diloco" || examples_a_client == 0 || batch == 0) return;
+  const std::int64_t epoch = std::max<std::int64_t>(10, std::llround(std::ceil(examples_a_client / batch)));
+  if (epoch < options.integer("client.local_steps"))
+    options.set_default("client.local_steps", std::to_string(epoch),
+                        "an epoch of a mean client, or ten steps");
 }
 
 // The teacher's term grows with the temperature, and a trained student has no room for longer steps.

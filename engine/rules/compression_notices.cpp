@@ -111,19 +111,6 @@ void announce_compressed_gossip(const Options& options) {
                 setting_with_value(options, "run.rounds") + " use one_bit, or dgc without a density");
 }
 
-// Warns that companions are sent uncompressed: the server's copy must be the exact mean of client states.
-void warn_of_uncompressed_companions(const Options& options) {
-  const ParameterLayout any_model({{"weight", {1}, 0, 0, TensorRole::parameter}});
-  const auto companions = rules_of_algorithm(options).companions(any_model);
-  if (companions.empty()) return;
-  for (const char* key : {"compression.up", "compression.down"}) {
-    if (options.text(key) == "none") continue;
-    log_warning(std::string(key) + " = " + options.text(key) + ": saves at most half of the bytes, since " +
-                companions.front().name + " is as long as the model and is sent uncompressed; " +
-                "algorithm.name = fedavg has no such vector");
-  }
-}
-
 // Warns of a compressor that needs an all-gather or whole matrices, and so loses its gain among many peers.
 void announce_costly_all_reduce(const Options& options, const ParameterLayout& layout, bool has_own_loop) {
   const auto topology = topologies().make(options);
@@ -171,7 +158,6 @@ void announce_compression(const Options& options) {
   warn_of_unused_feedback_settings(options);
   warn_of_run_too_short_for_dgc(options);
   announce_dgc_momentum(options);
-  warn_of_uncompressed_companions(options);
   announce_compressed_gossip(options);
 }
 
@@ -182,10 +168,13 @@ void warn_if_nothing_is_compressed(const Options& options, const ParameterLayout
   if (!has_update_compressor(options)) return;
   if (std::ranges::any_of(layout.tensors(), is_compressed))
     return announce_costly_all_reduce(options, layout, has_own_loop);
-  log_warning("compression.up = " + options.text("compression.up") +
-              ": compresses nothing, since each parameter is in compression.skip or has fewer floats than "
-              "compression.min_size = " +
-              options.raw("compression.min_size"));
+  // By the defaults, such a model is too small to gain anything.
+  const bool is_by_user =
+      options.find_input("compression.min_size") != nullptr || options.changed("compression.skip");
+  (is_by_user ? log_warning : log_info)(
+      setting_with_value(options, "compression.up") +
+      ": compresses nothing, since each parameter is in compression.skip or has fewer floats than " +
+      setting_with_value(options, "compression.min_size"));
 }
 
 void announce_pruning(const Options& options) {

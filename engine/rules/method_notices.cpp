@@ -15,6 +15,7 @@
 #include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 #include "core/text/text.h"
+#include "engine/defaults/defaults.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
 #include "engine/rules/notices.h"
@@ -122,25 +123,18 @@ std::string percent_text(double share) { return shortest(std::round(share * 1000
 // clients that train rarely and for many steps.
 void warn_of_optimizer_resets(const Options& options) {
   if (options.given("client.optimizer_state") || !has_momentum(options) || keeps_momentum(options)) return;
-  if (is_added(options, "algorithm.name")) return;
-  const bool is_split = !options.text("split.cut").empty(), is_bsp = in_lockstep(options);
-  const bool has_server = kind_of_topology(options.text("topology.name")) == TopologyKind::server;
-  const bool may_keep = !is_split && options.text("sync.late") != "finish" &&
-                        (has_server || !is_momentum_secret(options)) &&
-                        (is_bsp || options.integer("pipeline.stages") == 1);
-  const std::string start =
-      "client.optimizer_state: not set, so momentum and Adam's moments begin at zero in each round, ";
-  if (is_update_one_step(options) && options.text("client.optimizer") == "sgd" &&
-      asks_for_momentum_correction(options))
+  if (has_own_loop(options) || !is_update_one_step(options)) return;
+  if (options.text("client.optimizer") == "sgd" && asks_for_momentum_correction(options))
     return log_warning(setting_with_value(options, "client.momentum") + ": not used, since " +
                        setting_with_value(options, "compression.momentum") +
                        " takes its place in rounds of one step");
-  if (is_update_one_step(options))
-    return log_warning(start + "which has only one step; give " +
-                       (may_keep ? "keep or reset" : "more client.local_steps, or reset"));
-  const bool is_like_one_process = options.integer("data.clients") == 1;
-  if (is_like_one_process && is_bsp && may_keep)
-    log_warning(start + "unlike in one process; give keep or reset");
+  const bool may_keep = may_keep_momentum(options) && options.text("split.cut").empty() &&
+                        (in_lockstep(options) || options.integer("pipeline.stages") == 1);
+  log_warning(
+      std::string(
+          "client.optimizer_state: not set, so momentum and Adam's moments begin at zero in each round, "
+          "which has only one step; give ") +
+      (may_keep ? "keep or reset" : "more client.local_steps, or reset"));
 }
 
 void warn_of_settings_left_to_loop(const Options& options) {

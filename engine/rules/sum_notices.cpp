@@ -32,7 +32,11 @@ double binomial_tail(std::size_t trials, double p, std::size_t most) {
   return tail;
 }
 
-std::string trust_assumptions_text(const secure_sum::Settings& settings) {
+std::string trust_assumptions_text(const Options& options, const secure_sum::Settings& settings) {
+  // Only a simulation, which has all data anyway, begins without that key.
+  if (settings.scheme == secure_sum::Scheme::two_servers &&
+      options.text("security.second_server_key").empty())
+    return "a stand-in in this process is the second server, and protects nothing";
   const bool has_roster = settings.threat == secure_sum::Threat::lying;
   const std::string server =
       has_roster
@@ -53,11 +57,7 @@ void announce_secure_sum(const Options& options) {
   log_info("secure aggregation (" + options.text("privacy.secure_aggregation") + "): sums of " +
            std::to_string(clients) + " clients, of which " + std::to_string(lost) + " may be lost and " +
            std::to_string(settings->most_colluding_among(clients)) + " may collude; " +
-           trust_assumptions_text(*settings));
-  if (settings->scheme == secure_sum::Scheme::two_servers &&
-      options.text("security.second_server_key").empty())
-    log_warning(
-        "server.second is not set: a stand-in in this process is the second server, and protects nothing");
+           trust_assumptions_text(options, *settings));
   const AlgorithmRules& algorithm = rules_of_algorithm(options);
   if (algorithm.traits.client_state && !algorithm.companion.empty() && options.real("cohort.deadline_s") > 0)
     log_warning("algorithm.name = " + options.text("algorithm.name") +

@@ -231,7 +231,9 @@ std::string drop_replaced_methods(Options& options, const Flags& flags) {
     if (kept.contains(spec.key) ||
         (!is_of_noise && (options.applies(spec) || !has_chooser_in(spec, replaced))))
       continue;
-    if (options.find_input(spec.key) != nullptr) dropped.push_back(spec.key + " = " + options.raw(spec.key));
+    if (const auto* input = options.find_input(spec.key);
+        input != nullptr && input->origin != Origin::guessed)
+      dropped.push_back(spec.key + " = " + options.raw(spec.key));
     options.unset(spec.key);
     replaced.insert(spec.key);
   }

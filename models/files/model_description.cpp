@@ -274,6 +274,7 @@ ModelDescription read_description_json(const DescriptionField& root) {
   description.roles = root["roles"].texts_by_name();
   description.personal = root["personal"].texts();
   description.has_personal_layers = root["has_personal_layers"].flag();
+  description.is_pruned = root.has("pruned") && root["pruned"].flag();
   if (!root["site"].is_null()) description.site = root["site"].text();
   if (!root["privacy"].is_null()) description.privacy = read_privacy_guarantee(root["privacy"]);
   description.weights_sha256 = root["weights_sha256"].text();
@@ -313,6 +314,7 @@ std::string to_json(const ModelDescription& description) {
   for (const auto& [tensor, role] : description.roles) root["roles"][tensor] = text_json(role);
   root["personal"] = texts_json(description.personal);
   root["has_personal_layers"] = description.has_personal_layers;
+  if (description.is_pruned) root["pruned"] = true;
   root["site"] = description.site ? text_json(*description.site) : DescriptionJson();
   root["privacy"] = description.privacy ? privacy_json(*description.privacy) : DescriptionJson();
   root["weights_sha256"] = description.weights_sha256;

@@ -33,6 +33,7 @@ struct ModelDescription {
   std::map<std::string, std::string> roles;  // per tensor: parameter, frozen or buffer
   std::vector<std::string> personal;         // tensors that each client has trained for itself
   bool has_personal_layers = false;          // if false, the `personal` tensors have their initial values
+  bool is_pruned = false;                    // its run has made weights zero for good
   std::optional<std::string> site;           // the site that this model belongs to, if any
   std::optional<PrivacyGuarantee> privacy;
   std::string weights_sha256;  // empty: the weights are not verified

@@ -1,5 +1,6 @@
 #include "peers/coordinator/peer_checkpoints.h"
 
+#include <algorithm>
 #include <cmath>
 #include <utility>
 
@@ -14,6 +15,8 @@
 
 namespace gossamer {
 namespace {
+
+constexpr const char* kSizesSection = "peer sizes";
 
 std::string state_section_name(ClientId client) { return "peer " + std::to_string(client); }
 
@@ -34,7 +37,9 @@ PeerCheckpoints::PeerCheckpoints(const Options& options, std::shared_ptr<const P
       schedule_(options),
       most_floats_(most_peer_floats(options, *initial->layout)),
       savers_(count_peers_with_saved_state(options)),
-      model_(std::move(initial)) {}
+      model_(std::move(initial)) {
+  if (codistils_) sizes_.emplace();
+}
 
 void PeerCheckpoints::plan_extra_checkpoint(Round round, const PeerProgress& progress) {
   extra_rounds_.erase(extra_rounds_.begin(), extra_rounds_.upper_bound(progress.version));
@@ -75,16 +80,17 @@ std::optional<double> PeerCheckpoints::keep_states(const PeerStates& states, con
   return derive_model_from_states();
 }
 
-// The model becomes the mean of the states, or the first peer's model.
+// The model becomes the mean of the states, or the model of the first of the largest peers.
 std::optional<double> PeerCheckpoints::derive_model_from_states() {
   auto mean = std::make_shared<Parameters>();
   mean->layout = model_->layout;
-  const auto take_first = [&] {
-    const FloatBuffer& first = *states_.begin()->second;
+  const auto take_one = [&] {
+    const auto size_of = [&](const auto& state) { return sizes_ ? sizes_->of(state.first) : 0; };
+    const FloatBuffer& first = *std::ranges::max_element(states_, {}, size_of)->second;
     mean->values.assign(first.begin(), first.begin() + static_cast<std::ptrdiff_t>(model_->values.size()));
   };
   if (share_model_) {
-    take_first();
+    take_one();
     model_ = std::move(mean);
     return std::nullopt;
   }
@@ -103,13 +109,14 @@ std::optional<double> PeerCheckpoints::derive_model_from_states() {
       squares += away * away;
     }
   }
-  if (codistils_) take_first();
+  if (codistils_) take_one();
   model_ = std::move(mean);
   return std::sqrt(squares / peers);
 }
 
 void PeerCheckpoints::save(CheckpointWriter& writer) const {
   writer.add_floats("model", model_->values);
+  if (sizes_) sizes_->save(writer, kSizesSection);
   if (share_model_ && !has_own_state_) return;
   for (const auto& [client, values] : states_) writer.add_floats(state_section_name(client), *values);
 }
@@ -124,6 +131,8 @@ void PeerCheckpoints::restore(const CheckpointReader& reader, const Options& opt
     }
     return FloatBuffer(values.begin(), values.end());
   };
+  if (version > 0 && !reader.has(kSizesSection)) sizes_.reset();  // that run has evaluated its first peer
+  if (sizes_) sizes_->restore(reader, kSizesSection);
   states_round_ = version;
   auto model = std::make_shared<Parameters>(*model_);
   model->values = floats("model");

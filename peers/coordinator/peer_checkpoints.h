@@ -4,6 +4,7 @@
 
 #include "comms/peer_pace.h"
 #include "core/checkpoint_schedule.h"
+#include "core/cohort/client_sizes.h"
 #include "core/versioned_model.h"
 #include "peers/coordinator/peer_progress.h"
 
@@ -43,6 +44,9 @@ class PeerCheckpoints {
     return needs_states(round, progress) ? state_senders(round, progress) : std::vector<ClientId>{};
   }
 
+  void note_size(ClientId peer, double examples) {
+    if (sizes_) sizes_->note(peer, examples);
+  }
   Result<std::shared_ptr<FloatBuffer>> decode(const Frame& state) const;
   // Keeps the states of the round that has just closed, and derives model(). Returns the peers' root mean
   // square distance from their mean, unless they share one model.
@@ -69,8 +73,9 @@ class PeerCheckpoints {
   const bool has_search_;
   const Round eval_every_;
   const CheckpointSchedule schedule_;
-  const std::size_t most_floats_;  // the most floats in one peer's state
-  const std::size_t savers_;       // a checkpoint has the states of this many peers, from peer 0 on
+  const std::size_t most_floats_;     // the most floats in one peer's state
+  const std::size_t savers_;          // a checkpoint has the states of this many peers, from peer 0 on
+  std::optional<ClientSizes> sizes_;  // set if the largest peer's model stands for all
   std::shared_ptr<const Parameters> model_;
   PeerStates states_;  // from the end of states_round_
   Round states_round_ = 0;

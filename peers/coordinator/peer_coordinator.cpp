@@ -202,6 +202,7 @@ Commit PeerCoordinator::close_round(const CollectedRound& round, Seconds now) {
     if (min_peers_ > 0 && report.info.samples == 0 && report.bytes_sent == 0) continue;
     ++metrics.clients;
     if (scales_) scales_->note(report.info.client, report.info.weight);
+    checkpoints_.note_size(report.info.client, report.info.weight);
     metrics.samples += report.info.samples;
     loss_sum += loss_of(report.info) * static_cast<double>(report.info.samples);
     if (!is_private_) reductions_.count(report.info, /*is_of_aggregator=*/false, metrics);

@@ -43,8 +43,8 @@ using PeerActions = std::vector<PeerAction>;
 
 // The state machine of a run without a server: tracks the peers, grants rounds, and closes them. It carries
 // no updates. Peers report each round's metrics, and send their states for evaluations and checkpoints. The
-// run's model is then their mean (after an all-reduce or with codistillation, the first peer's model), and
-// consensus_distance is their distance from the mean.
+// run's model is then their mean (after an all-reduce the first peer's, with codistillation the largest's),
+// and consensus_distance is their distance from the mean.
 //
 // PeerPace defines a round of the run, and how far peers may run ahead. Deterministic; no I/O, no clock. Not
 // thread-safe.

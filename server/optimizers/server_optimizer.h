@@ -18,6 +18,8 @@ class ServerOptimizer {
   // Whether each float of the result follows from the same float of what goes in, so that shards of a server
   // can work on ranges. Says no where nobody thought of it.
   virtual bool is_elementwise() const noexcept { return false; }
+  // Says that the next pseudo-gradient is that of so many usual steps. Only optimizers that normalize it care.
+  virtual void count_next_step_as(double /*steps*/) {}
   // model.size() == pseudo_gradient.size(), the same at every call.
   virtual void step(std::span<float> model, std::span<const float> pseudo_gradient) = 0;
   // The same step, whose result replaces the pseudo-gradient: this saves a copy of the model. Returns false,

@@ -36,6 +36,9 @@ void Shard::carry_out(const ShardOrder& order, const Answers& answers) {
     case Kind::keep_companions:
     case Kind::count_companions:
       return server_.weigh_companions(order.kind, order.value);
+    case Kind::count_step:
+      if (order.value <= 0) throw RunError("shard: a step that counts as none");
+      return server_.count_next_step_as(order.value);
     case Kind::forget:
       work_.erase(order.client);
       return;

@@ -48,15 +48,17 @@ ExampleWeights::Weighed ExampleWeights::weigh(ClientId client, double examples, 
   return {std::min(size / mean, most), std::llround((applied_ - since) / mean)};
 }
 
-void ExampleWeights::add(ClientId client) {
+void ExampleWeights::add(ClientId client, double weight) {
   ++pending_;
   pending_examples_ += sizes_.of(client);
+  pending_weight_ += weight;
 }
 
-void ExampleWeights::commit() {
-  if (pending_ == 0) return;
-  applied_ += static_cast<double>(std::exchange(pending_examples_, 0)) / static_cast<double>(pending_);
-  pending_ = 0;
+double ExampleWeights::commit() {
+  if (pending_ == 0) return 1;
+  const auto updates = static_cast<double>(std::exchange(pending_, 0));
+  applied_ += static_cast<double>(std::exchange(pending_examples_, 0)) / updates;
+  return std::exchange(pending_weight_, 0) / updates;
 }
 
 Round ExampleWeights::rounds_of(double applied, Round versions) const {

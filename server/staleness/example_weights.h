@@ -24,8 +24,9 @@ class ExampleWeights {
   // `denominator` is that of the sync mode.
   Weighed weigh(ClientId client, double examples, double since, double denominator);
   // Notes that the client's update counts towards the next version.
-  void add(ClientId client);
-  void commit();
+  void add(ClientId client, double weight);
+  // Returns the mean weight of the version's updates, or 1 without any.
+  double commit();
 
   // Returns the sum, over all versions, of the mean size of their updates.
   double applied() const noexcept { return applied_; }
@@ -44,7 +45,7 @@ class ExampleWeights {
   ClientSizes sizes_;
   std::int64_t at_work_ = 0, unknown_at_work_ = 0, examples_at_work_ = 0;
   std::int64_t pending_ = 0, pending_examples_ = 0;
-  double applied_ = 0;
+  double pending_weight_ = 0, applied_ = 0;
 };
 
 }  // namespace gossamer

@@ -189,9 +189,9 @@ TEST(BufferedRate, IsTheBuffersShareOfTheCohort) {
   EXPECT_EQ(rate({{"server.optimizer", "momentum"}}), "0.025");
   EXPECT_EQ(rate({{"server.optimizer", "momentum"}, {"server.momentum.beta", "0.5"}}), "0.125");
   EXPECT_EQ(rate({{"server.optimizer", "momentum"}, {"sync.buffer", "16"}}), "0.2");
-  EXPECT_EQ(rate({{"server.optimizer", "adam"}, {"sync.buffer", "4"}}), "0.0075");
+  EXPECT_EQ(rate({{"server.optimizer", "adam"}, {"sync.buffer", "4"}}), "0.005");
   EXPECT_EQ(rate({{"server.optimizer", "adagrad"}, {"sync.buffer", "4"}}), "0.07071068");
-  EXPECT_EQ(rate({{"server.optimizer", "adam"}, {"sync.buffer", "100"}}), "0.03");
+  EXPECT_EQ(rate({{"server.optimizer", "adam"}, {"sync.buffer", "100"}}), "0.01");
 }
 
 }  // namespace

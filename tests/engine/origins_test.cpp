@@ -74,7 +74,7 @@ TEST_F(Origins, AreNamedWithTheirReasons) {
 }
 
 TEST_F(Origins, FlagsFitTheOtherValuesAnew) {
-  EXPECT_EQ(run(file_of({}), {{"server.optimizer", "adam"}}).raw("server.lr"), "0.03");
+  EXPECT_EQ(run(file_of({}), {{"server.optimizer", "adam"}}).raw("server.lr"), "0.01");
   EXPECT_EQ(run(file_of({{"server.lr", "1"}}), {{"server.optimizer", "adam"}}).raw("server.lr"), "1");
   const std::string file = file_of(with_noise());
   const double noise = run(file).real("privacy.noise_multiplier");
@@ -85,8 +85,8 @@ TEST_F(Origins, FlagsFitTheOtherValuesAnew) {
 TEST_F(Origins, AnEditedValueIsGiven) {
   const std::string file = file_of({{"server.optimizer", "adam"}});
   const Flags flags{{"run.seed", "2"}};
-  EXPECT_EQ(run(replaced(file, "\nlr = 0.03", "\nlr = 1"), flags).raw("server.lr"), "1");
-  EXPECT_EQ(run(replaced(file, "0\\.03", "0.02"), flags).raw("server.lr"), "0.02");  // also in the comments
+  EXPECT_EQ(run(replaced(file, "\nlr = 0.01", "\nlr = 1"), flags).raw("server.lr"), "1");
+  EXPECT_EQ(run(replaced(file, "0\\.01", "0.02"), flags).raw("server.lr"), "0.02");  // also in the comments
   EXPECT_EQ(run(replaced(file, "\noptimizer = sgd", "\noptimizer = adam")).raw("client.lr"), "0.001");
   EXPECT_EQ(run(replaced(file, "\noptimizer = adam", "")).raw("server.lr"), "1");
   EXPECT_EQ(run(replaced(file, "\n", "\r\n"), {{"server.optimizer", "sgd"}}).raw("server.lr"), "1");
@@ -118,7 +118,7 @@ TEST_F(Origins, AFileRepeatsItsRunAfterADefaultHasChanged) {
 
 TEST_F(Origins, InAnOlderFileAllButDefaultsAreGiven) {
   const Flags adam{{"server.optimizer", "adam"}};
-  EXPECT_EQ(run(run("").to_ini(), adam).raw("server.lr"), "0.03");
+  EXPECT_EQ(run(run("").to_ini(), adam).raw("server.lr"), "0.01");
   EXPECT_EQ(run(run("", {{"server.lr", "0.5"}}).to_ini(), adam).raw("server.lr"), "0.5");
   // The schema's default, which a rule would have replaced.
   EXPECT_EQ(run(run("", adam + Flags{{"server.lr", "1"}}).to_ini(), {{"run.seed", "2"}}).raw("server.lr"),
@@ -196,7 +196,7 @@ TEST_F(Origins, ASiteWithAnEarlierRunsFileAdoptsAllButItsPrivacy) {
     const RunDescription server = describe_run(run(file, of_server), layout, 1000);
     return adopt_run_settings(read(file, {}, ConfigUse::site), server);
   };
-  EXPECT_EQ(adopted(file_of({}), {{"server.optimizer", "adam"}}).raw("server.lr"), "0.03");
+  EXPECT_EQ(adopted(file_of({}), {{"server.optimizer", "adam"}}).raw("server.lr"), "0.01");
   const Flags other_rate{{"client.lr", "0.3"}}, fewer_rounds{{"run.rounds", "2"}};
   EXPECT_THAT(
       [&] {

@@ -107,14 +107,11 @@ class Slow(Stages):
                 keys = f"--data.clients 1 --run.rounds 2 {keys}"
                 self.assert_close(self.simulated(f"{keys} --pipeline.stages 3"), self.simulated(keys))
 
-    def test_only_stages_keep_momentum_by_default(self):
+    def test_stages_and_a_single_client_keep_momentum_by_default(self):
         keys = FOUR_BLOCKS.replace("--client.optimizer_state keep", "")
-        self.assert_close(self.simulated(f"{keys} --pipeline.stages 2"), self.simulated(FOUR_BLOCKS))
-        for more, warns in (("", True), ("--data.clients 2 --algorithm.name local_sgd", True),
-                            ("--data.clients 2", False), ("--client.optimizer_state reset", False),
-                            ("--pipeline.stages 2", False)):
-            said = self.simulate(f"{keys} {more}", self.new_path())
-            self.assertEqual("client.optimizer_state: not set" in said, warns, more)
+        kept = self.simulated(FOUR_BLOCKS)
+        self.assert_close(self.simulated(f"{keys} --pipeline.stages 2"), kept)
+        self.assert_close(self.simulated(keys), kept)
 
     def test_repeats_from_its_own_configuration(self):
         first, again = self.new_path(), self.new_path()

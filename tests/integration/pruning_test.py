@@ -82,11 +82,31 @@ class Pruning(Runs):
 
 
 class Quick(Pruning):
+    def test_a_run_from_a_pruned_model_keeps_its_zeros(self):
+        def zeros_in(folder):
+            return np.concatenate([tensor.ravel() for tensor in tensors_in(folder / "model.safetensors").values()]) == 0
+
+        data = f"--data.clients {CLIENTS}"
+        for method in ("magnitude --pruning.skip fc2", "filters"):
+            first = self.simulated(f"{data} --pruning.method {method} --run.rounds 3")
+            keys = f"{data} --model.initial {first}/model.safetensors"
+            second, fleet = self.simulated(f"{keys} --run.rounds 1"), self.new_path()
+            self.simulate(f"{keys} --run.rounds 2 --run.resume", second)
+            self.assertNotEqual(outcome(second)["model_sha256"], outcome(first)["model_sha256"])
+            self.assertGreater(zeros_in(first).mean(), 0.4)
+            np.testing.assert_array_equal(zeros_in(second), zeros_in(first))
+        self.fleet(f"{keys} --run.rounds 2", fleet)
+        self.assertEqual(outcome(fleet), outcome(second))
+        first = self.simulated(f"{data} {PRUNED} --run.rounds 4")
+        keys = f"{data} --model.initial {first}/model.safetensors --topology.name ring --run.rounds 2"
+        self.assertIn("pruning.method = none trains them", self.finish(self.start("simulate", keys), code=2))
+        self.assertLess(zeros_in(self.simulated(f"{keys} --pruning.method none")).mean(), 0.5)
+
     def test_plain_steps_stay_inside_the_mask(self):
         self.check_steps("")
 
     def test_clipped_steps_with_momentum_stay_inside_the_mask(self):
-        self.check_steps("--client.momentum 0.5 --client.clip_gradients 0.1", 0.5, 0.1)
+        self.check_steps("--client.momentum 0.5 --client.optimizer_state reset --client.clip_gradients 0.1", 0.5, 0.1)
 
 
 class Slow(Pruning):

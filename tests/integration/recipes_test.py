@@ -256,7 +256,9 @@ class Defaults(Recipes):
                 ("--sync.mode ssp --server.optimizer momentum", "server.lr", "1", "0.1"),
                 ("--cohort.size 2 --sync.mode async --server.optimizer momentum", "server.lr", "0.5", "0.05"),
                 ("--cohort.size 2 --sync.mode buffered --sync.buffer 1 --server.optimizer adam", "server.lr", "0.03",
-                 "0.015"),
+                 "0.005"),
+                ("--server.optimizer momentum", "server.lr", "1", "0.2"),
+                ("--algorithm.name diloco --client.batch_size 100", "client.local_steps", "12", "10"),
                 (f"--cohort.size 3 --compression.up dgc --client.local_steps 1 {ADAM} {KEEP}",
                  "compression.momentum_correction", "auto", "off")):
             with self.subTest(flags):

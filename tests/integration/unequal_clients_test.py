@@ -2,6 +2,7 @@
 import contextlib
 import heapq
 import pathlib
+import re
 import unittest
 
 import numpy as np
@@ -12,6 +13,7 @@ FEATURES, CLASSES, RATE = 4, 3, 0.1
 SIZES = (1, 7, 61, 23, 4)
 LOGISTIC = "--data.path sites --data.test_path test.csv --model.name logistic --run.threads 1"
 FULL_BATCHES = "--client.batch_size 0 --client.local_steps 3"
+TIME_BY_EXAMPLES = "--devices.speed 3 --network.latency_ms 0.5 --network.up_mbps 1e6 --network.down_mbps 1e6"
 
 
 def write_table(path, x, y):
@@ -99,8 +101,40 @@ class ByHand(Sites):
                 w, applied, buffer = w + 3 / count * np.mean(updates, axis=0), applied + np.mean(sizes), []
             heapq.heappush(work, (now + size + 0.001, client, w, applied))
         self.assertEqual(len(heard), count)
-        self.assert_ends_at(f"{FULL_BATCHES} --algorithm.name fedbuff --sync.buffer 3 --devices.speed 3 "
-                            "--network.latency_ms 0.5 --network.up_mbps 1e6 --network.down_mbps 1e6", 40, w)
+        self.assert_ends_at(f"{FULL_BATCHES} --algorithm.name fedbuff --sync.buffer 3 {TIME_BY_EXAMPLES}", 40, w)
+
+    def test_the_servers_adam_takes_an_update_of_weight_r_for_r_steps(self):
+        self.write_sites()
+        w, first, second, count = self.initial(), 0, 0, len(SIZES)
+        work, heard = sorted((size, client, w) for client, size in enumerate(SIZES)), {}
+        for _ in range(120):
+            now, client, base = heapq.heappop(work)
+            size = heard[client] = SIZES[client]
+            steps = size / max(np.mean([*heard.values()]), np.mean([heard.get(other, size) for other in range(count)]))
+            u = update(base, self.sites[client])
+            first, second = u + 0.9 ** steps * (first - u), second + steps * 0.01 * (u * u - second)
+            w = w + steps * 0.01 / count * first / (np.sqrt(second) + 1e-3)
+            heapq.heappush(work, (now + size + 0.001, client, w))
+        self.assertEqual(len(heard), count)
+        for shards in (1, 3):
+            self.assert_ends_at(f"{FULL_BATCHES} --sync.mode async --server.optimizer adam --server.shards {shards} "
+                                f"{TIME_BY_EXAMPLES}", 120, w)
+
+    def test_codistillation_has_the_model_of_the_largest_peer(self):
+        self.write_sites()
+        w = self.initial()
+        for _ in range(3):  # of the burn-in
+            w = w + update(w, self.sites[np.argmax(SIZES)])
+        self.assert_ends_at(f"{FULL_BATCHES} --algorithm.name codistillation", 3, w)
+
+    def test_fedsgd_has_one_momentum_with_or_without_a_server(self):
+        self.write_sites()
+        w, velocity = self.initial(), 0
+        for _ in range(6):
+            velocity = 0.9 * velocity + gradient(w, *self.pooled)
+            w = w - RATE * velocity
+        for more in ("", "--topology.name ring", "--server.shards 2"):
+            self.assert_ends_at(f"--algorithm.name fedsgd --client.momentum 0.9 {more}", 6, w)
 
     def test_gossip(self):
         self.write_sites()
@@ -201,6 +235,42 @@ class Defaults(Sites):
         self.assertGreater(sum(count > 3 * 45 for count in samples), 15, samples)
         self.assertEqual(set(column_in(self.run_of("--sync.backup_workers 1 --run.rounds 5 --client.local_epochs 1"),
                                        "samples")), {3 * 45})
+
+    def test_rates_and_rounds_fit_the_method(self):
+        self.write_sites((300, 500))
+        for flags, key, value in (("--server.optimizer momentum", "server.lr", "0.2"),
+                                  ("--server.optimizer momentum --server.momentum.beta 0.25", "server.lr", "1"),
+                                  ("--server.optimizer momentum --algorithm.name fedsgd", "server.lr", "1"),
+                                  ("--algorithm.name diloco", "server.lr", "0.7"),
+                                  ("--algorithm.name diloco --client.batch_size 8", "client.local_steps", "50"),
+                                  ("--algorithm.name diloco --client.batch_size 80", "client.local_steps", "10"),
+                                  ("--algorithm.name diloco --client.local_steps 99", "client.local_steps", "99")):
+            with self.subTest(flags):
+                self.assertEqual(setting_in(self.run_of(f"{flags} --run.rounds 0"), key), value)
+
+    def test_names_that_cannot_learn_are_refused(self):
+        self.write_sites()
+        for flags, remedy in (("--algorithm.name fedsgd --client.optimizer adam --topology.name ring", "= sgd"),
+                              ("--algorithm.name fedsgd --client.optimizer adam --sync.mode async", "= sgd"),
+                              ("--model.loss nll", "= cross_entropy")):
+            with self.subTest(flags):
+                self.assertIn(remedy, self.finish(self.launch(f"simulate {LOGISTIC} {flags} --dry-run"), code=2))
+
+    def test_names_alone_are_warned_of_nothing(self):
+        self.write_sites((40, 70, 200))
+        self.finish(self.launch("init sites --out run.ini"))
+        for flags in ("--model.name logistic", "--algorithm.name lbfgs", "--privacy.secure_aggregation two_servers",
+                      "--algorithm.name scaffold --compression.up int8", "--model.mlp.hidden 4 --compression.up int8"):
+            with self.subTest(flags):
+                self.assertNotIn("warning", self.finish(self.launch(f"simulate run.ini {flags} --dry-run")))
+
+    def test_a_client_without_examples_is_named_once(self):
+        self.write_sites((1,) * 12 + (80,))
+        for mode in ("bsp", "async"):
+            self.run_of(f"--data.split site --cohort.fraction 1 --sync.mode {mode} --run.rounds 40",
+                        start="--data.path sites --model.name logistic")
+            empty = int(re.search(r"(\d+) of 13 clients have no example", self.said)[1])
+            self.assertEqual(self.said.count("without weight"), empty)
 
     def test_raw_features_are_standardized_unless_the_user_decides(self):
         self.write_sites(units=100)

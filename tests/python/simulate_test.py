@@ -148,9 +148,10 @@ class Results(Federations):
 
     def test_a_model_that_is_too_small_to_compress_is_named(self):
         config = {"compression.up": "one_bit", "run.rounds": 1}
-        with self.assertLogs("gossamer", "WARNING") as log:
-            simulate(self.top / "small", config=config)
-        self.assertIn("compression.up = one_bit: compresses nothing", "".join(log.output))
+        for level, given in (("INFO", {}), ("WARNING", {"compression.min_size": 49})):
+            with self.assertLogs("gossamer", "INFO") as log:
+                simulate(self.top / level, config={**config, **given})
+            self.assertRegex("\n".join(log.output), f"(?m)^{level}.*compression.up = one_bit: compresses nothing")
         with self.assertNoLogs("gossamer", "WARNING"):
             simulate(self.top / "large", config={**config, "compression.min_size": 48})
 

@@ -22,7 +22,7 @@ void add_client_options(OptionSchema& schema) {
                          "the state of clients' optimizers, such as momentum: reset in each round, kept "
                          "between rounds, or at the server, which steps by fedsgd's mean gradient; if not set, "
                          "server with fedsgd, and keep with sync_sgd, local_sgd, diloco, pipeline.stages, "
-                         "and among peers whose rounds have one step")
+                         "one client, and among peers whose rounds have one step")
                  .one_of({"reset", "keep", "server"})
                  .newer().in(Mode::advice | Mode::pipeline));
   schema.add(flag_option("client.decay_all", true,

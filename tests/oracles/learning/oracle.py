@@ -23,8 +23,14 @@ BOUND = 0.05
 # The methods that trail by their nature: how far, and why.
 TRAILING = {
     "codistillation": (0.9, "one peer's model is evaluated, and it has seen only that peer's examples"),
+    "diloco": (0.25, "each worker's AdamW scales its steps by its own gradients, which suits workers with like data"),
+    "fedsgd": (0.15, "it makes one step per epoch"),
     "eamsgd": (0.25, "among dozens of skewed clients the pull is weak, and momentum carries them further apart"),
 }
+# What a run may truly say about such a method's outcome. The last three go on to the minimum of the training loss,
+# where a network without a penalty has overfitted.
+OUTCOMES = {"codistillation": ("has overfitted", "is at chance", "of guessing"),
+            **dict.fromkeys(("conjugate_gradient", "feddyn", "lbfgs"), ("has overfitted",))}
 # The settings whose methods are drawn, each as often as it stands here.
 CHOOSERS = ["algorithm.name"] * 4 + ["sync.mode", "topology.name", "server.optimizer", "client.optimizer",
                                      "sync.correction"]
@@ -104,6 +110,8 @@ class Case:
             if is_enough:
                 break
             rounds = max(1, min(round(len(lines) * examples / max(done, 1)), 100 * len(lines)))
+            if rounds == len(lines):
+                break
             lines, done, warnings = self.simulate(named, seed, rounds)
             is_enough = 0.8 * examples < done < 1.25 * examples or len(lines) < rounds
         return [line["test_accuracy"] for line in lines if line.get("test_accuracy") is not None], done, warnings
@@ -121,6 +129,8 @@ class Case:
             raise Discarded
         named, done, warnings = self.train(self.named, seed, examples)
         self.results.append(f"{named[-1]:.1%} after {done} examples, FedAvg {plain[-1]:.1%} after {examples}")
+        allowed = [text for name in self.methods.values() for text in OUTCOMES.get(name, ())]
+        warnings = [line for line in warnings if not any(text in line for text in allowed)]
         bound = max(TRAILING.get(name, (BOUND,))[0] for name in self.methods.values())
         return warnings[0] if warnings else "trails" if named[-1] < plain[-1] - bound else None
 

@@ -88,7 +88,11 @@ void PooledPeers::begin(const PeerProtocol::Train& work) {
       TrainTask task{work.client,   work.round,      {}, state.get(), {}, 0, exchange,
                      work.teachers, work.model_round};
       task.is_late = work.is_late;
-      return worker.train(work.model.values, std::move(task));
+      Result<PrivateUpdate> update = worker.train(work.model.values, std::move(task));
+      // The others would wait for this peer's gradients. Divergence is found only after the last step.
+      if (!update && exchange != nullptr && update.fault().code != FailureCode::diverged)
+        throw RunError(update.fault().reason);
+      return update;
     } catch (...) {
       if (!broken_.exchange(true)) first_failure_ = std::current_exception();
       throw;

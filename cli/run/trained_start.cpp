@@ -13,6 +13,7 @@
 #include "core/logging.h"
 #include "core/settings/added_methods.h"
 #include "core/settings/not_covered.h"
+#include "core/settings/pruning_plan.h"
 #include "datasets/example_sets.h"
 #include "engine/rules/configuration_checks.h"
 
@@ -42,7 +43,7 @@ Measures evaluate_on_sample(Model& model, const Options& options,
 
 bool may_compare_with_start(const Options& options) {
   return (has_users_module(options) || !options.text("model.initial").empty()) &&
-         !is_not_covered(options, "test_rows");
+         !is_not_covered(options, "test_rows") && !pruning_plan(options).prunes();
 }
 
 void warn_of_lost_start(Options options, const std::shared_ptr<const ExampleSet>& tests,

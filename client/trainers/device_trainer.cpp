@@ -53,6 +53,7 @@ class DeviceTrainer final : public LocalTrainer {
   std::unique_ptr<Model> model_;
   at::Device device_;
   Minibatches batches_;
+  bool has_batches_ = false;
   double rate_ = 0;  // of this round
   std::int64_t samples_ = 0;
 };
@@ -114,7 +115,7 @@ void DeviceTrainer::begin(const TrainTask& task) {
   samples_ = 0;
   rate_ = settings_.rates.at(task.round_of_schedules());
   const auto round = static_cast<std::uint64_t>(task.round);
-  if (task.examples->size() > 0) start_batches(batches_, settings_.batches, task, *model_);
+  has_batches_ = start_batches(batches_, settings_.batches, task, *model_);
   if (settings_.batches.prefetches) batches_.prefetch(steps(task));
   model_->set_training(true);
   model_->set_randomness(Rng(settings_.batches.seed, Purpose::dropout, task.stream_key(), round));
@@ -132,7 +133,7 @@ void DeviceTrainer::keep(TrainingState& state, const at::Tensor& velocity) {
 }
 
 std::int64_t DeviceTrainer::steps(const TrainTask& task) const {
-  if (task.examples->size() == 0) return 0;
+  if (!has_batches_) return 0;
   if (task.steps > 0) return task.steps;
   return settings_.steps > 0 ? settings_.steps : settings_.epochs * batches_.batches_per_epoch();
 }

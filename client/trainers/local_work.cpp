@@ -73,15 +73,12 @@ void LocalWork::begin(const TrainTask& task) {
   }
   if (private_) {
     private_->begin(task);
-  } else if (task.examples->size() == 0) {
-    return;
-  }
-  const auto round = static_cast<std::uint64_t>(task.round);
-  if (!private_) {
-    start_batches(batches_, settings_.batches, task, *model_);
+  } else {
+    if (!start_batches(batches_, settings_.batches, task, *model_)) return;
     epoch_steps_ = batches_.batches_per_epoch();
     if (settings_.batches.prefetches) batches_.prefetch(steps());
   }
+  const auto round = static_cast<std::uint64_t>(task.round);
   model_->set_training(true);
   model_->set_randomness(Rng(settings_.batches.seed, Purpose::dropout, task.stream_key(), round));
 }

@@ -91,6 +91,7 @@ constexpr auto kOlderSettings = std::to_array<OlderSetting>({
     {"sync.total_examples", nullptr, may_be_stale},
     {"topology.gossip.consensus_step"},
     {"topology.gossip.trains_from"},
+    {"topology.graph"},
 });
 
 const OlderSetting* find_older_setting(std::string_view key) {

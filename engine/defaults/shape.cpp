@@ -11,6 +11,7 @@
 #include "engine/defaults/defaults.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
+#include "engine/rules/notices.h"
 #include "pipeline/plan.h"
 
 namespace gossamer {
@@ -197,6 +198,13 @@ void move_compression_up_to_down(Options& options) {
 void choose_gossip_method(Options& options) {
   if (is_gossip_run(options) && !in_lockstep(options))
     options.set_default("topology.gossip.method", "pairwise", "peers do not wait for all neighbours");
+}
+
+// On a ring graph the models drift so far apart that their mean does not fit the mean of their statistics.
+void fit_graph_to_batch_norm(Options& options, const ParameterLayout& layout) {
+  if (is_gossip_run(options) && !options.given("topology.graph") && has_running_statistics(layout) &&
+      !is_private_run(options) && options.text("topology.gossip.method") != "codistillation")
+    options.fit("topology.graph", "exponential", "batch norm needs models that stay close");
 }
 
 void choose_for_peers(Options& options, const Topology& topology) {

@@ -10,6 +10,7 @@
 #include "core/resumed_folder.h"
 #include "core/settings/not_covered.h"
 #include "core/settings/run_kind.h"
+#include "engine/defaults/defaults.h"
 #include "engine/rules/forecast.h"
 #include "engine/rules/notices.h"
 #include "engine/settings/configuration.h"
@@ -105,6 +106,7 @@ void set_up_tensor_server(RunSetup& setup, RunsIn place) {
   }
   if (!setup.extras.empty()) setup.initial = with_extra_tensors(*setup.initial, setup.extras);
   reconcile_frozen_checksum(options, form);
+  fit_graph_to_batch_norm(options, *setup.initial->layout);
   announce_privacy(options);
   announce_forecast({given, options, *setup.initial->layout, settle});
   if (place == RunsIn::simulation && privacy_plan(options).is_private() &&

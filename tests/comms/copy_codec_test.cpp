@@ -45,7 +45,7 @@ TEST(CopyCodec, KeepsEveryField) {
 TEST(CopyCodec, RefusesValuesOutOfRange) {
   using Kind = ShardOrder::Kind;
   for (const ShardOrder& order : std::vector<ShardOrder>{
-           {Kind{0}}, {Kind{18}}, {Kind::add, -1}, {Kind::add, 0, -1}, {Kind::add, 0, 0, NAN}})
+           {Kind{0}}, {Kind{19}}, {Kind::add, -1}, {Kind::add, 0, -1}, {Kind::add, 0, 0, NAN}})
     EXPECT_FALSE(sent_as_copies(command_of({order})).ok());
   EXPECT_FALSE(sent_as_copies(command_of(std::vector<ShardOrder>(kOrdersPerFrame + 1))).ok());
   EXPECT_FALSE(sent_as_copies(CopyCommand{CopyCommand::Kind{0}}).ok());

@@ -39,7 +39,7 @@ TEST(Configuration, NeedsNeitherLibtorchNorPictureLibraries) {
 TEST(Configuration, AppliesPresetsWithoutTrainers) {
   const Options options = testing::resolved_for(RunsIn::zmq, {{"algorithm.name", "diloco"}});
   EXPECT_EQ(options.text("server.optimizer"), "momentum");
-  EXPECT_EQ(options.integer("client.local_steps"), 500);
+  EXPECT_EQ(options.text("client.optimizer"), "adamw");
   EXPECT_THAT(
       [] {
         testing::resolved_for(RunsIn::zmq, {{"algorithm.name", "fedsgd"}, {"client.batch_size", "5"}});

@@ -45,7 +45,7 @@ class Guesses(WithRows):
             "--client.optimizer adagrad": {"client.lr": "0.01", "client.lr_schedule": "cosine"},
             "--client.momentum 0.8": {"client.lr": "0.04"},
             "--algorithm.name scaffold": {"client.lr": "0.1", "client.momentum": "0"},
-            "--algorithm.name fedsgd": {"client.lr": "0.3", "client.batch_size": "0", "client.momentum": "0"},
+            "--algorithm.name fedsgd": {"client.lr": "0.1", "client.batch_size": "0", "client.momentum": "0.9"},
             "--algorithm.name easgd": {"client.local_steps": "20", "client.momentum": "0"},
             "--client.local_steps 7": {"client.local_steps": "7"},
             "--cohort.size 2": {"cohort.size": "2"},

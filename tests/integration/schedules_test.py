@@ -199,12 +199,11 @@ class AdaComp(Runs):
 
 
 class Companions(Runs):
-    def test_are_announced_as_uncompressed(self):
+    def test_are_sent_uncompressed(self):
         for algorithm, way in ("scaffold", "up"), ("feddyn", "down"):
-            keys = f"--algorithm.name {algorithm} --compression.{way} int8"
-            run = self.simulate(f"--data.clients 2 --run.rounds 1 {keys}")
-            self.assertRegex(run.said, f"compression.{way} = int8: .*{algorithm}.* uncompressed")
-        self.assertNotIn("uncompressed", self.simulate("--data.clients 2 --run.rounds 1 --compression.up int8").said)
+            keys = f"--data.clients 2 --run.rounds 1 --algorithm.name {algorithm} --compression.{way}"
+            plain, small = (self.simulate(f"{keys} {name}").column(f"bytes_{way}")[0] for name in ("none", "int8"))
+            self.assertAlmostEqual(small / plain, (1 + 1 / 4) / 2, delta=0.05)
 
 
 if __name__ == "__main__":

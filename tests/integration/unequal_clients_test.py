@@ -123,7 +123,7 @@ class ByHand(Sites):
     def test_codistillation_has_the_model_of_the_largest_peer(self):
         self.write_sites()
         w = self.initial()
-        for _ in range(3):  # of the burn-in
+        for _ in range(3):  # rounds before the peers learn from each other
             w = w + update(w, self.sites[np.argmax(SIZES)])
         self.assert_ends_at(f"{FULL_BATCHES} --algorithm.name codistillation", 3, w)
 
@@ -243,6 +243,7 @@ class Defaults(Sites):
                                   ("--server.optimizer momentum --algorithm.name fedsgd", "server.lr", "1"),
                                   ("--algorithm.name diloco", "server.lr", "0.7"),
                                   ("--algorithm.name diloco --client.batch_size 8", "client.local_steps", "50"),
+                                  ("--algorithm.name diloco --client.batch_size 0", "client.local_steps", "500"),
                                   ("--algorithm.name diloco --client.batch_size 80", "client.local_steps", "10"),
                                   ("--algorithm.name diloco --client.local_steps 99", "client.local_steps", "99")):
             with self.subTest(flags):
@@ -271,6 +272,35 @@ class Defaults(Sites):
                         start="--data.path sites --model.name logistic")
             empty = int(re.search(r"(\d+) of 13 clients have no example", self.said)[1])
             self.assertEqual(self.said.count("without weight"), empty)
+
+    def write_module(self, source):
+        """Returns the flags of a module with this forward(self, x), and the layers norm and linear."""
+        import torch
+        module = type("Net", (torch.nn.Module,), {})()  # TorchScript keeps the methods of a class
+        module.norm, module.linear = torch.nn.BatchNorm1d(FEATURES), torch.nn.Linear(FEATURES, CLASSES)
+        module = torch.jit.script(module)
+        module.define(f"def forward(self, x):\n{source}\n")
+        module.save("net.pt")
+        return "--data.path sites --data.test_path test.csv --model.file net.pt --run.threads 1"
+
+    def test_batch_norm_learns_beside_a_client_of_one_example(self):
+        self.write_sites((1, 70, 300, 200, 40))
+        start = self.write_module("    return self.linear(self.norm(x))")
+        for flags in ("--algorithm.name sync_sgd", "--algorithm.name fednova", "--algorithm.name scaffold",
+                      "--topology.name gossip"):
+            with self.subTest(flags):
+                folder = self.run_of(f"{flags} --run.rounds 4", f"{flags} --run.rounds 8", start=start)
+                self.assertEqual(column_in(folder, "clients"), [5] * 8)
+                self.assertEqual(self.said.count("warning"), 2, self.said)  # once in each part
+                self.assertGreater(column_in(folder, "test_accuracy")[-1], 0.7)
+        self.assertEqual(setting_in(folder, "topology.graph"), "exponential")
+
+    def test_sync_sgd_ends_if_the_module_fails_at_one_peer(self):
+        self.write_sites((6, 7))
+        start = self.write_module("    assert not (self.training and x.size(0) == 7), 'seven'\n"
+                                  "    return self.linear(x)")
+        flags = "--algorithm.name sync_sgd --client.batch_size 0"
+        self.assertIn("client 1, round 1", self.finish(self.launch(f"simulate {start} {flags}"), code=3))
 
     def test_raw_features_are_standardized_unless_the_user_decides(self):
         self.write_sites(units=100)

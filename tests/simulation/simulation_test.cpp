@@ -188,13 +188,14 @@ TEST(Configuration, AdaptiveServerOptimizersHaveARateOfTheirOwn) {
     return keys;
   };
   for (const char* optimizer : {"adam", "yogi"}) {
-    EXPECT_EQ(rate(with({}, optimizer)), 0.03);
-    EXPECT_EQ(rate(with(async, optimizer)), 0.0015);
-    EXPECT_EQ(rate(with(ssp, optimizer)), 0.0015);
+    EXPECT_EQ(rate(with({}, optimizer)), 0.01);
+    EXPECT_EQ(rate(with(async, optimizer)), 0.0005);
+    EXPECT_EQ(rate(with(ssp, optimizer)), 0.0005);
     EXPECT_EQ(rate(with({{"server.lr", "1"}}, optimizer)), 1) << "as given";
   }
   EXPECT_EQ(rate(with({}, "adagrad")), 0.1);
-  for (const char* optimizer : {"sgd", "momentum"}) EXPECT_EQ(rate(with({}, optimizer)), 1);
+  EXPECT_EQ(rate(with({}, "sgd")), 1);
+  EXPECT_EQ(rate(with({}, "momentum")), 0.2);
   EXPECT_EQ(rate(with(async, "sgd")), 0.05);
   EXPECT_EQ(rate(with(ssp, "sgd")), 1);
   EXPECT_EQ(rate(with(async, "momentum")), 0.005);

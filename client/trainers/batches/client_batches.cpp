@@ -1,6 +1,9 @@
 #include "client/trainers/batches/client_batches.h"
 
+#include <mutex>
 #include <string>
+
+#include "core/logging.h"
 
 namespace gossamer {
 
@@ -21,18 +24,24 @@ void check_batches(const BatchSettings& settings, Model& model) {
         "micro-batch; expected 2 or more");
 }
 
-void start_batches(Minibatches& batches, const BatchSettings& settings, const TrainTask& task, Model& model) {
+bool start_batches(Minibatches& batches, const BatchSettings& settings, const TrainTask& task, Model& model) {
   const std::int64_t examples = task.examples->size();
+  if (examples == 0) return false;
   // Calls smallest_batch() only if a batch of one can occur, since it may cost a trial pass.
   const std::int64_t smallest =
       Minibatches::leaves_one(examples, settings.size, settings.micro_batch) ? model.smallest_batch() : 1;
-  if (examples < smallest)
-    throw TrainingError(task.client, task.round,
-                        "it has one example, and the model's batch norm needs 2 or more to train on");
+  if (examples < smallest) {
+    static std::once_flag warned;
+    std::call_once(warned, log_warning,
+                   "client " + std::to_string(task.client) +
+                       " has one example, and the model's batch norm needs two; such a client makes no step");
+    return false;
+  }
   batches.start(
       task.examples, settings.size,
       Rng(settings.seed, Purpose::shuffle, task.stream_key(), static_cast<std::uint64_t>(task.round)),
       smallest, settings.micro_batch);
+  return true;
 }
 
 }  // namespace gossamer

@@ -21,8 +21,8 @@ struct BatchSettings {
 // Throws ConfigError if the batches are too small for the model, as one example is for batch norm.
 void check_batches(const BatchSettings& settings, Model& model);
 
-// Starts the batches of a client that has examples, in its round's order and with no batch too small for the
-// model. Throws TrainingError if the client has too few examples.
-void start_batches(Minibatches& batches, const BatchSettings& settings, const TrainTask& task, Model& model);
+// Starts a client's batches, in its round's order and with no batch too small for the model. Returns false if
+// the client has too few examples for any.
+bool start_batches(Minibatches& batches, const BatchSettings& settings, const TrainTask& task, Model& model);
 
 }  // namespace gossamer

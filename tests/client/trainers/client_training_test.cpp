@@ -59,8 +59,10 @@ TEST_P(EveryAlgorithm, TrainsBatchNormWithALastBatchOfOne) {
     ASSERT_TRUE(update) << update.fault().reason;
     EXPECT_TRUE(std::ranges::all_of(update.value().values, [](float x) { return std::isfinite(x); }));
   }
-  EXPECT_EQ(fault_of(keys, patterns(1, 1, kSmall)),
-            "client 3, round 7: it has one example, and the model's batch norm needs 2 or more to train on");
+  const auto alone = update_of(keys, patterns(1, 1, kSmall));
+  ASSERT_TRUE(alone) << alone.fault().reason;
+  EXPECT_EQ(alone.value().info.samples, 0);
+  EXPECT_TRUE(std::ranges::all_of(alone.value().values, [](float x) { return x == 0; }));
 }
 
 TEST(ClientTraining, RefusesBatchesOfOneBeforeTheRun) {

@@ -25,7 +25,8 @@ TRAILING = {
     "codistillation": (0.9, "one peer's model is evaluated, and it has seen only that peer's examples"),
     "diloco": (0.25, "each worker's AdamW scales its steps by its own gradients, which suits workers with like data"),
     "fedsgd": (0.15, "it makes one step per epoch"),
-    "eamsgd": (0.25, "among dozens of skewed clients the pull is weak, and momentum carries them further apart"),
+    "easgd": (0.15, "among many skewed clients the pull is weak, so a deep network's models drift apart"),
+    "eamsgd": (0.25, "likewise, and momentum carries them further"),
 }
 # What a run may truly say about such a method's outcome. The last three go on to the minimum of the training loss,
 # where a network without a penalty has overfitted.

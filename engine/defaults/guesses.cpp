@@ -59,11 +59,19 @@ bool is_chosen_by_algorithm(Options options, const Guess& guess) {
     // more than Adam's rate.
     const bool is_fedsgd = options.text("algorithm.name") == "fedsgd";
     if (guess.key == "client.optimizer" && (is_fedsgd || !are_peers(options))) return true;
-    if (guess.key == "client.momentum" && (is_fedsgd ? is_private_run(options) : !are_peers(options)))
-      return true;
+    const bool takes_momentum = is_fedsgd
+                                    ? !is_private_run(options) && options.text("server.optimizer") == "sgd"
+                                    : are_peers(options);
+    if (guess.key == "client.momentum" && !takes_momentum) return true;
   }
   return options.raw(guess.key) != guess.value &&
          (guess.key != "client.local_steps" || options.given(guess.key));
+}
+
+// Returns the number of the only guess with this condition, or 0 without one.
+double guessed_number(const std::vector<Guess>& guesses, const char* condition) {
+  const auto found = std::ranges::find(guesses, condition, &Guess::condition);
+  return found == guesses.end() ? 0 : std::stod(found->value);
 }
 
 // Returns the guessed rate, adjusted to the run's momentum m, which makes steps 1 / (1 - m) times as long.
@@ -72,23 +80,27 @@ std::string lr_adjusted_to_momentum(const Options& options, const std::vector<Gu
       guesses, [](const Guess& guess) { return guess.condition == "sgd" && guess.key == "client.momentum"; });
   const double planned = guessed == guesses.end() ? 0 : std::stod(guessed->value);
   const double momentum = with_algorithm_preset(options).real("client.momentum");
-  // Elastic clients keep models of their own, which long steps drive so far apart that their mean is useless.
-  if (momentum == planned || rules_of_algorithm(options).traits.exchanges_on_request)
-    return options.raw("client.lr");
+  if (momentum == planned) return options.raw("client.lr");
+  double most = 5;  // caps the rise, since momentum also smooths the steps
+  if (rules_of_algorithm(options).traits.exchanges_on_request) {
+    // Elastic clients keep models of their own, which long rounds drive so far apart that their mean is
+    // useless.
+    constexpr double kLongRound = 100;
+    const double steps = options.given("client.local_steps")
+                             ? static_cast<double>(options.integer("client.local_steps"))
+                             : guessed_number(guesses, "steps");
+    most = steps > 0 ? std::clamp(kLongRound / steps, 1.0, most) : 1;
+  }
   std::ostringstream rate;
   rate.precision(3);
-  constexpr double kMostFactor = 5;  // caps the rise, since momentum also smooths the steps
-  rate << options.real("client.lr") * std::min(kMostFactor, (1 - momentum) / (1 - planned));
+  rate << options.real("client.lr") * std::min(most, (1 - momentum) / (1 - planned));
   return rate.str();
 }
 
 // The guessed rounds stand for a number of examples, also if a round of the algorithm or sync mode has fewer.
 void keep_guessed_examples(Options& options, const std::vector<Guess>& guesses) {
   if (options.source("run.rounds").origin != Origin::guessed || options.is_stored("run.rounds")) return;
-  const auto guessed = [&](const char* condition) {
-    const auto found = std::ranges::find(guesses, condition, &Guess::condition);
-    return found == guesses.end() ? 0 : std::stod(found->value);
-  };
+  const auto guessed = [&](const char* condition) { return guessed_number(guesses, condition); };
   Options preset = with_algorithm_preset(options);
   // Without data.own, the run counts the examples itself.
   count_rounds_in_examples(preset, options.flag("data.own") ? guessed("async") : 0);

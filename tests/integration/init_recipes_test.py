@@ -46,7 +46,9 @@ class Guesses(WithRows):
             "--client.momentum 0.8": {"client.lr": "0.04"},
             "--algorithm.name scaffold": {"client.lr": "0.1", "client.momentum": "0"},
             "--algorithm.name fedsgd": {"client.lr": "0.1", "client.batch_size": "0", "client.momentum": "0.9"},
-            "--algorithm.name easgd": {"client.local_steps": "20", "client.momentum": "0"},
+            "--algorithm.name fedsgd --server.optimizer yogi": {"client.lr": "0.3", "client.momentum": "0"},
+            "--algorithm.name easgd": {"client.local_steps": "20", "client.momentum": "0", "client.lr": "0.1"},
+            "--algorithm.name easgd --client.local_steps 200": {"client.lr": "0.02"},
             "--client.local_steps 7": {"client.local_steps": "7"},
             "--cohort.size 2": {"cohort.size": "2"},
             " ".join(RING): {"client.local_steps": "0", "client.local_epochs": "1", "client.lr": "0.02"}}

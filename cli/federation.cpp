@@ -169,7 +169,6 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
   } else {
     make_whole_model();
     if (keeps_zeros) fit_sparsity(options, *model);
-    if (begins_run) fit_graph_to_batch_norm(options, *model->layout());
     if (begins_run && is_private_run(options)) check_frozen_batch_norm(options, *model, is_new_private_run);
     if (begins_run && is_first && !model->traits().predicts())
       log_info("the run has no built-in metrics, since " +

@@ -10,7 +10,7 @@ keys_of() {
     ring-top_k) echo "--compression.all_reduce reduce_scatter --topology.name ring $(keys_of top_k)" ;;
     ring-*) echo "--topology.name ring $(keys_of "${1#ring-}")" ;;
     gossip-powersgd) echo "--topology.gossip.consensus_step 0.05 $(keys_of gossip-)powersgd" ;;
-    gossip-*) echo "--topology.name gossip --client.lr $lr --compression.down ${1#gossip-}" ;;
+    gossip-*) echo "--topology.name gossip --topology.graph ring --client.lr $lr --compression.down ${1#gossip-}" ;;
     momentum) echo "--client.lr $momentum_lr --server.optimizer momentum --server.lr 1 --server.momentum.beta 0.9" ;;
     dgc) echo "--client.lr $dgc_lr --compression.up dgc --compression.dgc.density 0.001" ;;
     esgd-*) echo "--client.lr $lr --compression.up esgd --compression.esgd.density ${1#esgd-}" ;;

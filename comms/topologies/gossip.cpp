@@ -92,7 +92,7 @@ std::vector<OptionSpec> gossip_options() {
       text_option("topology.graph", "ring",
                   "the graph of neighbours: ring, torus, exponential, random_regular, complete, or a file "
                   "with one edge (two client ids) per line; edge weights are ignored; if not set, "
-                  "exponential for a model with batch norm").shared(),
+                  "exponential, but a ring for codistillation").shared(),
       integer_option("topology.degree", 4, "random_regular: neighbours per peer").at_least(1),
       text_option("topology.gossip.method", "d_psgd",
                   "bsp: d_psgd (all neighbours) or pairwise (one matching per round); ssp and async: pairwise (if "

@@ -123,7 +123,7 @@ void set_default_all_reduce(Options& options) {
 // Chooses CHOCO-SGD's consensus step. Training diverges if the step is well above the share of a delta that a
 // message carries, and models drift apart if it is far below. The step takes one of a few values, so that
 // rounding errors do not change it.
-void set_consensus_step(Options& options) {
+void set_consensus_step(Options& options, const Topology& topology) {
   const char* const key = "topology.gossip.consensus_step";
   if (!sends_differences(options)) return;
   if (!options.given(key))
@@ -133,7 +133,10 @@ void set_consensus_step(Options& options) {
   const std::string& method = options.text("compression.down");
   if (!has_consensus_step(options) || method == "threshold" || method == "bounded_error") return;
   // Sparsifiers get a smaller step: most of their values wait for many rounds, in which the steps add up.
-  const double margin = method == "dgc" || method == "top_k" ? 0.85 : 1.12;
+  // They add up faster the more neighbours a peer has.
+  const auto plan = topology.gossip_plan(static_cast<int>(options.integer("data.clients")));
+  const double sparse_margin = plan->graph().largest_degree() > 2 ? 0.5 : 0.85;
+  const double margin = method == "dgc" || method == "top_k" ? sparse_margin : 1.12;
   const double most = margin * try_compressor(options, down_compressors(), kAfterWarmUp).energy;
   double chosen = 0.02;
   for (const double step : {0.05, 0.1, 0.2, 0.3, 0.5, 0.7, 1.0}) chosen = step <= most ? step : chosen;
@@ -149,7 +152,7 @@ void fit_compression(Options& options, const Topology& topology, bool has_known_
   set_one_bit_defaults(options);
   if (has_known_length) set_default_min_size(options);
   if (topology.kind() == TopologyKind::all_reduce) set_default_all_reduce(options);
-  if (topology.kind() == TopologyKind::gossip) set_consensus_step(options);
+  if (topology.kind() == TopologyKind::gossip) set_consensus_step(options, topology);
 }
 
 }  // namespace gossamer

@@ -36,9 +36,7 @@ void choose_for_split_learning(Options& options);
 void derive_stage_count(Options& options);
 // Moves compression.up to compression.down, since gossip sends models and not updates.
 void move_compression_up_to_down(Options& options);
-void choose_gossip_method(Options& options);
-// Call it after resolve(), once the model is known.
-void fit_graph_to_batch_norm(Options& options, const ParameterLayout& layout);
+void choose_for_gossip(Options& options);
 void choose_for_peers(Options& options, const Topology& topology);
 void choose_for_elastic_peers(Options& options, const AlgorithmTraits& algorithm);
 void choose_for_data_parallel(Options& options);

@@ -38,7 +38,7 @@ AlgorithmTraits apply_presets(Options& options) {
   options.preset("devices.partial_work", traits.keeps_partial_work ? "keep" : "drop",
                  setting_with_value(options, "algorithm.name"));
   fit_adaptive_server_lr(options);
-  choose_gossip_method(options);
+  choose_for_gossip(options);
   return traits;
 }
 

@@ -11,7 +11,6 @@
 #include "engine/defaults/defaults.h"
 #include "engine/rules/configuration_checks.h"
 #include "engine/rules/features.h"
-#include "engine/rules/notices.h"
 #include "pipeline/plan.h"
 
 namespace gossamer {
@@ -195,16 +194,15 @@ void move_compression_up_to_down(Options& options) {
   options.set("compression.up", "none", gossip);
 }
 
-void choose_gossip_method(Options& options) {
-  if (is_gossip_run(options) && !in_lockstep(options))
+void choose_for_gossip(Options& options) {
+  if (!is_gossip_run(options)) return;
+  if (!in_lockstep(options))
     options.set_default("topology.gossip.method", "pairwise", "peers do not wait for all neighbours");
-}
-
-// On a ring graph the models drift so far apart that their mean does not fit the mean of their statistics.
-void fit_graph_to_batch_norm(Options& options, const ParameterLayout& layout) {
-  if (is_gossip_run(options) && !options.given("topology.graph") && has_running_statistics(layout) &&
-      !is_private_run(options) && options.text("topology.gossip.method") != "codistillation")
-    options.fit("topology.graph", "exponential", "batch norm needs models that stay close");
+  const std::string method = options.text("topology.gossip.method");
+  if (method == "gaia") options.preset("topology.graph", "complete", "topology.gossip.method = gaia");
+  // On a ring a large peer's work spreads slowly, and the mean model does not fit batch norm's statistics.
+  else if (method != "codistillation")
+    options.set_default("topology.graph", "exponential", "the peers' models stay close");
 }
 
 void choose_for_peers(Options& options, const Topology& topology) {
@@ -217,8 +215,6 @@ void choose_for_peers(Options& options, const Topology& topology) {
   if (topology.kind() != TopologyKind::gossip) return;
   if (options.text("topology.gossip.method") == "codistillation")
     options.preset("server.weighting", "uniform", "codistillation");
-  if (options.text("topology.gossip.method") == "gaia")
-    options.preset("topology.graph", "complete", "topology.gossip.method = gaia");
 }
 
 // Sends no layer as factors, since that choice, and with it who keeps the momentum, depends on the changing

@@ -106,7 +106,6 @@ void set_up_tensor_server(RunSetup& setup, RunsIn place) {
   }
   if (!setup.extras.empty()) setup.initial = with_extra_tensors(*setup.initial, setup.extras);
   reconcile_frozen_checksum(options, form);
-  fit_graph_to_batch_norm(options, *setup.initial->layout);
   announce_privacy(options);
   announce_forecast({given, options, *setup.initial->layout, settle});
   if (place == RunsIn::simulation && privacy_plan(options).is_private() &&

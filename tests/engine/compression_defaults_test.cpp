@@ -175,6 +175,16 @@ TEST(CompressionDefaults, GossipTrainsFromWhatIsSharedUnlessItsStepIsGiven) {
   EXPECT_THROW(start("int8", {{"topology.gossip.trains_from", "shared"}}), ConfigError);
 }
 
+TEST(CompressionDefaults, SparseGossipTakesSmallerStepsWithMoreNeighbours) {
+  const auto chosen = [](const char* method, GivenKeys keys) {
+    keys.emplace_back("topology.name", "gossip");
+    return fitted(method, keys, {"topology.graph", "topology.gossip.consensus_step"});
+  };
+  EXPECT_EQ(chosen("top_k", {}), "exponential 0.02");
+  EXPECT_EQ(chosen("top_k", {{"topology.graph", "ring"}}), "ring 0.05");
+  EXPECT_EQ(chosen("one_bit", {}), "exponential 0.7");
+}
+
 TEST(BufferedRate, IsTheBuffersShareOfTheCohort) {
   const auto rate = [](GivenKeys keys) {
     keys.insert(keys.begin(), {{"sync.mode", "buffered"}, {"sync.buffer", "2"}, {"cohort.fraction", "1"}});

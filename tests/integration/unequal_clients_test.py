@@ -139,11 +139,14 @@ class ByHand(Sites):
     def test_gossip(self):
         self.write_sites()
         ring = sum(np.roll(np.eye(len(SIZES)), shift, 0) for shift in (-1, 0, 1)) / 3
-        scales = self.sizes / np.maximum(self.sizes.mean(), ring @ self.sizes)
-        models = np.tile(self.initial(), (len(SIZES), 1))
-        for scale in (np.ones(len(SIZES)), scales, scales, scales):
-            models = ring @ (models + scale[:, None] * [update(w, site) for w, site in zip(models, self.sites)])
-        self.assert_ends_at(f"{FULL_BATCHES} --topology.name gossip", 4, models.mean(axis=0))
+        # Among five peers, the default graph joins each with all others.
+        for flags, mixing in (("--topology.graph ring", ring), ("", np.full_like(ring, 1 / len(SIZES)))):
+            scales = self.sizes / np.maximum(self.sizes.mean(), mixing @ self.sizes)
+            models = np.tile(self.initial(), (len(SIZES), 1))
+            for scale in (np.ones(len(SIZES)), scales, scales, scales):
+                updates = [update(w, site) for w, site in zip(models, self.sites)]
+                models = mixing @ (models + scale[:, None] * updates)
+            self.assert_ends_at(f"{FULL_BATCHES} --topology.name gossip {flags}", 4, models.mean(axis=0))
 
     def scaffold(self, cohorts):
         w = self.initial()

@@ -197,12 +197,12 @@ TEST(PeerSimulation, CountsWhatPeersSend) {
   EXPECT_EQ(bytes({{"topology.name", "ring"}}), 2 * 5 * (floats + 1) * 4);
   EXPECT_EQ(bytes({{"topology.name", "grouped_ring"}}), 2 * 5 * (floats + 1) * 4);
   EXPECT_EQ(bytes({{"topology.name", "all_to_all"}}), 6 * 5 * (floats + 1) * 4);
-  EXPECT_EQ(bytes({{"topology.name", "gossip"}}), 6 * 2 * (kFrameHeaderBytes + floats * 4));
+  EXPECT_EQ(bytes({{"topology.name", "gossip"}}), 6 * 4 * (kFrameHeaderBytes + floats * 4));
   EXPECT_EQ(bytes({{"topology.name", "gossip"}, {"topology.graph", "complete"}}),
             6 * 5 * (kFrameHeaderBytes + floats * 4));
   // A bit a weight and two means, and the biases as they are.
   EXPECT_EQ(bytes({{"topology.name", "gossip"}, {"compression.down", "one_bit"}}),
-            6 * 2 * (kFrameHeaderBytes + 7840 / 8 + 8 + 10 * 4));
+            6 * 4 * (kFrameHeaderBytes + 7840 / 8 + 8 + 10 * 4));
 }
 
 // Links of 8 Mbit/s up and more down, 10 ms, no time for training.
@@ -217,7 +217,7 @@ TEST(PeerSimulation, VirtualTimeFollowsTheRoutes) {
   EXPECT_NEAR(seconds({{"topology.name", "ring"}}), 10 * (0.01 + vector / 6), 10 * 0.01 * vector / 6);
   // p - 1 vectors one after the other.
   EXPECT_NEAR(seconds({{"topology.name", "all_to_all"}}), 0.01 + 5 * vector, 1e-6);
-  EXPECT_NEAR(seconds({{"topology.name", "gossip"}}), 0.01 + 2 * frame, 1e-6);
+  EXPECT_NEAR(seconds({{"topology.name", "gossip"}, {"topology.graph", "ring"}}), 0.01 + 2 * frame, 1e-6);
   // A slow peer is waited for by all in a sum, whose end is the same for everybody.
   EXPECT_GT(seconds({{"topology.name", "ring"}, {"devices.speed", "100"}}), 0.6);
 }

@@ -139,7 +139,7 @@ struct Recipe {
   std::int64_t batch_size = 0;
   std::string optimizer{};
   std::string sgd_rate{}, momentum{}, adam_rate{};
-  std::string penalty{};  // L2, for sgd and adam
+  std::string penalty{};  // L2, for sgd: Adam would scale it up where a client lacks a class
   std::string schedule = "cosine", clip = "5";
   std::int64_t most_steps = 0;  // steps per round; 0: an epoch
 };
@@ -164,7 +164,6 @@ void write_recipe(Draft& draft, const Recipe& recipe, const FederationSizes& siz
   write("sgd", "momentum", recipe.momentum);
   write("sgd", "weight_decay", recipe.penalty);
   write("adam", "lr", recipe.adam_rate);
-  write("adam", "weight_decay", recipe.penalty);
   write("adamw", "lr", recipe.adam_rate);
   write("adamw", "weight_decay", "0.01");
   if (!is_cut_short)

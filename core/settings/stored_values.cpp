@@ -39,12 +39,15 @@ bool may_be_stale(const Options& options) {
   return !in_lockstep(options) || options.text("algorithm.name") != "fedavg";
 }
 
+bool mixes_models(const Options& options) { return options.text("sync.correction") == "mixing"; }
+
 bool has_target(const Options& options) { return options.changed("privacy.target_epsilon"); }
 
 bool is_fedsgd(const Options& options) { return options.text("algorithm.name") == "fedsgd"; }
 
 bool has_fitted_rate(const Options& options) {
-  return is_fedsgd(options) || !options.text("distillation.teacher").empty();
+  return is_fedsgd(options) || options.text("algorithm.name") == "dc_asgd" ||
+         !options.text("distillation.teacher").empty();
 }
 
 bool has_buffer(const Options& options) {
@@ -57,6 +60,8 @@ bool may_drop_late_clients(const Options& options) {
 }
 
 constexpr auto kOlderSettings = std::to_array<OlderSetting>({
+    {"algorithm.feddyn.alpha"},
+    {"algorithm.fednova.effective_steps"},
     {"algorithm.sync_sgd.batches", "equal"},
     {"client.local_steps", nullptr, may_count_steps},
     {"client.lr", nullptr, has_fitted_rate},
@@ -88,6 +93,7 @@ constexpr auto kOlderSettings = std::to_array<OlderSetting>({
     {"server.weighting"},
     {"sync.buffer", nullptr, has_buffer, true},
     {"sync.local_steps", nullptr, may_drop_late_clients},
+    {"sync.staleness_weight", nullptr, mixes_models},
     {"sync.total_examples", nullptr, may_be_stale},
     {"topology.gossip.consensus_step"},
     {"topology.gossip.trains_from"},

@@ -78,6 +78,8 @@ void preset_fednova(Options& options) {
   options.preset("client.optimizer_state", "reset", "fednova");
   options.preset("server.weighting", "examples", "fednova");
   options.preset("server.aggregator", "mean", "fednova");
+  if (const char* key = "algorithm.fednova.effective_steps"; !options.given(key))
+    options.fit(key, "harmonic", "the mean would stretch small clients' updates many times");
 }
 
 void preset_feddyn(Options& options) {
@@ -91,6 +93,8 @@ void preset_feddyn(Options& options) {
   options.preset("server.aggregator", "mean", "feddyn");
   options.preset("client.optimizer_state", "reset", "feddyn");
   preset_plain_sum(options, "feddyn");
+  if (const char* key = "algorithm.feddyn.alpha"; !options.given(key) && options.text("client.optimizer") != "sgd")
+    options.fit(key, "0.5", "with a weaker pull, adaptive steps overfit");
 }
 
 // Douillard et al.: "DiLoCo: distributed low-communication training of language models", 2023. Workers make
@@ -173,7 +177,6 @@ void preset_downpour(Options& options) {
 void preset_fedasync(Options& options) {
   preset_sync_kind(options, "async", "fedasync");
   options.preset("sync.correction", "mixing", "fedasync");
-  options.set_default("sync.staleness_weight", "polynomial", "as in FedAsync's paper");
   preset_plain_sum(options, "fedasync");
 }
 

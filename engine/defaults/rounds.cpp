@@ -68,6 +68,17 @@ void fit_server_momentum(Options& options) {
                       "with its momentum, steps are twice as long as plain ones");
 }
 
+// Its default rate suits ten workers with batches of ten. More workers are staler, and smaller batches
+// noisier.
+void fit_dc_asgd_rate(Options& options, std::int64_t workers) {
+  if (options.text("algorithm.name") != "dc_asgd") return;
+  const auto batch = static_cast<double>(options.integer("client.batch_size"));
+  const double share =
+      std::min(1.0, 10 / static_cast<double>(workers)) * (batch > 0 ? std::min(1.0, batch / 10) : 1);
+  options.set_default("client.lr", shortest_float(static_cast<float>(0.05 * share)),
+                      "stale gradients of small batches bear no more");
+}
+
 // An aggregator compresses its models by its own rounds, of which each of the root's has many.
 void stretch_schedules(Options& own, const TreeNode& node) {
   const double factor = std::pow(static_cast<double>(own.integer("topology.tree.rounds")), node.level);
@@ -175,11 +186,15 @@ void choose_for_sync_mode(Options& options, const AlgorithmTraits& algorithm, co
     options.set_default("sync.budget_s", "30", reason);
   }
   if (policy->lockstep()) return fit_server_momentum(options);
+  // With constant weights, the model is mostly that of the last few clients.
+  if (options.text("sync.correction") == "mixing" && kind_of_sync(options) == SyncKind::single_updates)
+    options.set_default("sync.staleness_weight", "polynomial", "as in FedAsync's paper");
   // Only the policy of a user's mode knows its buffer.
   if (kind_of_sync(options) == SyncKind::buffered && options.text("sync.mode") != "buffered") return;
   if (policy->everybody_works()) preset_whole_cohort(options, chosen);
   const std::int64_t senders =
       policy->everybody_works() ? options.integer("data.clients") : concurrent_senders(options, tree);
+  fit_dc_asgd_rate(options, senders);
   // An algorithm that sums updates has its own rate, if the user has chosen client.lr for it.
   if (!algorithm.adds_up || !options.given("client.lr") || adaptive_server_lr(options) > 0) {
     if (const std::string rate = stale_server_lr(options, senders);

@@ -102,6 +102,8 @@ class DefaultRates(Runs):
             "--algorithm.name eamsgd --algorithm.eamsgd.momentum 0.8": (0.02, 0.9),
             "--algorithm.name eamsgd --client.lr 0.1": (0.1, 0.9),
             "--algorithm.name dc_asgd": (0.05, 1),
+            "--algorithm.name dc_asgd --data.clients 20 --cohort.size 20 --client.batch_size 4": (0.01, 1),
+            "--algorithm.name dc_asgd --client.batch_size 4 --client.lr 0.1": (0.1, 1),
             "--algorithm.name fedsgd": (0.3, 1),
             "--algorithm.name fedsgd --client.optimizer adam": (0.001, 1),
             "--algorithm.name diloco": (0.0004, 0.7),
@@ -121,6 +123,7 @@ class DefaultRates(Runs):
 class FedNova(Runs):
     UNLIKE = (f"{TEN} --data.partition quantity_skew --client.batch_size 1 --client.lr 1e-4 --run.rounds 3 "
               "--server.outlier_factor 0")
+    PUBLISHED = "--algorithm.name fednova --algorithm.fednova.effective_steps mean"
 
     def progress(self, keys):
         self.simulate(f"{self.UNLIKE} {keys}")
@@ -129,13 +132,13 @@ class FedNova(Runs):
 
     def test_moves_as_far_as_fedavg_on_like_examples(self):
         fedavg = self.progress("")
-        self.assertAlmostEqual(self.progress("--algorithm.name fednova") / fedavg, 1, delta=0.2)
-        harmonic = self.progress("--algorithm.name fednova --algorithm.fednova.effective_steps harmonic")
+        self.assertAlmostEqual(self.progress(self.PUBLISHED) / fedavg, 1, delta=0.2)
+        harmonic = self.progress("--algorithm.name fednova")
         self.assertAlmostEqual(harmonic / self.progress("--server.weighting uniform"), 1, delta=0.01)
         self.assertLess(harmonic, 0.75 * fedavg)
 
     def test_gives_one_model_with_shards(self):
-        whole, divided = (self.summary(f"{self.UNLIKE} --algorithm.name fednova --server.shards {shards}")
+        whole, divided = (self.summary(f"{self.UNLIKE} {self.PUBLISHED} --server.shards {shards}")
                           for shards in (1, 3))
         self.assertEqual(whole["model_sha256"], divided["model_sha256"])
 

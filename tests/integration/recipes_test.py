@@ -254,10 +254,13 @@ class Defaults(Recipes):
                 (f"{SYNC_SGD} {ADAM} --compression.up one_bit", "compression.one_bit.block", "8192", "256"),
                 (f"{SERVERS[-1]} {ADAM} {KEEP}", "server.lr", "1", "0.6666667"),
                 ("--sync.mode ssp --server.optimizer momentum", "server.lr", "1", "0.1"),
+                ("--sync.mode async --sync.correction mixing", "sync.staleness_weight", "constant", "polynomial"),
                 ("--cohort.size 2 --sync.mode async --server.optimizer momentum", "server.lr", "0.5", "0.05"),
                 ("--cohort.size 2 --sync.mode buffered --sync.buffer 1 --server.optimizer adam", "server.lr", "0.03",
                  "0.005"),
                 ("--server.optimizer momentum", "server.lr", "1", "0.2"),
+                ("--algorithm.name fednova", "algorithm.fednova.effective_steps", "mean", "harmonic"),
+                (f"--algorithm.name feddyn {ADAM}", "algorithm.feddyn.alpha", "0.1", "0.5"),
                 ("--algorithm.name diloco --client.batch_size 100", "client.local_steps", "12", "10"),
                 (f"--cohort.size 3 --compression.up dgc --client.local_steps 1 {ADAM} {KEEP}",
                  "compression.momentum_correction", "auto", "off")):

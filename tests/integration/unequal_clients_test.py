@@ -244,6 +244,8 @@ class Defaults(Sites):
         for flags, key, value in (("--server.optimizer momentum", "server.lr", "0.2"),
                                   ("--server.optimizer momentum --server.momentum.beta 0.25", "server.lr", "1"),
                                   ("--server.optimizer momentum --algorithm.name fedsgd", "server.lr", "1"),
+                                  ("--sync.mode async --sync.correction mixing", "sync.staleness_weight", "polynomial"),
+                                  ("--algorithm.name fedasync", "sync.staleness_weight", "polynomial"),
                                   ("--algorithm.name diloco", "server.lr", "0.7"),
                                   ("--algorithm.name diloco --client.batch_size 8", "client.local_steps", "50"),
                                   ("--algorithm.name diloco --client.batch_size 0", "client.local_steps", "500"),

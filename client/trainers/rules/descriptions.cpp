@@ -80,7 +80,8 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
             {text_option(
                  "algorithm.fednova.effective_steps", "mean",
                  "effective number of steps per round: the mean of the clients' steps, weighted by examples, "
-                 "as published; or the harmonic mean, which never extrapolates beyond their models")
+                 "as published; or, if not set, the harmonic mean, which never extrapolates beyond their "
+                 "models")
                  .one_of({"mean", "harmonic"})
                  .newer()}},
        .traits = {.needs = Needs::server,
@@ -91,7 +92,10 @@ const std::vector<AlgorithmRules>& algorithm_rules() {
                 "fedavg with dynamic regularisation, which aligns the clients' optima, for non-IID data",
                 "Acar, Zhao, Matas, Mattina, Whatmough, Saligrama: Federated learning based on dynamic "
                 "regularization, 2021",
-                {real_option("algorithm.feddyn.alpha", 0.1, "weight of the proximal term").above(0).newer()}},
+                {real_option("algorithm.feddyn.alpha", 0.1,
+                             "weight of the proximal term; if not set, 0.5 with an adaptive optimizer")
+                     .above(0)
+                     .newer()}},
        .traits = {.needs = Needs::server,
                   .sync_modes = {"bsp"},
                   .why = "its correction is that of whole rounds",

@@ -32,6 +32,8 @@ TRAILING = {
 # where a network without a penalty has overfitted.
 OUTCOMES = {"codistillation": ("has overfitted", "is at chance", "of guessing"),
             **dict.fromkeys(("conjugate_gradient", "feddyn", "lbfgs"), ("has overfitted",))}
+# What FedAvg may truly say about a draw. With strong label skew, two sites' values of a feature may barely overlap.
+OF_THE_DRAW = ("has overfitted", "may use different units")
 # The settings whose methods are drawn, each as often as it stands here.
 CHOOSERS = ["algorithm.name"] * 4 + ["sync.mode", "topology.name", "server.optimizer", "client.optimizer",
                                      "sync.correction"]
@@ -121,7 +123,7 @@ class Case:
         """Returns what is wrong with the run of this seed, if anything."""
         work = None if self.federation.has_init else EPOCHS * sum(self.federation.sizes)
         plain, examples, warnings = self.train([], seed, work)
-        if any("has overfitted" in line for line in warnings):
+        if any(text in line for line in warnings for text in OF_THE_DRAW):
             raise Discarded
         if warnings:
             return "FedAvg: " + warnings[0]

@@ -68,6 +68,7 @@ const std::vector<Case>& cases() {
        1},
       {"wangni_0.1", {{"compression.up", "wangni"}}, make_wangni, 0, 2},
       {"sketched_2bit", {{"compression.up", "sketched"}}, make_sketched, 0, 1},
+      {"eden_2bit", {{"compression.up", "eden"}}, make_eden, 0, 1},
       {"bounded_error", {{"compression.up", "bounded_error"}}, make_bounded_error, 0, 1, true},
       {"powersgd_rank4",
        {{"compression.up", "powersgd"}, {"compression.error_feedback", "off"}},

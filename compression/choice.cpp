@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstring>
+#include <ranges>
 #include <stdexcept>
 
 #include "compression/methods.h"
@@ -27,10 +28,17 @@ constexpr Choice kChoices[] = {
     {"fp16", "fp16"},
     {"int8", "int8"},
     {"qsgd", "qsgd"},
+    {"eden", "eden"},
     {"one_bit", "one_bit"},
     {"top_k_0.01", "top_k", "compression.top_k.density", "0.01"},
     {"top_k_0.001", "top_k", "compression.top_k.density", "0.001"},
 };
+
+auto choices_of(const Options& options) {
+  return kChoices | std::views::filter([has_eden = options.flag("compression.auto.eden")](const Choice& choice) {
+           return has_eden || std::string_view(choice.name) != "eden";
+         });
+}
 
 constexpr std::size_t kTail = sizeof(float) + 1;
 
@@ -54,7 +62,7 @@ double squared_length(std::span<const float> values) {
 class AnyOf final : public Compressor {
  public:
   AnyOf(const Options& options, const ParameterLayout& layout) : floats_(layout.size()) {
-    for (const Choice& choice : kChoices) {
+    for (const Choice& choice : choices_of(options)) {
       methods_.push_back(without_memory(choice, options, layout));
       if (methods_.back()->state_floats() > 0)
         throw std::logic_error(std::string(choice.name) + ": keeps what the others do not know");
@@ -82,12 +90,12 @@ class AnyOf final : public Compressor {
   Result<std::monostate> decompress_add(const Compressed& content, float weight,
                                         std::span<float> sum) const override {
     const auto report = method_report(content);
-    if (!report) return refused();
+    if (!report || report->method >= methods_.size()) return refused();
     return methods_[report->method]->decompress_add(without_tail(content), weight, sum);
   }
   Result<std::monostate> decompress(const Compressed& content, std::span<float> values) const override {
     const auto report = method_report(content);
-    if (!report) return refused();
+    if (!report || report->method >= methods_.size()) return refused();
     return methods_[report->method]->decompress(without_tail(content), values);
   }
 
@@ -114,12 +122,9 @@ class AnyOf final : public Compressor {
 
 }  // namespace
 
-const std::vector<std::string>& chosen_methods() {
-  static const std::vector<std::string> names = [] {
-    std::vector<std::string> all;
-    for (const Choice& choice : kChoices) all.emplace_back(choice.name);
-    return all;
-  }();
+std::vector<std::string> chosen_methods(const Options& options) {
+  std::vector<std::string> names;
+  for (const Choice& choice : choices_of(options)) names.emplace_back(choice.name);
   return names;
 }
 

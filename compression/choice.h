@@ -4,13 +4,14 @@
 #include <string>
 #include <vector>
 
+#include "core/options.h"
 #include "core/update.h"
 
 namespace gossamer {
 
 // compression.up = auto: the methods that a round's updates may travel by, by their number
 // (MessageContext::method). The later, the shorter their messages.
-const std::vector<std::string>& chosen_methods();
+std::vector<std::string> chosen_methods(const Options& options);
 
 // What such an update says of itself behind the values.
 struct MethodReport {

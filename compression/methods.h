@@ -64,6 +64,7 @@ std::unique_ptr<Compressor> make_pieces(const Options& options, const ParameterL
 // One line a method; what each does is at the top of its file.
 std::unique_ptr<Method> make_dense();
 std::unique_ptr<Method> make_fp16(const Options&);
+std::unique_ptr<Method> make_scaled_fp16(const Options&);
 std::unique_ptr<Method> make_bf16(const Options&);
 std::unique_ptr<Method> make_int8(const Options&);
 std::unique_ptr<Method> make_one_bit(const Options&);
@@ -79,6 +80,7 @@ std::unique_ptr<Method> make_threshold(const Options&);
 std::unique_ptr<Method> make_wangni(const Options&);
 std::unique_ptr<Method> make_bounded_error(const Options&);
 std::unique_ptr<Method> make_sketched(const Options&);
+std::unique_ptr<Method> make_eden(const Options&);
 std::unique_ptr<Method> make_powersgd(const Options&, std::span<const std::int64_t> shape);
 std::unique_ptr<Method> make_low_rank(const Options&, std::span<const std::int64_t> shape);
 

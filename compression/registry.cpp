@@ -10,6 +10,7 @@
 #include "compression/shrunk.h"
 #include "compression/travelling_part.h"
 #include "core/error.h"
+#include "core/settings/gradient_exchange.h"
 #include "core/settings/method_table.h"
 #include "core/tensors/narrow_form.h"
 
@@ -42,9 +43,23 @@ std::unique_ptr<Method> any_shape(const Options& options, std::span<const std::i
   return make(options);
 }
 
+OptionSpec density_option(const std::string& method, double least, const std::string& sent = "is sent") {
+  return real_option("compression." + method + ".density", least,
+                     "fraction of the values that " + sent +
+                         "; if not set, a short run takes more: 5 / the messages of a client (10 in gossip, 30 "
+                         "with sync_sgd), up to 0.25")
+      .above(0)
+      .at_most(1);
+}
+
 MethodTable<CompressorEntry>& method_table() {
   static MethodTable<CompressorEntry> table{{
-      {{"fp16", "16-bit floats (IEEE 754 binary16)", "", {}}, any_shape<make_fp16>, Memory::on_demand, true},
+      {{"fp16", "16-bit floats (IEEE 754 binary16); with sync_sgd, times a power of two per tensor", "", {}},
+       [](const Options& options, std::span<const std::int64_t>) {
+         return is_sync_sgd(options) ? make_scaled_fp16(options) : make_fp16(options);
+       },
+       Memory::on_demand,
+       true},
       {{"bf16", "16-bit floats with the range of 32-bit ones", "", {}},
        any_shape<make_bf16>,
        Memory::on_demand,
@@ -76,7 +91,8 @@ MethodTable<CompressorEntry>& method_table() {
         "stochastic rounding to zero or to plus or minus each tensor's largest magnitude",
         "Wen, Xu, Yan, Wu, Wang, Chen, Li: TernGrad, 2017",
         {real_option("compression.terngrad.clip", 2.5,
-                     "standard deviations at which values are clipped; 0: no clipping")
+                     "values are clipped at this multiple of the root mean square of those that are not zero; 0: "
+                     "no clipping")
              .at_least(0)}},
        any_shape<make_terngrad>,
        Memory::on_demand,
@@ -102,19 +118,13 @@ MethodTable<CompressorEntry>& method_table() {
       {{"top_k",
         "the largest values of each tensor",
         "Aji, Heafield: Sparse communication for distributed gradient descent, 2017",
-        {real_option("compression.top_k.density", 0.01, "fraction of the values that is sent")
-             .above(0)
-             .at_most(1)}},
+        {density_option("top_k", 0.01)}},
        any_shape<make_top_k>,
        Memory::by_default},
       {{"dgc",
         "the largest values of each tensor; as few as the length of the run allows",
         "Lin, Han, Mao, Wang, Dally: Deep gradient compression, 2018",
-        {real_option("compression.dgc.density", 0.001,
-                     "fraction of the values that is sent after the warm-up; if not set, 5 / the messages of "
-                     "a client in the run (10 in gossip, 30 with sync_sgd), between 0.001 and 0.25")
-             .above(0)
-             .at_most(1),
+        {density_option("dgc", 0.001, "is sent after the warm-up"),
          integer_option("compression.dgc.warmup_rounds", 4,
                         "first rounds of the run, over which the fraction falls in four stages: 25%, 6.25%, "
                         "1.56%, 0.39%; if not set, 0 in a run that is too short for a density of 0.001")
@@ -133,9 +143,7 @@ MethodTable<CompressorEntry>& method_table() {
         "values at random positions; a seed is sent instead of their indices",
         "Konecny, McMahan, Yu, Richtarik, Suresh, Bacon: Strategies for improving communication efficiency, "
         "2016",
-        {real_option("compression.random_k.density", 0.1, "fraction of the values that is sent")
-             .above(0)
-             .at_most(1)}},
+        {density_option("random_k", 0.1)}},
        any_shape<make_random_k>,
        Memory::on_demand},
       {{"threshold",
@@ -151,18 +159,14 @@ MethodTable<CompressorEntry>& method_table() {
         "a random sample of the values that prefers large ones, with minimal variance",
         "Wangni, Wang, Liu, Zhang: Gradient sparsification for communication-efficient distributed "
         "optimization, 2018",
-        {real_option("compression.wangni.density", 0.1, "expected fraction of the values that is sent")
-             .above(0)
-             .at_most(1)}},
+        {density_option("wangni", 0.1, "is sent on average")}},
        any_shape<make_wangni>,
        Memory::on_demand},
       {{"adacomp",
         "the largest values of each tensor; an asynchronous server divides each value by its staleness",
         "Hardy, Le Merrer, Sericola: Distributed deep learning on edge-devices: feasibility via adaptive "
         "compression, 2017",
-        {real_option("compression.adacomp.density", 0.01, "fraction of the values that is sent")
-             .above(0)
-             .at_most(1),
+        {density_option("adacomp", 0.01),
          flag_option("compression.adacomp.staleness", true,
                      "with sync.mode = async or buffered the server divides each value by the number of "
                      "updates that have changed it since the client got its model, at least 1"),
@@ -203,9 +207,7 @@ MethodTable<CompressorEntry>& method_table() {
         "the vector restricted to a random mask, of which only the seed is sent",
         "Konecny, McMahan, Yu, Richtarik, Suresh, Bacon: Strategies for improving communication efficiency, "
         "2016",
-        {real_option("compression.random_mask.density", 0.1, "fraction of the values that is sent")
-             .above(0)
-             .at_most(1)}},
+        {density_option("random_mask", 0.1)}},
        any_shape<make_random_mask>,
        Memory::on_demand},
       {{"sketched",
@@ -219,6 +221,12 @@ MethodTable<CompressorEntry>& method_table() {
          flag_option("compression.sketched.rotation", true,
                      "rotate each block at random before it is quantised")}},
        any_shape<make_sketched>,
+       Memory::on_demand},
+      {{"eden",
+        "a random rotation, and rounding to a few levels with a scale that removes the bias",
+        "Vargaftik, Ben Basat, Portnoy, Mendelson, Ben-Itzhak, Mitzenmacher: EDEN, 2022",
+        {text_option("compression.eden.bits", "2", "bits per value").one_of({"1", "2", "4"}).newer()}},
+       any_shape<make_eden>,
        Memory::on_demand},
       {{"bounded_error",
         "0, 8, 16 or 32 bits per value, as needed for an absolute error bound",
@@ -330,11 +338,14 @@ std::vector<Entry> up_entries() {
   std::vector<Entry> entries = entries_by(make_up, false);
   entries.push_back(
       {{"auto",
-        "the method that is fastest in timed rounds: none, fp16, int8, qsgd, one_bit, or top_k of 1% or 0.1%",
+        "the method that is fastest in timed rounds: none, fp16, int8, qsgd, eden, one_bit, or top_k of 1% or "
+        "0.1%",
         "",
         {integer_option("compression.auto.rounds", 5, "rounds for which each method is tried")
              .at_least(1)
              .at_most(16),
+         flag_option("compression.auto.eden", false, "eden is among the methods; if not set, true in a new run")
+             .newer(),
          real_option("compression.auto.drag", 0.07,
                      "estimated slow-down of training by compression error, per unit of 1 / (delivered share "
                      "of the squared length) - 1")
@@ -464,12 +475,12 @@ void add_compression_options(OptionSchema& schema) {
   schema.add(
       text_option("compression.error_feedback", "auto",
                   "add the residual (what compression left out) to the client's next update; auto: on for "
-                  "one_bit, top_k, threshold, powersgd and low_rank; always on for dgc, adacomp and esgd")
+                  "one_bit, top_k, threshold, powersgd and low_rank; always on for dgc, adacomp and esgd; if not "
+                  "set, on for int8 and qsgd with sync_sgd")
           .one_of({"auto", "on", "off"}).in(Mode::updates));
   schema.add(text_option("compression.momentum_correction", "auto",
                          "apply momentum before compression instead of after it; auto: on for dgc with "
-                         "floats; the default is off if an update of dgc is more than one local step, if the "
-                         "client or the server has momentum, or if the run is too short for a density of 0.001; "
+                         "floats; if neither this nor one of its settings is set, off; "
                          "with sync_sgd and dgc, auto applies SGD's client.momentum before compression")
                  .one_of({"auto", "on", "off"}).in(Mode::updates));
   schema.add(

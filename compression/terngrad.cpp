@@ -1,6 +1,7 @@
 // TernGrad (Wen, Xu, Yan, Wu, Wang, Chen, Li: "TernGrad: ternary gradients to reduce communication in
 // distributed deep learning", NIPS 2017): of each tensor the largest magnitude s, where values further than
-// compression.terngrad.clip standard deviations from zero are clipped first; of each value s, 0 or -s, at
+// compression.terngrad.clip root mean squares from zero are clipped first (of the values that are not zero, or
+// the unused rows of an embedding would shrink the bound); of each value s, 0 or -s, at
 // random so that the mean is the value. The payload is s, then five values a byte in base 3 (0, 1 and 2 for
 // 0, s and -s): byte k of a block of 2,560 values has those numbered k, k + 512, ..., the least significant
 // first. In a shorter block the step is a fifth of its length, rounded up.
@@ -27,7 +28,7 @@ constexpr std::size_t kTernarySums = 4096;  // values that are summed in single 
 constexpr std::size_t kTernaryTotals = 64;  // lanes that their totals are added up in, for the sake of GPUs
 
 struct TernaryStatistic {
-  double sums[kTernaryTotals] = {}, squares[kTernaryTotals] = {};
+  double counts[kTernaryTotals] = {}, squares[kTernaryTotals] = {};
   std::size_t totals = 0;  // so far
   WordVector
       largest;  // set by hand: a constructor that is not written down is compiled for the oldest processor
@@ -37,7 +38,7 @@ struct TernaryStatistic {
 HWY_INLINE void ternary_statistic(const float* HWY_RESTRICT values, float* HWY_RESTRICT residual,
                                   std::size_t n, TernaryStatistic& statistic) {
   const Floats floats;
-  LaneSums sum, squares;
+  LaneSums count, squares;
   for (std::size_t i = 0; i < n; i += kSumLanes) {
     for (std::size_t part = 0; part < kVectors; ++part) {
       const std::size_t at = i + part * hn::Lanes(floats);
@@ -46,12 +47,12 @@ HWY_INLINE void ternary_statistic(const float* HWY_RESTRICT values, float* HWY_R
         x = hn::Add(x, hn::LoadU(floats, residual + at));
         hn::StoreU(x, floats, residual + at);
       }
-      sum.add(part, x);
+      count.add(part, hn::IfThenZeroElse(hn::Eq(x, hn::Zero(floats)), hn::Set(floats, 1.0F)));
       squares.add(part, hn::Mul(x, x));
       statistic.largest = hn::Max(statistic.largest, magnitude_bits(x));
     }
   }
-  statistic.sums[statistic.totals % kTernaryTotals] += sum.total();
+  statistic.counts[statistic.totals % kTernaryTotals] += count.total();
   statistic.squares[statistic.totals % kTernaryTotals] += squares.total();
   ++statistic.totals;
 }
@@ -75,15 +76,13 @@ float ternary_scale(const float* values, float* residual, std::size_t n, double 
   }
   if (has_non_finite(statistic.largest)) return -1;
   const float largest = largest_lane(statistic.largest);
-  if (clip <= 0 || n == 1) return largest;  // one value has no deviation, and would never be sent
-  double sum = 0, squares = 0;
+  if (clip <= 0 || largest == 0) return largest;
+  double count = 0, squares = 0;
   for (std::size_t lane = 0; lane < kTernaryTotals; ++lane) {
-    sum += statistic.sums[lane];
+    count += statistic.counts[lane];
     squares += statistic.squares[lane];
   }
-  const double mean = sum / static_cast<double>(n);
-  const double deviation = std::sqrt(std::max(0.0, squares / static_cast<double>(n) - mean * mean));
-  return static_cast<float>(std::min(static_cast<double>(largest), clip * deviation));
+  return static_cast<float>(std::min(static_cast<double>(largest), clip * std::sqrt(squares / count)));
 }
 
 constexpr float kCertain = 65536;  // in units of 2^-16

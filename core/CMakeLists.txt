@@ -10,6 +10,7 @@ set(sources
   layout.cpp
   logging.cpp
   system/memory.cpp
+  system/spare_cores.cpp
   metrics/metrics.cpp
   notes/notes.cpp
   options.cpp

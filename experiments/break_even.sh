@@ -21,16 +21,15 @@ gossamer=$(realpath "${GOSSAMER:-build/release/gossamer}")
 clients=4 target=0.97
 source experiments/compression_methods.sh
 lr=${LR:-0.464} momentum_lr=${MOMENTUM_LR:-0.2} tau=0.01
-dgc_lr=$lr
 
 # What auto chooses from, by its names and by ours.
-declare -A choices=([none]=none [fp16]=fp16 [int8]=int8 [qsgd]=qsgd [one_bit]=one_bit [top_k_0.01]=top_k [top_k_0.001]=top_k-0.001)
+declare -A choices=([none]=none [fp16]=fp16 [int8]=int8 [qsgd]=qsgd [eden]=eden [one_bit]=one_bit [top_k_0.01]=top_k [top_k_0.001]=top_k-0.001)
 down=${DOWN:-one_bit}
 default_names() {
   echo none fp16 one_bit top_k fp16/fp16 none/int8 int8/int8 one_bit/int8 top_k/int8
   local up
   for up in none fp16 bf16 int8 qsgd terngrad one_bit top_k top_k-0.001 dgc powersgd esgd-0.25 random_k random_mask threshold \
-    wangni adacomp low_rank sketched bounded_error; do echo "$up/$down"; done
+    wangni adacomp low_rank sketched eden bounded_error; do echo "$up/$down"; done
   echo ring-none ring-fp16 ring-int8 ring-qsgd ring-one_bit ring-top_k ring-powersgd
 }
 read -ra names <<<"${NAMES:-$(default_names | tr '\n' ' ')}"

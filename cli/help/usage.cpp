@@ -29,7 +29,7 @@ constexpr std::array<CommonFlag, 17> kCommonSettings{{
     {"algorithm.name", "fedavg, fedprox, scaffold, easgd, ..."},
     {"topology.name", "parameter_server, tree, ring, gossip, ..."},
     {"sync.mode", "bsp, ssp, async, buffered"},
-    {"compression.up", "one_bit, terngrad, int8, dgc, ..."},
+    {"compression.up", "eden, one_bit, int8, dgc, ..."},
     {"privacy.placement", "example (DP-SGD), central, ..."},
 }};
 

@@ -1,5 +1,7 @@
 #include "comms/collectives/message_exchange.h"
 
+#include <algorithm>
+#include <deque>
 #include <map>
 #include <optional>
 #include <stdexcept>
@@ -13,28 +15,34 @@ class MessageExchange::State {
  public:
   explicit State(std::unique_ptr<Link> link) : link_(std::move(link)) {}
 
-  const ExchangeBytes& bytes() const noexcept { return bytes_; }
+  ExchangeBytes take_bytes() noexcept { return std::exchange(bytes_, {}); }
   void time_with(Stopwatch& stopwatch) noexcept { stopwatch_ = &stopwatch; }
 
+  std::size_t under_way() const noexcept { return passes_.size(); }
+
   void start(const Routes& routes, MessageHandler& handler) {
-    if (is_under_way()) throw std::logic_error("MessageExchange: a collective is under way");
-    bytes_ = {};
-    pass_.emplace(routes, handler, bytes_, stopwatch_);
+    passes_.emplace_back(routes, handler, bytes_, stopwatch_);
   }
 
   Result<bool> progress() {
     if (fault_) return *fault_;
     bool any = false;
-    for (bool moved = true; moved && is_under_way(); any = any || moved) {
-      moved = pass_->send_some(*link_);
-      const auto received = pass_->receive_some(*link_);
+    for (bool moved = true; moved; any = any || moved) {
+      // In each direction only the oldest unfinished collective moves, so the link's segments keep their order.
+      const auto sending = std::ranges::find_if_not(passes_, &MessagePass::sent);
+      const auto receiving = std::ranges::find_if_not(passes_, &MessagePass::received);
+      moved = sending != passes_.end() && sending->send_some(*link_);
+      const auto received = receiving != passes_.end() ? receiving->receive_some(*link_) : false;
       if (!received) fault_ = received.fault();
       if (fault_) return *fault_;
       moved = moved || received.value();
+      for (; !passes_.empty() && passes_.front().sent() && passes_.front().received(); moved = true)
+        passes_.pop_front();
     }
-    if (!is_under_way() && !link_->owes()) return true;
+    if (passes_.empty() && !link_->owes()) return true;
     if (!any) {
-      const auto going = link_->pause(pass_ ? pass_->awaited() : -1, 0, Clock::time_point{});
+      const auto going =
+          link_->pause(passes_.empty() ? -1 : passes_.front().awaited(), 0, Clock::time_point{});
       if (!going) fault_ = going.fault();
       if (fault_) return *fault_;
     }
@@ -42,10 +50,8 @@ class MessageExchange::State {
   }
 
  private:
-  bool is_under_way() const noexcept { return pass_ && !(pass_->sent() && pass_->received()); }
-
   std::unique_ptr<Link> link_;
-  std::optional<MessagePass> pass_;
+  std::deque<MessagePass> passes_;
   ExchangeBytes bytes_;
   std::optional<Fault> fault_;
   Stopwatch* stopwatch_ = nullptr;
@@ -58,7 +64,8 @@ MessageExchange::~MessageExchange() = default;
 void MessageExchange::time_with(Stopwatch& stopwatch) noexcept { state_->time_with(stopwatch); }
 void MessageExchange::start(const Routes& routes, MessageHandler& handler) { state_->start(routes, handler); }
 Result<bool> MessageExchange::progress() { return state_->progress(); }
-ExchangeBytes MessageExchange::bytes() const noexcept { return state_->bytes(); }
+std::size_t MessageExchange::under_way() const noexcept { return state_->under_way(); }
+ExchangeBytes MessageExchange::take_bytes() noexcept { return state_->take_bytes(); }
 
 Result<std::monostate> exchange_in_process(std::span<const Routes> routes,
                                            std::span<MessageHandler* const> handlers,

@@ -47,12 +47,15 @@ class MessageExchange {
 
   // The handlers' work counts there as compressing. It outlives this object.
   void time_with(Stopwatch& stopwatch) noexcept;
-  // All ranks start the same collectives in the same order. Both references outlive it.
+  // All ranks start the same collectives in the same order. Both references outlive the collective. It begins
+  // to send once those before it have sent everything, and so need not wait for their answers.
   void start(const Routes& routes, MessageHandler& handler);
-  // Does what can be done at once: whether the collective is complete, and its messages have left.
+  // Does what can be done at once: whether all collectives are complete, and their messages have left.
   Result<bool> progress();
-  // Of the collective that was started last, with prefixes.
-  ExchangeBytes bytes() const noexcept;
+  // Returns the number of incomplete collectives, which are the last ones started.
+  std::size_t under_way() const noexcept;
+  // Returns the traffic since the last call, with prefixes.
+  ExchangeBytes take_bytes() noexcept;
 
  private:
   class State;

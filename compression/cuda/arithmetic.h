@@ -185,14 +185,10 @@ GOSSAMER_DEVICE inline float qsgd_value(std::uint32_t code, float unit) {
   return static_cast<float>((code & kSign) != 0 ? -level : level) * unit;
 }
 
-// terngrad.cpp. Of the sum of all values, of their squares, and their largest magnitude.
-GOSSAMER_DEVICE inline float ternary_scale_of(double sum, double squares, float largest, std::size_t n,
-                                              double clip) {
-  if (clip <= 0 || n == 1) return largest;
-  const auto count = static_cast<double>(n);
-  const double mean = sum / count;
-  const double deviation = sqrt(larger(0.0, squares / count - mean * mean));
-  return static_cast<float>(smaller(static_cast<double>(largest), clip * deviation));
+// terngrad.cpp. Of the number of values that are not zero, their squares, and their largest magnitude.
+GOSSAMER_DEVICE inline float ternary_scale_of(double count, double squares, float largest, double clip) {
+  if (clip <= 0 || largest == 0) return largest;
+  return static_cast<float>(smaller(static_cast<double>(largest), clip * sqrt(squares / count)));
 }
 
 GOSSAMER_DEVICE inline float ternary_inverse(float scale) { return scale > kLeastScale ? 65536 / scale : 0; }

@@ -8,6 +8,7 @@
 #include "compression/one_bit_matrix.h"
 #include "compression/qsgd_schedule.h"
 #include "compression/shrunk.h"
+#include "core/settings/gradient_exchange.h"
 #include "compression/sparse_floats.h"
 #include "compression/sparse_indices.h"
 
@@ -16,7 +17,7 @@ namespace gossamer::cuda {
 std::optional<Plan> plan_of(const std::string& method, const Options& options,
                             std::span<const std::int64_t> shape) {
   Plan plan;
-  if (method == "fp16") {
+  if (method == "fp16" && !is_sync_sgd(options)) {
     plan.kind = Plan::Kind::fp16;
   } else if (method == "bf16") {
     plan.kind = Plan::Kind::bf16;

@@ -255,7 +255,7 @@ void encode(const Plan& plan, const EncodeOperands& x, const Launch& launch) {
     case Plan::Kind::terngrad: {
       auto* const totals = reinterpret_cast<TernaryTotal*>(x.workspace);
       launch(TernaryTotals{x.values, x.state, x.n, totals});
-      launch(TernaryScale{totals, TernaryTotals::parts(x.n), x.n, plan.clip, x.payload, x.refused});
+      launch(TernaryScale{totals, TernaryTotals::parts(x.n), plan.clip, x.payload, x.refused});
       return launch(EncodeTernary{x.values, x.state, x.context.key, x.payload, x.n, x.refused});
     }
     case Plan::Kind::qsgd:

@@ -6,7 +6,7 @@ namespace gossamer::cuda {
 
 // What TernGrad has to know of a tensor before it encodes a value of it, in parts.
 struct TernaryTotal {
-  double sum, squares;
+  double count, squares;  // of the values that are not zero
   std::uint32_t largest;
 };
 
@@ -18,7 +18,7 @@ struct TernaryTotals {
   static constexpr unsigned kLanes = 16;
   struct Shared {
     Quad x[kPart / 4];
-    float lanes[2][kLanes];  // of the values, and of their squares
+    float lanes[2][kLanes];  // of the counts, and of the squares
   };
 
   const float* values;
@@ -51,7 +51,7 @@ struct TernaryTotals {
       GOSSAMER_UNROLL_16
       for (unsigned i = thread % kLanes; i < count; i += kLanes) {
         const float x = shared.x[i / 4].at[i % 4];
-        sum = sum + x * (squared ? x : 1.0F);
+        sum = sum + (squared ? x * x : x != 0 ? 1.0F : 0.0F);
       }
       shared.lanes[thread / kLanes][thread % kLanes] = sum;
     });
@@ -59,7 +59,7 @@ struct TernaryTotals {
       if (thread >= 2) return;
       double total = 0;
       for (unsigned lane = 0; lane < kLanes; ++lane) total += static_cast<double>(shared.lanes[thread][lane]);
-      (thread == 0 ? totals[number].sum : totals[number].squares) = total;
+      (thread == 0 ? totals[number].count : totals[number].squares) = total;
       if (thread == 0) totals[number].largest = largest;
     });
   }
@@ -74,7 +74,7 @@ struct TernaryScale {
   };
 
   const TernaryTotal* totals;
-  std::size_t parts, n;
+  std::size_t parts;
   double clip;
   std::uint8_t* payload;
   std::uint32_t* refused;
@@ -90,20 +90,20 @@ struct TernaryScale {
         found = larger(found, totals[part].largest);
       double sum = 0;
       for (std::size_t part = thread % kLanes; part < parts; part += kLanes)
-        sum += thread < kLanes ? totals[part].sum : totals[part].squares;
+        sum += thread < kLanes ? totals[part].count : totals[part].squares;
       shared.lanes[thread / kLanes][thread % kLanes] = sum;
       return found;
     });
     team.each([&](unsigned thread) {
       if (thread != 0) return;
-      double sum = 0, squares = 0;
+      double count = 0, squares = 0;
       for (unsigned lane = 0; lane < kLanes; ++lane) {
-        sum += shared.lanes[0][lane];
+        count += shared.lanes[0][lane];
         squares += shared.lanes[1][lane];
       }
       const bool finite = largest < kInfinityBits;
       if (!finite) refuse(refused);
-      store_float(payload, finite ? ternary_scale_of(sum, squares, float_of(largest), n, clip) : 0.0F);
+      store_float(payload, finite ? ternary_scale_of(count, squares, float_of(largest), clip) : 0.0F);
     });
   }
 };

@@ -19,7 +19,8 @@ inline bool may_use_stripes(const Options& options) {
   if (!has_update_compressor(options)) return false;
   const std::string& form = options.text("compression.all_reduce");
   if (form != "fitted" && form != "auto") return form == "stripes";
-  return is_sync_sgd(options) && !has_reduction_tree(options) &&
+  return (is_sync_sgd(options) || compresses_with(options, UpdateMethod::eden)) &&
+         !has_reduction_tree(options) &&
          !compresses_with(options, UpdateMethod::fp16, UpdateMethod::bf16, UpdateMethod::int8,
                           UpdateMethod::powersgd);
 }

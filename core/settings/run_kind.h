@@ -95,12 +95,14 @@ enum class UpdateMethod {
   random_k,
   random_mask,
   sketched,
+  eden,
   low_rank,
   powersgd
 };
-inline constexpr std::array kUpdateMethodNames{
-    "none", "auto",    "fp16", "bf16",   "int8",     "one_bit",     "terngrad", "qsgd",     "top_k",
-    "dgc",  "adacomp", "esgd", "wangni", "random_k", "random_mask", "sketched", "low_rank", "powersgd"};
+inline constexpr std::array kUpdateMethodNames{"none",     "auto",     "fp16",     "bf16",     "int8",
+                                               "one_bit",  "terngrad", "qsgd",     "top_k",    "dgc",
+                                               "adacomp",  "esgd",     "wangni",   "random_k", "random_mask",
+                                               "sketched", "eden",     "low_rank", "powersgd"};
 
 // Returns whether compression.up is one of these methods.
 bool compresses_with(const Options& options, std::same_as<UpdateMethod> auto... methods) {

@@ -6,6 +6,7 @@
 
 #include "core/error.h"
 #include "engine/c/tensors.h"
+#include "engine/defaults/defaults.h"
 
 namespace gossamer {
 namespace {
@@ -80,8 +81,9 @@ gossamer_status gossamer_compressor_open(const char* const* settings, size_t cou
                                          gossamer_compressor** compressor) {
   return catch_as_status([&] {
     *not_null(compressor, "compressor") = nullptr;
-    const gossamer::Options options = gossamer::parse_c_settings(settings, count);
+    gossamer::Options options = gossamer::parse_c_settings(settings, count);
     gossamer::check_compressor_keys(options);
+    gossamer::choose_momentum_correction(options);
     *compressor =
         std::make_unique<gossamer_compressor>(options, checked_span(tensors, tensor_count, "tensors"))
             .release();

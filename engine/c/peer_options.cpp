@@ -8,6 +8,7 @@
 #include <memory>
 
 #include "comms/web/address.h"
+#include "compression/density.h"
 #include "core/text/text.h"
 #include "engine/defaults/defaults.h"
 #include "engine/rules/configuration_checks.h"
@@ -104,7 +105,8 @@ std::string agreed_settings_text(const Options& options) {
   for (const OptionSpec& spec : options.schema().specs()) {
     if (!spec.is_in_any(Mode::data_parallel)) continue;
     const bool is_real = spec.kind == OptionKind::real;
-    terms += spec.key + " = " + (is_real ? shortest(options.real(spec.key)) : options.raw(spec.key)) + '\n';
+    terms += spec.key + " = " + (is_real ? shortest(options.real(spec.key)) : options.raw(spec.key));
+    terms += spec.key == open_density(options, options.text("compression.up")) ? " at the end\n" : "\n";
   }
   return terms;
 }

@@ -4,11 +4,11 @@
 
 #include "client/trainers/rules/training_rules.h"
 #include "comms/topologies/gossip.h"
+#include "compression/density.h"
 #include "compression/model_codec.h"
 #include "compression/trial.h"
 #include "core/cohort/cohort_size.h"
 #include "core/settings/gradient_exchange.h"
-#include "core/settings/kept_momentum.h"
 #include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 #include "core/text/text.h"
@@ -25,7 +25,7 @@ void set_rule_unless_given(Options& options, const char* key, const char* rule, 
 }
 
 // Returns how many messages a client, or an aggregator below the root, sends over the whole run.
-double messages_per_sender(const Options& options, const Topology& topology) {
+double messages_per_sender(const Options& options, const Topology& topology, bool is_for_models) {
   const auto rounds = static_cast<double>(options.integer("run.rounds"));
   const std::int64_t clients = options.integer("data.clients");
   if (topology.kind() == TopologyKind::gossip && !in_lockstep(options)) {
@@ -35,7 +35,7 @@ double messages_per_sender(const Options& options, const Topology& topology) {
     return 2 * rounds * options.real("topology.gossip.probability") /
            std::max(1.0, static_cast<double>(degree));
   }
-  if (topology.kind() != TopologyKind::server || !compresses_with(options, UpdateMethod::dgc)) return rounds;
+  if (topology.kind() != TopologyKind::server || is_for_models) return rounds;
   const auto tree = topology.tree_plan(clients);
   const auto senders = static_cast<double>(tree ? tree->root().children : clients);
   if (!has_unbounded_staleness(options))
@@ -55,47 +55,20 @@ double steps_of_run(const Options& options, double examples_a_client) {
   return number("run.rounds") * number("client.local_epochs") * epoch;
 }
 
-// Raises dgc's density if the run is too short for the paper's, and returns whether it is. A value waits 1 /
-// density messages for its turn, so the paper's density needs thousands.
-bool set_dgc_density(Options& options, const Topology& topology, bool has_known_length,
-                     double examples_a_client) {
-  constexpr double kMostDensity = 0.25, kLeastDensityOfSigns = 0.01;
-  const char *const density = "compression.dgc.density", *const warmup = "compression.dgc.warmup_rounds";
-  if (!compresses_with(options, UpdateMethod::dgc) && options.text("compression.down") != "dgc") return false;
-  const bool has_gradients = compresses_gradients(options);
-  // `turns` is how often each value should be sent during the run. Gradients tolerate less delay than
-  // updates, and gossip needs its messages for mixing too.
-  const double turns = has_gradients ? 30 : topology.kind() == TopologyKind::gossip ? 10 : 5;
-  const double messages = std::max(
-      1.0, has_gradients ? steps_of_run(options, examples_a_client) : messages_per_sender(options, topology));
-  const double fitted = std::min(std::round(turns / messages * 1e4) / 1e4, kMostDensity);
-  const bool is_short = !options.given(density) && has_known_length && fitted > options.real(density);
-  if (!is_short) return false;
-  const char* const reason = "the run is too short for dgc's paper";
-  options.set_default(density, shortest(fitted), reason);
-  if (!options.given(warmup)) options.set_default(warmup, "0", reason);
-  if (fitted >= kLeastDensityOfSigns && !asks_for_momentum_correction(options))
-    set_rule_unless_given(options, "compression.dgc.values", "signs", "signs make up for the higher density");
-  return true;
+// If both directions have one method, the clients' fewer messages decide.
+void fit_densities(Options& options, const Topology& topology, double examples_a_client) {
+  const std::string up = options.text("compression.up"), down = options.text("compression.down");
+  if (open_density(options, up))
+    fit_density(options, up,
+                compresses_gradients(options) ? steps_of_run(options, examples_a_client)
+                                              : messages_per_sender(options, topology, false));
+  if (open_density(options, down)) fit_density(options, down, messages_per_sender(options, topology, true));
 }
 
-bool server_has_momentum(const Options& options) {
-  const std::string& name = options.text("server.optimizer");
-  const std::string key = "server." + name + (name == "momentum" ? ".beta" : ".beta1");
-  return options.schema().find(key) != nullptr && options.real(key) > 0;
-}
-
-// Chooses dgc's momentum correction, which is meant for rare messages of plain gradients. It overshoots on
-// updates of many steps, on top of another momentum, and if values hardly wait.
-void choose_momentum_correction(Options& options, bool is_short, bool has_own_loop) {
-  const char* const key = "compression.momentum_correction";
-  if (!compresses_with(options, UpdateMethod::dgc)) return;
-  if (corrects_client_momentum(options)) return;
-  const bool overshoots = !is_update_one_step(options) || has_momentum(options) ||
-                          server_has_momentum(options) || is_short ||
-                          (compresses_gradients(options) && !has_own_loop);
-  if (overshoots && !asks_for_momentum_correction(options))
-    options.set_default(key, "off", "it would overshoot in this run");
+// A block's largest gradient sets the step of these methods, and Adam needs the small ones too.
+void choose_error_feedback(Options& options) {
+  if (compresses_gradients(options) && compresses_with(options, UpdateMethod::int8, UpdateMethod::qsgd))
+    options.set_default("compression.error_feedback", "on", "small gradients would be rounded away");
 }
 
 void set_one_bit_defaults(Options& options) {
@@ -145,10 +118,23 @@ void set_consensus_step(Options& options, const Topology& topology) {
 
 }  // namespace
 
+void choose_momentum_correction(Options& options) {
+  if (compresses_with(options, UpdateMethod::dgc) && !corrects_client_momentum(options) &&
+      !asks_for_momentum_correction(options))
+    options.set_default("compression.momentum_correction", "off", "nobody asked for momentum");
+}
+
 void fit_compression(Options& options, const Topology& topology, bool has_known_length,
                      double examples_a_client) {
-  const bool is_short = set_dgc_density(options, topology, has_known_length, examples_a_client);
-  choose_momentum_correction(options, is_short, /*has_own_loop=*/!has_known_length);
+  if (has_known_length) {
+    fit_densities(options, topology, examples_a_client);
+  } else if (compresses_with(options, UpdateMethod::dgc) && open_density(options, "dgc")) {
+    options.set_default("compression.dgc.warmup_rounds", "0", "the density falls with the steps");
+  }
+  choose_momentum_correction(options);
+  choose_error_feedback(options);
+  if (compresses_with(options, UpdateMethod::automatic))
+    set_rule_unless_given(options, "compression.auto.eden", "true", "a new run tries all methods");
   set_one_bit_defaults(options);
   if (has_known_length) set_default_min_size(options);
   if (topology.kind() == TopologyKind::all_reduce) set_default_all_reduce(options);

@@ -100,6 +100,8 @@ const char* evaluation_without_clients(const Options& options, RunsIn place);
 // compression.cpp. `has_known_length` is false if a user's loop ends the run, and not run.rounds.
 void fit_compression(Options& options, const Topology& topology, bool has_known_length,
                      double examples_a_client);
+// Turns dgc's own momentum off unless the user asks for it.
+void choose_momentum_correction(Options& options);
 
 // privacy.cpp. `examples_a_client` is as in resolve().
 void choose_signatures(Options& options);

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "compression/density.h"
 #include "core/error.h"
 #include "core/resumed_folder.h"
 #include "core/settings/added_methods.h"

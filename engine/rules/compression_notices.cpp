@@ -4,6 +4,7 @@
 
 #include "client/descriptions.h"
 #include "client/trainers/rules/training_rules.h"
+#include "compression/density.h"
 #include "compression/methods.h"
 #include "compression/model_codec.h"
 #include "compression/tensor_ways.h"
@@ -53,14 +54,20 @@ MeanForm all_reduce_form(const Options& options, const ParameterLayout& layout, 
       gradient_compressor_options(options, has_own_loop || is_pipelined(options)), layout, topology, peers);
 }
 
-void announce_fitted_dgc_density(const Options& options, const ParameterLayout& layout, bool has_own_loop) {
-  const char* const key = "compression.dgc.density";
-  const bool is_for_updates = compresses_with(options, UpdateMethod::dgc);
-  if ((!is_for_updates && options.text("compression.down") != "dgc") || options.given(key)) return;
-  const bool is_fitted = options.raw(key) != options.schema().find(key)->default_value;
-  std::string line = std::string(is_fitted ? "dgc fits the length of the run: " : "dgc as in its paper: ") +
-                     setting_with_value(options, key) + ", as " + options.text("compression.dgc.values");
-  if (is_for_updates && memories_of("dgc", options).momentum) line += ", with momentum correction";
+void announce_fitted_density(const Options& options, const ParameterLayout& layout, bool has_own_loop) {
+  const std::string& method =
+      options.text(has_update_compressor(options) ? "compression.up" : "compression.down");
+  const auto key = open_density(options, method);
+  if (!key) return;
+  if (has_own_loop)
+    return log_info(method + " sends a share of the values that falls with the steps, from 0.25 to " +
+                    options.raw(*key));
+  const bool is_fitted = options.raw(*key) != options.schema().find(*key)->default_value;
+  std::string line = method + (is_fitted ? " fits the length of the run: " : " as in its paper: ") +
+                     setting_with_value(options, *key);
+  if (method == "dgc") line += ", as " + options.text("compression.dgc.values");
+  if (has_update_compressor(options) && memories_of(method, options).momentum)
+    line += ", with momentum correction";
   if (const auto topology = topologies().make(options); topology->kind() == TopologyKind::all_reduce)
     line += std::string(", by ") + name_of(all_reduce_form(options, layout, *topology, has_own_loop));
   log_info(line);
@@ -108,7 +115,7 @@ void announce_compressed_gossip(const Options& options) {
     log_warning(setting_with_value(options, "compression.down") + ": allows only " +
                 setting_with_value(options, step) +
                 ", so the peers' models take hundreds of rounds to agree; for a run as short as " +
-                setting_with_value(options, "run.rounds") + " use one_bit, or dgc without a density");
+                setting_with_value(options, "run.rounds") + " use eden, or leave the density out");
 }
 
 // Warns of a compressor that needs an all-gather or whole matrices, and so loses its gain among many peers.
@@ -125,7 +132,7 @@ void announce_costly_all_reduce(const Options& options, const ParameterLayout& l
   const std::string start =
       setting_with_value(options, "compression.up") + ": " + std::to_string(peers) + " peers send ";
   const std::string remedy =
-      rule == "fitted" ? "; one_bit and int8 suit many peers" : "; use compression.all_reduce = fitted";
+      rule == "fitted" ? "; eden suits many peers" : "; use compression.all_reduce = fitted";
   if (form == MeanForm::plain) {
     log_warning(start + "plain values, since no exchange of its messages saves bytes" + remedy);
   } else if (percent >= 90) {
@@ -141,14 +148,6 @@ bool is_update_one_step(const Options& options) {
   return options.integer("client.batch_size") == 0 && options.integer("client.local_epochs") == 1;
 }
 
-bool asks_for_momentum_correction(const Options& options) {
-  const std::string& choice = options.text(kMomentumKeys[0]);
-  if (!has_update_compressor(options) || is_gossip_run(options)) return false;
-  if (choice != "auto") return choice == "on";
-  return compresses_with(options, UpdateMethod::dgc) &&
-         std::ranges::any_of(kMomentumKeys, [&](const char* key) { return options.given(key); });
-}
-
 bool has_consensus_step(const Options& options) {
   return is_gossip_run(options) && options.text("topology.gossip.method") == "d_psgd" &&
          sends_differences(options);
@@ -162,7 +161,7 @@ void announce_compression(const Options& options) {
 }
 
 void warn_if_nothing_is_compressed(const Options& options, const ParameterLayout& layout, bool has_own_loop) {
-  announce_fitted_dgc_density(options, layout, has_own_loop);
+  announce_fitted_density(options, layout, has_own_loop);
   const TensorWays ways(options);
   const auto is_compressed = [&](const TensorSpec& spec) { return ways.of(spec) == TensorWay::compressed; };
   if (!has_update_compressor(options)) return;

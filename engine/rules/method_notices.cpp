@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "compression/compressor.h"
+#include "compression/density.h"
 #include "core/cohort/cohort_size.h"
 #include "core/logging.h"
 #include "core/metrics/measures.h"

@@ -22,8 +22,6 @@ void announce_outcome(const Options& options, const RunSummary& summary, std::in
 
 // Returns whether an update is one step of the client's optimizer, whatever the client's data.
 bool is_update_one_step(const Options& options);
-// Returns whether the user's settings ask the compressor of updates for momentum correction.
-bool asks_for_momentum_correction(const Options& options);
 // Returns whether gossip peers mix their models with topology.gossip.consensus_step.
 bool has_consensus_step(const Options& options);
 

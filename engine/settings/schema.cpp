@@ -46,13 +46,15 @@ void add_run_options(OptionSchema& schema) {
   schema.add(text_option("run.out", "", "the run's folder; empty: runs/<name> with the next free suffix")
                  .path(FileUse::other)
                  .in(Mode::common));
-  schema.add(integer_option(
-                 "run.threads", 0,
-                 "training threads of a simulation, at most 256 of which run; 0: one per available CPU core, "
-                 "or two with a GPU")
-                 .at_least(0)
-                 .at_most(1024)
-                 .in(Mode::common));
+  schema.add(
+      integer_option(
+          "run.threads", 0,
+          "training threads of a simulation, at most 256 of which run; 0: one per available CPU core, "
+          "or two with a GPU; for a data-parallel peer, the threads that share eden's work: one, or in "
+          "Python the cores that training leaves, up to 8")
+          .at_least(0)
+          .at_most(1024)
+          .in(Mode::common | Mode::peer));
   add_device_option(schema);
   schema.add(real_option("run.client_state_mb", 4000,
                          "memory limit for the states of simulated clients, in 10^6 bytes; the rest is "

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # gossamer.torch.DistributedDataParallel beside PyTorch's, its hooks and torchft, on two hosts that are network
-# namespaces. data_parallel_table.py has the parts, the method and the bars. About three minutes per part and turn.
+# namespaces. data_parallel_table.py has the parts, the method and the bars. Up to ten minutes per part and turn.
 # PYTHON needs the current PyTorch and the package gossamer; torchft 0.2.0 needs opentelemetry-sdk 1.39.
 # Ends with 77 if namespaces are not permitted, and with 1 if a bar is missed.
-#   PYTHON=venv/bin/python [STEPS=100] [TURNS=3] experiments/bench/data_parallel.sh data/shakespeare [PART...]
+#   PYTHON=venv/bin/python [STEPS=200] [TURNS=3] experiments/bench/data_parallel.sh data/shakespeare [PART...]
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 unset OPENBLAS_CORETYPE OPENBLAS_L2_SIZE
@@ -14,8 +14,8 @@ parts=("${@:2}") status=0
 for part in "${parts[@]}"; do
   rate=100
   [[ $part != gigabit ]] || rate=1000
-  timeout $((900 * ${TURNS:=3})) "$here/../../tests/network/hosts.sh" --rate $rate --burst 2 2 \
+  timeout $((1800 * ${TURNS:=3})) "$here/../../tests/network/hosts.sh" --rate $rate --burst 2 2 \
     "${PYTHON:-python3}" "$here/data_parallel_table.py" "${1:?the folder of the text}" "$part" \
-    --steps "${STEPS:-100}" --turns "$TURNS" || status=$?
+    --steps "${STEPS:-200}" --turns "$TURNS" || status=$?
 done
 exit $status

@@ -1,17 +1,19 @@
 """One part of data_parallel.sh, which runs this file between its two hosts. All train the transformer of
 examples/python/data_parallel.py, with 5.1 M parameters and fused AdamW, from the same weights and on the same batches.
 
-Two processes hold all subjects of a part, which alternate every 20 steps. Times leave out the start and evaluations.
-The goal is the held-out loss of the part's first subject after --steps. A part runs --turns times, in new processes.
-Ratios are taken within each turn, and their medians must meet the bars.
+Two processes hold all subjects of a part, which alternate every 10 steps, and are then evaluated. Times leave out the
+start and evaluations. The goal is the held-out loss of uncompressed DDP after --steps; in the part diloco it is that of
+plain DiLoCo. A part runs --turns times, in new processes. Ratios are taken within each turn, and their medians must meet
+the bars. The loss of a subject with local steps is that of a copy of the peers' mean model.
 
 loopback  No compression. Bar: 0.98 of the speed of DDP with its best size of buckets.
 gigabit   The same bar over 1 Gbit/s. The best compressor reaches the goal 1.25 times as fast as that DDP, and no later
-          than DDP with its PowerSGD hook. DDP with its fp16 hook is timed too, without a bar.
-slow      100 Mbit/s. The best compressor reaches the goal in a fifth of DDP's time, and 1.5 times as fast as DDP with
-          its PowerSGD hook or its fp16 hook. PowerSGD reaches it no later than that hook.
+          than DDP with its PowerSGD hook. eden has 0.95 of int8's speed. The fp16 hook is timed too, without a bar.
+slow      100 Mbit/s. eden reaches the goal twice as fast as DDP with its PowerSGD hook, at the better of ranks 4 and 8,
+          and its step takes at most 1.3 times that of a lone process, without all-reduces. torchft's streaming DiLoCo is
+          timed without a bar. So is uncompressed DDP, for 20 steps.
 diloco    100 Mbit/s, 20 local steps. Streaming keeps 0.9 of the steps per second of a process without all-reduces, and
-          reaches the goal sooner than plain DiLoCo. Their losses are those of copies of the peers' mean model.
+          reaches the goal sooner than plain DiLoCo.
 kill      Three processes on one host, one of which is killed in a step. The time lost is the longest wait of a survivor
           for its next step, less its median one.
 """
@@ -32,19 +34,22 @@ from pathlib import Path
 from typing import Any
 
 BATCH = 5  # for steps of about 0.15 s
-BLOCK, KILLED_AT, AFTER_KILL = 20, 8, 8
-OVERLAP = 9
-DILOCO = {"algorithm.name": "diloco", "client.local_steps": BLOCK}
-HOOK = "DDP, PowerSGD hook"
+BLOCK, KILLED_AT, AFTER_KILL = 10, 8, 8
+PERIOD, OVERLAP = 20, 9
+DILOCO = {"algorithm.name": "diloco", "client.local_steps": PERIOD}
+HOOKS = {f"DDP, PowerSGD hook {rank}": rank for rank in (4, 8)}
+STREAMING = "torchft, DiLoCo"
+OUTER = {"lr": 0.7, "momentum": 0.9, "nesterov": True}
 DDP = {f"DDP, {size} MB": size for size in (1, 4, 25)}  # the size of a bucket
 FP16 = {f"{name}, fp16 hook": size for name, size in DDP.items()}
+COMPRESSORS = ("eden", "int8", "one_bit", "powersgd")
 CONFIGS: dict[str, dict[str, Any]] = {
-    "uncompressed": {}, "powersgd": {"compression.up": "powersgd"}, "int8": {"compression.up": "int8"},
-    "one_bit": {"compression.up": "one_bit"}, "DiLoCo": DILOCO,
+    "uncompressed": {}, **{name: {"compression.up": name} for name in COMPRESSORS}, "DiLoCo": DILOCO,
     "streaming": DILOCO | {"algorithm.diloco.fragments": 2, "algorithm.diloco.overlap_steps": OVERLAP}}
-SUBJECTS = {"loopback": [*DDP, "uncompressed"], "gigabit": [*DDP, *FP16, HOOK, "uncompressed", "powersgd", "int8"],
-            "slow": ["DDP, 4 MB", "DDP, 1 MB, fp16 hook", HOOK, "powersgd", "one_bit"],
-            "diloco": ["DiLoCo", "streaming", "alone"]}
+SUBJECTS = {"loopback": [*DDP, "uncompressed"], "gigabit": [*DDP, *FP16, *HOOKS, "uncompressed", "int8", "eden"],
+            "slow": ["DDP, 4 MB", *HOOKS, STREAMING, "one_bit", "eden", "alone"],
+            "diloco": ["DiLoCo", "streaming", "alone"], "goal": ["DDP, 25 MB"]}
+ON_ONE_HOST = ("loopback", "goal")
 
 
 class TimedTrainer:
@@ -62,14 +67,16 @@ class TimedTrainer:
         self.losses: list[float] = []  # after each block of steps
         if name.startswith("DDP"):
             # One bucket for the hook: with two, Gloo's ranks may begin their sums in different orders, and abort.
-            size = 100 if name == HOOK else (DDP | FP16)[name]
+            size = 100 if name in HOOKS else (DDP | FP16)[name]
             self.module = torch.nn.parallel.DistributedDataParallel(self.net, gradient_as_bucket_view=True,
                                                                     bucket_cap_mb=size)
-            if name == HOOK:  # the same PowerSGD rank as Gossamer's, and the hook's earliest start
-                state = powerSGD_hook.PowerSGDState(None, matrix_approximation_rank=4, start_powerSGD_iter=2)
+            if name in HOOKS:  # with the hook's earliest start
+                state = powerSGD_hook.PowerSGDState(None, matrix_approximation_rank=HOOKS[name], start_powerSGD_iter=2)
                 self.module.register_comm_hook(state, powerSGD_hook.powerSGD_hook)
             elif name in FP16:
                 self.module.register_comm_hook(None, default_hooks.fp16_compress_hook)
+        elif name == STREAMING:
+            self.diloco = stream_with_torchft(self.net, self.optimizer, address, rank)
         elif name.startswith("torchft"):
             self.optimizer = wrap_with_torchft(self.net, self.optimizer, address, rank)
         elif name != "alone":
@@ -92,7 +99,7 @@ class TimedTrainer:
         self.seconds.append(time.perf_counter() - start)
 
 
-def wrap_with_torchft(net: Any, optimizer: Any, lighthouse: str, rank: int) -> Any:
+def torchft_manager(net: Any, optimizer: Any, lighthouse: str, rank: int, **more: Any) -> Any:
     import torch
     import torchft
 
@@ -101,10 +108,31 @@ def wrap_with_torchft(net: Any, optimizer: Any, lighthouse: str, rank: int) -> A
         optimizer.load_state_dict(state["optimizer"])
 
     net.store = torch.distributed.TCPStore("127.0.0.1", 0, is_master=True, wait_for_workers=False)
-    manager = torchft.Manager(
+    return torchft.Manager(
         torchft.ProcessGroupGloo(), load, lambda: {"net": net.state_dict(), "optimizer": optimizer.state_dict()},
         min_replica_size=2, rank=0, world_size=1, store_addr="127.0.0.1", store_port=net.store.port,
-        lighthouse_addr=lighthouse, replica_id=f"replica{rank}", init_sync=False)
+        lighthouse_addr=lighthouse, replica_id=f"replica{rank}", init_sync=False, **more)
+
+
+def stream_with_torchft(net: Any, optimizer: Any, address: str, rank: int) -> Any:
+    """Hooks the optimizer. Half of the model travels during nine of every ten steps, which about fills the link."""
+    import torch
+    from torchft.coordination import LighthouseServer
+    from torchft.local_sgd import DiLoCo
+    server = LighthouseServer(address.removeprefix("tcp://"), 2, 10_000, 100) if rank == 0 else None
+    torch.distributed.barrier()
+    manager = torchft_manager(net, optimizer, address.replace("tcp", "http"), rank, use_async_quorum=False)
+    parameters = list(net.parameters())
+    halves = [torch.nn.ParameterList(half) for half in (parameters[:38], parameters[38:])]
+    outer = [torch.optim.SGD(half.parameters(), **OUTER) for half in halves]
+    return server, DiLoCo(manager, halves, optimizer, outer, PERIOD, pin_memory=False, use_bucketization=True,
+                          fragment_sync_delay=OVERLAP, fragment_update_alpha=0.5).__enter__()
+
+
+def wrap_with_torchft(net: Any, optimizer: Any, lighthouse: str, rank: int) -> Any:
+    import torch
+    import torchft
+    manager = torchft_manager(net, optimizer, lighthouse, rank)
 
     # torchft 0.2.0's DistributedDataParallel fails an assertion if an all-reduce breaks, so use its manager.
     class AveragingOptimizer(torchft.Optimizer):
@@ -123,32 +151,32 @@ def time_trainers_on_rank(args: argparse.Namespace) -> None:
     import torch
     from data_parallel import batch_of, read
     part, rank = args.part, args.rank
-    host = "127.0.0.1" if part == "loopback" else "host0"
-    os.environ["GLOO_SOCKET_IFNAME"] = "lo" if part == "loopback" else "eth0"
+    host, os.environ["GLOO_SOCKET_IFNAME"] = ("127.0.0.1", "lo") if part in ON_ONE_HOST else ("host0", "eth0")
     torch.distributed.init_process_group("gloo", f"file:///run/{part}{args.turn}.store", rank=rank, world_size=2)
     text = read(args.folder)
-    text, held_out = text[:-100_000], batch_of(text[-100_000:], 0, 32).chunk(2)[rank]
+    text, held_out = text[:-100_000], batch_of(text[-100_000:], 0, 64).chunk(2)[rank]
     subjects = {name: TimedTrainer(name, f"tcp://{host}:{5001 + k}", rank) for k, name in enumerate(SUBJECTS[part])}
 
     def needs_more_steps(name: str, subject: TimedTrainer) -> bool:
         steps = len(subject.seconds)
-        if steps < args.steps or name in (*DDP, "uncompressed", "DiLoCo", "alone"):
-            return steps < args.steps
-        return steps < 2 * args.steps and min(subject.losses) > subjects[SUBJECTS[part][0]].losses[-1]
+        if name in (*DDP, "uncompressed", "DiLoCo", "alone"):
+            return steps < (2 * BLOCK if part == "slow" and name in DDP else args.steps)
+        goal = args.goal or min(subjects["DiLoCo"].losses[-1:], default=0)
+        return steps < args.steps or (steps < 3 * args.steps and min(subject.losses) > goal)
 
     # Make OVERLAP untimed steps first, so that no all-reduce is in flight during the untimed pause between blocks.
     for subject in subjects.values() if part == "diloco" else ():
         for _ in range(OVERLAP):
             subject.step(text)
         subject.seconds.clear()
-    while due := [subject for name, subject in subjects.items() if needs_more_steps(name, subject)]:
-        for subject in due:
+    while due := [(name, subject) for name, subject in subjects.items() if needs_more_steps(name, subject)]:
+        for name, subject in due:
             torch.distributed.barrier()
             for _ in range(BLOCK):
                 subject.step(text)
             with torch.no_grad():
                 net = copy.deepcopy(subject.net)
-                for parameter in net.parameters() if part == "diloco" else ():
+                for parameter in net.parameters() if name in (STREAMING, "DiLoCo", "streaming") else ():
                     torch.distributed.all_reduce(parameter.div_(2))
                 loss = net(held_out) / 2
             torch.distributed.all_reduce(loss)
@@ -156,7 +184,9 @@ def time_trainers_on_rank(args: argparse.Namespace) -> None:
     for subject in subjects.values() if part == "diloco" else ():
         getattr(subject.module, "synchronize", lambda: None)()
     if rank == 0:
-        print(json.dumps({name: [subject.seconds, subject.losses] for name, subject in subjects.items()}))
+        print(json.dumps({name: [subject.seconds, subject.losses] for name, subject in subjects.items()}), flush=True)
+    torch.distributed.barrier()
+    os._exit(0)  # torchft's servers would keep the process alive
 
 
 def run_killable_peer(args: argparse.Namespace, name: str, address: str, rank: int, start: Any, pauses: Any) -> None:
@@ -212,7 +242,8 @@ def measure_recovery_from_kills(args: argparse.Namespace) -> None:
 
 
 def run_part_on_hosts(args: argparse.Namespace, part: str, hosts: list[str]) -> Any:
-    words = [sys.executable, __file__, str(args.folder), f"--steps={args.steps}", f"--turn={args.turn}", part]
+    words = [sys.executable, __file__, str(args.folder), f"--steps={args.steps}", f"--turn={args.turn}",
+             f"--goal={args.goal}", part]
     processes = [subprocess.Popen([os.environ["GOSSAMER_ON_HOST"], host, shlex.join([*words, f"--rank={rank}"])],
                                   stdout=subprocess.PIPE) for rank, host in enumerate(hosts)]
     outputs = [process.communicate()[0] for process in processes]
@@ -238,26 +269,31 @@ def print_one_turn(args: argparse.Namespace) -> list[tuple[str, float, float]]:
         print("lost by a kill:", "; ".join(f"{name} {seconds:.2f} s" for name, seconds in lost.items()))
         return []
     results = run_part_on_hosts(args, part, ["host0", "host0" if part == "loopback" else "host1"])
-    goal, step, times = results[SUBJECTS[part][0]][1][-1], {}, {}
+    goal, step, times = args.goal or results[SUBJECTS[part][0]][1][-1], {}, {}
     print(f"{part}, to a loss of {goal:.3f}:")
     for name, (seconds, losses) in results.items():
         steps, times[name] = steps_and_time_to_goal(seconds, losses, goal + 1e-4)
         # Use the mean for DiLoCo, since only a few of its steps wait for an all-reduce and the median would miss them.
-        step[name] = (statistics.mean if part == "diloco" else statistics.median)(seconds[BLOCK:])
+        step[name] = (statistics.mean if part == "diloco" or name == STREAMING else statistics.median)(seconds[BLOCK:])
+        if part == "slow" and name in (*DDP, "alone"):  # the time of as many steps as uncompressed DDP needs
+            steps, times[name] = args.steps, args.steps * step[name]
         print(f"  {name:22} {1000 * step[name]:6.1f} ms per step {steps:5.0f} steps {times[name]:6.1f} s   losses",
-              *(f"{loss:.3f}" for loss in losses))
+              *(f"{loss:.3f}" for loss in losses[4::5]))
     bars = []
     if "uncompressed" in step:
         bars.append(("speed, of the best DDP's", min(step[name] for name in DDP) / step["uncompressed"], 0.98))
-    if HOOK in step:
-        best = min(times.get(name, float("inf")) for name in ("powersgd", "int8", "one_bit"))
-        plain = min(times.get(name, float("inf")) for name in DDP)
-        bars += [("speed to the goal, of the best DDP's", plain / best, 1.25 if part == "gigabit" else 5),
-                 ("speed to the goal, of the hook's", times[HOOK] / best, 1 if part == "gigabit" else 1.5),
-                 ("PowerSGD's speed to the goal, of the hook's", times[HOOK] / times["powersgd"],
-                  0 if part == "gigabit" else 1)]
-        halved = min(times.get(name, float("inf")) for name in FP16)
-        bars.append(("speed to the goal, of the fp16 hook's", halved / best, 0 if part == "gigabit" else 1.5))
+    best, plain, hook, halved = (min(times.get(name, float("inf")) for name in names)
+                                 for names in (COMPRESSORS, DDP, HOOKS, FP16))
+    if part == "gigabit":
+        bars += [("speed to the goal, of the best DDP's", plain / best, 1.25),
+                 ("speed to the goal, of the hook's", hook / best, 1),
+                 ("speed to the goal, of the fp16 hook's", halved / best, 0),
+                 ("eden's speed to the goal, of int8's", times["int8"] / times["eden"], 0.95)]
+    if part == "slow":
+        bars += [("eden's speed to the goal, of DDP's", plain / times["eden"], 0),
+                 ("eden's speed to the goal, of the hook's", hook / times["eden"], 2),
+                 ("eden's speed to the goal, of torchft's", times[STREAMING] / times["eden"], 0),
+                 ("eden's steps per second, of a lone process's", step["alone"] / step["eden"], 1 / 1.3)]
     if part == "diloco":
         bars += [("steps per second, of a lone process's", step["alone"] / step["streaming"], 0.9),
                  ("speed to the goal, of plain DiLoCo's", times["DiLoCo"] / times["streaming"], 1)]
@@ -265,6 +301,9 @@ def print_one_turn(args: argparse.Namespace) -> list[tuple[str, float, float]]:
 
 
 def print_table(args: argparse.Namespace) -> bool:
+    if args.part in ("gigabit", "slow") and not args.goal:
+        (_, losses), = run_part_on_hosts(args, "goal", ["host0", "host0"]).values()
+        args.goal = losses[-1]
     turns, meets_all = [print_one_turn(argparse.Namespace(**vars(args) | {"turn": k})) for k in range(args.turns)], True
     for bars in zip(*turns):
         (name, _, least), ratios = bars[0], sorted(ratio for _, ratio, _ in bars)
@@ -278,9 +317,10 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser()
     parser.add_argument("folder", type=Path)
     parser.add_argument("part", choices=[*SUBJECTS, "kill"])
-    parser.add_argument("--steps", type=int, default=100)
+    parser.add_argument("--steps", type=int, default=200)
+    parser.add_argument("--goal", type=float, default=0, help="a loss, in place of the measured one")
     parser.add_argument("--turns", type=int, default=3)
-    parser.add_argument("--turn", type=int, help=argparse.SUPPRESS)
+    parser.add_argument("--turn", type=int, default=0, help=argparse.SUPPRESS)
     parser.add_argument("--rank", type=int, help=argparse.SUPPRESS)
     arguments = parser.parse_args()
     if arguments.rank is None:

@@ -99,6 +99,7 @@ ElasticAllReduce::Outcome PeerSums::advance() {
 
 void PeerSums::add(Input input) {
   input.context.round = sums_.state()->step + 1;
+  if (input.weight) means_.at(input.mean).let_density_fall(input.context.round);
   sums_.add(std::move(input));
 }
 

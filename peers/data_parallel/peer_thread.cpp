@@ -1,8 +1,10 @@
 #include "peers/data_parallel/peer_thread.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "core/overloaded.h"
+#include "core/system/spare_cores.h"
 
 namespace gossamer {
 namespace {
@@ -21,7 +23,8 @@ void PeerThread::update_orders(Change make) {
 }
 
 PeerThread::PeerThread(const Options& options, const PeerSums::Layouts& layouts, PeerSums::Settings settings)
-    : sums_(options, layouts, std::move(settings),
+    : helpers_(static_cast<std::size_t>(std::max<std::int64_t>(options.integer("run.threads") - 1, 0))),
+      sums_(options, layouts, std::move(settings),
             {[this] { return request_state(); }, [this] { return keeps_running(); }}) {}
 
 PeerThread::~PeerThread() {
@@ -85,6 +88,7 @@ void PeerThread::run() noexcept {
 }
 
 void PeerThread::run_all_reduces() {
+  const SpareCores spare_cores(helpers_);
   for (bool is_awaited = true; keeps_running();) {
     is_awaited |= take_orders(!is_awaited || sums_.waits_for_input());
     if (!is_awaited) {

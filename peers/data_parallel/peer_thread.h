@@ -62,6 +62,7 @@ class PeerThread {
   std::optional<FloatBuffer> state_;
   std::exception_ptr error_;
   bool leaves_ = false, closes_ = false;
+  const std::size_t helpers_;  // threads that compress beside this one
   PeerSums sums_;
   std::thread thread_;
 };

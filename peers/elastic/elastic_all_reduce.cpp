@@ -199,12 +199,16 @@ ElasticAllReduce::Outcome ElasticAllReduce::advance_state_copy() {
 
 void ElasticAllReduce::advance_step() {
   if (std::exchange(under_way_, ActiveCollective::step) == ActiveCollective::nothing) attempt_ = {};
-  // A compressed mean has the link to itself, since only the sender knows the length of a message.
-  while (attempt_.begun < inputs_.size() && attempt_.mean == nullptr &&
-         (!inputs_[attempt_.begun].weight || attempt_.complete == attempt_.begun))
+  // Compressed means share the link only with each other, since only the sender knows a message's length. One
+  // begins per call, so that it travels while the next is encoded.
+  while (attempt_.begun < inputs_.size() &&
+         (attempt_.complete == attempt_.begun ||
+          inputs_[attempt_.begun].weight.has_value() == !attempt_.means.empty())) {
     begin_reducing_next_input();
+    if (!attempt_.means.empty()) break;
+  }
   if (attempt_.complete < attempt_.begun) {
-    const std::size_t complete = attempt_.mean != nullptr ? advance_mean() : advance_sums();
+    const std::size_t complete = attempt_.means.empty() ? advance_sums() : advance_means();
     for (; attempt_.complete < complete; ++attempt_.complete) {
       constexpr std::uint64_t kOddFactor = 0x9E3779B97F4A7C15;
       const auto bytes = std::as_bytes(std::span(values_[attempt_.complete]));
@@ -221,9 +225,10 @@ void ElasticAllReduce::begin_reducing_next_input() {
   values.resize(input.floats);
   input.read(values);
   if (input.weight) {
-    attempt_.mean = &callbacks_.means.at(input.mean)->begin_attempt(link_->self(), link_->world_size());
-    attempt_.mean->begin(values, *input.weight, input.context);
-    messages_->start(attempt_.mean->routes(), *attempt_.mean);
+    CompressedMean& mean = callbacks_.means.at(input.mean)->begin_attempt(link_->self(), link_->world_size());
+    mean.begin(values, *input.weight, input.context);
+    messages_->start(mean.routes(), mean);
+    attempt_.means.push_back(&mean);
   } else if (input.is_broadcast) {
     all_reduce_->start_gather(values, values.size());
   } else {
@@ -232,7 +237,7 @@ void ElasticAllReduce::begin_reducing_next_input() {
   }
 }
 
-// advance_sums() and advance_mean() return the number of complete inputs.
+// advance_sums() and advance_means() return the number of complete inputs.
 std::size_t ElasticAllReduce::advance_sums() {
   const auto sums = all_reduce_->progress();
   if (!sums) {
@@ -247,16 +252,22 @@ std::size_t ElasticAllReduce::advance_sums() {
   return complete;
 }
 
-std::size_t ElasticAllReduce::advance_mean() {
+std::size_t ElasticAllReduce::advance_means() {
   const auto complete = messages_->progress();
-  if (!complete) report_broken_link(complete.fault().peer);
-  if (!complete || !complete.value()) return 0;
-  if (const auto finished = std::exchange(attempt_.mean, nullptr)->finish(); !finished) {
-    report_broken_link(finished.fault().peer);
+  if (!complete) {
+    report_broken_link(complete.fault().peer);
     return 0;
   }
-  attempt_.bytes += messages_->bytes();
-  return attempt_.counted_from = attempt_.begun;
+  attempt_.bytes += messages_->take_bytes();
+  // The last mean waits until all messages have left.
+  while (attempt_.means.size() > std::max<std::size_t>(messages_->under_way(), complete.value() ? 0 : 1)) {
+    if (const auto finished = attempt_.means.front()->finish(); !finished) {
+      report_broken_link(finished.fault().peer);
+      return 0;
+    }
+    attempt_.means.pop_front();
+  }
+  return attempt_.counted_from = attempt_.begun - attempt_.means.size();
 }
 
 void ElasticAllReduce::vote(std::uint64_t checksum, ExchangeBytes bytes) {

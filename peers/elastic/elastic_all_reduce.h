@@ -114,7 +114,7 @@ class ElasticAllReduce {
   void advance_step();
   void begin_reducing_next_input();
   std::size_t advance_sums();
-  std::size_t advance_mean();
+  std::size_t advance_means();
   void drop_inputs() noexcept;
   Counted apply_step();
   bool is_complete();
@@ -129,7 +129,8 @@ class ElasticAllReduce {
   // `counted_from`.
   struct Attempt {
     std::size_t begun = 0, complete = 0, counted_from = 0;
-    CompressedMean* mean = nullptr;  // the running mean, which has the link to itself
+    std::deque<CompressedMean*>
+        means{};  // the running means, oldest first, which have the link to themselves
     std::uint64_t checksum = 0;
     ExchangeBytes bytes{};
   } attempt_;

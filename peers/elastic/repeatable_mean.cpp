@@ -1,7 +1,10 @@
 #include "peers/elastic/repeatable_mean.h"
 
+#include <bit>
 #include <stdexcept>
 #include <utility>
+
+#include "compression/density.h"
 
 namespace gossamer {
 
@@ -15,12 +18,20 @@ RepeatableMean::RepeatableMean(const Options& options, const ParameterLayout& la
 CompressedMean& RepeatableMean::begin_attempt(Rank self, int world_size) {
   const bool has_moved = self != place_.self || world_size != place_.world_size;
   if (std::exchange(has_uncommitted_residual_, true) || has_moved) {
-    place_ = {possible_form_of_compressed_mean(options_, layout_, topology_, world_size), self, world_size};
-    mean_ = make_compressed_mean(options_, layout_, topology_, self, world_size, place_.form);
+    place_ = {possible_form_of_compressed_mean(options(), layout_, topology_, world_size), self, world_size};
+    mean_ = make_compressed_mean(options(), layout_, topology_, self, world_size, place_.form);
     if (place_.has_residual_of(residual_place_) && !mean_->restore(residual_))
       throw std::logic_error("RepeatableMean: a residual of another length");
   }
   return *mean_;
+}
+
+void RepeatableMean::let_density_fall(Round round) {
+  const std::uint64_t rounds = std::bit_floor(static_cast<std::uint64_t>(round));
+  const std::string& method = options_.text("compression.up");
+  if (std::exchange(fitted_rounds_, rounds) == rounds || !open_density(options_, method)) return;
+  fit_density(fitted_.emplace(options_), method, static_cast<double>(rounds));
+  has_uncommitted_residual_ = true;  // so that the next attempt makes a new mean
 }
 
 void RepeatableMean::commit() {

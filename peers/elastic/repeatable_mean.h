@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <span>
 #include <variant>
 
@@ -21,6 +22,9 @@ class RepeatableMean {
 
   // Returns the mean for a new attempt at this rank and group size, valid until the next call.
   CompressedMean& begin_attempt(Rank self, int world_size);
+  // For a run of unknown length: fits a sparsifier's open density to the all-reduces so far, this one
+  // included. The density halves as they double. Call it before begin_attempt().
+  void let_density_fall(Round round);
   // Keeps the residual of the last attempt, which has counted.
   void commit();
 
@@ -41,7 +45,11 @@ class RepeatableMean {
     }
   };
 
+  const Options& options() const noexcept { return fitted_ ? *fitted_ : options_; }
+
   const Options& options_;
+  std::optional<Options> fitted_;
+  std::uint64_t fitted_rounds_ = 0;
   const ParameterLayout& layout_;
   const Topology& topology_;
   const GroupPosition full_place_;

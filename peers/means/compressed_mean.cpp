@@ -82,6 +82,9 @@ MeanForm form_chosen_by_auto(const Options& options, const ParameterLayout& layo
     return cost_of_form(form, options, layout, topology, world_size).bytes;
   };
   if (bytes(MeanForm::gather) <= bytes(MeanForm::reduce_scatter)) return MeanForm::gather;
+  if (compresses_with(options, UpdateMethod::eden) && !has_reduction_tree(options))
+    return is_form_possible(MeanForm::stripes, options, topology, layout, world_size) ? MeanForm::stripes
+                                                                                      : MeanForm::gather;
   if (!error_grows_by_hop(options)) return MeanForm::reduce_scatter;
   return is_form_possible(MeanForm::shared_scaler, options, topology, layout, world_size)
              ? MeanForm::shared_scaler

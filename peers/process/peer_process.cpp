@@ -266,7 +266,7 @@ Result<bool> PeerProcess::advance_collective(const PeerProtocol::Sum& sum) {
 }
 
 ExchangeBytes PeerProcess::end_collective(const PeerProtocol::Sum& sum) {
-  if (sum.mean) return place_.messages->bytes();
+  if (sum.mean) return place_.messages->take_bytes();
   static_cast<void>(place_.all_reduce->finish(Clock::now()));
   return all_reduce_bytes(*topology_, place_.all_reduce->self(), place_.all_reduce->world_size(),
                           sum.vector.size());

@@ -9,12 +9,13 @@ namespace {
 class MethodTerms final : public RoundTerms {
  public:
   explicit MethodTerms(const Options& options)
-      : choice_({chosen_methods().size(), options.integer("compression.auto.rounds"),
+      : names_(chosen_methods(options)),
+        choice_({names_.size(), options.integer("compression.auto.rounds"),
                  options.real("compression.auto.drag")}) {}
 
   void propose(WorkTerms& terms, RoundMetrics& metrics) const override {
     terms.method = choice_.method();
-    metrics.compression = chosen_methods()[choice_.method()];
+    metrics.compression = names_[choice_.method()];
   }
 
   std::optional<std::string> refuse(const CompressedUpdate& update) const override {
@@ -33,13 +34,14 @@ class MethodTerms final : public RoundTerms {
     choice_.observe(
         round.updates > 0 ? std::optional(delivered / static_cast<double>(round.updates)) : std::nullopt,
         round.now - round.since);
-    if (choice_.settled()) round.note = "compression.up = auto: " + choice_.describe(chosen_methods());
+    if (choice_.settled()) round.note = "compression.up = auto: " + choice_.describe(names_);
   }
 
   void save(CheckpointWriter& writer) const override { choice_.save(writer); }
   void restore(const CheckpointReader& reader, const Parameters&) override { choice_.restore(reader); }
 
  private:
+  const std::vector<std::string> names_;
   MethodChoice choice_;
   double delivered_ = 0;  // MethodReport::delivered, summed over the round's updates
 };

@@ -90,8 +90,9 @@ TEST(MessageExchange, EveryRankEndsWithAllMessagesOverTheNarrowestLink) {
         run_to_end(ranks);
         std::uint64_t sent = 0, received = 0;
         for (const Member& rank : ranks) {
-          sent += rank.exchange->bytes().sent;
-          received += rank.exchange->bytes().received;
+          const ExchangeBytes bytes = rank.exchange->take_bytes();
+          sent += bytes.sent;
+          received += bytes.received;
           for (std::size_t other = 0; other < ranks.size(); ++other)
             EXPECT_EQ(rank.handler->message(other), ranks[other].handler->message(other)) << name;
         }
@@ -102,6 +103,39 @@ TEST(MessageExchange, EveryRankEndsWithAllMessagesOverTheNarrowestLink) {
         EXPECT_EQ(sent, expected) << name << ' ' << world_size;
         EXPECT_EQ(received, expected);
       }
+    }
+  }
+}
+
+TEST(MessageExchange, ACollectiveIsSentBeforeTheOneBeforeIsAnswered) {
+  auto ranks = gathering(*make_topology("ring"), 2, {64, 8});
+  Passing second(0, 2, 100);
+  MessageExchange& exchange = *ranks[0].exchange;
+  exchange.start(ranks[0].routes, *ranks[0].handler);
+  exchange.start(ranks[0].routes, second);
+  EXPECT_FALSE(exchange.progress().value());
+  EXPECT_EQ(exchange.under_way(), 2U);
+  EXPECT_EQ(exchange.take_bytes().sent, 2 * kMessagePrefixBytes + 100);
+}
+
+TEST(MessageExchange, CollectivesThatOverlapKeepTheirMessagesApart) {
+  constexpr std::size_t kRanks = 5, kCollectives = 4;
+  for (const char* name : {"ring", "reduction_tree", "all_to_all"}) {
+    auto ranks = gathering(*make_topology(name), kRanks, {64, 2});
+    std::vector<std::vector<std::unique_ptr<Passing>>> handlers(kRanks);
+    Rng rng(1, Purpose::test);
+    for (int turn = 0; turn < 5'000; ++turn) {
+      const auto rank = static_cast<std::size_t>(rng.below(kRanks));
+      if (auto& own = handlers[rank]; own.size() < kCollectives && rng.below(2) == 0) {
+        own.push_back(std::make_unique<Passing>(static_cast<Rank>(rank), kRanks, 90 * own.size() + rank));
+        ranks[rank].exchange->start(ranks[rank].routes, *own.back());
+      }
+      ASSERT_TRUE(ranks[rank].exchange->progress().ok());
+    }
+    for (std::size_t rank = 0; rank < kRanks; ++rank) {
+      ASSERT_EQ(ranks[rank].exchange->under_way(), 0U) << name;
+      for (std::size_t k = 0; k < kCollectives * kRanks; ++k)
+        EXPECT_EQ(handlers[rank].at(k / kRanks)->message(k % kRanks), handlers[k % kRanks].at(k / kRanks)->message(k % kRanks));
     }
   }
 }

@@ -13,6 +13,13 @@
 namespace gossamer {
 namespace {
 
+Options all_choices() { return options_with({{"compression.up", "auto"}, {"compression.auto.eden", "true"}}); }
+
+const std::vector<std::string>& candidates() {
+  static const std::vector<std::string> names = chosen_methods(all_choices());
+  return names;
+}
+
 const ParameterLayout& layout() {
   static const ParameterLayout two({{"weight", {60, 50}, 0, 0, TensorRole::parameter},
                                     {"bias", {40}, 0, 0, TensorRole::parameter},
@@ -21,13 +28,13 @@ const ParameterLayout& layout() {
 }
 
 std::unique_ptr<Compressor> choice() {
-  return up_compressors().make(options_with({{"compression.up", "auto"}}), layout());
+  return up_compressors().make(all_choices(), layout());
 }
 
 std::size_t number_of(const std::string& name) {
-  const auto found = std::ranges::find(chosen_methods(), name);
-  EXPECT_NE(found, chosen_methods().end()) << name;
-  return static_cast<std::size_t>(found - chosen_methods().begin());
+  const auto found = std::ranges::find(candidates(), name);
+  EXPECT_NE(found, candidates().end()) << name;
+  return static_cast<std::size_t>(found - candidates().begin());
 }
 
 Compressed message(const Compressor& compressor, const FloatBuffer& values, FloatBuffer& state,
@@ -44,17 +51,17 @@ FloatBuffer read(const Compressor& compressor, const Compressed& content) {
 
 TEST(Choice, WhatOneMethodLeavesOutTheNextSends) {
   const auto compressor = choice();
-  ASSERT_EQ(compressor->choices(), chosen_methods().size());
+  ASSERT_EQ(compressor->choices(), candidates().size());
   FloatBuffer state(compressor->state_floats(), 0.0F);
   std::vector<double> wanted(layout().size()), sent(layout().size());
-  for (std::size_t step = 0; step < 3 * chosen_methods().size(); ++step) {
+  for (std::size_t step = 0; step < 3 * candidates().size(); ++step) {
     const FloatBuffer values = normal_floats(layout().size(), step);
-    const std::size_t method = (step * 5 + 6) % chosen_methods().size();
+    const std::size_t method = (step * 5 + 6) % candidates().size();
     const FloatBuffer got = read(*compressor, message(*compressor, values, state, method, step));
     for (std::size_t i = 0; i < wanted.size(); ++i) {
       wanted[i] += values[i];
       sent[i] += got[i];
-      ASSERT_NEAR(wanted[i] - sent[i], state[i], 1e-4) << chosen_methods()[method] << ' ' << i;
+      ASSERT_NEAR(wanted[i] - sent[i], state[i], 1e-4) << candidates()[method] << ' ' << i;
     }
   }
   // All that has waited goes out with the first message that leaves nothing out.
@@ -71,7 +78,7 @@ TEST(Choice, LaterMethodsSendLess) {
     FloatBuffer state(compressor->state_floats(), 0.0F);
     const std::size_t bytes =
         message(*compressor, normal_floats(layout().size()), state, method).payload.size();
-    EXPECT_LT(bytes, before) << chosen_methods()[method];
+    EXPECT_LT(bytes, before) << candidates()[method];
     before = bytes;
   }
 }
@@ -86,7 +93,7 @@ TEST(Choice, AMessageSaysByWhichMethodAndWhatItDelivers) {
     const auto report = method_report(message(*compressor, values, state, method));
     ASSERT_TRUE(report);
     EXPECT_EQ(report->method, method);
-    EXPECT_NEAR(report->delivered, 1 - squares(state) / squares(both), 1e-6) << chosen_methods()[method];
+    EXPECT_NEAR(report->delivered, 1 - squares(state) / squares(both), 1e-6) << candidates()[method];
   }
 }
 
@@ -112,7 +119,7 @@ TEST(Choice, OtherReportsAreRefused) {
   EXPECT_TRUE(compressor->decompress_add(with_tail(0.25F, 0), 0, sum).ok());
   for (const Compressed& bad :
        {with_tail(1.5F, 0), with_tail(-0.1F, 0), with_tail(std::nanf(""), 0),
-        with_tail(0.5F, static_cast<unsigned>(chosen_methods().size())), with_tail(0.5F, 1)}) {
+        with_tail(0.5F, static_cast<unsigned>(candidates().size())), with_tail(0.5F, 1)}) {
     EXPECT_FALSE(compressor->decompress_add(bad, 1, sum).ok());
   }
   EXPECT_EQ(sum, FloatBuffer(layout().size(), 1.0F));

@@ -360,7 +360,7 @@ TEST(CudaPlan, WorkspacesGrow) {
 
 // What there are no kernels for.
 TEST(CudaPlan, LeavesOutOtherMethods) {
-  for (const char* const method : {"none", "auto", "bounded_error", "esgd", "low_rank", "sketched", "wangni"})
+  for (const char* const method : {"none", "auto", "bounded_error", "eden", "esgd", "low_rank", "sketched", "wangni"})
     EXPECT_FALSE(plan_of(method, options_of({method, {}})));
   for (const char* const method : {"fp16", "powersgd"}) {
     const DeviceCase one{method, {{"compression.momentum_correction", "on"}}};

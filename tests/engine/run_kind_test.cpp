@@ -63,7 +63,8 @@ TEST(RunKind, EachUpdateMethodIsTheCompressorOfItsName) {
       {terngrad, "terngrad"}, {qsgd, "qsgd"},         {top_k, "top_k"},
       {dgc, "dgc"},           {adacomp, "adacomp"},   {esgd, "esgd"},
       {wangni, "wangni"},     {random_k, "random_k"}, {random_mask, "random_mask"},
-      {sketched, "sketched"}, {low_rank, "low_rank"}, {powersgd, "powersgd"}};
+      {sketched, "sketched"}, {eden, "eden"},         {low_rank, "low_rank"},
+      {powersgd, "powersgd"}};
   ASSERT_EQ(names.size(), kUpdateMethodNames.size());
   for (const auto& [method, name] : names) {
     const Options options = options_choosing("compression.up", name);

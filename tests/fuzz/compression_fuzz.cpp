@@ -48,6 +48,9 @@ const std::vector<Keys>& settings() {
       {{"compression.up", "qsgd"}, {"compression.qsgd.schedule", "2:8,3:2"}},
       {{"compression.up", "dgc"}, {"compression.dgc.values", "signs"}},
       {{"compression.up", "one_bit"}, {"compression.one_bit.scales", "matrix"}},
+      {{"compression.up", "eden"}},
+      {{"compression.up", "eden"}, {"compression.eden.bits", "1"}},
+      {{"compression.up", "eden"}, {"compression.eden.bits", "4"}},
   };
   return all;
 }

@@ -250,7 +250,7 @@ class Passes(ForkedPeers):
             for name, value in values(0).items():
                 self.assertTrue(torch.equal(found[name], value), name)
 
-    def test_dgc_has_no_momentum_on_top_of_the_optimizers(self):
+    def test_dgc_has_no_momentum_unless_it_is_asked_for(self):
         def trained(of_optimizer, **given):
             def train(rank):
                 net = small_net()
@@ -265,7 +265,7 @@ class Passes(ForkedPeers):
         without = trained(0.9, momentum_correction="off")
         self.assertEqual(trained(0.9), without)
         self.assertNotEqual(trained(0.9, momentum=0.9), without)
-        self.assertEqual(trained(0), trained(0, momentum_correction="on"))
+        self.assertEqual(trained(0), trained(0, momentum_correction="off"))
 
     @needs_scaler
     def test_residuals_survive_an_overflow_and_follow_the_scale(self):

@@ -217,21 +217,21 @@ TEST(MethodChoice, UpdatesTravelAsTheirRoundAsksFor) {
   Seconds now = 0;
   for (Round round = 1; round <= 140; ++round) {
     const std::size_t method = sent().terms.method;
-    ASSERT_LT(method, chosen_methods().size());
+    ASSERT_LT(method, chosen_methods(options).size());
     // A second a round for whole models, and less for others.
     now += 1 + (method == 0 ? 1.0 : 0.0);
     coordinator.arrived(update_by(method, 0, round), now);
-    const std::size_t other = round == 2 ? (method + 1) % chosen_methods().size() : method;
+    const std::size_t other = round == 2 ? (method + 1) % chosen_methods(options).size() : method;
     actions = coordinator.arrived(update_by(other, 1, round), now);
     const Commit* commit = commit_in(actions);
     ASSERT_NE(commit, nullptr);
-    EXPECT_EQ(commit->metrics.compression, chosen_methods()[method]);
+    EXPECT_EQ(commit->metrics.compression, chosen_methods(options)[method]);
     EXPECT_EQ(commit->metrics.rejected, round == 2 ? 1 : 0);
     EXPECT_EQ(commit->metrics.clients, round == 2 ? 1 : 2);
     said += commit->note;
     actions = coordinator.committed(std::nullopt, now);
   }
-  EXPECT_EQ(chosen_methods()[sent().terms.method], "fp16") << "the least of the loss at no more time";
+  EXPECT_EQ(chosen_methods(options)[sent().terms.method], "fp16") << "the least of the loss at no more time";
   EXPECT_EQ(said.find("compression.up = auto: fp16 ("), 0U) << said;
   EXPECT_EQ(said.find("compression.up = auto", 1), std::string::npos) << "said once";
 }

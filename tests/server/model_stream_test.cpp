@@ -195,7 +195,7 @@ TEST(ModelStream, AModelWithoutNumbersIsRefused) {
 }
 
 TEST(ModelStream, GoesOnFromACheckpointWithTheSameBits) {
-  for (const char* method : {"qsgd", "powersgd", "random_k", "dgc", "sketched"}) {
+  for (const char* method : {"qsgd", "powersgd", "random_k", "dgc", "sketched", "eden"}) {
     const Options options = server_options({{"compression.down", method}});
     std::shared_ptr<const Parameters> model = stream_model();
     ModelStream stream(options, *model->layout);

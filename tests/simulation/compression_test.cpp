@@ -184,7 +184,7 @@ TEST(SimulatedCompression, AModelSentInDifferencesIsTrained) {
   const Keys dense_keys = kFederation + Keys{{"run.rounds", "60"}, {"run.eval_every", "60"}};
   const auto accuracy = [](const Keys& run) { return *simulate(run, 2).rounds.back().test_accuracy; };
   const double dense = accuracy(dense_keys);
-  for (const char* method : {"one_bit", "qsgd", "terngrad", "top_k", "random_k", "sketched"})
+  for (const char* method : {"one_bit", "qsgd", "terngrad", "top_k", "random_k", "sketched", "eden"})
     EXPECT_GT(accuracy(dense_keys + Keys{{"compression.down", method}}), dense - 0.05) << method;
 }
 

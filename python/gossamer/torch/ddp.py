@@ -3,8 +3,6 @@
 import atexit
 import contextlib
 import os
-import pathlib
-import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
@@ -22,7 +20,7 @@ from .exchange import Exchange
 from .gradient_exchange import GradientExchange
 from .local_steps import LocalSteps
 from .machine import MachineMember
-from .member import Member
+from .member import Member, spare_core_settings
 from .progress import Progress
 from .restart_checks import RestartChecks
 
@@ -109,7 +107,7 @@ class DistributedDataParallel(torch.nn.Module):
         gradient_bytes = sum(4 * tensor.numel() for tensor in module.parameters() if tensor.requires_grad)
         size = int((bucket_cap_mb or 0) * 2 ** 20) or max(_LEAST_BUCKET_BYTES, gradient_bytes // _MOST_BUCKETS)
         with reword_rank_errors():
-            keys = peer_settings(address, [_momentum_defaults(progress.optimizers, config), config], rank, world_size)
+            keys = peer_settings(address, [spare_core_settings(module), config], rank, world_size)
             bucketing = Bucketing(size, progress.all_reduces or progress.steps)
             self._member = member = (MachineMember(module, inner, keys, bucketing, init_sync, broadcast_buffers)
                                      if inner else Member(module, keys, bucketing, init_sync, broadcast_buffers))
@@ -267,19 +265,6 @@ class DistributedDataParallel(torch.nn.Module):
 
 def _is_on_loopback(member: Member) -> bool:
     return member.setting("client.listen").startswith(("tcp://127.", "tcp://[::1]"))
-
-
-def _momentum_defaults(optimizers: Iterable[Any], config: Config) -> dict[str, str]:
-    """Returns defaults that keep dgc's momentum from adding to the optimizers', which the library cannot see."""
-    given = settings_of(config)
-    files = [one.removeprefix("config=") for one in given if one.startswith("config=")]
-    given += [pathlib.Path(file).read_text(errors="replace") for file in files if os.path.isfile(file)]
-    words = set(re.findall(r"\w+", re.sub(r"(?m)^\s*(config=|[#;]).*", "", "\n".join(given))))
-    if "dgc" not in words or words & {"momentum_correction", "momentum", "nesterov", "factor_masking", "local_clip"}:
-        return {}
-    groups = [group for one in optimizers for group in one.param_groups]
-    has_momentum = any(group.get("momentum") or group.get("betas", [0])[0] for group in groups)
-    return {"compression.momentum_correction": "off"} if has_momentum else {}
 
 
 def _suggest_16_bit_compression(member: Member, config: Config) -> None:

@@ -1,5 +1,6 @@
 """Member: exchanges a module's tensors with a group of peers."""
 
+import os
 import zlib
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
@@ -17,6 +18,7 @@ from .staging import StagedTensors, assign_bytes, bytes_of
 
 _WINDOW = 64  # values per tensor that each step's checksum covers
 _WHOLE_EVERY = 100  # steps between two comparisons of all values
+_MOST_THREADS = 8  # more would wait for memory
 LEFT_OUT = 1e-9  # the weight of a batch that counts as consumed, but is not trained on
 
 
@@ -38,6 +40,15 @@ def checksum_of(tensors: Sequence[Any], step: int) -> int:
             values, begin = values[begin // row:(begin + _WINDOW) // row + 1], begin % row
         windows.setdefault(tensor.device, []).append(values.reshape(-1)[begin:begin + _WINDOW])
     return zlib.crc32(bytes_of([torch.cat(parts) for parts in windows.values()]))
+
+
+def spare_core_settings(module: Any) -> dict[str, int]:
+    """Returns the default of run.threads: this rank's share of the cores, less those that it trains on."""
+    names = "LOCAL_WORLD_SIZE", "OMPI_COMM_WORLD_LOCAL_SIZE", "SLURM_NTASKS_PER_NODE"
+    ranks = next((int(os.environ[name]) for name in names if os.environ.get(name, "").isdecimal()), 1)
+    cores = min(len(os.sched_getaffinity(0)), (os.cpu_count() or 1) // max(ranks, 1))
+    training = torch.get_num_threads() if any(tensor.is_cpu for tensor in module.parameters()) else 1
+    return {"run.threads": max(1, min(cores - training, _MOST_THREADS))}
 
 
 class Member:

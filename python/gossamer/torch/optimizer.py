@@ -14,6 +14,7 @@ from . import states
 from .averaged_gradients import AveragedGradients
 from .gradient_exchange import GradientExchange
 from .local_steps import LocalSteps
+from .member import spare_core_settings
 from .progress import Progress, check_shareable, hyperparameter_terms
 from .whole_member import WholeModelMember
 
@@ -38,8 +39,8 @@ def data_parallel(net: Any, optimizer: Any, address: str, config: Config = None,
             mean, with `diloco` Nesterov momentum at a rate of 0.7); `topology.name` (`ring` by default, or
             `all_to_all`); `topology.min_peers` (a majority; 0 means all); `server.start_clients` (all);
             `client.server_timeout_s` (600); `server.client_timeout_s` (10); `client.listen` (the interface towards the
-            rendezvous); `security.*`; `run.seed`, for the compressors' draws; and `run.name`, which keeps another run's
-            peers out.
+            rendezvous); `security.*`; `run.seed`, for the compressors' draws; `run.threads`, which share the work of
+            `eden` (the cores that training leaves); and `run.name`, which keeps another run's peers out.
         rank: This peer's number, from 0. By default it comes from `RANK`, torchrun, mpirun or srun.
         world_size: The most peers in the group. By default it comes from `WORLD_SIZE` or the launcher.
         roles: The roles of tensors, as in `gossamer.serve()`. To unfreeze a parameter later, name it here:
@@ -64,7 +65,8 @@ def data_parallel(net: Any, optimizer: Any, address: str, config: Config = None,
     if isinstance(optimizer, (torch.optim.LBFGS, DataParallelOptimizer)):
         raise UsageError(f"the optimizer is {type(optimizer).__name__}; expected one with one all-reduce per step")
     with reword_rank_errors():
-        return DataParallelOptimizer(net, optimizer, peer_settings(address, config, rank, world_size), roles, state)
+        settings = peer_settings(address, [spare_core_settings(net), config], rank, world_size)
+        return DataParallelOptimizer(net, optimizer, settings, roles, state)
 
 
 def _checked_float(name: str, value: Any) -> float:

@@ -1,7 +1,8 @@
 // EDEN (Vargaftik, Ben Basat, Portnoy, Mendelson, Ben-Itzhak, Mitzenmacher: "EDEN: communication-efficient
 // and robust distributed mean estimation for federated learning", ICML 2022), in blocks of 256 values and
 // with evenly spaced levels. A block is rotated at random, which makes its values nearly normal. Each is
-// rounded to the nearest level, and one scale makes the decoded block unbiased, so no residual is needed.
+// rounded to the nearest level, and one scale makes the decoded block nearly unbiased, so no residual is
+// needed.
 //
 // If one value dominates a block, all signs give nearly the same rotated magnitudes, and so the same
 // rounding errors. Such a block is rotated twice. docs/internals/wire_format.md has the payload.
@@ -328,7 +329,8 @@ class Eden final : public Method {
  public:
   explicit Eden(int bits) : bits_(bits), dense_(make_dense()) {}
 
-  CompressorTraits traits() const noexcept override { return {.unbiased = true}; }
+  // Hadamard's rotation is not uniformly random, so a block's largest values keep a bias of about 1%.
+  CompressorTraits traits() const noexcept override { return {}; }
   // A block of two tensors would give the smaller gradients the noise of the larger ones.
   bool by_tensor() const noexcept override { return true; }
   std::size_t most_bytes(std::size_t floats) const noexcept override {

@@ -476,7 +476,7 @@ void add_compression_options(OptionSchema& schema) {
       text_option("compression.error_feedback", "auto",
                   "add the residual (what compression left out) to the client's next update; auto: on for "
                   "one_bit, top_k, threshold, powersgd and low_rank; always on for dgc, adacomp and esgd; if not "
-                  "set, on for int8 and qsgd with sync_sgd")
+                  "set, on for int8 with sync_sgd")
           .one_of({"auto", "on", "off"}).in(Mode::updates));
   schema.add(text_option("compression.momentum_correction", "auto",
                          "apply momentum before compression instead of after it; auto: on for dgc with "

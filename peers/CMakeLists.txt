@@ -9,7 +9,7 @@ set(sources
   elastic/repeatable_mean.cpp
   data_parallel/loop_buckets.cpp data_parallel/loop_meeting.cpp data_parallel/loop_replica.cpp)
 if(GOSSAMER_HAVE_ZMQ)
-  list(APPEND sources data_parallel/meeting_thread.cpp data_parallel/peer_sums.cpp data_parallel/peer_thread.cpp)
+  list(APPEND sources data_parallel/helper_threads.cpp data_parallel/meeting_thread.cpp data_parallel/peer_sums.cpp data_parallel/peer_thread.cpp)
 endif()
 gossamer_library(gossamer_peers SOURCES ${sources}
   LINKS gossamer_core gossamer_compression gossamer_privacy gossamer_comms gossamer_descriptions gossamer_server)

@@ -1,5 +1,8 @@
 #pragma once
 
+#include <pthread.h>
+
+#include <future>
 #include <zmq.hpp>
 
 #include "comms/collectives/zmq_link.h"
@@ -13,11 +16,25 @@ namespace gossamer {
 
 inline bool is_tcp(const ZmqAddress& address) { return address.text.starts_with("tcp://"); }
 
+// Starts libzmq's threads. On a network each packet wakes them, and with the default policy they would
+// interrupt training hundreds of times per step. They inherit SCHED_BATCH, and so wait for a free core or
+// their turn.
+inline zmq::context_t context_for(const ZmqLinkSettings& settings) {
+  zmq::context_t context(settings.keys ? 2 : 1);
+  if (parse_zmq_address("listen", settings.listen).loopback) return context;
+  std::async(std::launch::async, [&] {
+    const sched_param none{};
+    pthread_setschedparam(pthread_self(), SCHED_BATCH, &none);  // if it is refused, only speed suffers
+    const zmq::socket_t first(context, zmq::socket_type::pair);
+  }).get();
+  return context;
+}
+
 // The listening socket of a ZeroMQ link, to which all peers send.
 struct ZmqEndpoint::Socket {
   explicit Socket(const ZmqLinkSettings& given)
       : settings(given),
-        context(given.keys ? 2 : 1),
+        context(context_for(given)),
         zap(given.keys ? std::make_unique<ZapHandler>(context, *given.keys) : nullptr),
         in(context, zmq::socket_type::pull),
         monitor(context, in, ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_DISCONNECTED),

@@ -65,9 +65,9 @@ void fit_densities(Options& options, const Topology& topology, double examples_a
   if (open_density(options, down)) fit_density(options, down, messages_per_sender(options, topology, true));
 }
 
-// A block's largest gradient sets the step of these methods, and Adam needs the small ones too.
+// A block's largest gradient sets int8's step, and Adam needs the small ones too.
 void choose_error_feedback(Options& options) {
-  if (compresses_gradients(options) && compresses_with(options, UpdateMethod::int8, UpdateMethod::qsgd))
+  if (compresses_gradients(options) && compresses_with(options, UpdateMethod::int8))
     options.set_default("compression.error_feedback", "on", "small gradients would be rounded away");
 }
 

@@ -1,10 +1,11 @@
 """One part of data_parallel.sh, which runs this file between its two hosts. All train the transformer of
 examples/python/data_parallel.py, with 5.1 M parameters and fused AdamW, from the same weights and on the same batches.
 
-Two processes hold all subjects of a part, which alternate every 10 steps, and are then evaluated. Times leave out the
-start and evaluations. The goal is the held-out loss of uncompressed DDP after --steps; in the part diloco it is that of
-plain DiLoCo. A part runs --turns times, in new processes. Ratios are taken within each turn, and their medians must meet
-the bars. The loss of a subject with local steps is that of a copy of the peers' mean model.
+Two processes, each on half of the cores, hold all subjects of a part. These alternate every 10 steps, and are then
+evaluated. Times leave out the start and evaluations. The goal is the held-out loss of uncompressed DDP after --steps;
+in the part diloco it is that of plain DiLoCo. A part runs --turns times, in new processes. Ratios are taken within each
+turn, and their medians must meet the bars. The loss of a subject with local steps is that of a copy of the peers' mean
+model.
 
 loopback  No compression. Bar: 0.98 of the speed of DDP with its best size of buckets.
 gigabit   The same bar over 1 Gbit/s. The best compressor reaches the goal 1.25 times as fast as that DDP, and no later
@@ -148,6 +149,8 @@ def wrap_with_torchft(net: Any, optimizer: Any, lighthouse: str, rank: int) -> A
 
 def time_trainers_on_rank(args: argparse.Namespace) -> None:
     """Runs one of the two processes of a part, and times all its subjects."""
+    cores = sorted(os.sched_getaffinity(0))
+    os.sched_setaffinity(0, cores[args.rank::2] or cores)  # hosts share no cores
     import torch
     from data_parallel import batch_of, read
     part, rank = args.part, args.rank

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "core/overloaded.h"
-#include "core/system/spare_cores.h"
+#include "peers/data_parallel/helper_threads.h"
 
 namespace gossamer {
 namespace {
@@ -88,7 +88,7 @@ void PeerThread::run() noexcept {
 }
 
 void PeerThread::run_all_reduces() {
-  const SpareCores spare_cores(helpers_);
+  const HelperThreads helpers(helpers_);
   for (bool is_awaited = true; keeps_running();) {
     is_awaited |= take_orders(!is_awaited || sums_.waits_for_input());
     if (!is_awaited) {

@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "compression/methods.h"
-#include "core/system/spare_cores.h"
 #include "tests/compression/messages.h"
 
 namespace gossamer {
@@ -86,21 +85,6 @@ TEST(Eden, TensorsShareNoBlock) {
   ASSERT_TRUE(compressor->decompress(compressor->compress(SharedFloats::of(values), {}, {}, rng), got).ok());
   const auto small = std::span(values).last(300);
   EXPECT_LT(distance(std::span(got).last(300), small), 0.45 * std::sqrt(squares(small)));
-}
-
-TEST(Eden, SpareCoresChangeNoBit) {
-  const auto method = eden_with("2");
-  FloatBuffer values = normal_floats(700'001);
-  const ByteBuffer alone = encoded(*method, values);
-  const FloatBuffer wanted = decoded(*method, alone, values.size());
-  const SpareCores cores(3);
-  for (int repeat = 0; repeat < 5; ++repeat) {
-    ASSERT_TRUE(encoded(*method, values) == alone);
-    ASSERT_TRUE(decoded(*method, alone, values.size()) == wanted);
-  }
-  values[300'000] = std::numeric_limits<float>::quiet_NaN();
-  ByteBuffer room(method->room_bytes(values.size()));
-  EXPECT_FALSE(method->encode(values, {}, {}, room));
 }
 
 // Blocks share most of their signs with their neighbours. Equal errors would not cancel in a product.

@@ -99,17 +99,15 @@ TEST(TernGrad, HasTheVarianceOfThePaper) {
   EXPECT_NEAR(norm, 2.94, 0.01);
 }
 
-TEST(TernGrad, ClipsAtStandardDeviations) {
+TEST(TernGrad, ClipsByTheRootMeanSquareOfWhatIsNotZero) {
   const auto method = make_terngrad(options_with({{"compression.terngrad.clip", "2.5"}}));
   FloatBuffer values = normal_floats(10000);
   values[17] = 100;
-  double squares = 0, sum = 0;
-  for (const float x : values) {
-    sum += static_cast<double>(x);
-    squares += static_cast<double>(x) * static_cast<double>(x);
-  }
-  const double deviation = std::sqrt(squares / 10000 - sum / 10000 * sum / 10000);
-  EXPECT_NEAR(through(*method, values)[17], 2.5 * deviation, 1e-4);
+  const double bound = 2.5 * std::sqrt(squares(values) / 10000);
+  EXPECT_NEAR(through(*method, values)[17], bound, 1e-4);
+  values.resize(500'000, 0.0F);
+  EXPECT_NEAR(through(*method, values)[17], bound, 1e-4);
+  EXPECT_EQ(through(*method, FloatBuffer(1000, 0.5F)), FloatBuffer(1000, 0.5F));
 }
 
 TEST(TernGrad, SendsATensorOfOneValue) {

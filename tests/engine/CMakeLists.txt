@@ -10,7 +10,8 @@ if(TARGET gossamer_c)
   gossamer_test(second_server_tests IN serve_tests THREADS LABELS zmq
     SOURCES second_server_test.cpp LINKS gossamer_engine ENVIRONMENT ${libzmq})
   gossamer_test(peer_sums_tests IN serve_tests THREADS LABELS zmq
-    SOURCES ../peers/data_parallel/peer_sums_test.cpp LINKS gossamer_engine ENVIRONMENT ${libzmq})
+    SOURCES ../peers/data_parallel/helper_threads_test.cpp ../peers/data_parallel/peer_sums_test.cpp
+    LINKS gossamer_engine ENVIRONMENT ${libzmq})
   gossamer_test(c_interface_tests THREADS LABELS zmq
     SOURCES c_interface_test.cpp c_runs_test.cpp c_tools_test.cpp c_peers_test.cpp
     LINKS gossamer_c gossamer_core ENVIRONMENT ${libzmq})

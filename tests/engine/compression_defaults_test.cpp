@@ -69,13 +69,13 @@ TEST(CompressionDefaults, DgcKeepsThePapersMethodInLongRunsAndWhatIsGiven) {
   EXPECT_EQ(of_unknown_length.raw("compression.dgc.density"), "0.001");
 }
 
-TEST(CompressionDefaults, DgcAddsNoSecondMomentum) {
+TEST(CompressionDefaults, DgcAddsNoMomentumUnasked) {
   const auto correction = [](GivenKeys keys) {
     keys.insert(keys.begin(), {{"run.rounds", "100000"}, {"client.local_steps", "1"}});
     return fitted("dgc", keys, {"compression.momentum_correction"});
   };
-  EXPECT_EQ(correction({}), "auto");
-  EXPECT_EQ(correction({{"server.optimizer", "momentum"}, {"server.momentum.beta", "0"}}), "auto");
+  EXPECT_EQ(correction({}), "off");
+  EXPECT_EQ(correction({{"compression.momentum_correction", "on"}}), "on");
   EXPECT_EQ(correction({{"server.optimizer", "momentum"}, {"compression.momentum", "0.5"}}), "auto");
   for (const GivenKeys& keys : std::vector<GivenKeys>{{{"client.momentum", "0.9"}},
                                                       {{"client.optimizer", "adam"}},
@@ -84,6 +84,50 @@ TEST(CompressionDefaults, DgcAddsNoSecondMomentum) {
                                                       {{"client.local_steps", "2"}},
                                                       {{"run.rounds", "100"}}})
     EXPECT_EQ(correction(keys), "off") << keys[0].first;
+}
+
+TEST(CompressionDefaults, OneRuleFitsEverySparsifier) {
+  for (const auto& [method, least] : std::vector<std::pair<std::string, std::string>>{{"top_k", "0.01"},
+                                                                                      {"adacomp", "0.01"},
+                                                                                      {"dgc", "0.001"},
+                                                                                      {"random_k", "0.1"},
+                                                                                      {"random_mask", "0.1"},
+                                                                                      {"wangni", "0.1"}}) {
+    const std::string key = "compression." + method + ".density";
+    const auto density = [&](GivenKeys keys) { return fitted(method.c_str(), keys, {key}); };
+    EXPECT_EQ(density({{"run.rounds", "25"}}), "0.2") << method;
+    EXPECT_EQ(density({{"run.rounds", "50"}, {"cohort.size", "4"}}), "0.2") << method;
+    EXPECT_EQ(density({{"run.rounds", "10000"}}), least) << method;
+    EXPECT_EQ(density({{"run.rounds", "25"}, {key, least}}), least) << method;
+  }
+}
+
+TEST(CompressionDefaults, Int8KeepsAResidualOfGradients) {
+  const auto feedback = [](const GivenKeys& keys) {
+    return fitted("int8", keys, {"compression.error_feedback"});
+  };
+  EXPECT_EQ(feedback({}), "auto");
+  EXPECT_EQ(feedback({{"algorithm.name", "sync_sgd"}}), "on");
+  EXPECT_EQ(feedback({{"algorithm.name", "sync_sgd"}, {"compression.error_feedback", "off"}}), "off");
+}
+
+TEST(CompressionDefaults, Fp16KeepsGradientsOfAnySize) {
+  const Options options =
+      testing::resolved_for(RunsIn::simulation, {{"algorithm.name", "sync_sgd"}, {"compression.up", "fp16"}});
+  const ParameterLayout layout(
+      {{"tiny", {1024}, 0, 0, TensorRole::parameter}, {"huge", {1024}, 0, 0, TensorRole::parameter}});
+  const auto method = up_compressors().make(options, layout);
+  FloatBuffer values(layout.size()), got(layout.size());
+  for (std::size_t i = 0; i < values.size(); ++i)
+    values[i] = static_cast<float>(i + 1) * (i < 1024 ? 1e-14F : -1e9F);
+  Rng rng(1, Purpose::test);
+  ASSERT_TRUE(method->decompress(method->compress(SharedFloats::of(values), {}, {}, rng), got).ok());
+  for (std::size_t i = 0; i < values.size(); ++i) ASSERT_NEAR(got[i] / values[i], 1, 0x1p-11) << i;
+}
+
+TEST(CompressionDefaults, AutoTriesEdenAndSecureSumsRefuseIt) {
+  EXPECT_EQ(fitted("auto", {}, {"compression.auto.eden"}), "true");
+  EXPECT_THROW(fitted("eden", {{"privacy.secure_aggregation", "bonawitz"}}, {}), ConfigError);
 }
 
 TEST(CompressionDefaults, AnAllReduceFitsTheMethodAndTheNumberOfPeers) {
@@ -106,6 +150,9 @@ TEST(CompressionDefaults, AnAllReduceFitsTheMethodAndTheNumberOfPeers) {
   EXPECT_EQ(form("dgc", {{"compression.skip", "head"}}), MeanForm::reduce_scatter);
   EXPECT_EQ(form("dgc", {{"compression.all_reduce", "auto"}}), MeanForm::reduce_scatter);
   EXPECT_EQ(form("one_bit", {}), MeanForm::reduce_scatter);
+  EXPECT_EQ(form("eden", {}), MeanForm::stripes);
+  EXPECT_EQ(form("eden", {{"data.clients", "3"}, {"compression.all_reduce", "auto"}}), MeanForm::stripes);
+  EXPECT_EQ(form("eden", {{"data.clients", "2"}}), MeanForm::gather);
   EXPECT_EQ(form("random_k", {}), MeanForm::gather);
   EXPECT_EQ(form("random_k", {{"data.clients", "32"}}), MeanForm::plain);
   EXPECT_EQ(form("powersgd", {{"data.clients", "4"}}), MeanForm::gather);
@@ -115,7 +162,7 @@ TEST(CompressionDefaults, AnAllReduceFitsTheMethodAndTheNumberOfPeers) {
     keys.emplace_back("algorithm.name", "sync_sgd");
     return form(method, keys);
   };
-  for (const char* method : {"one_bit", "terngrad", "dgc"}) {
+  for (const char* method : {"eden", "one_bit", "terngrad", "dgc"}) {
     EXPECT_EQ(of_gradients(method, {{"data.clients", "64"}}), MeanForm::stripes) << method;
     EXPECT_EQ(of_gradients(method, {{"data.clients", "2"}}), MeanForm::gather) << method;
   }
@@ -180,8 +227,9 @@ TEST(CompressionDefaults, SparseGossipTakesSmallerStepsWithMoreNeighbours) {
     keys.emplace_back("topology.name", "gossip");
     return fitted(method, keys, {"topology.graph", "topology.gossip.consensus_step"});
   };
-  EXPECT_EQ(chosen("top_k", {}), "exponential 0.02");
-  EXPECT_EQ(chosen("top_k", {{"topology.graph", "ring"}}), "ring 0.05");
+  EXPECT_EQ(chosen("top_k", {}), "exponential 0.2");
+  EXPECT_EQ(chosen("top_k", {{"run.rounds", "1000"}}), "exponential 0.02");
+  EXPECT_EQ(chosen("top_k", {{"run.rounds", "1000"}, {"topology.graph", "ring"}}), "ring 0.05");
   EXPECT_EQ(chosen("one_bit", {}), "exponential 0.7");
 }
 

@@ -89,7 +89,9 @@ TEST(NoiseForecast, KnowsHowACompressorScalesTheNoise) {
   const GivenKeys sparse{{"compression.up", "random_k"}, {"compression.random_k.density", "0.01"}};
   EXPECT_NEAR(factor("client", sparse), 10, 0.1);
   EXPECT_NEAR(factor("central", sparse), 10, 0.1);
-  EXPECT_NEAR(factor("example", {{"compression.up", "random_mask"}}), std::sqrt(10), 0.2);
+  EXPECT_NEAR(
+      factor("example", {{"compression.up", "random_mask"}, {"compression.random_mask.density", "0.1"}}),
+      std::sqrt(10), 0.2);
   EXPECT_EQ(factor("client", {{"compression.up", "random_k"}, {"compression.error_feedback", "on"}}), 1);
   EXPECT_EQ(factor("client", {{"compression.up", "one_bit"}}), 1);
 

@@ -62,6 +62,35 @@ TEST_P(RepeatableMeans, ARestoredResidualHasTheRightLengthOrNone) {
   EXPECT_THAT(mean_.begin_attempt(1, 3).left_out(), Each(0));
 }
 
+TEST(RepeatableMean, AnOpenDensityFallsWithTheRoundsAndKeepsTheResidual) {
+  const auto bytes_by_round = [](const Options& options) {
+    const ParameterLayout layout = mean_ring::layout();
+    const auto ring = topologies().make(options);
+    RepeatableMean mean(options, layout, *ring, 0, 2);
+    std::vector<std::size_t> bytes;
+    for (const Round round : {1, 64, 127, 128, 100'000}) {
+      mean.let_density_fall(round);
+      CompressedMean& attempt = mean.begin_attempt(0, 2);
+      EXPECT_EQ(std::ranges::max(attempt.left_out()) > 0, round > 1);
+      FloatBuffer values(mean_ring::kUpdateFloats);
+      std::iota(values.begin(), values.end(), 1.0F);
+      attempt.begin(values, 1, {round});
+      bytes.push_back(attempt.outgoing(0, attempt.routes().stages[0].sends[0]).size());
+      mean.commit();
+    }
+    return bytes;
+  };
+  Options options =
+      mean_ring::options_of({{"compression.up", "top_k"}, {"compression.all_reduce", "gather"}});
+  const auto falling = bytes_by_round(options);
+  EXPECT_GT(falling[0], falling[1]);
+  EXPECT_NEAR(static_cast<double>(falling[1]), static_cast<double>(falling[2]), 8);
+  EXPECT_GT(falling[2], falling[3] + 100);
+  options.set("compression.top_k.density", "0.01");
+  for (const std::size_t given : bytes_by_round(options))
+    EXPECT_NEAR(static_cast<double>(given), static_cast<double>(falling.back()), 8);
+}
+
 INSTANTIATE_TEST_SUITE_P(Forms, RepeatableMeans, ::testing::Values("gather", "reduce_scatter"));
 
 }  // namespace

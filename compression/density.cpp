@@ -9,7 +9,7 @@
 namespace gossamer {
 
 std::optional<std::string> open_density(const Options& options, const std::string& method) {
-  const auto sparsifiers = {"top_k", "dgc", "adacomp", "random_k", "random_mask", "wangni"};
+  const auto sparsifiers = {"top_k", "dgc", "adacomp", "random_k", "random_mask", "wangni", "esgd"};
   const std::string key = "compression." + method + ".density";
   if (!std::ranges::contains(sparsifiers, method) || options.given(key)) return std::nullopt;
   return key;
@@ -19,7 +19,9 @@ bool fit_density(Options& options, const std::string& method, double messages) {
   constexpr double kMostDensity = 0.25, kLeastDensityOfSigns = 0.01;
   // Gradients tolerate less delay than updates, and gossip needs its messages for mixing too.
   const double turns = is_sync_sgd(options) ? 30 : is_gossip_run(options) ? 10 : 5;
-  const double fitted = std::min(std::round(turns / std::max(messages, 1.0) * 1e4) / 1e4, kMostDensity);
+  const bool keeps_places = method == "esgd";  // for about ten messages, and it forgets the values that wait
+  const double needed = (keeps_places ? 10 : 1) * turns / std::max(messages, 1.0);
+  const double fitted = std::min(std::round(needed * 1e4) / 1e4, (keeps_places ? 2 : 1) * kMostDensity);
   const auto density = open_density(options, method);
   if (!density || fitted <= options.real(*density)) return false;
   const char* const reason = "the run is too short for the density of the paper";

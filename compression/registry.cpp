@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "compression/add_compressor.h"
+#include "compression/column_scales.h"
 #include "compression/methods.h"
 #include "compression/model_codec.h"
 #include "compression/nearest_ternary.h"
@@ -179,7 +180,7 @@ MethodTable<CompressorEntry>& method_table() {
       {{"esgd",
         "values of each tensor at positions that are kept while the loss falls",
         "Tao, Li: eSGD: communication efficient distributed deep learning on the edge, 2018",
-        {real_option("compression.esgd.density", 0.25, "fraction of the values that is sent")
+        {real_option("compression.esgd.density", 0.25, "fraction of the values that is sent; if not set, a short run takes up to 0.5")
              .above(0)
              .at_most(1),
          real_option("compression.esgd.momentum", 0.9,
@@ -264,9 +265,16 @@ Memories memories_of(const CompressorEntry& entry, const Options& options) {
           momentum_of(entry, options)};
 }
 
+std::unique_ptr<Method> make_method(const CompressorEntry& entry, const Options& options,
+                                    std::span<const std::int64_t> shape) {
+  auto method = entry.make(options, shape);
+  if (!has_column_scales(entry.info.name, options)) return method;
+  return with_column_scales(std::move(method), MatrixShape(shape));
+}
+
 std::unique_ptr<Method> make_with_memory(const CompressorEntry& entry, const Options& options,
                                          std::span<const std::int64_t> shape) {
-  auto method = entry.make(options, shape);
+  auto method = make_method(entry, options, shape);
   if (is_shrunk_for_feedback(entry.info.name, options)) method = make_shrunk(std::move(method));
   Memories memories = memories_of(entry, options);
   if (entry.info.name == "one_bit" && has_matrix_scales(options) && std::exchange(memories.residual, false))
@@ -298,7 +306,7 @@ std::unique_ptr<Compressor> make_down(const CompressorEntry& method, const Optio
       own, layout,
       [&](Shape shape) {
         if (rounds_to_nearest(own)) return make_nearest_ternary(own);
-        auto made = method.make(own, shape);
+        auto made = make_method(method, own, shape);
         return differs && method.spreads ? make_shrunk(std::move(made)) : std::move(made);
       },
       [](Shape) { return make_dense(); });
@@ -420,7 +428,7 @@ bool keeps_state(const Options& options) {
 }
 
 std::unique_ptr<Method> make_up_method(const Options& options, std::span<const std::int64_t> shape) {
-  return find_method(options.text("compression.up"))->make(options, shape);
+  return make_method(*find_method(options.text("compression.up")), options, shape);
 }
 
 Memories memories_of(const std::string& method, const Options& options) {
@@ -476,7 +484,7 @@ void add_compression_options(OptionSchema& schema) {
       text_option("compression.error_feedback", "auto",
                   "add the residual (what compression left out) to the client's next update; auto: on for "
                   "one_bit, top_k, threshold, powersgd and low_rank; always on for dgc, adacomp and esgd; if not "
-                  "set, on for int8 with sync_sgd")
+                  "set, on for int8 with sync_sgd, and for random_mask if the run allows it")
           .one_of({"auto", "on", "off"}).in(Mode::updates));
   schema.add(text_option("compression.momentum_correction", "auto",
                          "apply momentum before compression instead of after it; auto: on for dgc with "

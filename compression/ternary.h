@@ -8,7 +8,7 @@ namespace gossamer {
 // TernGrad's arithmetic for workers that share a scaler (terngrad.cpp): what each sends of a value is -1, 0
 // or 1 times it, so that sums of it are whole numbers.
 
-// How far from zero values are where those beyond `clip` standard deviations (0: none) are clipped; negative
+// How far from zero values are where those beyond `clip` root mean squares (0: none) are clipped; negative
 // where one is NaN or infinite.
 float ternary_bound(std::span<const float> values, double clip);
 

@@ -78,6 +78,7 @@ constexpr auto kOlderSettings = std::to_array<OlderSetting>({
     {"compression.dgc.values"},
     {"compression.dgc.warmup_rounds"},
     {"compression.error_feedback"},
+    {"compression.esgd.density"},
     {"compression.min_size"},
     {"compression.momentum_correction"},
     {"compression.one_bit.block"},

@@ -9,6 +9,7 @@
 #include "compression/trial.h"
 #include "core/cohort/cohort_size.h"
 #include "core/settings/gradient_exchange.h"
+#include "core/settings/pruning_plan.h"
 #include "core/settings/run_kind.h"
 #include "core/settings/sync_kind.h"
 #include "core/text/text.h"
@@ -65,10 +66,15 @@ void fit_densities(Options& options, const Topology& topology, double examples_a
   if (open_density(options, down)) fit_density(options, down, messages_per_sender(options, topology, true));
 }
 
-// A block's largest gradient sets int8's step, and Adam needs the small ones too.
 void choose_error_feedback(Options& options) {
+  const char* const key = "compression.error_feedback";
   if (compresses_gradients(options) && compresses_with(options, UpdateMethod::int8))
-    options.set_default("compression.error_feedback", "on", "small gradients would be rounded away");
+    options.set_default(key, "on", "small gradients would be rounded away");
+  const bool allows_residual = !is_private_run(options) && !has_secure_aggregation(options) &&
+                               options.text("sync.late") != "finish" &&
+                               pruning_plan(options).method != PruningMethod::structured_updates;
+  if (compresses_with(options, UpdateMethod::random_mask) && allows_residual)
+    options.set_default(key, "on", "most of each update would be lost");
 }
 
 void set_one_bit_defaults(Options& options) {

@@ -98,6 +98,30 @@ TEST(Eden, EqualBlocksHaveIndependentErrors) {
   EXPECT_NEAR(kBlocks * std::pow(distance(mean, block), 2) / squares(block), 0.135, 0.04);
 }
 
+TEST(Eden, ALargeColumnGivesTheOthersNoNoise) {
+  for (const auto& [rows, columns] : {std::pair{32UZ, 64UZ}, {500UZ, 13UZ}, {3UZ, 2051UZ}}) {
+    const std::int64_t shape[] = {static_cast<std::int64_t>(rows), static_cast<std::int64_t>(columns)};
+    const auto method = make_up_method(options_with({{"compression.up", "eden"}}), shape);
+    const auto unit = [&](std::size_t i) { return i % columns % 5 == 1 ? 3e4F : 1.0F; };
+    const FloatBuffer plain = normal_floats(rows * columns);
+    FloatBuffer values = plain, sum(plain.size(), 0.25F);
+    for (std::size_t i = 0; i < values.size(); ++i) values[i] *= unit(i);
+    method->add(encoded(*method, values), 1, sum);
+    for (std::size_t i = 0; i < values.size(); ++i) sum[i] = (sum[i] - 0.25F) / unit(i);
+    EXPECT_LT(distance(sum, plain), 0.6 * std::sqrt(squares(plain))) << columns;
+  }
+}
+
+TEST(Eden, ColumnScalesHideNoInfinity) {
+  const std::int64_t shape[] = {64, 64};
+  const auto method = make_up_method(options_with({{"compression.up", "eden"}}), shape);
+  FloatBuffer values = normal_floats(4096);
+  for (std::size_t i = 0; i < values.size(); i += 64) values[i] *= 1e4F;
+  values[64] = std::numeric_limits<float>::infinity();  // in a row that is not sampled
+  ByteBuffer room(method->room_bytes(values.size()));
+  EXPECT_FALSE(method->encode(values, {}, {}, room));
+}
+
 TEST(Eden, AScaleThatCouldOverflowIsRefused) {
   const auto method = eden_with("4");
   ByteBuffer payload = encoded(*method, FloatBuffer(256, std::numeric_limits<float>::max()));

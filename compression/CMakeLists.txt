@@ -2,7 +2,7 @@
 set(kernels bounded_error.cpp eden.cpp esgd.cpp half.cpp int8.cpp large_values.cpp momentum_correction.cpp one_bit.cpp powersgd.cpp qsgd.cpp
             rotation.cpp sketched.cpp terngrad.cpp wangni.cpp whole_numbers.cpp)
 gossamer_library(gossamer_compression
-  SOURCES adacomp.cpp choice.cpp column_scales.cpp cuda/plan.cpp density.cpp dgc.cpp error_feedback.cpp low_rank.cpp model_codec.cpp none.cpp pieces.cpp random_k.cpp registry.cpp scaled.cpp shrunk.cpp
+  SOURCES adacomp.cpp choice.cpp cuda/plan.cpp density.cpp dgc.cpp error_feedback.cpp low_rank.cpp matrix_profile.cpp model_codec.cpp none.cpp pieces.cpp random_k.cpp registry.cpp scaled.cpp shrunk.cpp
           sparse_floats.cpp sparse_indices.cpp summed_form.cpp tensor_ways.cpp threshold.cpp top_k.cpp travelling_part.cpp ${kernels}
           pruning/mask_code.cpp pruning/packing.cpp pruning/prunable.cpp structured_updates.cpp narrow_models.cpp
           nearest_ternary.cpp one_bit_matrix.cpp sparse_signs.cpp partial_update.cpp qsgd_schedule.cpp state_migration.cpp

@@ -329,7 +329,7 @@ class Eden final : public Method {
  public:
   explicit Eden(int bits) : bits_(bits), dense_(make_dense()) {}
 
-  // Hadamard's rotation is not uniformly random, so a block's largest values keep a bias of about 1%.
+  // Hadamard's rotation is not uniformly random, so a block's largest values keep a bias of up to 2%.
   CompressorTraits traits() const noexcept override { return {}; }
   // A block of two tensors would give the smaller gradients the noise of the larger ones.
   bool by_tensor() const noexcept override { return true; }

@@ -2,7 +2,7 @@
 #include <utility>
 
 #include "compression/add_compressor.h"
-#include "compression/column_scales.h"
+#include "compression/matrix_profile.h"
 #include "compression/methods.h"
 #include "compression/model_codec.h"
 #include "compression/nearest_ternary.h"
@@ -268,8 +268,8 @@ Memories memories_of(const CompressorEntry& entry, const Options& options) {
 std::unique_ptr<Method> make_method(const CompressorEntry& entry, const Options& options,
                                     std::span<const std::int64_t> shape) {
   auto method = entry.make(options, shape);
-  if (!has_column_scales(entry.info.name, options)) return method;
-  return with_column_scales(std::move(method), MatrixShape(shape));
+  if (!has_matrix_profile(entry.info.name, options)) return method;
+  return with_matrix_profile(std::move(method), MatrixShape(shape));
 }
 
 std::unique_ptr<Method> make_with_memory(const CompressorEntry& entry, const Options& options,

@@ -8,7 +8,7 @@
 #include "compression/one_bit_matrix.h"
 #include "compression/qsgd_schedule.h"
 #include "compression/shrunk.h"
-#include "compression/column_scales.h"
+#include "compression/matrix_profile.h"
 #include "core/settings/gradient_exchange.h"
 #include "compression/sparse_floats.h"
 #include "compression/sparse_indices.h"
@@ -61,7 +61,7 @@ std::optional<Plan> plan_of(const std::string& method, const Options& options,
   } else {
     return std::nullopt;
   }
-  if (is_shrunk_for_feedback(method, options) || has_column_scales(method, options)) return std::nullopt;
+  if (is_shrunk_for_feedback(method, options) || has_matrix_profile(method, options)) return std::nullopt;
   plan.memories = memories_of(method, options);
   // Of the methods that choose the largest, those that keep what is left.
   const bool can_have_momentum =

@@ -132,7 +132,10 @@ void announce_costly_all_reduce(const Options& options, const ParameterLayout& l
   const std::string start =
       setting_with_value(options, "compression.up") + ": " + std::to_string(peers) + " peers send ";
   const std::string remedy =
-      rule == "fitted" ? "; eden suits many peers" : "; use compression.all_reduce = fitted";
+      rule != "fitted" ? "; use compression.all_reduce = fitted"
+      : compresses_with(options, UpdateMethod::eden) || options.changed("compression.skip")
+          ? "; see compression.skip and compression.min_size"
+          : "; eden suits many peers";
   if (form == MeanForm::plain) {
     log_warning(start + "plain values, since no exchange of its messages saves bytes" + remedy);
   } else if (percent >= 90) {

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "client/trainers/exchange/gradient_parts.h"
-#include "compression/column_scales.h"
 #include "compression/matrix.h"
+#include "compression/matrix_profile.h"
 #include "compression/one_bit_matrix.h"
 #include "core/settings/run_kind.h"
 
@@ -19,7 +19,7 @@ constexpr std::size_t kUnitFloats = 512, kUnitRows = 32;
 
 bool compresses_matrices(const Options& options) {
   return compresses_with(options, UpdateMethod::powersgd, UpdateMethod::low_rank) ||
-         has_column_scales(options.text("compression.up"), options) ||
+         has_matrix_profile(options.text("compression.up"), options) ||
          (compresses_with(options, UpdateMethod::one_bit) && has_matrix_scales(options));
 }
 

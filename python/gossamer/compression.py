@@ -18,10 +18,11 @@ from .resources import Resource
 class Compressor:
     """Compresses one sender's series of updates outside a run, and keeps the residual of error feedback.
 
-    A receiver decodes with a `Compressor` that has the same arguments.
+    A receiver decodes with a `Compressor` that has the same arguments, apart from `run.seed`. Give each sender
+    a seed of its own, so that their random errors cancel.
 
     Args:
-        method: Any method of `compression.up` but `auto`, such as `"one_bit"`.
+        method: Any method of `compression.up` but `auto`, such as `"eden"`.
         model: A module, dict or tree with the names, shapes and types of the updates.
         config: The `compression.*` settings and `run.seed`.
         roles: The roles of tensors, as in `serve()`.

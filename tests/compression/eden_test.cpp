@@ -112,7 +112,28 @@ TEST(Eden, ALargeColumnGivesTheOthersNoNoise) {
   }
 }
 
-TEST(Eden, ColumnScalesHideNoInfinity) {
+TEST(Eden, UnusedRowsAndColumnsStayZero) {
+  constexpr std::size_t kColumns = 13;
+  const std::int64_t shape[] = {1001, kColumns};
+  const auto method = make_up_method(options_with({{"compression.up", "eden"}}), shape);
+  for (const bool by_rows : {true, false}) {
+    FloatBuffer values = normal_floats(1001 * kColumns);
+    for (std::size_t i = 0; i < values.size(); ++i) {
+      if (by_rows ? i / kColumns % 7 != 3 : i % kColumns % 3 == 0) values[i] = 0;
+    }
+    if (!by_rows) values[kColumns] = 2;  // in a column of zeros, and a row that is not sampled
+    const FloatBuffer got = through(*method, values);
+    for (std::size_t i = 0; i < values.size(); ++i) {
+      if (by_rows || i % kColumns > 0) {
+        ASSERT_TRUE(values[i] != 0 || got[i] == 0) << i;
+      }
+    }
+    EXPECT_NEAR(got[kColumns], values[kColumns], 1.2);
+    EXPECT_LT(distance(got, values), 0.45 * std::sqrt(squares(values)));
+  }
+}
+
+TEST(Eden, AProfileHidesNoInfinity) {
   const std::int64_t shape[] = {64, 64};
   const auto method = make_up_method(options_with({{"compression.up", "eden"}}), shape);
   FloatBuffer values = normal_floats(4096);

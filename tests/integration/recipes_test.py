@@ -245,7 +245,8 @@ class Defaults(Recipes):
     def test_a_resumed_run_keeps_those_of_its_start(self):
         for flags, key, former, now in (
                 ("--topology.name gossip --compression.up one_bit", "topology.gossip.consensus_step", "0.1", "0.7"),
-                ("--topology.name gossip --compression.up top_k", "topology.gossip.consensus_step", "0.1", "0.05"),
+                ("--topology.name gossip --compression.up top_k --compression.top_k.density 0.01",
+                 "topology.gossip.consensus_step", "0.1", "0.05"),
                 (f"--topology.name ring --client.local_steps 1 {ADAM}", "client.optimizer_state", "reset", "keep"),
                 (f"{SYNC_SGD} --client.local_epochs 1", "client.local_steps", "10", "0"),
                 ("--cohort.size 3 --compression.up dgc", "compression.dgc.density", "0.001", "0.25"),
@@ -259,6 +260,8 @@ class Defaults(Recipes):
                 ("--cohort.size 2 --sync.mode buffered --sync.buffer 1 --server.optimizer adam", "server.lr", "0.03",
                  "0.005"),
                 ("--server.optimizer momentum", "server.lr", "1", "0.2"),
+                ("--compression.up top_k", "compression.top_k.density", "0.01", "0.25"),
+                ("--compression.up int8 --algorithm.name sync_sgd", "compression.error_feedback", "auto", "on"),
                 ("--algorithm.name fednova", "algorithm.fednova.effective_steps", "mean", "harmonic"),
                 (f"--algorithm.name feddyn {ADAM}", "algorithm.feddyn.alpha", "0.1", "0.5"),
                 ("--algorithm.name diloco --client.batch_size 100", "client.local_steps", "12", "10"),

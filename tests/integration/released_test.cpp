@@ -62,13 +62,14 @@ std::vector<StoredRun> stored_runs() {
   for (const char* name :
        {"backup", "filters", "gossip_async", "lbfgs", "pipeline", "pipeline_reset", "pruned", "ring_chunks",
         "ring_ssp", "secure", "shards_one_bit", "split", "table", "tree_of_peers", "turns", "two_servers"}) {
-    runs.push_back({"ba1adabc", name});
-    runs.push_back({"9c9de6eb", name});
+    const bool clips_ternary = name == std::string("gossip_async");
+    runs.push_back({"ba1adabc", name, clips_ternary});
+    runs.push_back({"9c9de6eb", name, clips_ternary});
     runs.push_back({"df956d1b", name});
   }
   for (const char* name : {"buffered_momentum", "gossip_dgc", "gossip_terngrad", "init_arrays", "init_corpus",
                            "ring_adamw", "ring_dgc", "server_dgc"}) {
-    runs.push_back({"9c9de6eb", name});
+    runs.push_back({"9c9de6eb", name, name == std::string("gossip_terngrad")});
     runs.push_back({"df956d1b", name});
   }
   for (const char* name : {"async_momentum", "server_top_k", "sync_sgd_dgc"})

@@ -131,13 +131,13 @@ class Dgc(Runs):
         self.assertGreater(sent[3] - sent[5], 12 * 50, sent)  # 12 messages with 0.39% of the values for 0.1%
         self.assertLess(abs(sent[4] - sent[5]), 100, sent)
 
-    def test_has_momentum_for_single_steps_only(self):
-        for steps, default, other in (1, "on", "off"), (3, "off", "on"):
+    def test_has_no_momentum_unasked(self):
+        for steps in 1, 3:
             keys = f"--compression.up {PAPERS_DGC} --data.clients 2 --run.rounds 5 --client.local_steps {steps}"
             run = self.simulate(keys)
             self.assertNotIn("momentum", run.said)
-            self.assertEqual(run.model, self.simulate(f"{keys} --compression.momentum_correction {default}").model)
-            self.assertNotEqual(run.model, self.simulate(f"{keys} --compression.momentum_correction {other}").model)
+            self.assertEqual(run.model, self.simulate(f"{keys} --compression.momentum_correction off").model)
+            self.assertNotEqual(run.model, self.simulate(f"{keys} --compression.momentum_correction on").model)
 
     def test_keeps_a_momentum_that_is_asked_for(self):
         keys = "--compression.up dgc --data.clients 2 --run.rounds 5 --client.local_steps 3"

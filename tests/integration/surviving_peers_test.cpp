@@ -61,8 +61,14 @@ const Words kAllNeeded{"--run.rounds", "100000", "--topology.min_peers", "3"};
 
 TEST(SurvivingPeers, PeersOutliveTheirServerWithTheirResiduals) {
   const TemporaryFolder folder;
-  const Words keys = kThreePeers + Words{"--topology.name",           "ring", "--compression.up", "top_k",
-                                         "--server.checkpoint_every", "1000"};
+  const Words keys = kThreePeers + Words{"--topology.name",
+                                         "ring",
+                                         "--compression.up",
+                                         "top_k",
+                                         "--compression.top_k.density",
+                                         "0.01",
+                                         "--server.checkpoint_every",
+                                         "1000"};
   Fleet fleet(keys + kAllNeeded, folder, kThree);
   ASSERT_TRUE(fleet.wait_for_rounds(20)) << fleet.root().output();
   fleet.root().signal(SIGKILL);

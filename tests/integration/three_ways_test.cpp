@@ -207,6 +207,8 @@ TEST(ThreeWays, AFleetGoesOnWithItsResiduals) {
                      "-q",
                      "--compression.up",
                      "top_k",
+                     "--compression.top_k.density",
+                     "0.01",
                      "--server.checkpoint_every",
                      "50",
                      "--client.state_dir",

@@ -64,9 +64,9 @@ class WithoutDistributedNoise(Federations):
         run = simulate(self.folder, add_own_values, SECURE | {"compression.up": "random_mask", "run.rounds": 1},
                        model=zeros())
         sent = run.model["w"] != 0
-        self.assertEqual(sent.sum(), 2000)
+        self.assertEqual(sent.sum(), 5000)  # a quarter, in so short a run
         np.testing.assert_allclose(run.model["w"][sent], whole.model["w"][sent], atol=1e-4)
-        self.assertEqual(whole.records[0]["bytes_up"] - run.records[0]["bytes_up"], 4 * 18_000 * 8)  # the first sum
+        self.assertEqual(whole.records[0]["bytes_up"] - run.records[0]["bytes_up"], 4 * 15_000 * 8)  # the first sum
         self.refused(gossamer.ConfigError, "compression.up = top_k: not linear", simulate, self.top / "refused",
                      config=SECURE | {"compression.up": "top_k"})
 

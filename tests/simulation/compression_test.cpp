@@ -55,8 +55,8 @@ TEST(SimulatedCompression, WhatIsLeftOutIsSentLater) {
   EXPECT_GT(with, without);
 }
 
-const Keys kAuto{{"compression.up", "auto"}, {"compression.auto.rounds", "2"}, {"run.rounds", "24"},
-                 {"run.eval_every", "24"},   {"network.latency_ms", "1"},      {"devices.speed", "10000"}};
+const Keys kAuto{{"compression.up", "auto"}, {"compression.auto.rounds", "2"}, {"run.rounds", "56"},
+                 {"run.eval_every", "56"},   {"network.latency_ms", "1"},      {"devices.speed", "10000"}};
 const Keys kSlow{{"network.up_mbps", "0.1"}}, kFast{{"network.up_mbps", "1e12"}};
 
 // Clients and server know each round's method: an update by another one would have been rejected.

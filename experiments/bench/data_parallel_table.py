@@ -27,6 +27,7 @@ import multiprocessing
 import os
 import shlex
 import signal
+import socket
 import statistics
 import subprocess
 import sys
@@ -108,10 +109,10 @@ def torchft_manager(net: Any, optimizer: Any, lighthouse: str, rank: int, **more
         net.load_state_dict(state["net"])
         optimizer.load_state_dict(state["optimizer"])
 
-    net.store = torch.distributed.TCPStore("127.0.0.1", 0, is_master=True, wait_for_workers=False)
+    optimizer.store = torch.distributed.TCPStore(socket.gethostname(), 0, is_master=True, wait_for_workers=False)
     return torchft.Manager(
         torchft.ProcessGroupGloo(), load, lambda: {"net": net.state_dict(), "optimizer": optimizer.state_dict()},
-        min_replica_size=2, rank=0, world_size=1, store_addr="127.0.0.1", store_port=net.store.port,
+        min_replica_size=2, rank=0, world_size=1, store_addr=socket.gethostname(), store_port=optimizer.store.port,
         lighthouse_addr=lighthouse, replica_id=f"replica{rank}", init_sync=False, **more)
 
 

@@ -10,7 +10,7 @@ namespace gossamer {
 
 std::optional<std::string> open_density(const Options& options, const std::string& method) {
   const auto sparsifiers = {"top_k", "dgc", "adacomp", "random_k", "random_mask", "wangni", "esgd"};
-  const std::string key = "compression." + method + ".density";
+  std::string key = "compression." + method + ".density";
   if (!std::ranges::contains(sparsifiers, method) || options.given(key)) return std::nullopt;
   return key;
 }

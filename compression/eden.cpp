@@ -27,7 +27,7 @@
 namespace gossamer::eden {
 
 constexpr std::size_t kBlock = 256;
-constexpr std::size_t kRows = kBlock / 16;  // of 16 values; a 16-bit word holds bits of one column
+constexpr std::size_t kRows = kBlock / 16;  // a row has 16 values, and a 16-bit word holds bits of one column
 // A block's scale is a bfloat16, whose sign bit tells whether the block was rotated twice.
 using Scale = std::uint16_t;
 constexpr Scale kTwice = 0x8000;
@@ -41,8 +41,8 @@ constexpr std::size_t blocks_of(std::size_t floats) { return (floats + kBlock - 
 template <class Byte>
 struct Blocks {
   std::uint64_t key;
-  std::size_t floats;  // of the whole tensor
-  Byte* scales;        // of the whole tensor; the codes follow
+  std::size_t floats;  // in the whole tensor
+  Byte* scales;        // the whole tensor's, and then its codes
   std::size_t first, end;
 
   Byte* codes(std::size_t block, int bits) const {
@@ -72,7 +72,7 @@ template <int bits>
 constexpr float kLevelStep = bits == 1   ? 1.596F
                              : bits == 2 ? 0.996F
                                          : 0.335F;
-constexpr float kDominantShare = 0.125F;  // of a block's squared norm; normal values reach about 0.035
+constexpr float kDominantShare = 0.125F;  // a normal block's largest square has about 0.035
 // Blocks that go through each stage together, so that the processor overlaps their sums and divisions.
 constexpr std::size_t kBatch = 2;
 

@@ -6,7 +6,7 @@ namespace gossamer::cuda {
 
 // What TernGrad has to know of a tensor before it encodes a value of it, in parts.
 struct TernaryTotal {
-  double count, squares;  // of the values that are not zero
+  double count, squares;  // zeros do not count
   std::uint32_t largest;
 };
 
@@ -18,7 +18,7 @@ struct TernaryTotals {
   static constexpr unsigned kLanes = 16;
   struct Shared {
     Quad x[kPart / 4];
-    float lanes[2][kLanes];  // of the counts, and of the squares
+    float lanes[2][kLanes];  // the counts, and the squares
   };
 
   const float* values;

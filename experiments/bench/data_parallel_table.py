@@ -11,8 +11,8 @@ loopback  No compression. Bar: 0.98 of the speed of DDP with its best size of bu
 gigabit   The same bar over 1 Gbit/s. The best compressor reaches the goal 1.25 times as fast as that DDP, and no later
           than DDP with its PowerSGD hook. eden has 0.95 of int8's speed. The fp16 hook is timed too, without a bar.
 slow      100 Mbit/s. eden reaches the goal twice as fast as DDP with its PowerSGD hook, at the better of ranks 4 and 8,
-          and its step takes at most 1.3 times that of a lone process, without all-reduces. torchft's streaming DiLoCo is
-          timed without a bar. So is uncompressed DDP, for 20 steps.
+          and its step takes at most 1.3 times that of a lone process, without all-reduces. torchft's streaming DiLoCo
+          is timed without a bar. So is uncompressed DDP, for 20 steps.
 diloco    100 Mbit/s, 20 local steps. Streaming keeps 0.9 of the steps per second of a process without all-reduces, and
           reaches the goal sooner than plain DiLoCo.
 kill      Three processes on one host, one of which is killed in a step. The time lost is the longest wait of a survivor

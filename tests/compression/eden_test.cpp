@@ -45,7 +45,7 @@ TEST(Eden, TheSquaredErrorOfAMeanFallsWithTheDraws) {
 TEST(Eden, NearlyEmptyBlocksAreUnbiased) {
   for (const char* bits : {"1", "2", "4"}) {
     for (const std::size_t count : {2UZ, 3UZ, 5UZ, 12UZ, 40UZ}) {
-      FloatBuffer values(16 * 256, 0.0F);
+      FloatBuffer values(4096, 0.0F);
       const FloatBuffer drawn = normal_floats(values.size(), count);
       for (std::size_t i = 0; i < values.size(); ++i) values[i] = i * 37 % 256 < count ? drawn[i] : 0;
       const auto method = eden_with(bits);

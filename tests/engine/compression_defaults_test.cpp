@@ -94,7 +94,7 @@ TEST(CompressionDefaults, OneRuleFitsEverySparsifier) {
                                                                                       {"random_mask", "0.1"},
                                                                                       {"wangni", "0.1"}}) {
     const std::string key = "compression." + method + ".density";
-    const auto density = [&](GivenKeys keys) { return fitted(method.c_str(), keys, {key}); };
+    const auto density = [&](const GivenKeys& keys) { return fitted(method.c_str(), keys, {key}); };
     EXPECT_EQ(density({{"run.rounds", "25"}}), "0.2") << method;
     EXPECT_EQ(density({{"run.rounds", "50"}, {"cohort.size", "4"}}), "0.2") << method;
     EXPECT_EQ(density({{"run.rounds", "10000"}}), least) << method;

@@ -250,6 +250,24 @@ class Passes(ForkedPeers):
             for name, value in values(0).items():
                 self.assertTrue(torch.equal(found[name], value), name)
 
+    def test_eden_leaves_unused_rows_alone_with_any_number_of_threads(self):
+        def trained(threads):
+            def train(rank):
+                table = torch.nn.Embedding.from_pretrained(torch.ones(9000, 24), freeze=False)
+                adam = torch.optim.Adam(table.parameters(), lr=0.01)
+                with self.ddp(table, rank, adam, config={"compression.up": "eden", "run.threads": threads}) as ddp:
+                    for _ in range(3):
+                        adam.zero_grad()
+                        ddp(torch.arange(rank, 9000, 10)).square().sum().backward()
+                        adam.step()
+                return table.weight.detach().numpy()
+            return self.together(train)
+        first, second = trained(1)
+        self.assertTrue((first == second).all() and (first == trained(3)[1]).all())
+        is_used = torch.arange(9000).numpy() % 10 < 2
+        self.assertTrue((first[~is_used] == 1).all())
+        self.assertAlmostEqual(first[is_used].mean(), 0.97, delta=0.002)  # three steps of Adam
+
     def test_dgc_has_no_momentum_unless_it_is_asked_for(self):
         def trained(of_optimizer, **given):
             def train(rank):

@@ -36,8 +36,7 @@ OUTCOMES = {"codistillation": ("has overfitted", "is at chance", "of guessing"),
 OF_THE_DRAW = ("has overfitted", "may use different units")
 # The settings whose methods are drawn, each as often as it stands here.
 CHOOSERS = ["algorithm.name"] * 4 + ["sync.mode", "topology.name", "server.optimizer", "client.optimizer",
-                                     "sync.correction"]
-COMPRESSORS = "compression.up"
+                                     "sync.correction", "compression.up", "compression.up"]
 NEEDS_MPIRUN = "mpi_allreduce"
 EPOCHS = 30  # the work, unless gossamer init has chosen it
 SEEDS = (1, 2, 3)
@@ -51,9 +50,9 @@ class Discarded(Exception):
     pass
 
 
-def draw_methods(rng, registries, choosers):
+def draw_methods(rng, registries):
     methods = {}
-    for chooser in rng.choice(choosers, rng.integers(1, 3)):
+    for chooser in rng.choice(CHOOSERS, rng.integers(1, 3)):
         default, names = registries[chooser]
         methods[chooser] = rng.choice([name for name in names if name not in (default, NEEDS_MPIRUN)])
     if "sync.correction" in methods:
@@ -67,8 +66,7 @@ class Case:
         rng = np.random.default_rng(seed)
         self.federation = federations.draw(rng)
         self.data = federations.write(rng, self.federation)
-        choosers = CHOOSERS + [COMPRESSORS] * 2 * arguments.compressors
-        self.methods = dict(arguments.name) or draw_methods(rng, registries, choosers)
+        self.methods = dict(arguments.name) or draw_methods(rng, registries)
         self.named = [word for key, name in self.methods.items() for word in ("--" + key, name)]
         self.words = []
         self.results = []
@@ -178,7 +176,6 @@ def main():
     parser.add_argument("seeds", help="such as 7 or 1-100")
     parser.add_argument("--name", action="append", default=[], type=lambda text: text.split("="), metavar="KEY=NAME",
                         help="a method in place of the drawn ones")
-    parser.add_argument("--compressors", action="store_true", help="draw them too")
     parser.add_argument("--keep", type=lambda path: Path(path).resolve(), help="a new folder for all files")
     parser.add_argument("-v", "--verbose", action="store_true", help="print each seed's result")
     arguments = parser.parse_args()

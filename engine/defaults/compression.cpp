@@ -116,7 +116,9 @@ void set_consensus_step(Options& options, const Topology& topology) {
   const auto plan = topology.gossip_plan(static_cast<int>(options.integer("data.clients")));
   const double sparse_margin = plan->graph().largest_degree() > 2 ? 0.5 : 0.85;
   const double margin = method == "dgc" || method == "top_k" ? sparse_margin : 1.12;
-  const double most = margin * try_compressor(options, down_compressors(), kAfterWarmUp).energy;
+  const double share = try_compressor(options, down_compressors(), kAfterWarmUp).energy;
+  // eden's error is noise, which returns in the next difference times about 1 + step, and must shrink.
+  const double most = method == "eden" ? 0.95 / std::sqrt(1 - share) - 1 : margin * share;
   double chosen = 0.02;
   for (const double step : {0.05, 0.1, 0.2, 0.3, 0.5, 0.7, 1.0}) chosen = step <= most ? step : chosen;
   options.set_default(key, shortest(chosen), "the share of a difference that a message carries");

@@ -233,6 +233,16 @@ TEST(CompressionDefaults, SparseGossipTakesSmallerStepsWithMoreNeighbours) {
   EXPECT_EQ(chosen("one_bit", {}), "exponential 0.7");
 }
 
+TEST(CompressionDefaults, GossipTakesTheLargestStepThatShrinksEdensNoise) {
+  const auto chosen = [](const char* bits) {
+    return fitted("eden", {{"topology.name", "gossip"}, {"compression.eden.bits", bits}},
+                  {"topology.gossip.consensus_step"});
+  };
+  EXPECT_EQ(chosen("1"), "0.2");
+  EXPECT_EQ(chosen("2"), "1");
+  EXPECT_EQ(chosen("4"), "1");
+}
+
 TEST(BufferedRate, IsTheBuffersShareOfTheCohort) {
   const auto rate = [](GivenKeys keys) {
     keys.insert(keys.begin(), {{"sync.mode", "buffered"}, {"sync.buffer", "2"}, {"cohort.fraction", "1"}});

@@ -238,7 +238,7 @@ def measure_recovery_from_kills(args: argparse.Namespace) -> None:
         for process in processes:
             process.start()
         try:
-            lost[name] = max(pauses.get(timeout=60) for _ in range(2))
+            lost[name] = max(pauses.get(timeout=120) for _ in range(2))  # torchft may wait for 60 s
         finally:
             for process in processes:
                 process.kill()

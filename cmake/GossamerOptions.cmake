@@ -52,9 +52,14 @@ if(NOT PROJECT_IS_TOP_LEVEL)
   set(base ${CMAKE_BINARY_DIR})  # where FetchContent puts sources and build
 endif()
 if(CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
+  # Unless ccache knows that `c++` is GCC, it compiles the precompiled headers again in each clone, and so all else.
+  set(compiler auto)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
+    set(compiler gcc)
+  endif()
   set(CMAKE_CXX_COMPILER_LAUNCHER
       ${CMAKE_COMMAND} -E env CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime
-      CCACHE_INODECACHE=1 CCACHE_DEPEND=1 CCACHE_BASEDIR=${base} ${CCACHE})
+      CCACHE_INODECACHE=1 CCACHE_DEPEND=1 CCACHE_BASEDIR=${base} CCACHE_COMPILERTYPE=${compiler} ${CCACHE})
 endif()
 
 # What all of our own code is compiled with.

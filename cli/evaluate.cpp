@@ -98,9 +98,6 @@ std::string evaluate_model(const CommandLine& line, const std::string& file,
   std::optional<ConfusionMatrix> matrix;
   if (line.extra.contains("by_class")) {
     if (shape.has_numbers()) throw ConfigError("--by_class: with data.target = number there are no classes");
-    if (shape.has_label_array() && shape.classes > Evaluation::kMostCountedClasses)
-      throw ConfigError("--by_class: is for up to " + std::to_string(Evaluation::kMostCountedClasses) +
-                        " classes, and the model has " + std::to_string(shape.classes));
     matrix.emplace(shape.classes);
   }
   const TestSets tests = test_sets_for(line, saved);

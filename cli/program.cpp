@@ -21,6 +21,7 @@
 #include "core/system/end_process.h"
 #include "core/tuning.h"
 #include "engine/settings/configuration.h"
+#include "engine/settings/limits.h"
 
 namespace gossamer {
 namespace {
@@ -93,6 +94,7 @@ int run(int argc, char** argv, Standby* standby) {
   // do.
   const bool compares = line.command == "bench" && line.positional.at(0) == "allreduce";
   if (!compares || line.extra.contains("kept_memory")) tune_allocator();
+  raise_open_file_limit(0);
   const auto table = command_table();
   const auto command = table.find(line.command);
   if (command == table.end()) {

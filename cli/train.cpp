@@ -24,6 +24,7 @@
 #include "client/trainers/federated_model.h"
 #include "comms/mpi/mpi_broadcast.h"
 #include "comms/mpi/mpi_transport.h"
+#include "comms/mpi/mpi_watch.h"
 #include "comms/split_transport.h"
 #include "comms/topologies/topology.h"
 #include "core/checksum.h"
@@ -36,6 +37,7 @@
 #include "engine/defaults/defaults.h"
 #include "engine/fleet/emulated_network.h"
 #include "engine/settings/limits.h"
+#include "server/driver/stall_watch.h"
 #include "server/driver/transport_driver.h"
 #include "server/driver/update_store.h"
 #include "server/shards/shard_process.h"
@@ -266,6 +268,8 @@ void check_same_data(const Federation& federation, const MpiSession& session) {
 }
 
 int run_rank(CommandLine line, MpiSession& session) {
+  const Seconds limit = line.options.real("train.stuck_timeout_s");
+  session.watch().set_limit(limit, false);
   check_same_additions(line.options, session);
   std::optional<Federation> made;
   log_once_per_job(session, [&] {
@@ -290,6 +294,7 @@ int run_rank(CommandLine line, MpiSession& session) {
     train_peers(federation, session);
     return 0;
   }
+  session.watch().set_limit(limit, session.rank() == 0 && avoids_stalled_ranks(federation.options));
   const Seats seats(federation.options, session.world_size());
   auto transport =
       at_a_distance(federation.options, make_mpi_transport(session, max_payload_bytes(federation)));

@@ -20,7 +20,7 @@
 namespace gossamer {
 namespace {
 
-// The run has ended well before this peer has met the others.
+// The run has ended well, or this peer was stopped, before it has met the others.
 struct NoRoundIsLeft {};
 
 // A neighbour may fail in its first round, or hear of the end, and leave before this peer has met the others.
@@ -108,7 +108,10 @@ int run_peer(Federation& federation, Transport& transport, ClientId client) {
     settings.group = agreed_digest(options);
     settings.heartbeat_interval = limits.heartbeat_interval;
     settings.heartbeat_timeout = limits.heartbeat_timeout;
-    settings.while_meeting = [&] { server.throw_if_run_ended(Transport::Clock::now()); };
+    settings.while_meeting = [&] {
+      if (federation.stop_requested()) throw NoRoundIsLeft{};
+      server.throw_if_run_ended(Transport::Clock::now());
+    };
     if (membership::min_peers(options) > 0) {
       place.links = make_zmq_link_source(
           settings, [&](std::unique_ptr<Link> link) { return at_a_distance(options, std::move(link)); });
@@ -116,8 +119,8 @@ int run_peer(Federation& federation, Transport& transport, ClientId client) {
     address = place.links ? place.links->listen() : endpoint.emplace(settings).address();
   }
   PeerProcess process(options, *federation.data);
-  const auto introduction = register_peer(transport, options, *federation.initial->layout, client, address,
-                                          timeout, federation.stop_requested);
+  PeerRegistration registration(transport, options, *federation.initial->layout, client, address, timeout);
+  const auto introduction = registration.run(federation.stop_requested);
   if (!introduction) return 0;
   if (std::ssize(introduction->addresses) != options.integer("data.clients"))
     throw RunError("the server's list of peers: not one address per client");
@@ -139,12 +142,10 @@ int run_peer(Federation& federation, Transport& transport, ClientId client) {
     }
   }
   const auto network = make_zmq_peers(server, std::move(inbox), neighbours,
-                                      {introduction->client, agreed_digest(options), limits, keys});
+                                      {introduction->client, agreed_digest(options), limits, keys, timeout});
   place.network = network.get();
-  place.register_again = [&](ClientId self, std::optional<Round> completed) {
-    return register_peer(transport, options, *federation.initial->layout, self, address, timeout,
-                         federation.stop_requested, completed)
-        .has_value();
+  place.register_again = [&](std::optional<Round> completed) {
+    return registration.run(federation.stop_requested, completed).has_value();
   };
   place.clients = {introduction->client};
   place.stop_requested = federation.stop_requested;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <format>
 
+#include "core/evaluator.h"
 #include "core/text/printable.h"
 
 namespace gossamer {
@@ -44,20 +45,15 @@ void ConfusionMatrix::add(const at::Tensor& logits, const at::Tensor& labels) {
   const std::int64_t width = rows.size(1);
   for (std::int64_t i = 0; i < rows.size(0); ++i, row += width) {
     const std::int64_t predicted = std::max_element(row, row + std::min(width, classes_)) - row;
-    ++counts_.at(static_cast<std::size_t>(label[i] * classes_ + predicted));
+    ++examples_.at(static_cast<std::size_t>(label[i]));
+    ++predictions_.at(static_cast<std::size_t>(predicted));
+    ++counts_[label[i] * classes_ + predicted];
   }
 }
 
-std::int64_t ConfusionMatrix::examples(std::int64_t label) const {
-  std::int64_t sum = 0;
-  for (std::int64_t predicted = 0; predicted < classes_; ++predicted) sum += count(label, predicted);
-  return sum;
-}
-
-std::int64_t ConfusionMatrix::predictions(std::int64_t predicted) const {
-  std::int64_t sum = 0;
-  for (std::int64_t label = 0; label < classes_; ++label) sum += count(label, predicted);
-  return sum;
+std::int64_t ConfusionMatrix::count(std::int64_t label, std::int64_t predicted) const {
+  const auto found = counts_.find(label * classes_ + predicted);
+  return found == counts_.end() ? 0 : found->second;
 }
 
 std::optional<double> ConfusionMatrix::recall(std::int64_t label) const {
@@ -71,6 +67,7 @@ std::optional<double> ConfusionMatrix::precision(std::int64_t label) const {
 std::string to_text(const ConfusionMatrix& matrix, const std::vector<std::string>& names) {
   std::vector<std::vector<std::string>> table{{"class", "examples", "recall", "precision"}};
   std::vector<std::vector<std::string>> counts{{"class"}};
+  const bool has_matrix = matrix.classes() <= Evaluation::kMostCountedClasses;
   double recall = 0, precision = 0;
   std::int64_t with_examples = 0;
   for (std::int64_t label = 0; label < matrix.classes(); ++label) {
@@ -80,7 +77,7 @@ std::string to_text(const ConfusionMatrix& matrix, const std::vector<std::string
                      format_ratio(matrix.precision(label))});
     counts[0].push_back(name);
     counts.push_back({name});
-    for (std::int64_t predicted = 0; predicted < matrix.classes(); ++predicted)
+    for (std::int64_t predicted = 0; has_matrix && predicted < matrix.classes(); ++predicted)
       counts.back().push_back(std::to_string(matrix.count(label, predicted)));
     if (!matrix.recall(label)) continue;
     ++with_examples;
@@ -91,6 +88,7 @@ std::string to_text(const ConfusionMatrix& matrix, const std::vector<std::string
     table.push_back({"mean", "", format_ratio(recall / static_cast<double>(with_examples)),
                      format_ratio(precision / static_cast<double>(with_examples))});
   }
+  if (!has_matrix) return format_columns(table);
   return format_columns(table) + "\nrows: classes; columns: predicted classes\n" + format_columns(counts);
 }
 

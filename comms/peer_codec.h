@@ -39,6 +39,10 @@ Frame encode_state(std::uint64_t run_id, ClientId client, Round round, const Sha
 Result<std::monostate> read_floats(const Frame& frame, std::span<float> values,
                                    std::size_t numbers = std::dynamic_extent);
 
+// A grant or show with this mark asks for the model alone, and a state with it has no more.
+inline void mark_model_only(FrameHeader& header) noexcept { header.samples = 1; }
+inline bool is_model_only(const FrameHeader& header) noexcept { return header.samples == 1; }
+
 // A model, or a difference of two, on its way from one peer to another.
 struct PeerShare {
   ClientId from = 0;

@@ -79,7 +79,7 @@ void ProgressPrinter::inside_round(Round round, std::int64_t arrived, std::int64
 }
 
 void ProgressPrinter::round_done(const RoundMetrics& metrics) {
-  add_bytes(metrics.bytes_up, metrics.bytes_down);
+  add_bytes(metrics.bytes_up, metrics.bytes_down, metrics.bytes_control);
   if (metrics.is_evaluated()) {
     Measures measures = measures_of(metrics);
     measures.loss.reset();  // it comes last

@@ -23,7 +23,7 @@ class ProgressPrinter {
   // `width` limits a live line to the terminal's width; 0 asks standard output.
   ProgressPrinter(std::ostream& out, ProgressStyle style, Round last_round, int width = 0);
 
-  // There is no server: what one sends another receives, so traffic is what was sent.
+  // There is no server: what one sends another receives, so traffic is what was sent, also to the recorder.
   void between_peers() noexcept { between_peers_ = true; }
   // Plain lines begin with the time.
   void with_timestamps() noexcept { timestamps_ = true; }
@@ -32,7 +32,9 @@ class ProgressPrinter {
   // A resumed run: rounds up to `round` took `wall_s` seconds, in an earlier process.
   void start_at(Round round, double wall_s);
   // Counts traffic of an earlier process.
-  void add_bytes(std::uint64_t up, std::uint64_t down) noexcept { bytes_ += up + (between_peers_ ? 0 : down); }
+  void add_bytes(std::uint64_t up, std::uint64_t down, std::uint64_t control = 0) noexcept {
+    bytes_ += up + (between_peers_ ? control : down);
+  }
   // The wait for clients is over. It counts neither for speeds nor for the time left.
   void work_begins(double wall_s);
   // Inside a round (live only): `arrived` of `cohort` updates are there. At most ten lines a second.

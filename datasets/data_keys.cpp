@@ -149,7 +149,7 @@ void add_data_options(OptionSchema& schema) {
                  "data.clients", 100,
                  "number of clients; if not set, shakespeare with data.partition = natural has one per role")
                  .at_least(1)
-                 .at_most(1e12)
+                 .at_most(1e8)
                  .in(Mode::common | Mode::data_parallel));
   schema.add(flag_option("data.own", false,
                          "gossamer client: data.path holds this client's own data, so it trains on all of it "

@@ -10,6 +10,7 @@
 #include "core/settings/line_search.h"
 #include "core/settings/run_kind.h"
 #include "peers/elastic/membership.h"
+#include "peers/means/payload_mean.h"
 #include "peers/peer_search.h"
 #include "peers/peer_state.h"
 #include "server/terms/model_round.h"
@@ -68,6 +69,9 @@ PeerProtocol::PeerProtocol(const Options& options, const ParameterLayout& layout
   if (plan_ && lockstep_ && sends_differences(options)) copies_.emplace(options, layout);
   const bool compresses_sums =
       topology_->kind() == TopologyKind::all_reduce && !exchanges_gradients && has_update_compressor(options);
+  // Choosing the form and making the compressors take the longer the more peers there are, so do both once.
+  std::optional<MeanForm> form;
+  const PayloadMean* first = nullptr;
   for (const ClientId client : clients) {
     Peer& peer = peers_[client];
     if (peers_are_centres(options)) peer.centre.emplace(options, layout, client);
@@ -78,8 +82,12 @@ PeerProtocol::PeerProtocol(const Options& options, const ParameterLayout& layout
     const auto all = static_cast<int>(population_);
     if (is_elastic_) {
       peer.repeatable_mean = std::make_unique<RepeatableMean>(options, layout, *topology_, self, all);
+    } else if (first != nullptr) {
+      peer.mean = std::make_unique<PayloadMean>(*first, layout, *topology_, self);
     } else {
-      peer.mean = make_compressed_mean(options, layout, *topology_, self, all);
+      if (!form) form = form_of_compressed_mean(options, layout, *topology_, all);
+      peer.mean = make_compressed_mean(options, layout, *topology_, self, all, *form);
+      first = dynamic_cast<const PayloadMean*>(peer.mean.get());
     }
   }
 }
@@ -101,14 +109,14 @@ PeerProtocol::Actions PeerProtocol::heard(const Frame& frame) {
              pace_.last_round_granted_after(peer.recorded) < header.round)
         ++peer.recorded;
       if (header.weight > 0) peer.scales[lockstep_ ? header.round : 0] = static_cast<float>(header.weight);
-      if (header.sequence == 1) peer.shown.insert(header.round);
+      if (header.sequence == 1) peer.shown[header.round] |= !is_model_only(header);
       start_round_if_granted(header.client);
       break;
     case FrameType::show:
       if (lockstep_ && peer.completed < header.round) {
-        peer.shown.insert(header.round);
+        peer.shown[header.round] |= !is_model_only(header);
       } else {
-        report_state(header.client);
+        report_state(header.client, !is_model_only(header));
         is_done_ = !lockstep_ && header.round >= rounds_;
       }
       break;
@@ -229,7 +237,7 @@ void PeerProtocol::continue_search(ClientId client, ExchangeBytes exchanged) {
   peer.model.set_last(search_->point().values);
   // The search has ended the run, which the recorder could not foresee, so send the state without a request.
   if (has_ended_search() && client <= PeerSearch::peer_that_reports_state(population_))
-    peer.shown.insert(peer.completed + 1);
+    peer.shown[peer.completed + 1] = true;
   complete_round(client);
 }
 
@@ -368,11 +376,12 @@ std::vector<std::span<const float>> PeerProtocol::exchange_state_of(ClientId cli
   return kept;
 }
 
-void PeerProtocol::report_state(ClientId client) {
+void PeerProtocol::report_state(ClientId client, bool is_whole) {
   const Peer& peer = peers_.at(client);
   SharedFloats shown = peer.model.share();
   const bool keeps_search = search_ && client == PeerSearch::peer_that_reports_state(population_);
-  if (const auto kept = exchange_state_of(client); !kept.empty() || keeps_state_ || keeps_search) {
+  if (const auto kept = exchange_state_of(client);
+      is_whole && (!kept.empty() || keeps_state_ || keeps_search)) {
     FloatBuffer all(shown.values.begin(), shown.values.end());
     for (const auto part : kept) all.insert(all.end(), part.begin(), part.end());
     for (const FloatBuffer& part : peer.state) all.insert(all.end(), part.begin(), part.end());
@@ -380,7 +389,9 @@ void PeerProtocol::report_state(ClientId client) {
     if (keeps_search) search_->append_state(all);
     shown = SharedFloats::of(std::move(all));
   }
-  actions_.emplace_back(Tell{encode_state(run_id_, client, peer.completed, shown)});
+  Frame state = encode_state(run_id_, client, peer.completed, shown);
+  if (!is_whole) mark_model_only(state.header);
+  actions_.emplace_back(Tell{std::move(state)});
 }
 
 void PeerProtocol::start_round_if_granted(ClientId client) {
@@ -453,7 +464,7 @@ void PeerProtocol::complete_round(ClientId client, ExchangeBytes exchanged) {
   report.training = std::exchange(peer.training, {});
   if (search_) report.search = search_->report();
   actions_.emplace_back(Tell{encode_report(run_id_, report)});
-  if (peer.shown.erase(peer.completed) > 0) report_state(client);
+  if (const auto asked = peer.shown.extract(peer.completed)) report_state(client, asked.mapped());
   start_round_if_granted(client);
 }
 

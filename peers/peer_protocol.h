@@ -128,7 +128,7 @@ class PeerProtocol {
     Round granted = 0;
     Round cancelled = 0;
     Round recorded = 0;             // the recorder's version, as far as its grants tell
-    std::set<Round> shown;          // rounds after which the recorder wants the peer's state
+    std::map<Round, bool> shown;    // rounds after which the recorder wants the model, and whether all state
     std::map<Round, float> scales;  // the factor on its updates, from each of these rounds on
     bool has_model = false;
     bool is_at_work = false;        // in a round; if the peer trains ahead, in an all-reduce
@@ -164,7 +164,7 @@ class PeerProtocol {
   bool has_ended_search() const;
   void complete_round(ClientId client, ExchangeBytes exchanged = {});
   std::vector<std::span<const float>> exchange_state_of(ClientId client) const;
-  void report_state(ClientId client);
+  void report_state(ClientId client, bool is_whole);
 
   // Gossip, in peer_gossip.cpp.
   void init_public_copies(ClientId client, Round round);

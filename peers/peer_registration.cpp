@@ -2,36 +2,35 @@
 
 #include "client/intervals.h"
 #include "comms/codec.h"
-#include "comms/joining/handshake.h"
 #include "comms/peer_codec.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/settings/agreed_digest.h"
 
 namespace gossamer {
-std::optional<Introduction> register_peer(Transport& transport, const Options& options,
-                                          const ParameterLayout& layout, ClientId client,
-                                          const std::string& address, std::chrono::duration<double> patience,
-                                          const std::function<bool()>& stop_requested) {
-  return register_peer(transport, options, layout, client, address, patience, stop_requested, std::nullopt);
-}
 
-std::optional<Introduction> register_peer(Transport& transport, const Options& options,
-                                          const ParameterLayout& layout, ClientId client,
-                                          const std::string& address, std::chrono::duration<double> patience,
-                                          const std::function<bool()>& stop_requested,
-                                          std::optional<Round> completed) {
+PeerRegistration::PeerRegistration(Transport& transport, const Options& options,
+                                   const ParameterLayout& layout, ClientId client, std::string address,
+                                   std::chrono::duration<double> patience)
+    : transport_(transport),
+      hello_{agreed_digest(options), layout.fingerprint()},
+      address_(std::move(address)),
+      handshake_({client}, patience, Transport::Clock::now()) {}
+
+std::optional<Introduction> PeerRegistration::run(const std::function<bool()>& stop_requested,
+                                                  std::optional<Round> completed) {
   using Clock = Transport::Clock;
-  const Hello hello{agreed_digest(options), layout.fingerprint()};
-  Handshake handshake({client}, patience, Clock::now());
+  ClientId client = handshake_.clients().front();
+  handshake_.start_anew(client);
+  handshake_.renew_patience(Clock::now());
   for (;;) {
     const Clock::time_point now = Clock::now();
     if (stop_requested()) return std::nullopt;
-    if (handshake.is_out_of_patience(now, transport.last_heard()))
-      throw RunError(handshake.silence("the server at " + transport.endpoint()));
-    for (const auto& due : handshake.due(now)) static_cast<void>(transport.send(due.to, due.frame(hello)));
-    const auto message = transport.receive(now + kPollInterval);
-    handshake.hear(message, Clock::now());
+    if (handshake_.is_out_of_patience(now, transport_.last_heard()))
+      throw RunError(handshake_.silence("the server at " + transport_.endpoint()));
+    for (const auto& due : handshake_.due(now)) static_cast<void>(transport_.send(due.to, due.frame(hello_)));
+    const auto message = transport_.receive(now + kPollInterval);
+    handshake_.hear(message, Clock::now());
     if (!message) {
       if (message.fault().kind == FaultKind::malformed)
         log_warning("dropped a frame: " + message.fault().reason);
@@ -41,9 +40,9 @@ std::optional<Introduction> register_peer(Transport& transport, const Options& o
     switch (frame.header.type) {
       case FrameType::welcome: {
         client = frame.header.client;
-        Frame answer = encode_text(FrameType::address, frame.header.run_id, client, address);
+        Frame answer = encode_text(FrameType::address, frame.header.run_id, client, address_);
         answer.header.round = completed ? *completed + 1 : 0;
-        static_cast<void>(transport.send(0, answer));
+        static_cast<void>(transport_.send(0, answer));
         break;
       }
       case FrameType::roster: {

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "comms/joining/handshake.h"
 #include "comms/transport.h"
 #include "core/layout.h"
 #include "core/options.h"
@@ -18,19 +19,25 @@ struct Introduction {
   std::vector<std::string> addresses;  // by client id
 };
 
-// Registers a peer that listens at `address`, and waits for all others. With kUnassignedClient the server
-// assigns the id. Retries if the connection breaks. Returns nothing if `stop_requested` returns true first.
-// Throws ConfigError on a refusal, and RunError if the server is silent for `patience` or the run is over
-// before it began.
-std::optional<Introduction> register_peer(Transport& transport, const Options& options,
-                                          const ParameterLayout& layout, ClientId client,
-                                          const std::string& address, std::chrono::duration<double> patience,
-                                          const std::function<bool()>& stop_requested);
-// Registers a peer again after it lost its connection. `completed`: its last round, if it has a model.
-std::optional<Introduction> register_peer(Transport& transport, const Options& options,
-                                          const ParameterLayout& layout, ClientId client,
-                                          const std::string& address, std::chrono::duration<double> patience,
-                                          const std::function<bool()>& stop_requested,
-                                          std::optional<Round> completed);
+// The registrations of one peer. All have the same identity, so that the server lets a later one replace an
+// earlier one that still looks alive.
+class PeerRegistration {
+ public:
+  // The peer listens at `address`. With kUnassignedClient the server assigns the id.
+  PeerRegistration(Transport& transport, const Options& options, const ParameterLayout& layout,
+                   ClientId client, std::string address, std::chrono::duration<double> patience);
+
+  // Registers the peer, and waits for all others. `completed`: its last round, if it has a model. Retries if
+  // the connection breaks. Returns nothing if `stop_requested` returns true first. Throws ConfigError on a
+  // refusal, and RunError if the server is silent for `patience` or the run is over before it began.
+  std::optional<Introduction> run(const std::function<bool()>& stop_requested,
+                                  std::optional<Round> completed = std::nullopt);
+
+ private:
+  Transport& transport_;
+  const Hello hello_;
+  const std::string address_;
+  Handshake handshake_;
+};
 
 }  // namespace gossamer

@@ -232,8 +232,9 @@ std::optional<JoinedStage> join_stages(const Options& options, const ParameterLa
   ZmqHub& hub = *own;
   hub.connect(connection.server);
   std::unique_ptr<Transport> transport = connection.wrap(std::move(own));
-  const auto introduction = register_peer(*transport, options, layout, connection.id, hub.endpoint(),
-                                          connection.patience, stop_requested);
+  const auto introduction =
+      PeerRegistration(*transport, options, layout, connection.id, hub.endpoint(), connection.patience)
+          .run(stop_requested);
   if (!introduction) return std::nullopt;
   const Node self = introduction->client;
   const std::vector<Node> followers = plan.followers();

@@ -31,7 +31,8 @@ struct JoinedStage {
   std::unique_ptr<StageNetwork> network;
 };
 
-// Joins the run as a stage or shard. Returns nothing after a request to stop. Throws like register_peer().
+// Joins the run as a stage or shard. Returns nothing after a request to stop. Throws like
+// PeerRegistration::run().
 std::optional<JoinedStage> join_stages(const Options& options, const ParameterLayout& layout,
                                        const StageConnection& connection,
                                        const std::function<bool()>& stop_requested);

@@ -101,6 +101,11 @@ void add_server_options(OptionSchema& schema) {
                             "others later; 0: waits for all data.clients")
                  .at_least(0)
                  .local().in(Mode::federated | Mode::data_parallel));
+  schema.add(real_option("server.start_timeout_s", 604'800,
+                         "over ZeroMQ: seconds that a run waits for its clients to connect; a week, since sites "
+                         "may take days; 0: no limit")
+                 .at_least(0)
+                 .local().in(Mode::federated));
   schema.add(
       flag_option("server.end_clients", true,
                   "`gossamer server`, stopped by a signal: tells its clients that the run is over; false: "

@@ -273,7 +273,8 @@ double DeviceModel::transmissions(ClientId client, Round round, bool up) const {
 
 // A line a device: samples/s, and where they differ from the configuration's Mbit/s up and down.
 void DeviceModel::read_trace(const std::string& path, bool with_energy) {
-  const std::string text = pasted_text(read_text(path));
+  constexpr std::size_t kMostTraceBytes = std::size_t{256} << 20U;
+  const std::string text = pasted_text(read_text(path, kMostTraceBytes));
   TableText table(text);
   table.skip_title();
   TableText::Row row;

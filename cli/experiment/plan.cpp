@@ -17,6 +17,7 @@ namespace {
 constexpr std::size_t kMostCells = 10'000;  // per sweep
 constexpr std::size_t kDeepestChoice = 10;
 constexpr int kMostSeeds = 1000;
+constexpr std::int64_t kMostRuns = 100'000;  // per experiment
 constexpr const char* kHeldOutKey = "data.validation_fraction";
 constexpr const char* kHeldOutShare = "0.1";
 
@@ -142,7 +143,8 @@ class SweepPlanner {
     for (const Setting& change : changes) apply_override(change);
   }
 
-  Sweep plan() {
+  // Adds the sweep's runs to `runs`.
+  Sweep plan(std::int64_t& runs) {
     CellScope scope(experiment_, settings_without_axes());
     Sweep sweep{section_.name, section_.text("title")};
     if (sweep.title.empty()) sweep.title = sweep.name;
@@ -169,7 +171,13 @@ class SweepPlanner {
         sweep.columns.clear();
       }
     }
-    for (Cell& cell : sweep.cells) complete_cell(cell, sweep.measures.front());
+    for (Cell& cell : sweep.cells) {
+      complete_cell(cell, sweep.measures.front());
+      runs += cell.seeds + (cell.search ? std::ssize(cell.search->trials) : 0);
+      if (runs > kMostRuns)
+        throw ConfigError(experiment_.file.string() + ": an experiment may have " +
+                          std::to_string(kMostRuns) + " runs; use fewer seeds or configurations, or --only");
+    }
     return sweep;
   }
 
@@ -367,9 +375,10 @@ Plan make_plan(const Experiment& experiment, const PlanOverrides& request, const
       change.refuse("no sweep has this axis");
   }
   Plan plan{experiment, request};
+  std::int64_t runs = 0;
   for (const Section& section : experiment.sweeps) {
     if (only.empty() || std::ranges::contains(only, section.name))
-      plan.sweeps.push_back(SweepPlanner(experiment, section, changes, defaults).plan());
+      plan.sweeps.push_back(SweepPlanner(experiment, section, changes, defaults).plan(runs));
   }
   return plan;
 }

@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <filesystem>
 #include <stdexcept>
+#include <utility>
 
 #include "cli/commands.h"
 #include "cli/export/directions_file.h"
@@ -72,8 +73,9 @@ TrainedNetwork trained_network_of(const SavedModel& saved) {
   return trained;
 }
 
-// Returns the test sets. They are empty if the user has named no data and none can be found.
-TestSets optional_test_sets(const CommandLine& line, const SavedModel& saved) {
+// Returns the test sets. If the user has named no data, they are empty unless `is_wanted` and some can be
+// found.
+TestSets optional_test_sets(const CommandLine& line, const SavedModel& saved, bool is_wanted = true) {
   if (line.extra.contains("input") || !line.options.text("data.path").empty() ||
       !line.options.text("data.test_path").empty())
     return test_sets_for(line, saved);
@@ -82,7 +84,7 @@ TestSets optional_test_sets(const CommandLine& line, const SavedModel& saved) {
   const bool is_published = dataset != saved.description.keys.end() && dataset->second != "csv" &&
                             dataset->second != "npy" && dataset->second != "pictures" &&
                             dataset->second != "leaf";
-  if (!is_published && !line.options.given("data.dataset")) return {};
+  if (!(is_published && is_wanted) && !line.options.given("data.dataset")) return {};
   try {
     return test_sets_for(line, saved);
   } catch (const Error& error) {
@@ -231,7 +233,12 @@ int export_command(const CommandLine& line) {
   fold_batch_norms(trained);
   check_finite_values(trained, saved.file);
   remove_dead_channels(trained);
-  const TestSets tests = optional_test_sets(line, saved);
+  // Testing a deep network takes many times as long as its export, and only rounding to 8 bits changes it.
+  constexpr std::int64_t kMostUnaskedMultiplications = 20'000'000;
+  const TestSets tests =
+      optional_test_sets(line, saved,
+                         line.extra.contains("int8") ||
+                             std::cmp_less_equal(trained.multiplications(), kMostUnaskedMultiplications));
   const IntegerNetwork integers =
       line.extra.contains("int8") ? to_integer_network(line, saved, tests, trained) : IntegerNetwork{};
 

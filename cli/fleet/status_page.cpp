@@ -189,34 +189,37 @@ std::string status_json(const std::string& run, const StatusBoard::Status& statu
 
 std::string status_for_prometheus(const StatusBoard::Status& status) {
   std::string text;
-  const auto add = [&](const std::string& name, const char* type, double value) {
-    text += std::format("# TYPE gossamer_{0} {1}\ngossamer_{0} {2:.17g}\n", name, type, value);
+  const auto add = [&](const std::string& name, std::string_view help, auto value) {
+    text += std::format("# HELP gossamer_{0} {1}\n# TYPE gossamer_{0} {2}\ngossamer_{0} {3:.17g}\n", name,
+                        help, name.ends_with("_total") ? "counter" : "gauge", static_cast<double>(value));
   };
-  add("round", "gauge", static_cast<double>(status.last ? status.last->round : 0));
-  if (shows_client_list(status))
-    add("clients_here", "gauge", static_cast<double>(count_connected_clients(status)));
-  add("received_bytes_total", "counter", static_cast<double>(status.bytes_up));
-  add("sent_bytes_total", "counter", static_cast<double>(status.bytes_down));
+  add("round", "The last complete round.", status.last ? status.last->round : 0);
+  if (shows_client_list(status)) add("clients_here", "Connected clients.", count_connected_clients(status));
+  add("received_bytes_total", "Bytes of updates.", status.bytes_up);
+  add("sent_bytes_total", "Bytes of models.", status.bytes_down);
   std::int64_t updates = 0, refused = 0;
   for (const auto& [id, client] : status.clients) {
     updates += client.updates;
     refused += client.refused;
   }
-  if (shows_client_list(status)) add("updates_total", "counter", static_cast<double>(updates));
-  if (shows_client_list(status)) add("refused_updates_total", "counter", static_cast<double>(refused));
-  add("dropped_frames_total", "counter", static_cast<double>(status.dropped_frames));
+  if (shows_client_list(status)) add("updates_total", "Updates from clients.", updates);
+  if (shows_client_list(status))
+    add("refused_updates_total", "Updates that the server has refused.", refused);
+  add("dropped_frames_total", "Frames that were invalid, or from strangers.", status.dropped_frames);
   for (const ActivityName& activity : kActivities) {
     const std::string field = activity.field;
     if (status.seconds.total() > 0)
-      add(field.substr(0, field.find('_')) + "_seconds_total", "counter", status.seconds.*activity.seconds);
+      add(field.substr(0, field.find('_')) + "_seconds_total",
+          std::format("Seconds spent {}.", activity.label), status.seconds.*activity.seconds);
   }
-  if (!status.accuracy.empty()) add("test_accuracy", "gauge", status.accuracy.back().second);
+  if (!status.accuracy.empty())
+    add("test_accuracy", "The last evaluation's accuracy.", status.accuracy.back().second);
   for (const Metric& metric : all_metrics().subspan(1)) {
     if (const auto value = status.measures.*metric.value)
-      add("test_" + std::string(metric.name), "gauge", *value);
+      add("test_" + std::string(metric.name), std::format("The last evaluation's {}.", metric.label), *value);
   }
-  if (status.last) add("train_loss", "gauge", status.last->train_loss);
-  if (status.epsilon) add("epsilon", "gauge", *status.epsilon);
+  if (status.last) add("train_loss", "The last round's training loss.", status.last->train_loss);
+  if (status.epsilon) add("epsilon", "The privacy budget spent so far.", *status.epsilon);
   return text;
 }
 

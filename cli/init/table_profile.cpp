@@ -38,8 +38,7 @@ std::vector<std::size_t> match_columns(TableProfile& table, const std::vector<st
 }
 
 void add_file(TableProfile& table, const std::filesystem::path& file) {
-  constexpr std::uint64_t kMostTableBytes = std::uint64_t{1} << 32U;
-  const auto bytes = read_data_file(file, kMostTableBytes);
+  const auto bytes = read_table_file(file);
   std::string converted;
   TableText rows(plain_view({reinterpret_cast<const char*>(bytes.data()), bytes.size()}, converted));
   rows.skip_title();

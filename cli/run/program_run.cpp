@@ -70,12 +70,11 @@ void print_times(const RunSummary& summary) {
   std::cout << '\n';
 }
 
-// Peers send uncompressed models and states for evaluations and checkpoints, which can rival their updates.
-void print_control_bytes(const Options& options, const RunSummary& summary) {
-  const bool compresses = has_update_compressor(options) || options.changed("compression.down");
-  if (!are_peers(options) || !compresses || 4 * summary.bytes_control < summary.bytes_up) return;
-  std::cout << "further traffic: " << readable_bytes(static_cast<double>(summary.bytes_control))
-            << " for evaluations (run.eval_every) and checkpoints (server.checkpoint_every)\n";
+std::string traffic_of(const Options& options, const RunSummary& summary) {
+  const auto text = [](std::uint64_t bytes) { return readable_bytes(static_cast<double>(bytes)); };
+  if (!are_peers(options)) return text(summary.bytes_up) + " up, " + text(summary.bytes_down) + " down";
+  return text(summary.bytes_up + summary.bytes_control) + " sent, " + text(summary.bytes_up) +
+         " of them between peers";
 }
 
 }  // namespace
@@ -137,7 +136,6 @@ void ProgramRun::print_rounds() {
 void ProgramRun::print_outcome(const RunResult& result, std::string_view models) const {
   if (verbosity < 0) return;
   const RunSummary& summary = result.summary;
-  print_control_bytes(options, summary);
   print_times(summary);
   const bool is_stopped = summary.stopped_by == "signal";
   std::cout << (is_stopped ? "stopped: " : "done: ") << summary.rounds
@@ -149,10 +147,9 @@ void ProgramRun::print_outcome(const RunResult& result, std::string_view models)
     measures.push_back(own->first + ' ' + shortest(std::round(own->second.mean() * 1e4) / 1e4));
   if (!measures.empty()) std::cout << ", test " << joined(measures);
   if (summary.epsilon) std::cout << ", epsilon " << in_hundredths(*summary.epsilon);
-  std::cout << ", " << readable_bytes(static_cast<double>(summary.bytes_up)) << " up, "
-            << readable_bytes(static_cast<double>(summary.bytes_down))
-            << " down\nresults: " << result.folder.string() << (summary.rounds > 0 ? "/ (curve.svg, " : "/ (")
-            << "metrics.jsonl, summary.json, " << models << ")\n";
+  std::cout << ", " << traffic_of(options, summary) << "\nresults: " << result.folder.string()
+            << (summary.rounds > 0 ? "/ (curve.svg, " : "/ (") << "metrics.jsonl, summary.json, " << models
+            << ")\n";
   if (is_stopped) std::cout << "resume: " << how_to_resume(RunFolder(result.folder)) << '\n' << std::flush;
 }
 

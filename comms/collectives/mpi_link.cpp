@@ -15,6 +15,7 @@
 #include "comms/collectives/segment_queue.h"
 #include "comms/collectives/shared_memory.h"
 #include "comms/mpi/mpi_communicator.h"
+#include "comms/mpi/mpi_watch.h"
 #include "core/buffers.h"
 #include "core/logging.h"
 #include "core/system/processors.h"
@@ -276,7 +277,8 @@ bool has_processor_each(const Communicator& node) {
 class MpiLink final : public Link {
  public:
   MpiLink(MpiSession& session, const Topology& topology, const LinkSettings& settings, MpiPath path)
-      : self_(session.rank()),
+      : watch_(session.watch()),
+        self_(session.rank()),
         settings_(settings),
         table_(topology, session.world_size(), settings),
         queues_(table_, settings.segments, self_, session.world_size()) {
@@ -320,6 +322,7 @@ class MpiLink final : public Link {
     } else {
       sched_yield();
       if (idle_turns % kTurnsBetweenProbes == 0) {
+        watch_.beat();
         int found = 0;
         check_mpi(MPI_Iprobe(MPI_ANY_SOURCE, MPI_ANY_TAG, communicator_.get(), &found, MPI_STATUS_IGNORE),
                   "MPI_Iprobe");
@@ -329,6 +332,7 @@ class MpiLink final : public Link {
   }
 
  private:
+  MpiWatch& watch_;
   Rank self_;
   LinkSettings settings_;
   const Communicator communicator_;

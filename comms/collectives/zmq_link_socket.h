@@ -1,6 +1,7 @@
 #pragma once
 
 #include <pthread.h>
+#include <sys/socket.h>
 
 #include <future>
 #include <zmq.hpp>
@@ -20,7 +21,8 @@ inline bool is_tcp(const ZmqAddress& address) { return address.text.starts_with(
 // interrupt training hundreds of times per step. They inherit SCHED_BATCH, and so wait for a free core or
 // their turn.
 inline zmq::context_t context_for(const ZmqLinkSettings& settings) {
-  zmq::context_t context(settings.keys ? 2 : 1);
+  constexpr int kMostSockets = 65'535;  // libzmq's limit; a peer has one socket for each other peer
+  zmq::context_t context(settings.keys ? 2 : 1, kMostSockets);
   if (parse_zmq_address("listen", settings.listen).loopback) return context;
   std::async(std::launch::async, [&] {
     const sched_param none{};
@@ -47,6 +49,7 @@ struct ZmqEndpoint::Socket {
     }
     in.set(zmq::sockopt::rcvhwm, 0);  // no queue limit: credits already bound what a peer sends
     in.set(zmq::sockopt::maxmsgsize, message_limit(settings.link.segment_bytes, zap != nullptr));
+    in.set(zmq::sockopt::backlog, SOMAXCONN);  // all peers connect at once
     if (settings.keys) use_keys(in, *settings.keys);
     in.set(zmq::sockopt::ipv6, parsed.ipv6);
     configure(in, parsed);

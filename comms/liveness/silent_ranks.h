@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -38,14 +39,25 @@ class SilentRanks {
       state.quiet_until = now_ + kRepeat;
       ++state.warnings;
       if (++count > kMostNames) continue;
-      names += (count > 1 ? ", rank " : "rank ") + std::to_string(rank) + " on " + state.host + " (" +
-               std::to_string(static_cast<long long>(silence)) + " s)";
+      names += (count > 1 ? ", " : "") + describe(rank, silence);
     }
     if (count > kMostNames) names += " and " + std::to_string(count - kMostNames) + " more";
     return count == 0 ? "" : "no message from " + names + ": busy or stalled; the job may be waiting for it";
   }
 
+  // Returns a rank that has been silent for `limit`, with its host.
+  std::optional<std::string> stuck_rank(Seconds limit) const {
+    const auto stuck = heard_.ranks_silent_for(limit, now_);
+    if (stuck.empty()) return std::nullopt;
+    return describe(stuck.begin()->first, stuck.begin()->second);
+  }
+
  private:
+  std::string describe(Rank rank, Seconds silence) const {
+    return "rank " + std::to_string(rank) + " on " + ranks_.at(rank).host + " (" +
+           std::to_string(static_cast<long long>(silence)) + " s)";
+  }
+
   struct State {
     std::string host;
     Seconds quiet_until = 0;

@@ -130,8 +130,8 @@ class MpiTransport final : public Transport {
         inbox_.pop_front();
         return next;
       }
-      if (Clock::now() >= deadline) return Fault{FaultKind::timeout, "nothing arrived"};
       session_.watch().beat();
+      if (Clock::now() >= deadline) return Fault{FaultKind::timeout, "nothing arrived"};
       back_off.pause(deadline, !open_->empty());
     }
   }

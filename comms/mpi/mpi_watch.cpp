@@ -35,6 +35,15 @@ void MpiWatch::beat() {
   receive_heartbeats();
   const std::chrono::duration<double> gap = now - std::exchange(last_beat_, now);
   if (const std::string warning = silent_.advance_clock(gap.count()); !warning.empty()) log_warning(warning);
+  if (!goes_on_) end_job_if_stuck();
+}
+
+// No exception, since unwinding would run collectives that wait for that rank.
+void MpiWatch::end_job_if_stuck() const {
+  const auto stuck = limit_ > 0 ? silent_.stuck_rank(limit_) : std::nullopt;
+  if (!stuck) return;
+  log_error("no message from " + *stuck + "; raise train.stuck_timeout_s if a rank may be busy for so long");
+  MPI_Abort(MPI_COMM_WORLD, 3);
 }
 
 void MpiWatch::receive_heartbeats() {
@@ -55,6 +64,7 @@ void MpiWatch::await(MPI_Request& request) {
   while (!is_complete(request)) {
     receive_heartbeats();
     beat();
+    end_job_if_stuck();
     std::this_thread::sleep_for(std::chrono::milliseconds(1));
   }
 }

@@ -17,6 +17,9 @@ class MpiWatch {
   // Sends a heartbeat and checks the watched ranks, once per second. Call it whenever this rank sends or
   // waits.
   void beat();
+  // Makes beat() end the job if a watched rank is silent for so long; 0: never. If `goes_on`, the job does
+  // not need all ranks before its barriers.
+  void set_limit(Seconds limit, bool goes_on) noexcept { limit_ = limit, goes_on_ = goes_on; }
   // Waits for all ranks, without spinning.
   void barrier();
   // The last barrier, after which no heartbeat is under way.
@@ -28,6 +31,7 @@ class MpiWatch {
 
   void receive_heartbeats();
   void await(MPI_Request& request);
+  void end_job_if_stuck() const;
 
   const Communicator communicator_;
   const Rank watcher_;
@@ -36,6 +40,8 @@ class MpiWatch {
   MPI_Request heartbeat_ = MPI_REQUEST_NULL;
   Clock::time_point last_beat_{};
   SilentRanks silent_;
+  Seconds limit_ = 0;
+  bool goes_on_ = false;
 };
 
 }  // namespace gossamer

@@ -58,6 +58,7 @@ std::vector<MixingWeight> GossipPlan::row(Rank self, Round round) const {
 
 // A maximal matching of the round: the edges in a random order, each taken where both ends are still free.
 std::optional<Rank> GossipPlan::matched(Rank self, Round round) const {
+  if (std::exchange(matched_round_, round) == round) return partners_[static_cast<std::size_t>(self)];
   std::vector<std::pair<Rank, Rank>> edges;
   for (Rank a = 0; a < graph_.size(); ++a) {
     for (const Rank b : graph_.neighbours[static_cast<std::size_t>(a)]) {
@@ -66,14 +67,12 @@ std::optional<Rank> GossipPlan::matched(Rank self, Round round) const {
   }
   Rng rng(settings_.seed, Purpose::gossip, 0, static_cast<std::uint64_t>(round));
   for (std::size_t left = edges.size(); left > 1; --left) std::swap(edges[left - 1], edges[rng.below(left)]);
-  std::vector<bool> taken(graph_.neighbours.size());
+  partners_.assign(graph_.neighbours.size(), std::nullopt);
   for (const auto& [a, b] : edges) {
-    if (taken[static_cast<std::size_t>(a)] || taken[static_cast<std::size_t>(b)]) continue;
-    taken[static_cast<std::size_t>(a)] = taken[static_cast<std::size_t>(b)] = true;
-    if (a == self) return b;
-    if (b == self) return a;
+    auto &of_a = partners_[static_cast<std::size_t>(a)], &of_b = partners_[static_cast<std::size_t>(b)];
+    if (!of_a && !of_b) of_a = b, of_b = a;
   }
-  return std::nullopt;
+  return partners_[static_cast<std::size_t>(self)];
 }
 
 std::optional<Rank> GossipPlan::partner(Rank self, Round round,

@@ -45,6 +45,9 @@ class GossipPlan {
 
   Graph graph_;
   GossipSettings settings_;
+  // The partners of the last round that was asked for, since all peers of a simulation ask. So: one thread.
+  mutable std::optional<Round> matched_round_;
+  mutable std::vector<std::optional<Rank>> partners_;
 };
 
 }  // namespace gossamer

@@ -217,7 +217,7 @@ Graph make_graph(const std::string& name, int peers, std::int64_t degree, std::u
 
 std::vector<MixingWeight> mixing_row(const Graph& graph, GraphWeights weights, Rank self) {
   const auto& own = graph.neighbours[static_cast<std::size_t>(self)];
-  const std::size_t largest = graph.largest_degree();
+  const std::size_t largest = weights == GraphWeights::uniform ? graph.largest_degree() : 0;
   std::vector<MixingWeight> row;
   double rest = 1;
   for (const Rank peer : own) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <map>
 #include <stdexcept>
 #include <string>
 
@@ -15,38 +16,35 @@ namespace {
 // What each rank has sent in a stage, as it was when the stage began.
 class Mail {
  public:
-  explicit Mail(std::size_t world_size) : world_size_(world_size), parts_(world_size * world_size) {}
+  explicit Mail(std::size_t world_size) : inboxes_(world_size) {}
 
   void put(Rank from, const Send& send, std::span<const float> values) {
-    Part& part = at(from, send.to);
-    if (part.full) throw std::logic_error("routes: two sends to one peer in a stage");
-    part.full = true;
-    part.chunk = send.chunk;
-    part.values.assign(values.begin(), values.end());
+    if (!inbox_of(send.to).try_emplace(from, Part{send.chunk, values_.size(), values.size()}).second)
+      throw std::logic_error("routes: two sends to one peer in a stage");
+    values_.insert(values_.end(), values.begin(), values.end());
   }
   std::span<const float> take(Rank to, const Receive& receive) {
-    Part& part = at(receive.from, to);
-    if (!part.full || part.chunk != receive.chunk)
+    const auto part = inbox_of(to).extract(receive.from);
+    if (!part || part.mapped().chunk != receive.chunk)
       throw std::logic_error("routes: a receive without its send");
-    part.full = false;
-    return part.values;
+    return std::span(values_).subspan(part.mapped().begin, part.mapped().size);
   }
-  void expect_empty() const {
-    if (std::ranges::any_of(parts_, &Part::full))
+  void end_stage() {
+    if (!std::ranges::all_of(inboxes_, &Inbox::empty))
       throw std::logic_error("routes: a send that nobody receives");
+    values_.clear();
   }
 
  private:
   struct Part {
-    bool full = false;
     int chunk = 0;
-    FloatBuffer values;
+    std::size_t begin = 0, size = 0;  // in values_
   };
-  Part& at(Rank from, Rank to) {
-    return parts_.at(static_cast<std::size_t>(from) * world_size_ + static_cast<std::size_t>(to));
-  }
-  std::size_t world_size_;
-  std::vector<Part> parts_;
+  using Inbox = std::map<Rank, Part>;
+  Inbox& inbox_of(Rank to) { return inboxes_.at(static_cast<std::size_t>(to)); }
+
+  std::vector<Inbox> inboxes_;
+  FloatBuffer values_;
 };
 
 ExchangeBytes bytes_of(const Routes& routes, std::size_t count, std::size_t chunk) {
@@ -137,7 +135,7 @@ void all_reduce_in_process(const Topology& topology, std::span<const std::span<f
                      receive.combine);
       }
     }
-    mail.expect_empty();
+    mail.end_stage();
   }
 }
 

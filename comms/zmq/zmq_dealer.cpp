@@ -194,7 +194,7 @@ class DealerWire final : public Wire {
   }
 
   void warn_unreachable(const std::string& cause) const {
-    log_warning("cannot reach the server at " + endpoint_ + ", and trying again: " + cause);
+    log_warning("cannot reach " + settings_.name + " at " + endpoint_ + ", and trying again: " + cause);
   }
 
   // Returns whether the route failed. A lasting failure throws, unless the client was connected before.
@@ -226,9 +226,9 @@ class DealerWire final : public Wire {
 
   void handle_failed_handshake(const ZmqEvent& event) {
     if (event.kind == ZMQ_EVENT_HANDSHAKE_FAILED_AUTH)
-      throw ConfigError("refused by the server at " + endpoint_ + ": this process's public key, " +
-                        curve_pair_of(settings_.keys->secret_key).public_key +
-                        ", is not in its security.clients");
+      throw ConfigError(
+          "refused by " + settings_.name + " at " + endpoint_ + ": this process's public key, " +
+          curve_pair_of(settings_.keys->secret_key).public_key + ", is not in its security.clients");
     const std::optional<bool> has_keys = probe_server_keys(event);
     if (!has_keys) return;
     if (*has_keys != settings_.keys.has_value())

@@ -2,12 +2,14 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "comms/codec.h"
 #include "comms/security/curve_keys.h"
 #include "comms/security/flood_guard.h"
 #include "comms/security/throttled_warning.h"
+#include "core/text/text.h"
 
 namespace gossamer {
 namespace {
@@ -19,7 +21,7 @@ class ZmqPeers final : public PeerNetwork {
  public:
   ZmqPeers(Transport& recorder, std::unique_ptr<Transport> inbox,
            const std::map<ClientId, std::string>& addresses, const ZmqPeersSettings& settings)
-      : recorder_(recorder), inbox_(std::move(inbox)), run_id_(settings.run_id) {
+      : recorder_(recorder), inbox_(std::move(inbox)), run_id_(settings.run_id), patience_(settings.patience) {
     for (const auto& [client, address] : addresses) {
       ZmqClientSettings connection;
       connection.connect = address;
@@ -27,9 +29,11 @@ class ZmqPeers final : public PeerNetwork {
         connection.keys = {settings.keys->secret_key,
                            read_public_key(public_key_file(settings.keys->clients, client))};
       connection.limits = settings.limits;
+      connection.name = "client " + std::to_string(client);
       auto transport = make_zmq_client(connection);
       static_cast<void>(transport->send(0, encode_hello(run_id_, settings.self, {})));
       out_.emplace(client, std::move(transport));
+      awaited_.insert(client);
     }
   }
 
@@ -78,7 +82,7 @@ class ZmqPeers final : public PeerNetwork {
       auto message = inbox_->receive(until);
       if (!message) {
         const Fault& fault = message.fault();
-        if (fault.kind == FaultKind::timeout) return std::nullopt;
+        if (fault.kind == FaultKind::timeout) return give_up_on_one();
         if (fault.kind == FaultKind::malformed) return fault;
         flood_.forget(fault.peer);
         const auto who = neighbours_.find(fault.peer);
@@ -98,13 +102,25 @@ class ZmqPeers final : public PeerNetwork {
         return std::nullopt;
       }
       if (shares) return std::move(message.value().frame);
-      if (is_neighbour && header.type == FrameType::hello) neighbours_[from] = header.client;
+      if (!is_neighbour || header.type != FrameType::hello) continue;
+      neighbours_[from] = header.client;
+      awaited_.erase(header.client);
     }
+  }
+
+  std::optional<Result<Frame>> give_up_on_one() {
+    if (awaited_.empty() || Clock::now() - began_ <= patience_) return std::nullopt;
+    return Fault{FaultKind::disconnected,
+                 "it has not connected to " + inbox_->endpoint() + " within " + shortest(patience_.count()) + " s",
+                 static_cast<Rank>(awaited_.extract(awaited_.begin()).value())};
   }
 
   Transport& recorder_;
   std::unique_ptr<Transport> inbox_;
   std::uint64_t run_id_;
+  std::chrono::duration<double> patience_;
+  Clock::time_point began_ = Clock::now();
+  std::set<ClientId> awaited_;  // the neighbours that have not said hello
   std::map<ClientId, std::unique_ptr<Transport>> out_;
   std::map<Rank, ClientId> neighbours_;  // who speaks over a connection of the inbox
   FloodGuard flood_;

@@ -16,6 +16,7 @@ struct ZmqPeersSettings {
   std::uint64_t run_id = 0;  // frames of another run are dropped
   ZmqLimits limits;
   std::optional<ZmqServerKeys> keys{};  // this peer's own, and the folder with its neighbours'
+  std::chrono::duration<double> patience{60};  // a neighbour that has not connected by then is lost
 };
 
 // A peer's network over ZeroMQ: `recorder` is its connection to the meeting point, over `inbox` others come

@@ -82,6 +82,7 @@ struct ZmqClientSettings {
   std::shared_ptr<Arrivals> arrivals{};
   ChoosePlace place{};
   std::optional<TlsFiles> tls{};  // if set, the address may be ws:// or wss:// too
+  std::string name = "the server";  // of the other end, in messages
 };
 
 // The coordinator's end: rank 0. Connections get ranks 1, 2, ... in the order of their first well-formed

@@ -19,6 +19,8 @@
 namespace gossamer {
 namespace {
 
+constexpr std::uint64_t kMostTableBytes = std::uint64_t{1} << 32U;
+
 std::string limit_reason(std::uint64_t most_bytes) {
   return "longer than the " + std::to_string(most_bytes) + " bytes that are accepted here";
 }
@@ -122,6 +124,22 @@ std::vector<std::uint8_t> decompress(const std::string& file, std::vector<std::u
   return bytes;
 }
 
+// Leaves all other faults of the file to read_data_file().
+void check_line_lengths(const std::filesystem::path& file) {
+  constexpr std::uint64_t kLongestLine = std::uint64_t{32} << 20U;
+  const std::unique_ptr<gzFile_s, decltype(&gzclose)> in(gzopen(file.c_str(), "rbe"), gzclose);
+  std::string part(std::size_t{1} << 16U, '\0');
+  std::uint64_t offset = 0, line = 0;
+  for (int size = 0; in && offset <= kMostTableBytes &&
+                     (size = gzread(in.get(), part.data(), static_cast<unsigned>(part.size()))) > 0;) {
+    const std::string_view text(part.data(), static_cast<std::size_t>(size));
+    if (offset + std::min(text.find_first_of("\r\n"), text.size()) - line > kLongestLine)
+      refuse_file(file.string(), line, "a line of over 32 MiB; expected a table with one row per line");
+    if (const std::size_t end = text.find_last_of("\r\n"); end != text.npos) line = offset + end + 1;
+    offset += text.size();
+  }
+}
+
 }  // namespace
 
 void refuse_file(std::string_view file, std::uint64_t offset, const std::string& reason) {
@@ -147,6 +165,11 @@ std::vector<std::uint8_t> read_data_file(const std::filesystem::path& file, std:
     if (file.extension() != ".gz" && !packed) return bytes;
     return decompress(file.string(), std::move(bytes), most_bytes);
   });
+}
+
+std::vector<std::uint8_t> read_table_file(const std::filesystem::path& file) {
+  if (std::error_code ignored; std::filesystem::file_size(file, ignored) <= kMostTableBytes) check_line_lengths(file);
+  return read_data_file(file, kMostTableBytes);
 }
 
 std::filesystem::path find_data_file(const std::filesystem::path& folder, const std::string& name,

@@ -26,6 +26,9 @@ std::string ending_of(const std::filesystem::path& file);
 // large, or not whole.
 std::vector<std::uint8_t> read_data_file(const std::filesystem::path& file, std::uint64_t most_bytes);
 
+// The same for a table, of at most 4 GiB. A line of over 32 MiB is refused before the file takes memory.
+std::vector<std::uint8_t> read_table_file(const std::filesystem::path& file);
+
 // `folder / name`, or `folder / name`.gz where only that exists. Throws FileError where neither does, with
 // `hint` at the end of the line.
 std::filesystem::path find_data_file(const std::filesystem::path& folder, const std::string& name,

@@ -24,8 +24,6 @@
 namespace gossamer {
 namespace {
 
-constexpr std::uint64_t kMostCsvBytes = std::uint64_t{1} << 32U;
-
 // Returns the field with the blanks that TableText has trimmed. A field with doubled quotes is a copy outside
 // `text`, and is returned unchanged.
 std::string_view with_outer_blanks(std::string_view field, std::string_view text, char separator) {
@@ -76,7 +74,7 @@ void record_spellings(std::string_view typed, CsvTable& table) {
 }
 
 CsvTable parse_table_file(const std::filesystem::path& file, const CsvColumns& columns, bool for_training) {
-  const auto bytes = read_data_file(file, kMostCsvBytes);
+  const auto bytes = read_table_file(file);
   std::string converted;
   const std::string_view typed(reinterpret_cast<const char*>(bytes.data()), bytes.size());
   const std::string_view text = plain_view(typed, converted);

@@ -13,6 +13,7 @@
 #include "core/text/printable.h"
 #include "engine/settings/configuration.h"
 #include "engine/settings/given_settings.h"
+#include "engine/settings/limits.h"
 #include "peers/data_parallel/loop_replica.h"
 
 namespace gossamer {
@@ -72,6 +73,7 @@ std::pair<std::string, std::string> key_and_value_of(const char* setting) {
 
 Options parse_c_settings(const char* const* settings, std::size_t count) {
   redirect_log_to_host();
+  raise_open_file_limit(0);
   Options options(full_schema());
   std::optional<std::string> file;
   Flags flags;

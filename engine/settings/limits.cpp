@@ -104,7 +104,8 @@ void raise_open_file_limit(std::int64_t connections) {
   if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
   limit.rlim_cur = limit.rlim_max;
   if (setrlimit(RLIMIT_NOFILE, &limit) != 0) return;
-  if (limit.rlim_max == RLIM_INFINITY || std::cmp_greater_equal(limit.rlim_max, connections + kOthers))
+  if (connections == 0 || limit.rlim_max == RLIM_INFINITY ||
+      std::cmp_greater_equal(limit.rlim_max, connections + kOthers))
     return;
   log_warning("this process may open " + std::to_string(limit.rlim_max) + " files, too few for " +
               std::to_string(connections) +

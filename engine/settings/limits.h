@@ -29,8 +29,8 @@ ZmqLimits zmq_limits(const RunSetup& setup);
 // Throws ConfigError if `listen`, which is announced to `whom`, is a wildcard address such as 0.0.0.0.
 void check_reachable(const std::string& key, const std::string& listen, const std::string& whom);
 
-// Raises this process's limit of open files as far as allowed, since each connection needs one. Warns if the
-// limit is still too low for `connections`.
+// Raises this process's limit of open files as far as allowed, since each connection and each file of a data
+// set needs one. Warns if the limit is still too low for `connections`.
 void raise_open_file_limit(std::int64_t connections);
 
 // Returns the store for the updates that wait at a server of this run. Requires `setup.initial`.

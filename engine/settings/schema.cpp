@@ -131,6 +131,11 @@ void add_process_options(OptionSchema& schema) {
                  "under mpirun, topology.name = tree: rank 0 is the root, the next ranks an aggregator each, "
                  "and clients live on the others; otherwise all aggregators live on rank 0")
                  .in(Mode::loop));
+  schema.add(real_option("train.stuck_timeout_s", 1800,
+                         "under mpirun: seconds without a sign of life from a rank after which the job ends; "
+                         "0: no limit")
+                 .at_least(0)
+                 .in(Mode::common));
   schema.add(flag_option("security.insecure", false, "let the server bind beyond loopback, without keys")
                  .in(Mode::common | Mode::links));
   schema.add(text_option("security.key_file", "",

@@ -66,21 +66,6 @@ void refuse_long_node_chains(jit::Graph& graph) {
   }
 }
 
-std::shared_ptr<jit::Graph> merge_mode_graphs(jit::Graph& training, jit::Graph& evaluation) {
-  TORCH_CHECK(training.inputs().size() == evaluation.inputs().size(), "its two modes have different inputs");
-  auto graph = std::make_shared<jit::Graph>();
-  for (jit::Value* input : training.inputs()) graph->addInput()->copyMetadata(input);
-  jit::Value* const mode = graph->insertGetAttr(graph->inputs().front(), "training");
-  jit::Node* const branch = graph->insertNode(graph->create(c10::prim::If, {mode}));
-  for (jit::Graph* body : {&training, &evaluation}) {
-    jit::Block* const block = branch->addBlock();
-    const jit::WithInsertPoint inside(block);
-    block->registerOutput(jit::insertGraph(*graph, *body, graph->inputs()).at(0));
-  }
-  graph->registerOutput(branch->output());
-  return graph;
-}
-
 class ModuleBuilder {
  public:
   explicit ModuleBuilder(const Archive& archive) : archive_(archive), root_(new_module(kExportedClass)) {}
@@ -174,9 +159,32 @@ class ModuleBuilder {
     if (!program.guards.empty())
       root_.register_attribute(kTrainingGuards, c10::ListType::ofStrings(), program.guards);
     if (second) root_.register_attribute(kEvaluationGuards, c10::ListType::ofStrings(), second->guards);
-    root_.type()->addMethod(
-        unit_->create_function(c10::QualifiedName(kExportedClass, "forward"),
-                               second ? merge_mode_graphs(*training, *evaluation) : training));
+    add_method("forward", second ? choice_between_modes(training, evaluation) : training);
+  }
+
+  void add_method(const std::string& name, const std::shared_ptr<jit::Graph>& graph) {
+    root_.type()->addMethod(unit_->create_function(c10::QualifiedName(kExportedClass, name), graph));
+  }
+
+  // Each mode is a method, since libtorch parses an `if` in a time that grows with the square of its length.
+  std::shared_ptr<jit::Graph> choice_between_modes(const std::shared_ptr<jit::Graph>& training,
+                                                   const std::shared_ptr<jit::Graph>& evaluation) {
+    TORCH_CHECK(training->inputs().size() == evaluation->inputs().size(),
+                "its two modes have different inputs");
+    auto graph = std::make_shared<jit::Graph>();
+    for (jit::Value* input : training->inputs()) graph->addInput()->copyMetadata(input);
+    jit::Value* const mode = graph->insertGetAttr(graph->inputs().front(), "training");
+    jit::Node* const branch = graph->insertNode(graph->create(c10::prim::If, {mode}));
+    for (const auto& [name, body] :
+         {std::pair{"__train__", training}, std::pair{"__evaluate__", evaluation}}) {
+      add_method(name, body);
+      jit::Block* const block = branch->addBlock();
+      jit::Node* const call = block->appendNode(graph->create(c10::prim::CallMethod, graph->inputs()));
+      call->s_(c10::attr::name, name);
+      block->registerOutput(call->output()->setType(body->outputs().front()->type()));
+    }
+    graph->registerOutput(branch->output());
+    return graph;
   }
 
   const Archive& archive_;

@@ -1,5 +1,6 @@
 #include "models/files/described_model.h"
 
+#include <caffe2/serialize/inline_container.h>
 #include <torch/csrc/jit/serialization/import.h>
 
 #include <algorithm>
@@ -131,11 +132,25 @@ void write_described_weights(const std::filesystem::path& path, const ParameterL
 }
 
 void describe_module_file(const std::filesystem::path& path, const ModelDescription& description) {
-  torch::jit::ExtraFilesMap extra;
-  extra[kDescriptionFile] = to_json(description);
-  std::ostringstream bytes;
-  load_module(path.string()).save(bytes, extra);
-  replace_file(path.string(), bytes.str());
+  // The records are copied, since loading the module would compile its code again.
+  std::string bytes;
+  {
+    caffe2::serialize::PyTorchStreamReader module(path.string());
+    caffe2::serialize::PyTorchStreamWriter copy([&](const void* data, std::size_t size) {
+      bytes.append(static_cast<const char*>(data), size);
+      return size;
+    });
+    copy.setMinVersion(module.version());
+    const std::string own = std::string("extra/") + kDescriptionFile, json = to_json(description);
+    copy.writeRecord(own, json.data(), json.size());
+    for (const std::string& name : module.getAllRecords()) {
+      if (name == own || name == "version" || name.starts_with(".data/")) continue;  // the writer adds these
+      const auto [data, size] = module.getRecord(name);
+      copy.writeRecord(name, data.get(), size, /*compress=*/name.starts_with("code/"));
+    }
+    copy.writeEndOfFile();
+  }
+  replace_file(path.string(), bytes);
 }
 
 ModelFileFacts inspect_model_file(const std::string& path) {

@@ -15,7 +15,7 @@ bool AsynchronousRounds::add_report(const PeerReport& report) {
 bool AsynchronousRounds::add_state(const FrameHeader& header, std::shared_ptr<FloatBuffer> state,
                                    const PeerProgress&, PeerCheckpoints& checkpoints) {
   if (!checkpoints.take_cancelled_request(header.client) && closing_)
-    closing_->states[header.client] = std::move(state);
+    closing_->add_state(header, std::move(state));
   return true;
 }
 
@@ -36,11 +36,14 @@ RoundStep AsynchronousRounds::advance(PeerProgress& progress, PeerCheckpoints& c
     }
     if (all_wait && progress.granted == progress.last_grant && std::ssize(reports_) < present)
       progress.unpaid = round + 1;
+    asked_for_models_ = checkpoints.model_suffices(round, progress);
     if (checkpoints.needs_states(round, progress)) return {checkpoints.state_senders(round, progress)};
     return {{}, std::exchange(closing_, std::nullopt)};
   }
-  std::vector<ClientId> missing = checkpoints.state_senders(round, progress);
-  std::erase_if(missing, [&](ClientId client) { return closing_->states.contains(client); });
+  const std::vector<ClientId> missing = checkpoints.missing_states(round, *closing_, progress);
+  // A signal has made this round the last.
+  if (!checkpoints.model_suffices(round, progress) && std::exchange(asked_for_models_, false))
+    return {missing};
   if (!missing.empty()) {
     // Wait for the missing states, but cancel an optional checkpoint once the next round's reports are in.
     if (checkpoints.requires_states(round, progress) || std::ssize(reports_) < present) return {};

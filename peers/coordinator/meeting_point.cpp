@@ -66,13 +66,21 @@ std::string MeetingPoint::run(PeerCoordinator& coordinator, RunKeeper& keeper,
     ping();
     if (!introduced_) {
       keeper.work_begins();  // the run's time excludes the wait for peers
-      connections_->wait_in_lobby(0, [&](ClientId client) { return connections_->has(client); });
+      wait_in_lobby();
     }
   }
-  if (min_peers_ > 0) dismiss_newcomers();
+  if (min_peers_ > 0 || !recorder_->end()->success) dismiss_newcomers();
   static_cast<void>(transport_.flush(Clock::now() + kDriverFlush));
   if (!recorder_->end()->success) throw RunError(recorder_->end()->reason);
   return recorder_->end()->reason;
+}
+
+void MeetingPoint::wait_in_lobby() {
+  try {
+    connections_->wait_in_lobby(0, [&](ClientId client) { return connections_->has(client); });
+  } catch (const RunError& error) {
+    recorder_->fail(error.what());
+  }
 }
 
 void MeetingPoint::start_clock() {

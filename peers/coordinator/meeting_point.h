@@ -37,6 +37,7 @@ class MeetingPoint : private MembershipHost::Owner {
   void admit(const Connections::Applicant& applicant);
   void note_address(const Frame& frame);
   void introduce_peers();
+  void wait_in_lobby();
   void start_clock();
   void handle_lost_peers(const Connections::Lost& lost);
   void ping();

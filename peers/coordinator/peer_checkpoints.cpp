@@ -28,23 +28,30 @@ std::size_t count_peers_with_saved_state(const Options& options) {
 
 }  // namespace
 
-PeerCheckpoints::PeerCheckpoints(const Options& options, std::shared_ptr<const Parameters> initial)
+PeerCheckpoints::PeerCheckpoints(const Options& options, std::shared_ptr<const Parameters> initial,
+                                 Round lead)
     : share_model_(topologies().make(options)->kind() != TopologyKind::gossip),
       has_own_state_(peers_show_more(options)),
       codistils_(!share_model_ && options.text("topology.gossip.method") == "codistillation"),
       has_search_(has_line_search(options)),
-      eval_every_(options.integer("run.eval_every")),
-      schedule_(options),
       most_floats_(most_peer_floats(options, *initial->layout)),
       savers_(count_peers_with_saved_state(options)),
-      model_(std::move(initial)) {
+      model_(std::move(initial)),
+      budget_(options, costs(), lead) {
   if (codistils_) sizes_.emplace();
+}
+
+StateBudget::Costs PeerCheckpoints::costs() const {
+  const std::size_t models = (share_model_ ? 1 : savers_) * model_->layout->size();
+  return {static_cast<double>(models * sizeof(float)),
+          static_cast<double>((has_own_state_ ? savers_ * most_floats_ : models) * sizeof(float))};
 }
 
 void PeerCheckpoints::plan_extra_checkpoint(Round round, const PeerProgress& progress) {
   extra_rounds_.erase(extra_rounds_.begin(), extra_rounds_.upper_bound(progress.version));
   const bool is_wanted = extra_ == Extra::each_round || (extra_ == Extra::once && extra_rounds_.empty());
-  if (is_wanted && overdue_.empty()) extra_rounds_.insert(round);
+  if (!is_wanted || !overdue_.empty()) return;
+  if (!pays_for_extra_ || budget_.pay_for_extra_checkpoint(round)) extra_rounds_.insert(round);
 }
 
 void PeerCheckpoints::cancel_extra_checkpoints(const std::vector<ClientId>& overdue) {
@@ -53,15 +60,30 @@ void PeerCheckpoints::cancel_extra_checkpoints(const std::vector<ClientId>& over
 }
 
 std::vector<ClientId> PeerCheckpoints::state_senders(Round round, const PeerProgress& progress) const {
-  const bool saves = must_save_checkpoint(round, progress) || extra_rounds_.contains(round);
   std::vector<ClientId> peers = progress.participants(round);
-  peers.resize(std::min(peers.size(), share_model_ && !(has_own_state_ && saves) ? 1 : savers_));
+  peers.resize(
+      std::min(peers.size(), share_model_ && !(has_own_state_ && saves(round, progress)) ? 1 : savers_));
   return peers;
 }
 
-bool PeerCheckpoints::is_extra_state(Round round, ClientId peer, const PeerProgress& progress) const {
-  if (!extra_rounds_.contains(round) || must_save_checkpoint(round, progress)) return false;
-  return round % eval_every_ != 0 || (share_model_ && peer != progress.participants(round).front());
+std::vector<ClientId> PeerCheckpoints::missing_states(Round round, const CollectedRound& collected,
+                                                      const PeerProgress& progress) const {
+  std::vector<ClientId> missing = state_senders_if_due(round, progress);
+  const bool suffices = model_suffices(round, progress);
+  std::erase_if(missing, [&](ClientId peer) {
+    return suffices ? collected.states.contains(peer) : collected.whole.contains(peer);
+  });
+  return missing;
+}
+
+std::uint64_t PeerCheckpoints::bytes_without_extra(const Frame& frame, Round round,
+                                                   const PeerProgress& progress) const {
+  if (!extra_rounds_.contains(round) || must_save_checkpoint(round, progress)) return frame.wire_bytes();
+  if (!budget_.evaluates(round) ||
+      (share_model_ && frame.header.client != progress.participants(round).front()))
+    return 0;
+  return std::min<std::uint64_t>(frame.wire_bytes(),
+                                 kFrameHeaderBytes + model_->layout->size() * sizeof(float));
 }
 
 Result<std::shared_ptr<FloatBuffer>> PeerCheckpoints::decode(const Frame& state) const {
@@ -76,7 +98,7 @@ std::optional<double> PeerCheckpoints::keep_states(const PeerStates& states, con
   states_round_ = progress.version;
   states_.clear();
   for (const ClientId client : state_senders(states_round_, progress)) states_[client] = states.at(client);
-  has_all_states_ = states_.size() == std::min(progress.participants(states_round_).size(), savers_);
+  has_all_states_ = saves(states_round_, progress);
   return derive_model_from_states();
 }
 
@@ -116,6 +138,7 @@ std::optional<double> PeerCheckpoints::derive_model_from_states() {
 
 void PeerCheckpoints::save(CheckpointWriter& writer) const {
   writer.add_floats("model", model_->values);
+  budget_.save(writer);
   if (sizes_) sizes_->save(writer, kSizesSection);
   if (share_model_ && !has_own_state_) return;
   for (const auto& [client, values] : states_) writer.add_floats(state_section_name(client), *values);
@@ -133,6 +156,7 @@ void PeerCheckpoints::restore(const CheckpointReader& reader, const Options& opt
   };
   if (version > 0 && !reader.has(kSizesSection)) sizes_.reset();  // that run has evaluated its first peer
   if (sizes_) sizes_->restore(reader, kSizesSection);
+  budget_.restore(reader, version);
   states_round_ = version;
   auto model = std::make_shared<Parameters>(*model_);
   model->values = floats("model");

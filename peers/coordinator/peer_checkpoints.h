@@ -3,10 +3,10 @@
 #include <set>
 
 #include "comms/peer_pace.h"
-#include "core/checkpoint_schedule.h"
 #include "core/cohort/client_sizes.h"
 #include "core/versioned_model.h"
 #include "peers/coordinator/peer_progress.h"
+#include "peers/coordinator/state_budget.h"
 
 namespace gossamer {
 
@@ -18,10 +18,15 @@ class PeerCheckpoints {
   // round does so.
   enum class Extra { none, once, each_round };
 
-  PeerCheckpoints(const Options& options, std::shared_ptr<const Parameters> initial);
+  // `lead` is that of StateBudget.
+  PeerCheckpoints(const Options& options, std::shared_ptr<const Parameters> initial, Round lead);
 
+  StateBudget& budget() noexcept { return budget_; }
+  const StateBudget& budget() const noexcept { return budget_; }
+
+  void make_extra_checkpoints_free() noexcept { pays_for_extra_ = false; }
   void set_extra_mode(Extra extra) noexcept { extra_ = extra; }
-  // Makes `round` end with an extra checkpoint, if set_extra_mode() asks for one.
+  // Makes `round` end with an extra checkpoint, if set_extra_mode() asks for one and the budget allows it.
   void plan_extra_checkpoint(Round round, const PeerProgress& progress);
   // Cancels the extra checkpoints, and plans none until these peers have sent their states.
   void cancel_extra_checkpoints(const std::vector<ClientId>& overdue);
@@ -30,7 +35,7 @@ class PeerCheckpoints {
 
   // Returns whether the round needs states for an evaluation, a scheduled checkpoint or the run's end.
   bool requires_states(Round round, const PeerProgress& progress) const {
-    return round % eval_every_ == 0 || must_save_checkpoint(round, progress);
+    return budget_.evaluates(round) || must_save_checkpoint(round, progress);
   }
   bool needs_states(Round round, const PeerProgress& progress) const {
     return requires_states(round, progress) || extra_rounds_.contains(round);
@@ -38,8 +43,15 @@ class PeerCheckpoints {
   // Returns the peers whose states are needed: all, or one if all have the same model and nothing else is
   // saved.
   std::vector<ClientId> state_senders(Round round, const PeerProgress& progress) const;
-  // Returns whether only an extra checkpoint needs this peer's state of `round`.
-  bool is_extra_state(Round round, ClientId peer, const PeerProgress& progress) const;
+  // Returns whether the peers may leave out what follows their models, since the round is not saved.
+  bool model_suffices(Round round, const PeerProgress& progress) const {
+    return has_own_state_ && !saves(round, progress);
+  }
+  // Returns the peers whose states the round still waits for.
+  std::vector<ClientId> missing_states(Round round, const CollectedRound& collected,
+                                       const PeerProgress& progress) const;
+  // Returns the bytes that a state of `round`, or a request for it, would have without extra checkpoints.
+  std::uint64_t bytes_without_extra(const Frame& frame, Round round, const PeerProgress& progress) const;
   std::vector<ClientId> state_senders_if_due(Round round, const PeerProgress& progress) const {
     return needs_states(round, progress) ? state_senders(round, progress) : std::vector<ClientId>{};
   }
@@ -56,31 +68,35 @@ class PeerCheckpoints {
   const std::shared_ptr<const Parameters>& model() const noexcept { return model_; }
   const PeerStates& states() const noexcept { return states_; }
   bool can_save(Round version) const noexcept {
-    return states_round_ == version && (!has_own_state_ || !share_model_ || has_all_states_);
+    return states_round_ == version && (!has_own_state_ || has_all_states_);
   }
   void save(CheckpointWriter& writer) const;
   void restore(const CheckpointReader& reader, const Options& options, Round version);
 
  private:
   bool must_save_checkpoint(Round round, const PeerProgress& progress) const {
-    return progress.is_final_round(round) || schedule_.due(round);
+    return progress.is_final_round(round) || budget_.saves(round);
   }
+  bool saves(Round round, const PeerProgress& progress) const {
+    return must_save_checkpoint(round, progress) || extra_rounds_.contains(round);
+  }
+  StateBudget::Costs costs() const;
   std::optional<double> derive_model_from_states();
 
   const bool share_model_;    // an all-reduce leaves all peers with the same model
   const bool has_own_state_;  // a peer's state has more than its model
   const bool codistils_;      // peers learn from each other's outputs, and never mix their models
   const bool has_search_;
-  const Round eval_every_;
-  const CheckpointSchedule schedule_;
   const std::size_t most_floats_;     // the most floats in one peer's state
   const std::size_t savers_;          // a checkpoint has the states of this many peers, from peer 0 on
   std::optional<ClientSizes> sizes_;  // set if the largest peer's model stands for all
   std::shared_ptr<const Parameters> model_;
+  StateBudget budget_;
   PeerStates states_;  // from the end of states_round_
   Round states_round_ = 0;
   bool has_all_states_ = false;
   Extra extra_ = Extra::none;
+  bool pays_for_extra_ = true;
   std::set<Round> extra_rounds_;
   std::set<ClientId> overdue_;
 };

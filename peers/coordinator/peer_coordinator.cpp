@@ -27,7 +27,7 @@ PeerCoordinator::PeerCoordinator(const Options& options, std::shared_ptr<const P
       goal_(has_line_search(options) ? std::make_shared<SearchGoal>(options) : nullptr),
       progress_{Members({}, options.integer("data.clients")), options.integer("run.rounds"),
                 pace_.last_grant()},
-      checkpoints_(options, std::move(initial)),
+      checkpoints_(options, std::move(initial), asks_late() ? 1 : pace_.max_rounds_ahead() + kRoundsAhead),
       rounds_(AsynchronousRounds(pace_, examples_of_full_update(options))) {
   if (scales_gossip_updates(options)) scales_.emplace(options);
   if (pace_.has_common_rounds()) rounds_ = SynchronousRounds(pace_, asks_late());
@@ -58,6 +58,7 @@ PeerActions PeerCoordinator::start() {
   running_ = true;
   if (auto reason = reason_to_end()) return finish(true, std::move(*reason));
   progress_.granted = pace_.completed_rounds_at(version());
+  checkpoints_.budget().plan_after(version());
   if (asks_late()) checkpoints_.plan_extra_checkpoint(progress_.next_round(), progress_);
   return grant_rounds();
 }
@@ -148,7 +149,9 @@ PeerActions PeerCoordinator::stop(Seconds) {
   if (finished_ || progress_.is_stopping) return {};
   if (!running_) return finish(true, "signal");
   const Round round = progress_.granted;
-  const auto asked = std::ssize(checkpoints_.state_senders_if_due(round, progress_));
+  const auto asked = checkpoints_.model_suffices(round, progress_)
+                         ? 0
+                         : std::ssize(checkpoints_.state_senders_if_due(round, progress_));
   progress_.is_stopping = true;
   if (synchronous() != nullptr) progress_.stop_round = round;
   if (synchronous() == nullptr || asks_late()) return {};
@@ -173,6 +176,7 @@ PeerActions PeerCoordinator::grant_rounds() {
     if (!asks_late()) {
       checkpoints_.plan_extra_checkpoint(grant.round, progress_);
       grant.show = checkpoints_.state_senders_if_due(grant.round, progress_);
+      grant.model_suffices = checkpoints_.model_suffices(grant.round, progress_);
     }
     actions.emplace_back(std::move(grant));
   }
@@ -185,7 +189,8 @@ PeerActions PeerCoordinator::advance(Seconds now) {
       std::visit([&](auto& rounds) { return rounds.advance(progress_, checkpoints_, now); }, rounds_);
   if (step.complete) return {close_round(*step.complete, now)};
   if (step.to_ask.empty()) return {};
-  return {Show{progress_.next_round(), std::move(step.to_ask)}};
+  const Round round = progress_.next_round();
+  return {Show{round, std::move(step.to_ask), checkpoints_.model_suffices(round, progress_)}};
 }
 
 Commit PeerCoordinator::close_round(const CollectedRound& round, Seconds now) {
@@ -219,6 +224,7 @@ Commit PeerCoordinator::close_round(const CollectedRound& round, Seconds now) {
     const std::optional<double> distance = checkpoints_.keep_states(round.states, progress_);
     if (checkpoints_.requires_states(version(), progress_)) metrics.consensus_distance = distance;
   }
+  checkpoints_.budget().plan_after(version(), metrics.bytes_up);
   Commit commit{metrics};
   commit.last = progress_.unpaid == progress_.next_round() || progress_.last_search == version();
   if (goal_) {

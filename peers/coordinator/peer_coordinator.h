@@ -27,11 +27,13 @@ struct Grant {
   Round round;                    // the round that peers may begin
   std::vector<ClientId> present;  // the receivers of the grant
   std::vector<ClientId> show;     // the peers that must send their states after that round
+  bool model_suffices = false;    // of those states
 };
 // Asks these peers for their states: after `round` in synchronous runs, and otherwise at once.
 struct Show {
   Round round;
   std::vector<ClientId> clients;
+  bool model_suffices = false;
 };
 // The peer has sent something invalid. The driver tells it and the others, and calls left().
 struct Expel {
@@ -86,12 +88,17 @@ class PeerCoordinator final : public VersionedModel {
   // Plans extra checkpoints for the rounds that follow. Call it before work starts and before each
   // committed().
   void gather_states(Extra extra) noexcept { checkpoints_.set_extra_mode(extra); }
-  // Returns whether the frame asks for a state, or brings one, that only an extra checkpoint needs.
-  bool serves_extra_checkpoint(const FrameHeader& header) const {
-    return (header.type == FrameType::state || header.type == FrameType::show) &&
-           checkpoints_.is_extra_state(asks_late() ? progress_.next_round() : header.round, header.client,
-                                       progress_);
+  // Takes extra checkpoints out of the budget of bytes, for a simulation.
+  void make_extra_checkpoints_free() noexcept { checkpoints_.make_extra_checkpoints_free(); }
+  // Returns the frame's bytes, less those that only an extra checkpoint needs.
+  std::uint64_t bytes_without_extra_checkpoint(const Frame& frame) const {
+    const FrameHeader& header = frame.header;
+    if (header.type != FrameType::state && header.type != FrameType::show) return frame.wire_bytes();
+    return checkpoints_.bytes_without_extra(frame, asks_late() ? progress_.next_round() : header.round,
+                                            progress_);
   }
+  // Returns whether model() is that of the round just closed, and would be without extra checkpoints.
+  bool evaluates() const { return checkpoints_.requires_states(version(), progress_); }
   // Returns how long the last round has waited for states.
   Seconds gathering_s() const noexcept { return gathering_s_; }
 

@@ -3,6 +3,8 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
+#include <utility>
 #include <vector>
 
 #include "comms/peer_codec.h"
@@ -18,7 +20,14 @@ using PeerStates = std::map<ClientId, std::shared_ptr<FloatBuffer>>;
 struct CollectedRound {
   std::map<ClientId, PeerReport> reports;
   PeerStates states;
+  std::set<ClientId> whole;            // the peers whose entry in `states` is not just their model
   std::optional<Seconds> reported_at;  // when the last report arrived
+
+  void add_state(const FrameHeader& header, std::shared_ptr<FloatBuffer> state) {
+    if (is_model_only(header) && whole.contains(header.client)) return;
+    if (!is_model_only(header)) whole.insert(header.client);
+    states[header.client] = std::move(state);
+  }
 };
 
 // The next step of a round. If both fields are empty, the round waits.

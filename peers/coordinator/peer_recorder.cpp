@@ -5,8 +5,10 @@
 #include <utility>
 
 #include "comms/codec.h"
+#include "comms/topologies/gossip.h"
 #include "compression/compressor.h"
 #include "core/logging.h"
+#include "peers/gossip/gaia_centre.h"
 #include "server/keeper/extra_checkpoints.h"
 #include "server/keeper/time_book.h"
 
@@ -29,12 +31,16 @@ PeerRecorder::PeerRecorder(const Options& options, PeerCoordinator& coordinator,
       keeper_(keeper),
       send_(std::move(send)),
       now_(std::move(now)),
-      run_id_(options.digest()) {
+      run_id_(options.digest()),
+      needs_all_links_(peers_are_centres(options)) {
+  if (const auto plan = topologies().make(options)->gossip_plan(static_cast<int>(coordinator.population())))
+    links_.emplace(plan->graph());
   // Time the rounds as overlapping: a peer's report may arrive before the previous round is closed.
   keeper_.times()->set_pace({.lockstep = false});
   coordinator_.limit_grants(keeper_.grants_left());
   // Gather states in each round at first: it is not known yet how long rounds take, or when a checkpoint is
   // due.
+  if (keeper_.is_simulated()) coordinator_.make_extra_checkpoints_free();
   if (keeper_.extra_checkpoints() != nullptr) coordinator_.gather_states(PeerCoordinator::Extra::each_round);
 }
 
@@ -62,13 +68,42 @@ void PeerRecorder::send_model(ClientId peer) {
 void PeerRecorder::leave(ClientId client, const std::string& reason) {
   if (!coordinator_.is_present(client)) return;
   log_warning("client " + std::to_string(client) + " is lost: " + reason);
+  note_fault(client, reason);
   keeper_.times()->leave(client);
   PeerActions actions = coordinator_.left(client, reason, now_());
   for (ClientId peer = 0; began_ && peer < coordinator_.population(); ++peer) {
     if (coordinator_.is_present(peer)) send_to_peer(peer, encode_signal(FrameType::lost, run_id_, client));
   }
   perform(std::move(actions));
+  fail_if_in_parts("client " + std::to_string(client) + " is lost (" + reason + ")");
   cancel_late();
+}
+
+void PeerRecorder::note_fault(ClientId client, const std::string& reason) {
+  if (began_ && !end_) keeper_.note({"client " + std::to_string(client), coordinator_.version() + 1, reason});
+}
+
+// The other end is told, so that it does not wait, and confirms the loss if it is alive.
+void PeerRecorder::lose_link(ClientId witness, ClientId other) {
+  if (end_ || !links_ || !links_->report_loss(witness, other) || !coordinator_.is_present(other)) return;
+  if (!links_->is_cut(witness, other))
+    return send_to_peer(other, encode_signal(FrameType::lost, run_id_, witness));
+  const std::string link = "has no link to client " + std::to_string(witness);
+  const std::string cause =
+      "client " + std::to_string(other) + ' ' + link + " (can they reach each other's client.listen?)";
+  log_warning(cause);
+  note_fault(other, link);
+  if (needs_all_links_) return fail(cause + "; topology.gossip.method = gaia needs every link");
+  fail_if_in_parts(cause);
+}
+
+void PeerRecorder::fail_if_in_parts(const std::string& cause) {
+  if (end_ || !began_ || !links_) return;
+  const auto part = links_->smallest_part([this](ClientId peer) { return coordinator_.is_present(peer); });
+  if (part.empty()) return;
+  fail(cause + "; this cuts client " + std::to_string(part.front()) +
+       (part.size() > 1 ? " and " + std::to_string(part.size() - 1) + " more" : "") +
+       " off from the other peers, so their models would never agree");
 }
 
 void PeerRecorder::cancel_late() {
@@ -95,6 +130,9 @@ void PeerRecorder::take(const Frame& frame) {
     case FrameType::state:
       perform(coordinator_.shown(frame, now_()));
       break;
+    case FrameType::lost:
+      lose_link(client, static_cast<ClientId>(frame.header.sequence));
+      break;
     case FrameType::leave:
       leave(client, decode_text(frame).value_or("no reason given"));
       break;
@@ -116,11 +154,16 @@ void PeerRecorder::perform(PeerActions actions) {
         perform(*grant);
       }
       if (const auto* show = std::get_if<Show>(&action)) {
-        for (const ClientId client : show->clients)
-          send_to_peer(client, encode_signal(FrameType::show, run_id_, client, show->round));
+        for (const ClientId client : show->clients) {
+          Frame frame = encode_signal(FrameType::show, run_id_, client, show->round);
+          if (show->model_suffices) mark_model_only(frame.header);
+          send_to_peer(client, frame);
+        }
       }
       if (const auto* expel = std::get_if<Expel>(&action)) perform(*expel);
       if (const auto* commit = std::get_if<Commit>(&action)) {
+        if (!coordinator_.evaluates()) keeper_.skip_evaluation(commit->metrics.round);
+        if (!coordinator_.can_save()) keeper_.skip_checkpoint(commit->metrics.round);
         const auto accuracy = keeper_.commit(*commit, coordinator_);
         if (ExtraCheckpoints* const extra = keeper_.extra_checkpoints())
           plan_checkpoints(*extra, coordinator_);
@@ -144,6 +187,7 @@ void PeerRecorder::perform(const Grant& grant) {
     const bool shows = std::ranges::contains(grant.show, client);
     Frame frame = encode_signal(FrameType::grant, run_id_, client, grant.round, shows ? 1 : 0);
     frame.header.weight = coordinator_.scale_of(client);
+    if (grant.model_suffices) mark_model_only(frame.header);
     send_to_peer(client, frame);
   }
 }
@@ -156,8 +200,8 @@ void PeerRecorder::perform(const Expel& expel) {
 
 // A simulation's bytes must not depend on the wall clock, as extra checkpoints do.
 void PeerRecorder::count(const Frame& frame) {
-  if (!keeper_.is_simulated() || !coordinator_.serves_extra_checkpoint(frame.header))
-    keeper_.count_control(frame.wire_bytes());
+  keeper_.count_control(keeper_.is_simulated() ? coordinator_.bytes_without_extra_checkpoint(frame)
+                                               : frame.wire_bytes());
 }
 
 void PeerRecorder::send_to_peer(ClientId client, const Frame& frame) {

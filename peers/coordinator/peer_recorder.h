@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "peers/coordinator/gossip_links.h"
 #include "peers/coordinator/peer_coordinator.h"
 #include "server/keeper/run_keeper.h"
 
@@ -26,7 +27,7 @@ class PeerRecorder {
   void rejoin(ClientId client, Round first) { perform(coordinator_.rejoined(client, first)); }
   void expel(ClientId client, const std::string& reason) { perform(Expel{client, reason}); }
   void fail(const std::string& reason) { perform(coordinator_.fail(reason)); }
-  // Handles a peer's ready, report, state or leave frame, and drops any other.
+  // Handles a peer's ready, report, state, lost or leave frame, and drops any other.
   void take(const Frame& frame);
   void stop();
 
@@ -35,6 +36,9 @@ class PeerRecorder {
 
  private:
   void send_model(ClientId peer);
+  void note_fault(ClientId client, const std::string& reason);
+  void lose_link(ClientId witness, ClientId other);
+  void fail_if_in_parts(const std::string& cause);
   void cancel_late();
   void perform(PeerActions actions);
   void perform(const Grant& grant);
@@ -47,6 +51,8 @@ class PeerRecorder {
   Send send_;
   std::function<Seconds()> now_;
   std::uint64_t run_id_;
+  std::optional<GossipLinks> links_;  // set if peers gossip
+  bool needs_all_links_;
   bool began_ = false;
   std::optional<Finish> end_;
 };

@@ -37,7 +37,8 @@ class SynchronousRounds {
   PeerPace pace_;
   bool asks_late_;
   std::map<Round, OpenRound> open_;
-  std::set<ClientId> asked_;  // peers whose states were requested for the next round
+  // The peers whose states were requested for the next round, and whether their models sufficed then.
+  std::map<ClientId, bool> asked_;
 };
 
 // Under async: N present peers complete a round with any N reports, or with more until the run has had N
@@ -61,6 +62,7 @@ class AsynchronousRounds {
   std::deque<PeerReport> reports_;         // reports that are not yet part of a round
   std::map<ClientId, Round> reached_;      // the last round that each peer has reported
   std::optional<CollectedRound> closing_;  // the round that waits for states
+  bool asked_for_models_ = false;          // its peers were told that their models suffice
 };
 
 }  // namespace gossamer

@@ -12,7 +12,7 @@ bool SynchronousRounds::add_state(const FrameHeader& header, std::shared_ptr<Flo
   if (!pace_.exchanges_together() && !asked_.contains(header.client)) return false;
   const Round round = pace_.exchanges_together() ? header.round : progress.next_round();
   if (!progress.is_open(round)) return false;
-  open_[round].states[header.client] = std::move(state);
+  open_[round].add_state(header, std::move(state));
   return true;
 }
 
@@ -25,8 +25,7 @@ RoundStep SynchronousRounds::advance(PeerProgress& progress, PeerCheckpoints& ch
   const auto has_reported = [&](ClientId client) { return open.reports.contains(client); };
   if (participants.empty() || !std::ranges::all_of(participants, has_reported)) return {};
   if (!open.reported_at) open.reported_at = now;
-  std::vector<ClientId> missing = checkpoints.state_senders_if_due(round, progress);
-  std::erase_if(missing, [&](ClientId client) { return open.states.contains(client); });
+  const std::vector<ClientId> missing = checkpoints.missing_states(round, open, progress);
   if (missing.empty()) {
     asked_.clear();
     return {{}, std::move(open_.extract(found).mapped())};
@@ -34,8 +33,11 @@ RoundStep SynchronousRounds::advance(PeerProgress& progress, PeerCheckpoints& ch
   // Request the missing states now. With topology.min_peers any survivor still has this round's model, since
   // the next all-reduce does not count before this round is closed.
   RoundStep step;
+  if (!asks_late_) return step;
+  const bool suffices = checkpoints.model_suffices(round, progress);
   for (const ClientId client : missing) {
-    if (asks_late_ && asked_.insert(client).second) step.to_ask.push_back(client);
+    const auto [asked, is_first] = asked_.try_emplace(client, suffices);
+    if (std::exchange(asked->second, suffices) != suffices || is_first) step.to_ask.push_back(client);
   }
   return step;
 }

@@ -63,6 +63,7 @@ CompressedMeanCost payload_mean_cost(const Options& options, const ParameterLayo
 PayloadMean::PayloadMean(const Options& options, const ParameterLayout& layout, const Topology& topology,
                          Rank self, int world_size, MeanForm form)
     : self_(self),
+      form_(form),
       seed_(static_cast<std::uint64_t>(options.integer("run.seed"))),
       summands_(form == MeanForm::stripes ? static_cast<float>(world_size) : 1),
       migration_(std::make_shared<StateMigration>()),
@@ -75,12 +76,24 @@ PayloadMean::PayloadMean(const Options& options, const ParameterLayout& layout, 
     state_floats += chunks_.back().compressor->state_floats();
     most_bytes_ = std::max(most_bytes_, most_message_bytes(chunk.size()));
   }
-  routes_ = form == MeanForm::stripes ? routes_of_stripes(layout, chunks_.size(), self, world_size)
-                                      : routes_of_compressed_mean(topology, self, world_size, form);
+  routes_ = own_routes(layout, topology);
   if (form != MeanForm::gather) reducing_stages_ = routes_.stages.size() / 2;
   // If older checkpoints need conversion, an extra float tells our residuals from theirs. Their runs may have
   // used the gather form because of uncompressed chunks.
   keep_leftovers(state_floats + (migration_->is_needed() ? 1 : 0));
+}
+
+PayloadMean::PayloadMean(const PayloadMean& unused, const ParameterLayout& layout, const Topology& topology,
+                         Rank self)
+    : PayloadMean(unused) {
+  self_ = self;
+  routes_ = own_routes(layout, topology);
+}
+
+Routes PayloadMean::own_routes(const ParameterLayout& layout, const Topology& topology) const {
+  const auto world_size = static_cast<int>(messages_.size());
+  return form_ == MeanForm::stripes ? routes_of_stripes(layout, chunks_.size(), self_, world_size)
+                                    : routes_of_compressed_mean(topology, self_, world_size, form_);
 }
 
 Result<std::monostate> PayloadMean::restore(std::span<const float> stored) {

@@ -23,6 +23,8 @@ class PayloadMean final : public CompressedMean {
   // `form` must be gather, reduce_scatter or stripes.
   PayloadMean(const Options& options, const ParameterLayout& layout, const Topology& topology, Rank self,
               int world_size, MeanForm form);
+  // Another rank's mean, which shares the compressors of `unused`; both must stay on one thread.
+  PayloadMean(const PayloadMean& unused, const ParameterLayout& layout, const Topology& topology, Rank self);
 
   const Routes& routes() const noexcept override { return routes_; }
   void begin(std::span<float> vector, float weight, MessageContext context) override;
@@ -36,7 +38,7 @@ class PayloadMean final : public CompressedMean {
 
  private:
   struct Chunk {
-    std::unique_ptr<Compressor> compressor;
+    std::shared_ptr<Compressor> compressor;
     std::size_t begin = 0, size = 0;  // the chunk's range in the vector
     std::size_t state = 0;            // the offset of the chunk's residual in leftovers()
     float weight = 0;                 // the weight of the chunk's partial mean
@@ -48,12 +50,14 @@ class PayloadMean final : public CompressedMean {
   };
 
   bool is_reduce_scatter() const noexcept { return reducing_stages_ > 0; }
+  Routes own_routes(const ParameterLayout& layout, const Topology& topology) const;
   SharedBytes encode(Chunk& chunk);
   Result<std::monostate> decode_complete(const Chunk& chunk, const Compressed& content) const;
   static Result<Content> decode(const Chunk& chunk, const SharedBytes& message);
   std::span<float> values_of(const Chunk& chunk) const { return vector_.subspan(chunk.begin, chunk.size); }
 
   Rank self_;
+  MeanForm form_;
   std::uint64_t seed_;
   std::vector<Chunk> chunks_;  // a single chunk if the form is gather
   Routes routes_;

@@ -14,6 +14,7 @@
 #include "core/metrics/emulation_note.h"
 #include "core/settings/agreed_digest.h"
 #include "core/settings/run_kind.h"
+#include "core/text/text.h"
 #include "peers/process/peer_process_exchange.h"
 
 namespace gossamer {
@@ -317,7 +318,7 @@ bool PeerProcess::receive_one(Clock::time_point deadline) {
     case FaultKind::timeout:
       last_heard_ = std::max(last_heard_, place_.network->last_heard());
       if (!end_ && Clock::now() - last_heard_ > place_.patience)
-        throw RunError("no message from the server for " + std::to_string(place_.patience.count()) + " s");
+        throw RunError("no message from the server for " + shortest(place_.patience.count()) + " s");
       return false;
     case FaultKind::disconnected:
       handle_loss(frame.fault());
@@ -364,6 +365,9 @@ void PeerProcess::handle_frame(const Frame& frame) {
       end_ = decode_text(frame).value_or("no reason");
       failed_ = is_failure(frame);
       break;
+    case FrameType::lost:
+      lose_peer(frame.header.client);
+      break;
     default:
       if (!sums_ || !handle_order(frame)) perform(protocol_->heard(frame));
   }
@@ -378,7 +382,15 @@ void PeerProcess::handle_loss(const Fault& fault) {
   // Do not warn after the last round: a neighbour that hears of the end first disconnects normally.
   if (!end_ && !protocol_->has_completed_run() && !protocol_->is_lost(fault.peer))
     log_warning("client " + std::to_string(fault.peer) + " is lost: " + fault.reason);
-  perform(protocol_->lost(fault.peer));
+  lose_peer(fault.peer);
+}
+
+// The other peer may be alive, so the recorder has to hear that the graph lacks this link.
+void PeerProcess::lose_peer(ClientId other) {
+  if (topology_->kind() == TopologyKind::gossip && !protocol_->is_lost(other))
+    place_.network->tell(
+        encode_signal(FrameType::lost, run_id_, self(), 0, static_cast<std::uint64_t>(other)));
+  perform(protocol_->lost(other));
 }
 
 }  // namespace gossamer

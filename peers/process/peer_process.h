@@ -37,8 +37,8 @@ struct PeerPlace {
   std::chrono::milliseconds word_of_a_loss{5'000};
   // The links of one peer's memberships. Replaces all_reduce with topology.min_peers.
   std::unique_ptr<LinkSource> links{};
-  // Registers an elastic peer again after the server is lost, like register_peer(). Returns false to end it.
-  std::function<bool(ClientId, std::optional<Round> completed)> register_again{};
+  // Registers an elastic peer again after the server is lost, by PeerRegistration. Returns false to end it.
+  std::function<bool(std::optional<Round> completed)> register_again{};
   // Returns the last round that the recorder has closed. Set together with `record`.
   std::function<Round()> recorded_round{};
   // Other work of this process; called whenever it looks for frames, also within a step.
@@ -111,6 +111,7 @@ class PeerProcess {
   void receive_pending();
   void handle_frame(const Frame& frame);
   void handle_loss(const Fault& fault);
+  void lose_peer(ClientId other);
 
   const Options& options_;
   const std::uint64_t run_id_;

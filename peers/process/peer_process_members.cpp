@@ -140,7 +140,7 @@ void PeerProcess::register_again(const Fault& loss) {
   sums_->reconnected();
   owed_report_.reset();
   const auto& state = sums_->state();
-  if (!place_.register_again(self(), state ? std::optional(state->step) : std::nullopt)) end_ = "signal";
+  if (!place_.register_again(state ? std::optional(state->step) : std::nullopt)) end_ = "signal";
   last_heard_ = Clock::now();
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "comms/joining/run_description.h"
+#include "core/error.h"
 #include "core/logging.h"
 #include "core/settings/run_kind.h"
 #include "privacy/privacy_plan.h"
@@ -142,8 +143,12 @@ std::vector<ClientId> Connections::clients_of(Rank rank) const {
 
 void Connections::wait_in_lobby(std::int64_t needed, const Lobby::IsHere& is_here) {
   const std::int64_t all = rules_.population;
-  const auto line = lobby_.news(rules_.children, all, needed > 0 ? std::min(needed, all) : all, is_here,
-                                Lobby::Clock::now());
+  needed = needed > 0 ? std::min(needed, all) : all;
+  const char* const key = "server.start_timeout_s";
+  const auto now = Lobby::Clock::now();
+  if (const auto late = lobby_.overdue(rules_.children, all, needed, is_here, options_.real(key), now))
+    throw RunError(*late + " has taken longer than " + key + " = " + options_.raw(key));
+  const auto line = lobby_.news(rules_.children, all, needed, is_here, now);
   // Sites of a private or secure run do not tell the server why they stay away.
   const bool are_silent = !rules_.children.are_aggregators &&
                           (privacy_plan(options_).is_private() || has_secure_aggregation(options_));

@@ -86,7 +86,8 @@ class Connections {
   // Returns the clients that are expected back after the server's restart. Their ids stay reserved.
   Returning& returning() noexcept { return returning_; }
 
-  // Logs now and then which clients are missing. `needed`: how many must connect; 0: all.
+  // Logs now and then which clients are missing. `needed`: how many must connect; 0: all. Throws RunError
+  // after server.start_timeout_s.
   void wait_in_lobby(std::int64_t needed, const Lobby::IsHere& is_here);
 
  private:

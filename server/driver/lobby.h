@@ -19,10 +19,13 @@ class Lobby {
   // Returns the line to log now, if any. `needed`: how many clients must connect.
   std::optional<std::string> news(const Children& children, std::int64_t population, std::int64_t needed,
                                   const IsHere& is_here, Clock::time_point now);
+  // Returns who is missing, if the first call of news() was over `limit` ago.
+  std::optional<std::string> overdue(const Children& children, std::int64_t population, std::int64_t needed,
+                                     const IsHere& is_here, Seconds limit, Clock::time_point now) const;
 
  private:
   std::int64_t reported_count_ = 0;  // the number of connected clients in the last report
-  std::optional<Clock::time_point> last_;
+  std::optional<Clock::time_point> first_, last_;
 };
 
 }  // namespace gossamer

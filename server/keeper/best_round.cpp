@@ -88,10 +88,12 @@ void BestRound::save(CheckpointWriter& writer) const {
   writer.add_text("best/metric", metric_.name);
   writer.add_pod("best/rounds", records_);
   writer.add_pod("best/last", last_);
+  if (skipped_ > 0) writer.add_pod("best/skipped", skipped_);
   writer.add_pod("best/lower", std::uint8_t{metric_.lower_is_better});
 }
 
 void BestRound::restore(const CheckpointReader& reader, const RunRecorder& history) {
+  if (reader.has("best/skipped")) skipped_ = reader.pod<Round>("best/skipped");
   const bool is_stored = reader.has("best/metric");
   const std::string before(is_stored ? reader.text("best/metric") : all_metrics().front().name);
   // Older checkpoints do not store whether lower is better; the metric's name then decides.

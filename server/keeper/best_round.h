@@ -31,8 +31,10 @@ class BestRound {
   bool is_out_of_patience(Round round) const noexcept;
   // Returns whether run.eval_every includes this round, or it is the run's last.
   bool is_evaluation_round(Round round) const noexcept {
-    return round % eval_every_ == 0 || round == rounds_;
+    return (round % eval_every_ == 0 && round != skipped_) || round == rounds_;
   }
+  // Makes this round no evaluation round.
+  void skip(Round round) noexcept { skipped_ = round; }
   // Returns whether run.metric should have a value in this round.
   bool looks_at(const RoundMetrics& metrics) const noexcept;
   // Returns whether this round has the latest value, and the value has reached run.target_metric.
@@ -53,6 +55,7 @@ class BestRound {
   FollowedMetric metric_;
   Round eval_every_, rounds_, patience_;
   Round first_result_ = 0;  // models before this round are not fully pruned, and do not compete
+  Round skipped_ = -1;
   Records records_;
   Record last_;
   // The setting to warn about if a user's loop reports no accuracy. Empty if none needs it, or after the

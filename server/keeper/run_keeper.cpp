@@ -210,13 +210,15 @@ void RunKeeper::record(const RoundMetrics& metrics, const VersionedModel& subjec
 void RunKeeper::commit_again(const RoundMetrics& metrics, const VersionedModel& subject) {
   bytes_ = {};  // they are in the metrics
   end_ = nullptr;
+  if (best_round_.is_evaluation_round(metrics.round) && evaluates_at_server(options_) && !metrics.is_evaluated())
+    skip_evaluation(metrics.round);
   record(metrics, subject);
   if (best_round_.reaches_target(metrics.round)) end_ = kAtTarget;
   if (has_copied_shards(options_) && best_round() == metrics.round) best_ = nullptr;
   wall_.offset_s += metrics.wall_s - wall_s();
   wall_.round_began_s = metrics.wall_s;
   progress_.start_at(metrics.round, metrics.wall_s);
-  progress_.add_bytes(metrics.bytes_up, metrics.bytes_down);
+  progress_.add_bytes(metrics.bytes_up, metrics.bytes_down, metrics.bytes_control);
 }
 
 Arrived RunKeeper::ask_second_server(const SendModel& question) {
@@ -311,7 +313,7 @@ std::optional<CheckpointReader> RunKeeper::resume(VersionedModel& subject, bool 
   checkpoints_.resume_at(*round);
   progress_.start_at(*round, wall_.offset_s);
   const RunSummary totals = recorder_->summary("", "");
-  progress_.add_bytes(totals.bytes_up, totals.bytes_down);
+  progress_.add_bytes(totals.bytes_up, totals.bytes_down, totals.bytes_control);
   take_over_folder(journaled);
   return reader;
 }

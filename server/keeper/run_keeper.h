@@ -133,6 +133,8 @@ class RunKeeper {
   ExtraCheckpoints* extra_checkpoints() const noexcept { return checkpoints_.extra(); }
   // Before the commit of this round, if it cannot be saved.
   void skip_checkpoint(Round round) noexcept { checkpoints_.skip(round); }
+  // Likewise, if the subject lacks that round's model.
+  void skip_evaluation(Round round) noexcept { best_round_.skip(round); }
   // After a signal: returns whether the last complete round is saved, or will be by finish(). Otherwise the
   // next commit saves its round, and ends the run.
   bool try_to_stop(const VersionedModel& subject);

@@ -50,13 +50,13 @@ TEST(Digits, ShapesAndCounts) {
   EXPECT_GT(high, 0.7F);
 }
 
-// No storage a client: as many clients as a 64-bit number can count are as cheap as one.
+// No storage a client: the most clients that a run may have are as cheap as one.
 TEST(Digits, ClientsCostNothingUntilTheyAreAskedFor) {
   for (const std::string partition : {"iid", "shards", "dirichlet", "quantity_skew", "natural"}) {
-    const auto data = make_data({{"data.clients", "1000000000000"}, {"data.partition", partition}});
-    EXPECT_EQ(data->clients(), 1'000'000'000'000);
-    const auto last = data->client(999'999'999'999);
-    EXPECT_EQ(last->size(), data->examples(999'999'999'999)) << partition;
+    const auto data = make_data({{"data.clients", "100000000"}, {"data.partition", partition}});
+    EXPECT_EQ(data->clients(), 100'000'000);
+    const auto last = data->client(99'999'999);
+    EXPECT_EQ(last->size(), data->examples(99'999'999)) << partition;
     EXPECT_GE(last->size(), 1) << partition;
   }
 }

@@ -1,5 +1,6 @@
 """Follows autograd's backward passes over a module's parameters."""
 
+import contextlib
 import dataclasses
 import functools
 import threading
@@ -36,6 +37,10 @@ class BackwardHooks:
         self._accumulators: list[Any] = []
         self._handles = [self._register_hook(tensor, functools.partial(self._on_accumulated, index))
                          for index, tensor in enumerate(parameters)]
+        # The end of a pass waits for other peers, which on a device's own thread of autograd would ignore Ctrl-C.
+        self._threads = contextlib.ExitStack()
+        if not all(tensor.is_cpu for tensor in parameters) and hasattr(torch.autograd, "set_multithreading_enabled"):
+            self._threads.enter_context(torch.autograd.set_multithreading_enabled(False))
 
     def hook_outputs(self, outputs: Any) -> None:
         """Hooks the outputs to find the outermost backward pass, since reentrant checkpoints nest passes in it."""
@@ -46,6 +51,7 @@ class BackwardHooks:
                 self.hook_outputs([getattr(tensor, field.name, None) for field in dataclasses.fields(tensor)])
 
     def remove(self) -> None:
+        self._threads.close()
         while self._handles:
             self._handles.pop().remove()
 

@@ -135,8 +135,9 @@ int run_peer(Federation& federation, Transport& transport, ClientId client) {
       neighbours[peer] = introduction->addresses[static_cast<std::size_t>(peer)];
   } else if (!place.links) {
     try {
-      sum_over(link_to_peers(options, *topology, *endpoint, server, *introduction, place), options, *topology,
-               place);
+      auto link = link_to_peers(options, *topology, *endpoint, server, *introduction, place);
+      place.sleeping_link = link.get();
+      sum_over(std::move(link), options, *topology, place);
     } catch (const NoRoundIsLeft&) {
       return 0;
     }

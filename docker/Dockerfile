@@ -25,7 +25,8 @@ RUN apt-get update \
  && useradd --uid 1000 --create-home gossamer \
  && install -d -o gossamer -g gossamer /results
 COPY --from=build /opt/gossamer /opt/gossamer
-COPY docker/entrypoint.sh docker/member.sh docker/serve.sh docker/status.sh docker/health.sh /opt/gossamer/docker/
+COPY docker/entrypoint.sh docker/member.sh docker/serve.sh docker/status.sh docker/health.sh docker/unfinished.sh \
+     /opt/gossamer/docker/
 RUN echo /opt/gossamer/lib >/etc/ld.so.conf.d/gossamer.conf \
  && ldconfig \
  && ln -s /opt/gossamer/bin/gossamer /usr/local/bin/gossamer \

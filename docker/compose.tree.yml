@@ -20,7 +20,7 @@ services:
       - client
     environment:
       MEMBER: aggregator
-      CLIENTS: ${CLIENTS:-10}
+      CLIENTS: ${CLIENTS:-}
       AGGREGATORS: ${AGGREGATORS:-2}
       GOSSAMER_DATA: /data
     command:
@@ -29,7 +29,6 @@ services:
       - --server.connect=tcp://server:5555
       - --server.listen=tcp://0.0.0.0:5555
       - --server.end_clients=false
-      - --data.clients=${CLIENTS:-10}
       - --data.pooled=true
     mem_limit: ${SERVER_MEMORY:-8g}
     volumes:

@@ -1,7 +1,7 @@
-# A server and CLIENTS clients (10 unless the environment says otherwise) that train one federation:
+# A server and its clients, by default 10, that train one federation:
 #
-#   docker-compose up                                  docker-compose 1.29, or `docker compose up`
-#   CLIENTS=4 CONFIG=../experiments/x.ini docker-compose up
+#   docker compose up --scale client=100               or docker-compose 1.29
+#   CLIENTS=4 CONFIG=../experiments/x.ini docker compose up
 #
 # The run's folder lies in results/runs/ beside this file, or in the folder that RESULTS names. DATA names a
 # folder that the containers see as /data, and in which they look for relative paths. The clients divide the data.
@@ -22,14 +22,13 @@ services:
       - client
     environment:
       MEMBER: server
-      CLIENTS: ${CLIENTS:-10}
+      CLIENTS: ${CLIENTS:-}
       GOSSAMER_DATA: /data
     command:
       - server
       - /etc/gossamer/federation.ini
       - --server.listen=tcp://0.0.0.0:5555
       - --server.end_clients=false
-      - --data.clients=${CLIENTS:-10}
       - --data.pooled=true
     ports:
       - 127.0.0.1::8080  # the status page, on any free port
@@ -50,7 +49,7 @@ services:
     scale: ${CLIENTS:-10}
     environment:
       MEMBER: client
-      CLIENTS: ${CLIENTS:-10}
+      CLIENTS: ${CLIENTS:-}
       GOSSAMER_DATA: /data
       GOSSAMER_STATE: /var/lib/gossamer/state
       RATE: ${RATE:-}
@@ -58,7 +57,6 @@ services:
       - client
       - /etc/gossamer/federation.ini
       - --server.connect=tcp://server:5555
-      - --data.clients=${CLIENTS:-10}
       - --data.pooled=true
     mem_limit: ${CLIENT_MEMORY:-2g}
     cap_add:

@@ -1,7 +1,7 @@
 # Read by entrypoint.sh, as root: gives this container its number and keys in the fleet of a compose file, as flags.
 #
 #   MEMBER        server, aggregator, client or second
-#   CLIENTS       their number
+#   CLIENTS       their number; if empty, the server counts the containers
 #   AGGREGATORS   of a tree, their number
 #   SECOND        the address of a second server
 #   INPUTS        lines of SETTING=VALUE; without it, the files of the configuration are looked for in /data
@@ -23,6 +23,45 @@ case $place in
   '' | *[!0-9]*) place=1 ;;
 esac
 
+# await WHAT COMMAND...: until the command succeeds.
+await() {
+  what=$1 waited=0
+  shift
+  until "$@"; do
+    [ $waited != 30 ] || echo "gossamer: waiting for $what" >&2
+    [ $((waited += 1)) -le 600 ] || fail "has waited ten minutes for $what"
+    sleep 1
+  done
+}
+
+# Docker's DNS has one address per running container of a service.
+count_is_steady() {
+  counts="$(getent -s hosts:dns ahostsv4 client | grep -c STREAM) ${counts:-}"
+  # shellcheck disable=SC2086  # the counts, newest first
+  set -- $counts
+  CLIENTS=$1
+  [ "$1" -gt 0 ] && [ "$1" = "${2:-}" ] && [ "$1" = "${3:-}" ] && [ "$1" = "${4:-}" ]
+}
+
+# A run that is resumed keeps its number, although some of its containers may be down.
+count_clients() {
+  if [ -s "$own/clients" ] && /opt/gossamer/docker/unfinished.sh; then
+    CLIENTS=$(cat "$own/clients")
+    return
+  fi
+  await "a steady number of client containers" count_is_steady
+  echo "$CLIENTS" >"$own/clients"
+  echo "the fleet has $CLIENTS clients"
+}
+
+# The volume outlives a fleet, so the number counts only while a server holds its lock.
+publish_count() {
+  echo "$CLIENTS" >/keys/count
+  exec 8</keys/count
+  flock 8
+}
+read_count() { [ -s /keys/count ] && ! flock --shared --nonblock /keys/count true && CLIENTS=$(cat /keys/count); }
+
 make_keys() {
   [ ! -s "/keys/secret/$((CLIENTS - 1)).key" ] || return 0
   chown -R "$owner" /keys
@@ -33,19 +72,15 @@ make_keys() {
 # Sets `number`: that of this container, if no other has it. It is taken as long as this process, and what it becomes,
 # holds the lock on the key.
 take_number() {
-  for _ in $(seq 300); do
-    tried=0
-    while [ "$tried" -lt "$CLIENTS" ]; do
-      number=$(((place - 1 + tried) % CLIENTS))
-      if [ -s "/keys/clients/$number.pub" ]; then
-        exec 9<"/keys/secret/$number.key"
-        ! flock --nonblock 9 || return 0
-      fi
-      tried=$((tried + 1))
-    done
-    sleep 1
+  await "the server's keys" test -s "/keys/clients/$((CLIENTS - 1)).pub"
+  for tried in $(seq 0 $((CLIENTS - 1))); do
+    number=$(((place - 1 + tried) % CLIENTS))
+    exec 9<"/keys/secret/$number.key"
+    ! flock --nonblock 9 || return 0
   done
-  fail "no key is free in /keys: are there more than $CLIENTS clients, or no server that makes keys?"
+  echo "gossamer: $name is not needed, since the run has its $CLIENTS clients; for more, set CLIENTS or begin anew" \
+    "with docker compose down" >&2
+  exit 0  # a failure would be restarted
 }
 
 # The one above client `number`; aggregators have equal shares of the clients, in order (docs/trees.md).
@@ -78,9 +113,20 @@ relay_status_page() {
 install -d -m 700 -o "$owner" -g "$group" "$own"
 command=$1
 shift
+if [ -z "${CLIENTS:-}" ]; then
+  case $MEMBER in
+    server)
+      count_clients
+      make_keys
+      publish_count
+      ;;
+    aggregator | client) await "the server to count the clients" read_count ;;
+  esac
+fi
+[ "$MEMBER" = second ] || set -- "$@" --data.clients="${CLIENTS:-}"
 [ -z "${AGGREGATORS:-}" ] || set -- --topology.name=tree --topology.tree.fanout="$AGGREGATORS" "$@"
 if [ -n "${SECOND:-}" ]; then
-  until [ -s /second_public/second.pub ]; do sleep 1; done
+  await "the second server's key" test -s /second_public/second.pub
   set -- --privacy.secure_aggregation=two_servers --security.second_server_key=/second_public/second.pub "$@"
   [ "$MEMBER" != server ] || set -- --server.second="$SECOND" "$@"
 fi
@@ -105,7 +151,7 @@ case $MEMBER in
       set -- --server.status_listen=127.0.0.1:8080 "$@"
     else
       [ "$place" -le "$AGGREGATORS" ] || fail "$name: there are only $AGGREGATORS aggregators"
-      until [ -s /keys/secret/server.key ]; do sleep 1; done
+      await "the server's keys" test -s /keys/secret/server.key
       set -- --server.id="$((place - 1))" "$@"
     fi
     set -- --security.clients=/keys/clients "$@"
@@ -121,7 +167,7 @@ case $MEMBER in
     $as_owner gossamer second-server --folder /second --keygen >/dev/null
     install -m 644 /second/second.pub /second_public/new.pub
     mv /second_public/new.pub /second_public/second.pub
-    until [ -s /keys/server.pub ]; do sleep 1; done
+    await "the server's keys" test -s /keys/server.pub
     set -- --folder=/second --security.server_key=/keys/server.pub "$@"
     ;;
   *) fail "MEMBER = $MEMBER: expected server, aggregator, client or second" ;;

@@ -6,10 +6,6 @@
 set -eu
 own=/var/lib/gossamer
 
-is_complete() {
-  grep -qsE '"stopped_by": *"(rounds|target_accuracy|patience|target_epsilon|budget)"' "$1/summary.json"
-}
-
 # The program's own folder for a run of this name: runs/NAME, or NAME-2 and so on.
 make_run() {
   mkdir -p runs
@@ -27,7 +23,7 @@ value() { echo "$plan" | sed -n "/^\[run\]/,/^\[/s/^$1 = //p"; }
 settings() { sed '/^#/d; /^$/d'; }
 
 plan=$(gossamer "$@" --dry-run -v)
-if [ -f "$own/run" ] && [ "$(echo "$plan" | settings)" = "$(settings <"$own/plan")" ] && ! is_complete "$(cat "$own/run")"; then
+if /opt/gossamer/docker/unfinished.sh && [ "$(echo "$plan" | settings)" = "$(settings <"$own/plan")" ]; then
   exec gossamer "$@" --run.out="$(cat "$own/run")" --run.resume
 fi
 run=$(value out)

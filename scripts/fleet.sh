@@ -45,6 +45,10 @@ if [[ ! $clients =~ ^[1-9][0-9]{0,4}$ ]] || { (($# > 1)) && printf '%s\n' "${fla
   exit 2
 fi
 
+if ((BASH_VERSINFO[0] < 5)) || ! sed -z '' </dev/null 2>/dev/null; then
+  fail "needs bash 5 and GNU's sed and coreutils; on macOS use: docker compose -f docker/compose.yml up --scale client=$clients"
+fi
+
 # Client containers are started so many at a time: an engine that is asked for a hundred at once answers too late for
 # docker-compose.
 readonly step=10
@@ -91,9 +95,20 @@ fi
 [[ -z $(containers) ]] || fail "a fleet runs already (project $COMPOSE_PROJECT_NAME); end it, or set COMPOSE_PROJECT_NAME"
 
 needed=$((clients * client_mb + server_mb))
-free=$(awk '/^MemAvailable:/ { print int($2 / 1000) }' /proc/meminfo 2>/dev/null || true)
-[[ -z $free || -n ${DOCKER_HOST:-} ]] || ((free >= needed)) ||
-  fail "$clients clients need about $needed MB of memory, and $free MB are free; start fewer"
+# The engine may run on another machine, or in a virtual one.
+free=$({
+  docker info --format '{{.MemTotal}}' | awk '{ print int($1 / 1e6) }'
+  [[ -n ${DOCKER_HOST:-} ]] || awk '/^MemAvailable:/ { print int($2 / 1000) }' /proc/meminfo 2>/dev/null || true
+} | sort -n | head -n 1)
+((${free:-needed} >= needed)) || fail "$clients clients need about $needed MB of memory, and $free MB are free; start fewer"
+
+# Linux has one table of neighbours for all containers, with two entries per pair that talks.
+readonly more_neighbours="sudo sysctl net.ipv4.neigh.default.gc_thresh3=$((clients * (clients + 2) + 1024))"
+neighbours=$(cat /proc/sys/net/ipv4/neigh/default/gc_thresh3 2>/dev/null || true)
+[[ -z $neighbours || -n ${DOCKER_HOST:-} ]] || ((neighbours > 2 * clients)) ||
+  fail "$clients clients do not fit into Linux's table of neighbours; enlarge it with: $more_neighbours"
+table_overflows() { awk 'NR > 1 { print $13 }' /proc/net/stat/arp_cache 2>/dev/null || true; }
+overflows=$(table_overflows)
 
 project=${GOSSAMER_PROJECT:-}
 [[ -z $project || -f $project/CMakeLists.txt ]] || fail "GOSSAMER_PROJECT = $project: has no CMakeLists.txt"
@@ -186,6 +201,8 @@ end() {
   trap '' INT TERM
   local run
   run=$(docker cp "$(server_container):/var/lib/gossamer/run" - 2>/dev/null | tar -xO 2>/dev/null) || run=
+  [[ $(table_overflows) == "$overflows" ]] ||
+    echo "fleet.sh: Linux's table of neighbours has overflowed, which breaks connections; enlarge it with: $more_neighbours" >&2
   echo "ending the fleet"
   "${compose[@]}" down --remove-orphans >"$log" 2>&1 || cat "$log" >&2
   rm -f "$log" "$mounts"

@@ -2,9 +2,9 @@
 # Downloads a data set and checks it:
 #   scripts/get_data.sh mnist|fashion_mnist|cifar10|cifar10_fifth|shakespeare|heart DIR
 # cifar10_fifth is the part of CIFAR-10 that cifar10_fifth.txt lists; the experiment fedavg_vs_easgd uses it.
-# Files that are already there and right are kept. GOSSAMER_DATA_URL names a mirror to fetch the files from
-# instead (https://... or file:///...). Exit codes: 0 done, 2 bad usage, 3 a download failed, 4 a file is not
-# what it should be.
+# Files that are already there and right are kept, and a broken download goes on where it stopped.
+# GOSSAMER_DATA_URL names a mirror to fetch the files from instead (https://... or file:///...).
+# Exit codes: 0 done, 2 bad usage, 3 a download failed, 4 a file is not what it should be.
 set -eu
 
 usage() {
@@ -59,15 +59,25 @@ processed.va.data sha256 e7c93d8d0d2acdadfa4c5e8de768e2191e7f618b952e29623f1f0d5
 esac
 url=${GOSSAMER_DATA_URL:-$url}
 
-download() {  # URL FILE
+download_more() {  # URL FILE
   if command -v curl > /dev/null; then
-    curl --fail --silent --show-error --location --retry 2 --output "$2" "$1"
-  elif command -v wget > /dev/null; then
-    wget --quiet --tries=3 --output-document="$2" "$1"
+    curl --fail --progress-bar --location --connect-timeout 30 --speed-time 60 --continue-at - --output "$2" "$1"
   else
-    echo "get_data.sh: needs curl or wget; install one with: apt-get install curl" >&2
-    return 1
+    wget --quiet --show-progress --tries=1 --timeout=60 --continue --output-document="$2" "$1"
   fi
+}
+
+# Gives up after three attempts in a row that have brought nothing.
+download() {  # URL FILE
+  touch "$2"
+  idle=0 most=0
+  while [ $idle -lt 3 ]; do
+    download_more "$1" "$2" && return
+    [ $? -ne 33 ] || : > "$2"  # curl: this host cannot send a file's rest
+    size=$(wc -c < "$2")
+    if [ "$size" -gt "$most" ]; then idle=0 most=$size; else idle=$((idle + 1)); fi
+  done
+  return 1
 }
 
 checksum() {  # KIND FILE
@@ -87,9 +97,21 @@ is_there() {  # NAME KIND CHECKSUM
   [ -f "$folder/$1" ] && [ "$(checksum "$2" "$folder/$1")" = "$3" ]
 }
 
+# A call takes the unfinished file into its own folder, so that two calls never write to one file.
 fetch() {  # NAME
+  command -v curl > /dev/null || command -v wget > /dev/null ||
+    fail 3 "needs curl or wget; install one with: apt-get install curl"
   echo "downloading $url/$1"
-  download "$url/$1" "$work/$1" || fail 3 "$url/$1: cannot be downloaded; GOSSAMER_DATA_URL can name a mirror"
+  unfinished=$1
+  mv "$folder/.$1.part" "$work/$1" 2> /dev/null || true
+  download "$url/$1" "$work/$1" ||
+    fail 3 "$url/$1: cannot be downloaded; a new call goes on from here, and GOSSAMER_DATA_URL can name a mirror"
+  unfinished=
+}
+
+clean_up() {
+  [ -z "$unfinished" ] || [ ! -s "$work/$unfinished" ] || mv "$work/$unfinished" "$folder/.$unfinished.part"
+  rm -rf "$work"
 }
 
 # Only the results are checked, so a mirror may have the pictures in any order. Perl comes with the packages of
@@ -123,7 +145,8 @@ fi
 
 mkdir -p "$folder"
 work=$(mktemp -d "$(realpath "$folder")/.part.XXXXXX")
-trap 'rm -rf "$work"' EXIT
+unfinished=
+trap clean_up EXIT
 trap 'exit 130' HUP INT TERM
 
 while read -r name kind sum; do

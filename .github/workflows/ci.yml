@@ -26,8 +26,30 @@ env:
   GOSSAMER_DATA: /var/cache/data
 
 jobs:
+  # A cache is saved only by a job that succeeds, so this one does nothing else. If it fails, the others skip the
+  # tests that need the data.
+  data:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    container: debian:bookworm
+    steps:
+      - run: apt-get update && apt-get install --yes --no-install-recommends ca-certificates curl perl zstd
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/cache@v6
+        with:
+          path: ${{ env.GOSSAMER_DATA }}
+          key: data-${{ hashFiles('scripts/get_data.sh', 'scripts/cifar10_fifth.txt') }}
+      - name: Fetch the data
+        run: |
+          for name in mnist cifar10_fifth heart shakespeare; do
+            scripts/get_data.sh "$name" "$GOSSAMER_DATA/${name%_fifth}"
+          done
+
   tests:
-    if: github.event_name == 'push' || github.event_name == 'pull_request'
+    needs: data
+    if: ${{ !cancelled() && (github.event_name == 'push' || github.event_name == 'pull_request') }}
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
@@ -49,15 +71,10 @@ jobs:
           path: ${{ env.CCACHE_DIR }}
           key: ccache-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: ccache-
-      - uses: actions/cache@v6
+      - uses: actions/cache/restore@v6
         with:
           path: ${{ env.GOSSAMER_DATA }}
           key: data-${{ hashFiles('scripts/get_data.sh', 'scripts/cifar10_fifth.txt') }}
-      - name: Fetch the data
-        run: |
-          for name in mnist cifar10_fifth heart shakespeare; do
-            scripts/get_data.sh "$name" "$GOSSAMER_DATA/${name%_fifth}"
-          done
       - uses: ./.github/actions/toolchain
       - run: .ci/run
       # Also after a failed test, so that its fix need not compile everything again.
@@ -191,7 +208,8 @@ jobs:
           echo "parts=$parts" >>"$GITHUB_OUTPUT"
 
   part:
-    needs: list-parts
+    needs: [data, list-parts]
+    if: ${{ !cancelled() && needs.list-parts.result == 'success' }}
     strategy:
       fail-fast: false
       matrix:
@@ -236,15 +254,10 @@ jobs:
           ln -s /opt/cuda/nvidia/cu13 /usr/local/cuda
           ln -s lib /usr/local/cuda/lib64
           ln -s libcudart.so.13 /usr/local/cuda/lib/libcudart.so
-      - uses: actions/cache@v6
+      - uses: actions/cache/restore@v6
         with:
           path: ${{ env.GOSSAMER_DATA }}
           key: data-${{ hashFiles('scripts/get_data.sh', 'scripts/cifar10_fifth.txt') }}
-      - name: Fetch the data
-        run: |
-          for name in mnist cifar10_fifth heart shakespeare; do
-            scripts/get_data.sh "$name" "$GOSSAMER_DATA/${name%_fifth}"
-          done
       - run: scripts/test.sh --all "$PART"
       - uses: actions/upload-artifact@v7
         if: failure()

@@ -24,6 +24,7 @@ constexpr std::chrono::milliseconds kLongestPoll{1'000};
 // What a peer sent before its connection was lost may still be on its way through libzmq.
 constexpr std::chrono::milliseconds kLastWords{200};
 
+constexpr std::chrono::milliseconds kBetweenHeartbeats{50};  // of one rank, to any of its peers
 // The longest heartbeat of libzmq, encrypted.
 constexpr std::uint64_t kPingBytes = 48;
 
@@ -55,12 +56,18 @@ class ZmqLink final : public Link {
         socket_->zap || (socket_->settings.trusts_loopback && std::ranges::all_of(addresses, is_here));
     const int world_size = static_cast<int>(addresses.size());
     const auto out = largest_segments(topology, self, world_size, settings());
+    std::vector<Rank> linked;
     for (Rank rank = 0; rank < world_size; ++rank) {
-      const auto in = largest_segments(topology, rank, world_size, settings());
-      const bool sends = out[static_cast<std::size_t>(rank)] > 0;
-      const bool receives = in[static_cast<std::size_t>(self)] > 0;
-      if (rank != self && (sends || receives)) connect(rank, addresses[static_cast<std::size_t>(rank)]);
+      const auto sends_here = [&] {
+        return largest_segments(topology, rank, world_size, settings())[static_cast<std::size_t>(self)] > 0;
+      };
+      if (rank != self && (out[static_cast<std::size_t>(rank)] > 0 || sends_here())) linked.push_back(rank);
     }
+    // Between all pairs, the heartbeats would otherwise grow with the square of the peers.
+    auto& interval = socket_->settings.heartbeat_interval;
+    interval = std::max(interval, std::min<std::chrono::milliseconds>(std::ssize(linked) * kBetweenHeartbeats,
+                                                                      socket_->settings.heartbeat_timeout / 4));
+    for (const Rank rank : linked) connect(rank, addresses[static_cast<std::size_t>(rank)]);
   }
 
   ~ZmqLink() override {
@@ -86,8 +93,9 @@ class ZmqLink final : public Link {
   Result<std::monostate> meet(Clock::time_point deadline) {
     for (Rank rank = 0; rank < world_size(); ++rank) {
       while (peer(rank) && !send_hello(*peer(rank))) {
-        const auto going =
-            wait_to_meet(rank, std::min(deadline, Clock::now() + std::chrono::milliseconds(1)));
+        // No event tells that a socket has connected.
+        const auto pause = std::chrono::milliseconds(1 + world_size() / 8);
+        const auto going = wait_to_meet(rank, std::min(deadline, Clock::now() + pause));
         if (!going) return going;
         if (Clock::now() >= deadline) return unreachable(rank);
       }
@@ -134,7 +142,7 @@ class ZmqLink final : public Link {
     }
     if (context_.fault) return *context_.fault;
     const auto now = Clock::now();
-    if (std::exchange(any_arrived_, false) || deadline <= now) return std::monostate{};
+    if (deadline <= now || std::exchange(any_arrived_, false)) return std::monostate{};
     const std::uint64_t settled_before = settled_;
     context_.awaits_release = !staying_.empty();
     if (settled() > settled_before) return std::monostate{};

@@ -67,8 +67,11 @@ std::string PeerProcess::run(PeerPlace place) {
     if (sum_ && advance_sum()) continue;
     const auto next = std::ranges::find_if(work_, [&](const auto& work) { return may_begin(work.round); });
     if (next == work_.end() || protocol_->is_done()) {
-      const auto between_turns = sum_turns_ < kBusyTurns ? std::chrono::microseconds{0} : kIdlePause;
-      receive_one(Clock::now() + (sum_ ? between_turns : kExchangePoll));
+      if (sum_ && sum_turns_ >= kBusyTurns) {
+        wait_for_collective();
+      } else {
+        receive_one(sum_ ? Clock::now() : Clock::now() + kExchangePoll);
+      }
     } else {
       // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): it outlives its place in the queue
       const PeerProtocol::Train work = *next;
@@ -208,9 +211,24 @@ void PeerProcess::train(const PeerProtocol::Train& work) {
 
 // Polls the network now and then while a step waits for other peers. Throws if the work is cancelled.
 void PeerProcess::wait_for_step(int turns) {
-  if (turns % kTurnsPerNetworkPoll != kTurnsPerNetworkPoll - 1) return;
-  receive_one(Clock::now() + (turns < kBusyStepTurns ? std::chrono::microseconds{0} : kIdlePause));
+  const bool sleeps = place_.sleeping_link != nullptr && turns >= kBusyTurns;
+  if (!sleeps && turns % kTurnsPerNetworkPoll != kTurnsPerNetworkPoll - 1) return;
+  if (sleeps || turns >= kBusyStepTurns) {
+    wait_for_collective();
+  } else {
+    receive_one(Clock::now());
+  }
   if (is_work_cancelled() || is_trial_void()) throw WorkCalledOff();
+}
+
+// A peer that may train ahead does not sleep on the link, since the recorder's next grant gives it work.
+void PeerProcess::wait_for_collective() {
+  constexpr std::chrono::milliseconds kLongestSleep{20};
+  const bool sleeps = place_.sleeping_link != nullptr && pace_.max_rounds_ahead() == 0;
+  const Stopwatch::During exchanging(&stopwatch_, &TimeSpent::exchange_s);
+  // The collective's next turn reports a fault.
+  if (sleeps) static_cast<void>(place_.sleeping_link->pause(-1, 0, Clock::now() + kLongestSleep));
+  receive_one(sleeps ? Clock::now() : Clock::now() + kIdlePause);
 }
 
 void PeerProcess::perform(const PeerProtocol::Sum& sum) {

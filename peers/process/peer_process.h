@@ -29,6 +29,8 @@ struct PeerPlace {
   // compressed ones. Neither is set if peers gossip.
   std::unique_ptr<AllReduce> all_reduce;
   std::unique_ptr<MessageExchange> messages;
+  // Their link, if its pause() sleeps until a segment arrives. Hundreds of peers on one machine cannot poll.
+  Link* sleeping_link = nullptr;
   // Takes the frames for the recorder. Set only if the recorder is in this process.
   std::function<void(const Frame&)> record;
   std::function<bool()> stop_requested;    // polled between frames; may be empty
@@ -93,6 +95,7 @@ class PeerProcess {
   // Handles a broken collective. Throws, unless the recorder says why the run is over.
   void handle_broken_collective(const Fault& fault);
   void wait_for_step(int turns);
+  void wait_for_collective();
 
   // Elastic membership, in peer_process_members.cpp.
   ClientId self() const { return place_.clients.front(); }

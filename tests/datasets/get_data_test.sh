@@ -32,6 +32,14 @@ if [ "$case_name" = refusals ]; then
   GOSSAMER_DATA_URL=file://$work/empty expect 3 "missing file" "$script" mnist "$work/a"
   grep -q "train-images-idx3-ubyte.gz: cannot be downloaded" "$work/out" || fail "missing file is not named"
 
+  mkdir "$work/broken" "$work/rest"
+  echo "the first half" > "$work/broken/.input.txt.part"
+  GOSSAMER_DATA_URL=file://$work/empty expect 3 "a broken download" "$script" shakespeare "$work/broken"
+  printf 'OTHER BYTES ..\nthe rest\n' > "$work/rest/input.txt"
+  GOSSAMER_DATA_URL=file://$work/rest expect 4 "its rest" "$script" shakespeare "$work/broken"
+  grep -q "is $(printf 'the first half\nthe rest\n' | sha256sum | cut -d ' ' -f 1);" "$work/out" ||
+    fail "a broken download has begun anew"
+
   mkdir "$work/bad"
   for file in train-images-idx3-ubyte train-labels-idx1-ubyte t10k-images-idx3-ubyte t10k-labels-idx1-ubyte; do
     echo rubbish | gzip > "$work/bad/$file.gz"

@@ -11,6 +11,7 @@ cat >"$work/docker" <<'DOCKER'
 # A fleet with a server if FLEET is set.
 case $1 in
   ps) [[ -z ${FLEET:-} ]] || echo 5e7fe7 ;;
+  info) echo "${ENGINE_BYTES:-1000000000000}" ;;
   exec) cat "$FLEET" ;;
   image) cat "$0.label" ;;
   build) printf '%s\n' "$@" | sed -n 's/^sources=//p' >"$0.label" ;;
@@ -40,6 +41,7 @@ expect 1 'no Docker engine answers' env DOCKER_HOST="unix://$work/nobody" script
 export PATH=$work:$PATH
 expect 1 'no fleet runs here' scripts/fleet.sh --clients
 expect 1 'clients need about' scripts/fleet.sh 99999
+expect 1 'and 2000 MB are free' env ENGINE_BYTES=2000000000 scripts/fleet.sh 10
 expect 1 'has no CMakeLists.txt' env GOSSAMER_PROJECT=docs scripts/fleet.sh 1
 expect 1 'needs CONFIG' env GOSSAMER_PROJECT=examples/own_module scripts/fleet.sh 1
 

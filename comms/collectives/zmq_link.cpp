@@ -24,7 +24,6 @@ constexpr std::chrono::milliseconds kLongestPoll{1'000};
 // What a peer sent before its connection was lost may still be on its way through libzmq.
 constexpr std::chrono::milliseconds kLastWords{200};
 
-constexpr std::chrono::milliseconds kBetweenHeartbeats{50};  // of one rank, to any of its peers
 // The longest heartbeat of libzmq, encrypted.
 constexpr std::uint64_t kPingBytes = 48;
 
@@ -56,18 +55,14 @@ class ZmqLink final : public Link {
         socket_->zap || (socket_->settings.trusts_loopback && std::ranges::all_of(addresses, is_here));
     const int world_size = static_cast<int>(addresses.size());
     const auto out = largest_segments(topology, self, world_size, settings());
-    std::vector<Rank> linked;
+    socket_->space_heartbeats(world_size);
     for (Rank rank = 0; rank < world_size; ++rank) {
       const auto sends_here = [&] {
         return largest_segments(topology, rank, world_size, settings())[static_cast<std::size_t>(self)] > 0;
       };
-      if (rank != self && (out[static_cast<std::size_t>(rank)] > 0 || sends_here())) linked.push_back(rank);
+      if (rank != self && (out[static_cast<std::size_t>(rank)] > 0 || sends_here()))
+        connect(rank, addresses[static_cast<std::size_t>(rank)]);
     }
-    // Between all pairs, the heartbeats would otherwise grow with the square of the peers.
-    auto& interval = socket_->settings.heartbeat_interval;
-    interval = std::max(interval, std::min<std::chrono::milliseconds>(std::ssize(linked) * kBetweenHeartbeats,
-                                                                      socket_->settings.heartbeat_timeout / 4));
-    for (const Rank rank : linked) connect(rank, addresses[static_cast<std::size_t>(rank)]);
   }
 
   ~ZmqLink() override {

@@ -75,6 +75,16 @@ struct ZmqEndpoint::Socket {
                is_tcp(at) ? 0 : zmq_milliseconds(settings.heartbeat_timeout));
   }
 
+  // Heartbeats between all pairs would grow with the square of the ranks. Call it before connecting.
+  void space_heartbeats(int world_size) {
+    const auto interval = world_size * std::chrono::milliseconds(50);
+    if (world_size <= 20 || interval <= settings.heartbeat_interval) return;
+    settings.heartbeat_interval = interval;
+    settings.heartbeat_timeout = std::max(settings.heartbeat_timeout, 4 * interval);
+    watch = TcpWatch(settings.heartbeat_timeout);
+    watch.allow_any_length();
+  }
+
   ClientId client_at(Rank rank) const {
     return clients.empty() ? rank : clients[static_cast<std::size_t>(rank)];
   }

@@ -21,38 +21,28 @@ std::size_t ArrayPredictions::values_per_label() const {
                                                              : 1;
 }
 
-bool ArrayPredictions::add(std::span<const float> outputs) {
-  const std::size_t width = outputs.size() / static_cast<std::size_t>(data_.shape.labels);
-  const std::size_t before = values_.size();
-  for (; !outputs.empty(); outputs = outputs.subspan(width)) {
-    const std::span<const float> row = outputs.first(width);
-    // Reject NaN and an infinite maximum, but accept -inf elsewhere: it is the logarithm of probability 0.
-    if (!std::isfinite(std::ranges::max(row)) ||
-        std::ranges::any_of(row, [](float x) { return std::isnan(x); })) {
-      values_.resize(before);
-      add_missing_prediction();
-      return false;
-    }
-    add_label(row);
+bool ArrayPredictions::add(std::span<const float> outputs, std::span<const BestClass> best) {
+  if (!std::ranges::all_of(best, &BestClass::is_finite)) {
+    add_missing_prediction();
+    return false;
   }
+  const std::size_t width = outputs.size() / best.size();
+  for (std::size_t label = 0; label < best.size(); ++label) add_label(outputs.subspan(label * width, width), best[label]);
   is_empty_.push_back(false);
   return true;
 }
 
-void ArrayPredictions::add_label(std::span<const float> row) {
-  const auto best = std::ranges::max_element(row);
+void ArrayPredictions::add_label(std::span<const float> row, const BestClass& best) {
   if (data_.shape.has_numbers()) {
     values_.push_back(static_cast<float>(data_.preparation.target.in_units(static_cast<double>(row[0]))));
     return;
   }
   if (!wants_probabilities_) {
-    values_.push_back(static_cast<float>(best - row.begin()));
+    values_.push_back(static_cast<float>(best.index));
     return;
   }
-  double sum = 0;
-  for (const float output : row) sum += std::exp(static_cast<double>(output - *best));
   for (const float output : row.subspan(data_.shape.is_multi_label ? 1 : 0, values_per_label()))
-    values_.push_back(static_cast<float>(std::exp(static_cast<double>(output - *best)) / sum));
+    values_.push_back(best.probability_of(output));
 }
 
 void ArrayPredictions::add_missing_prediction() {

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "cli/prediction/best_class.h"
 #include "datasets/preparation/data_description.h"
 
 namespace gossamer {
@@ -17,7 +18,7 @@ class ArrayPredictions {
 
   // Adds the next example from its outputs, one row per label. If they are not finite, adds it without a
   // prediction and returns false.
-  bool add(std::span<const float> outputs);
+  bool add(std::span<const float> outputs, std::span<const BestClass> best);
   void add_missing_prediction();
   std::size_t lines() const noexcept { return is_empty_.size(); }
 
@@ -27,7 +28,7 @@ class ArrayPredictions {
   std::string array() const;
 
  private:
-  void add_label(std::span<const float> row);
+  void add_label(std::span<const float> row, const BestClass& best);
   std::size_t values_per_label() const;
 
   const DataDescription& data_;

@@ -44,24 +44,18 @@ class PredictionTable {
   }
 
   // Adds an example's line. If the outputs are not finite, the line has no class and it returns false.
-  bool add(std::span<const float> outputs) {
-    // Reject NaN and an infinite maximum, but accept -inf elsewhere: it is the logarithm of probability 0.
-    const auto best = std::ranges::max_element(outputs);
-    if (!std::isfinite(*best) || std::ranges::any_of(outputs, [](float x) { return std::isnan(x); })) {
+  bool add(std::span<const float> outputs, std::span<const BestClass> of_labels) {
+    const BestClass& best = of_labels.front();
+    if (!best.is_finite()) {
       add_missing_prediction();
       return false;
     }
     if (data_.shape.has_numbers()) {
       text_ += shortest(data_.preparation.target.in_units(static_cast<double>(outputs[0])));
     } else {
-      // Apply the softmax, which is also right if the outputs are log-probabilities.
-      const auto share = [&](float output) { return std::exp(static_cast<double>(output - *best)); };
-      double sum = 0;
-      for (const float output : outputs) sum += share(output);
-      text_ += escaped_field(class_name(static_cast<std::size_t>(best - outputs.begin())));
-      text_ += std::format(",{:.7f}", 1 / sum);
-      for (const float output : outputs.first(classes()))
-        text_ += ',' + shortest_float(static_cast<float>(share(output) / sum));
+      text_ += escaped_field(class_name(best.index));
+      text_ += std::format(",{:.7f}", 1 / best.sum);
+      for (const float output : outputs.first(classes())) text_ += ',' + shortest_float(best.probability_of(output));
     }
     end_line();
     return true;
@@ -99,6 +93,22 @@ class PredictionTable {
   std::size_t lines_ = 0;
 };
 
+// `rows` are contiguous, one per label.
+std::vector<BestClass> best_classes(const at::Tensor& rows) {
+  const at::Tensor most = rows.amax(1, /*keepdim=*/true);
+  const at::Tensor sums = rows.sub(most).to(at::kDouble).exp_().sum(1);
+  const std::span outputs(most.data_ptr<float>(), static_cast<std::size_t>(most.numel()));
+  const float* row = rows.data_ptr<float>();
+  const double* sum = sums.data_ptr<double>();
+  const std::int64_t width = rows.size(1);
+  std::vector<BestClass> best;
+  for (const float output : outputs) {
+    best.push_back({static_cast<std::size_t>(std::find(row, row + width, output) - row), output, *sum++});
+    row += width;
+  }
+  return best;
+}
+
 template <class Table>
 void fill_predictions(Table& table, const SavedModel& saved, const NewExamples& found,
                       const std::string& input, at::Device device) {
@@ -122,11 +132,12 @@ void fill_predictions(Table& table, const SavedModel& saved, const NewExamples& 
   evaluator.watch([&](const at::Tensor& logits, const at::Tensor&) {
     const at::Tensor rows = logits.contiguous();
     const std::int64_t labels = examples->shape().labels;
-    const auto width = static_cast<std::size_t>(rows.size(1) * labels);
+    const auto width = static_cast<std::size_t>(rows.size(1) * labels), each = static_cast<std::size_t>(labels);
+    const std::vector<BestClass> best = best_classes(rows);
     for (std::size_t i = 0; i < static_cast<std::size_t>(rows.size(0) / labels); ++i) {
       if (std::ranges::binary_search(incomplete, static_cast<std::uint32_t>(table.lines()))) {
         table.add_missing_prediction();
-      } else if (!table.add({rows.data_ptr<float>() + i * width, width})) {
+      } else if (!table.add({rows.data_ptr<float>() + i * width, width}, std::span(best).subspan(i * each, each))) {
         not_finite.push_back(table.lines());
       }
     }

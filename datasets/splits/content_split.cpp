@@ -2,9 +2,10 @@
 
 #include <algorithm>
 #include <array>
-#include <map>
+#include <optional>
 #include <span>
 #include <string>
+#include <tuple>
 #include <utility>
 
 #include "core/checksum.h"
@@ -57,16 +58,21 @@ std::vector<double> uniform_draws_by_content(const LabelledExamples& examples, b
                                              std::uint64_t seed, std::uint64_t stream) {
   const std::vector<std::uint64_t> sums = raw_example_checksums(*examples.set);
   // Duplicates are counted per owner, so that one owner's examples do not move another's.
-  std::map<std::pair<std::int32_t, std::uint64_t>, std::uint32_t> copies;
-  std::vector<double> draws;
-  draws.reserve(sums.size());
+  std::vector<std::tuple<std::uint64_t, std::int32_t, std::size_t>> sorted;
+  sorted.reserve(sums.size());
   for (std::size_t i = 0; i < sums.size(); ++i) {
     const std::int32_t owner = by_owner ? examples.owners[i] : 0;
     std::uint64_t key = sums[i];
     if (by_owner && examples.names_decide && !examples.owner_names.empty())
       key = checksum_of_pair(key, checksum_of(examples.owner_names[static_cast<std::size_t>(owner)]));
-    const std::uint64_t copy = copies[{owner, key}]++;
-    draws.push_back(Rng(seed, Purpose::partition, key, stream << 32U | copy).uniform());
+    sorted.emplace_back(key, owner, i);
+  }
+  std::ranges::sort(sorted);
+  std::vector<double> draws(sums.size());
+  std::optional<std::pair<std::uint64_t, std::int32_t>> last;
+  for (std::uint64_t copy = 0; const auto& [key, owner, index] : sorted) {
+    copy = std::exchange(last, std::pair(key, owner)) == std::pair(key, owner) ? copy + 1 : 0;
+    draws[index] = Rng(seed, Purpose::partition, key, stream << 32U | copy).uniform();
   }
   return draws;
 }

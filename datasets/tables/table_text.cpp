@@ -143,8 +143,10 @@ std::string_view TableText::take_field(bool& ends) {
     while (!at_end() && text_[at_] != separator_) ++at_;
   } else {
     const std::size_t begin = at_;
-    while (!at_end() && text_[at_] != separator_) ++at_;
-    field = trimmed(text_.substr(begin, at_ - begin));
+    const auto is_end = [separator = separator_](char c) { return c == separator || c == '\n'; };
+    at_ = static_cast<std::size_t>(std::find_if(text_.begin() + begin, text_.end(), is_end) - text_.begin());
+    field = text_.substr(begin, at_ - begin);
+    while (!field.empty() && is_blank(field.back())) field.remove_suffix(1);
   }
   if (separator_ == ' ') {
     while (!at_end() && is_blank(text_[at_])) ++at_;

@@ -14,6 +14,9 @@ if(GOSSAMER_HAVE_MPI AND GOSSAMER_HAVE_ZMQ AND NOT GOSSAMER_SANITIZE)
   add_test(NAME network.mortal_ring COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/mortal_ring_test.py)
   set_tests_properties(network.mortal_ring PROPERTIES LABELS "integration;slow" TIMEOUT 1200 SKIP_RETURN_CODE 77
                        RUN_SERIAL ON ENVIRONMENT GOSSAMER=$<TARGET_FILE:gossamer>)
+  add_test(NAME network.disturbed COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/disturbed_test.py)
+  set_tests_properties(network.disturbed PROPERTIES LABELS "integration;slow" TIMEOUT 1800 SKIP_RETURN_CODE 77
+                       RUN_SERIAL ON ENVIRONMENT GOSSAMER=$<TARGET_FILE:gossamer>)
   add_test(NAME network.ingress COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/ingress_test.py)
   set_tests_properties(network.ingress PROPERTIES LABELS "integration;slow" TIMEOUT 1800 SKIP_RETURN_CODE 77 RUN_SERIAL ON
     ENVIRONMENT "GOSSAMER=$<TARGET_FILE:gossamer>;GOSSAMER_LIBRARY=$<TARGET_FILE:gossamer_c>;PYTHONPATH=${PROJECT_SOURCE_DIR}/python")

@@ -46,7 +46,7 @@ void add_server_options(OptionSchema& schema) {
                  .local().in(Mode::federated));
   schema.add(flag_option("run.tensorboard", false, "also write the metrics as an event file for TensorBoard")
                  .local().in(Mode::common));
-  schema.add(integer_option("run.eval_every", 1, "rounds between evaluations; the last is always evaluated")
+  schema.add(integer_option("run.eval_every", 1, "rounds between evaluations; the last is always evaluated; if not set, peers space them by their bytes")
                  .at_least(1).by_default().in(Mode::common));
 
   schema.add(
@@ -129,7 +129,7 @@ void add_server_options(OptionSchema& schema) {
                          "address of the server to which `gossamer client` connects")
                  .in(Mode::common | Mode::peer));
   schema.add(integer_option("server.checkpoint_every", 10,
-                            "rounds between checkpoints; unless it is given, a run also saves by time; 0: no checkpoints")
+                            "rounds between checkpoints; unless it is given, a run also saves by time, and peers space them by their bytes; 0: no checkpoints")
                  .at_least(0).by_default().in(Mode::common));
   schema.add(flag_option("server.journal", true,
                          "`gossamer server` logs each update before it applies it, so that run.resume "

@@ -27,7 +27,8 @@ bool ArrayPredictions::add(std::span<const float> outputs, std::span<const BestC
     return false;
   }
   const std::size_t width = outputs.size() / best.size();
-  for (std::size_t label = 0; label < best.size(); ++label) add_label(outputs.subspan(label * width, width), best[label]);
+  for (std::size_t label = 0; label < best.size(); ++label)
+    add_label(outputs.subspan(label * width, width), best[label]);
   is_empty_.push_back(false);
   return true;
 }

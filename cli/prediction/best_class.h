@@ -5,7 +5,8 @@
 
 namespace gossamer {
 
-// The largest of a label's outputs, and the softmax over all of them, which is also right for log-probabilities.
+// The largest of a label's outputs, and the softmax over all of them, which is also right for
+// log-probabilities.
 struct BestClass {
   std::size_t index = 0;
   float output = 0;  // NaN if any output is

@@ -55,7 +55,8 @@ class PredictionTable {
     } else {
       text_ += escaped_field(class_name(best.index));
       text_ += std::format(",{:.7f}", 1 / best.sum);
-      for (const float output : outputs.first(classes())) text_ += ',' + shortest_float(best.probability_of(output));
+      for (const float output : outputs.first(classes()))
+        text_ += ',' + shortest_float(best.probability_of(output));
     }
     end_line();
     return true;
@@ -132,12 +133,14 @@ void fill_predictions(Table& table, const SavedModel& saved, const NewExamples& 
   evaluator.watch([&](const at::Tensor& logits, const at::Tensor&) {
     const at::Tensor rows = logits.contiguous();
     const std::int64_t labels = examples->shape().labels;
-    const auto width = static_cast<std::size_t>(rows.size(1) * labels), each = static_cast<std::size_t>(labels);
+    const auto width = static_cast<std::size_t>(rows.size(1) * labels),
+               each = static_cast<std::size_t>(labels);
     const std::vector<BestClass> best = best_classes(rows);
     for (std::size_t i = 0; i < static_cast<std::size_t>(rows.size(0) / labels); ++i) {
       if (std::ranges::binary_search(incomplete, static_cast<std::uint32_t>(table.lines()))) {
         table.add_missing_prediction();
-      } else if (!table.add({rows.data_ptr<float>() + i * width, width}, std::span(best).subspan(i * each, each))) {
+      } else if (!table.add({rows.data_ptr<float>() + i * width, width},
+                            std::span(best).subspan(i * each, each))) {
         not_finite.push_back(table.lines());
       }
     }

@@ -104,8 +104,8 @@ void TcpWatch::check_length(int fd, Connection& connection) {
 
 // A trade-off: an endless message takes memory until it is seen, but look() calls the kernel per connection.
 std::chrono::milliseconds TcpWatch::interval() const {
-  const std::chrono::milliseconds longest(checks_length_ ? std::clamp<std::size_t>(connections_.size() / 10, 100, 1000)
-                                                         : 1000);
+  const std::chrono::milliseconds longest(
+      checks_length_ ? std::clamp<std::size_t>(connections_.size() / 10, 100, 1000) : 1000);
   return std::clamp<std::chrono::milliseconds>(patience_ / 8, std::chrono::milliseconds(5), longest);
 }
 

@@ -8,6 +8,7 @@
 #include "comms/topologies/gossip.h"
 #include "compression/compressor.h"
 #include "core/logging.h"
+#include "core/settings/run_kind.h"
 #include "peers/gossip/gaia_centre.h"
 #include "server/keeper/extra_checkpoints.h"
 #include "server/keeper/time_book.h"
@@ -32,7 +33,8 @@ PeerRecorder::PeerRecorder(const Options& options, PeerCoordinator& coordinator,
       send_(std::move(send)),
       now_(std::move(now)),
       run_id_(options.digest()),
-      needs_all_links_(peers_are_centres(options)) {
+      needs_all_links_(peers_are_centres(options)),
+      explains_gaps_(!options.chosen("run.eval_every") && evaluates_at_server(options)) {
   if (const auto plan = topologies().make(options)->gossip_plan(static_cast<int>(coordinator.population())))
     links_.emplace(plan->graph());
   // Time the rounds as overlapping: a peer's report may arrive before the previous round is closed.
@@ -111,6 +113,14 @@ void PeerRecorder::cancel_late() {
     send_to_peer(client, encode_signal(FrameType::cancel, run_id_, client, coordinator_.version() + 1));
 }
 
+void PeerRecorder::skip_evaluation(Round round) {
+  keeper_.skip_evaluation(round);
+  if (std::exchange(explains_gaps_, false))
+    log_info(
+        "not every round is evaluated, since that would add much to the peers' traffic; run.eval_every "
+        "chooses the rounds");
+}
+
 void PeerRecorder::take(const Frame& frame) {
   const ClientId client = frame.header.client;
   count(frame);
@@ -162,7 +172,7 @@ void PeerRecorder::perform(PeerActions actions) {
       }
       if (const auto* expel = std::get_if<Expel>(&action)) perform(*expel);
       if (const auto* commit = std::get_if<Commit>(&action)) {
-        if (!coordinator_.evaluates()) keeper_.skip_evaluation(commit->metrics.round);
+        if (!coordinator_.evaluates()) skip_evaluation(commit->metrics.round);
         if (!coordinator_.can_save()) keeper_.skip_checkpoint(commit->metrics.round);
         const auto accuracy = keeper_.commit(*commit, coordinator_);
         if (ExtraCheckpoints* const extra = keeper_.extra_checkpoints())

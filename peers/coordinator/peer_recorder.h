@@ -40,6 +40,7 @@ class PeerRecorder {
   void lose_link(ClientId witness, ClientId other);
   void fail_if_in_parts(const std::string& cause);
   void cancel_late();
+  void skip_evaluation(Round round);
   void perform(PeerActions actions);
   void perform(const Grant& grant);
   void perform(const Expel& expel);
@@ -53,6 +54,7 @@ class PeerRecorder {
   std::uint64_t run_id_;
   std::optional<GossipLinks> links_;  // set if peers gossip
   bool needs_all_links_;
+  bool explains_gaps_;  // between evaluations, once
   bool began_ = false;
   std::optional<Finish> end_;
 };

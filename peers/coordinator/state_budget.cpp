@@ -1,10 +1,11 @@
 #include "peers/coordinator/state_budget.h"
 
-#include <algorithm>
 #include <utility>
 
+#include "compression/model_codec.h"
 #include "core/settings/gradient_exchange.h"
 #include "core/settings/run_kind.h"
+#include "core/settings/sync_kind.h"
 
 namespace gossamer {
 namespace {
@@ -34,11 +35,12 @@ StateBudget::StateBudget(const Options& options, Costs costs, Round lead)
       schedule_(options),
       expects_many_bytes_(is_sync_sgd(options) ||
                           (!has_update_compressor(options) && !options.changed("compression.down"))),
+      sends_copies_(sends_differences(options) && in_lockstep(options)),
       limits_evaluations_(is_left_to_budget(options, "run.eval_every")),
       limits_checkpoints_(is_left_to_budget(options, "server.checkpoint_every")) {}
 
 void StateBudget::plan_after(Round version, std::optional<std::uint64_t> bytes) {
-  if (bytes) accounts_.income = static_cast<double>(*bytes) / 4;
+  if (bytes && !std::exchange(keeps_income_, false)) accounts_.income = static_cast<double>(*bytes) / 4;
   for (Round round = accounts_.first + std::ssize(plan_); round <= version + lead_; ++round)
     plan_ += plan_round(round);
   if (version <= accounts_.first) return;
@@ -83,6 +85,7 @@ void StateBudget::restore(const CheckpointReader& reader, Round version) {
   if (reader.has(kAccountsSection)) {
     accounts_ = reader.pod<Accounts>(kAccountsSection);
     plan_ = reader.text(kPlanSection);
+    keeps_income_ = sends_copies_;
   } else {
     limits_evaluations_ = limits_checkpoints_ = false;
   }

@@ -56,7 +56,9 @@ class StateBudget {
   const Round lead_, eval_every_;
   const CheckpointSchedule schedule_;
   const bool expects_many_bytes_;
+  const bool sends_copies_;  // on resuming, as part of the first round's bytes
   bool limits_evaluations_, limits_checkpoints_;
+  bool keeps_income_ = false;
   Accounts accounts_;
   std::string plan_;
   double spare_ =

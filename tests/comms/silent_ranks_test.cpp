@@ -26,6 +26,14 @@ TEST(SilentRanks, NamesOnlyTheSilentRankAndThenRarely) {
   EXPECT_EQ(next_warning(ranks).first, 600);
 }
 
+TEST(SilentRanks, ARankIsStuckFromTheLimitOn) {
+  SilentRanks ranks;
+  ranks.record_heartbeat(2, "second");
+  next_warning(ranks);
+  EXPECT_FALSE(ranks.stuck_rank(21));
+  EXPECT_EQ(ranks.stuck_rank(20), "rank 2 on second (20 s)");
+}
+
 TEST(SilentRanks, TheWatchersOwnWorkIsNoWait) {
   SilentRanks ranks;
   ranks.record_heartbeat(2, "second");

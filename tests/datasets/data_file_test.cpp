@@ -26,6 +26,14 @@ TEST(DataFile, ReadsPlainAndCompressed) {
   EXPECT_EQ(text_of(read_data_file(folder.write_gz("renamed.csv", content), 1'000'000)), content);
 }
 
+TEST(DataFile, ATableHasNoEndlessLine) {
+  const TempFolder folder;
+  const std::string longest(std::size_t{32} << 20U, '1');
+  EXPECT_EQ(read_table_file(folder.write("a.csv", "a\r" + longest + "\n2")).size(), longest.size() + 4);
+  EXPECT_THAT(refusal<FileError>([&] { read_table_file(folder.write_gz("b.csv.gz", "a\n1" + longest + "\n2")); }),
+              HasSubstr("b.csv.gz: offset 2: a line of over 32 MiB"));
+}
+
 TEST(DataFile, EndingsAreKnownHoweverTheyAreWritten) {
   EXPECT_EQ(ending_of("a/Site.CSV"), ".csv");
   EXPECT_EQ(ending_of("a/site.csv.gz"), ".csv");

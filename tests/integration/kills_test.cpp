@@ -96,7 +96,11 @@ TEST_P(Killed, IsDoneWithoutOrNamed) {
       EXPECT_EQ(fleet.last_round().at("clients"), *loss.left);
     }
     fleet.root().signal(SIGTERM);
-    EXPECT_EQ(fleet.finish().at("stopped_by"), "signal");
+    const nlohmann::json summary = fleet.finish();
+    EXPECT_EQ(summary.at("stopped_by"), "signal");
+    if (loss.name.starts_with("Gossip")) {
+      EXPECT_EQ(summary.at("faults").at(0).at("client"), loss.victim);
+    }
     for (const std::string& who : everybody(fleet)) {
       if (who == "root" || who == loss.victim || loss.orphans.contains(who)) continue;
       Fleet::expect_end(process_of(fleet, who), 0);
@@ -201,6 +205,17 @@ INSTANTIATE_TEST_SUITE_P(OverZmq, Killed, ::testing::ValuesIn(chosen(losses(), f
                          [](const auto& tested) { return tested.param.name; });
 INSTANTIATE_TEST_SUITE_P(OthersOverZmq, Killed, ::testing::ValuesIn(chosen(losses(), true)),
                          [](const auto& tested) { return tested.param.name; });
+
+TEST(KilledPeers, ThatSplitTheGraphEndTheRun) {
+  const TemporaryFolder folder;
+  Fleet fleet(kEndless + Words{"--topology.name", "gossip", "--topology.graph", "ring"}, folder);
+  ASSERT_TRUE(fleet.wait_for_rounds(2)) << fleet.root().output();
+  for (const int victim : {1, 3}) fleet.client(victim).signal(SIGKILL);
+  const nlohmann::json summary = fleet.finish(3);
+  EXPECT_THAT(summary.at("stopped_by"), HasSubstr("this cuts client 0 off from the other peers"));
+  EXPECT_EQ(summary.at("faults").size(), 2);
+  for (const int other : {0, 2}) Fleet::expect_end(fleet.client(other), 3);
+}
 
 TEST(KilledAggregator, TakesItsPlaceAgainWhereItIsStartedAnew) {
   const TemporaryFolder folder;

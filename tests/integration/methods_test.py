@@ -69,20 +69,6 @@ class PlannedTime(Runs):
                           "# devices.jitter: a round may take longer", plan)
 
 
-class FurtherTraffic(Runs):
-    def printed(self, keys):
-        words = f"{SMALL.removesuffix('-q')} --data.clients 4 --run.rounds 2 {keys}".split()
-        return subprocess.run([PROGRAM, "simulate", *words], cwd=self.top, check=True, capture_output=True, text=True,
-                              timeout=120).stdout
-
-    def test_is_named_if_it_rivals_the_compressed_updates(self):
-        ring = "--topology.name ring --algorithm.name sync_sgd --compression.up one_bit --client.local_steps"
-        for keys in f"{ring} 1", "--topology.name gossip --compression.up one_bit":
-            self.assertRegex(self.printed(keys), r"further traffic: [\d.]+ [kM]B for evaluations")
-        for keys in f"{ring} 100", "--topology.name gossip":
-            self.assertNotIn("further traffic", self.printed(keys))
-
-
 class DefaultRates(Runs):
     def resolved(self, keys):
         resolved = configparser.ConfigParser(interpolation=None)

@@ -116,7 +116,8 @@ def check(seed):
     if is_job and disturbance == "blocked port":  # Open MPI chooses its ports
         disturbance = "endless pause"
     print(f"seed {seed}: {topology}, {disturbance}", end="", flush=True)
-    subprocess.run("ip link set lo up".split(), check=True)
+    # Open MPI names its shared memory after a process id, which is the same in each namespace.
+    subprocess.run("ip link set lo up && mount -t tmpfs none /dev/shm", shell=True, check=True)
     processes = {}
     try:
         victim, codes = disturb(rng, topology, disturbance, processes)
@@ -131,7 +132,8 @@ def check(seed):
         if codes.get("root") == 0:
             summary = json.loads(Path("run/summary.json").read_text())
             assert summary["stopped_by"] == "rounds", summary["stopped_by"]
-            assert summary["faults"] or DISTURBANCES[disturbance], "the summary lacks the loss"
+            is_lost_to_root = not DISTURBANCES[disturbance] and (topology != "tree" or victim.startswith("inner"))
+            assert summary["faults"] or not is_lost_to_root, "the summary lacks the loss"
     except (AssertionError, subprocess.TimeoutExpired):
         for log in sorted(Path().glob("*.log")):
             print(f"\n{log}:", *log.read_text().splitlines()[-8:], sep="\n")
@@ -139,7 +141,7 @@ def check(seed):
 
 
 def run_in_namespace(seed):
-    with tempfile.TemporaryDirectory() as folder:
+    with tempfile.TemporaryDirectory(dir="/tmp") as folder:
         # The end of the namespace's first process ends all others.
         return subprocess.run(["unshare", "-rnpf", "--mount-proc", "--kill-child", os.path.abspath(__file__), "--inside",
                                str(seed)], cwd=folder, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,

@@ -1,7 +1,7 @@
 gossamer_test(peer_tests LABELS unit
   SOURCES compressed_mean_test.cpp peer_coordinator_test.cpp peer_model_test.cpp peer_protocol_test.cpp
           public_copies_test.cpp shared_scaler_mean_test.cpp meeting_point_test.cpp gaia_centre_test.cpp
-          edge_references_test.cpp many_peers_test.cpp
+          edge_references_test.cpp many_peers_test.cpp gossip_links_test.cpp
   LINKS gossamer_peers)
 gossamer_test(membership_tests IN peer_tests LABELS unit
   SOURCES elastic/membership_test.cpp elastic/mortal_peers.cpp meeting_members_test.cpp

@@ -26,6 +26,12 @@ TEST(Claims, AProcessTakesItsOwnPlaceOverAtOnce) {
   EXPECT_EQ(claims.judge({1, kHolder}, hello(2, kHolder + 3)), Answer::takes_over);
 }
 
+TEST(Claims, AnEarlierAttemptOfTheHolderIsIgnored) {
+  ScriptedTransport transport;
+  transport.hears = true;
+  EXPECT_EQ(Claims(transport).judge({1, kHolder + 3}, hello(2, kHolder + 2)), Answer::waits);
+}
+
 TEST(Claims, AnotherOneWaitsUntilTheHolderSpeaks) {
   ScriptedTransport transport;
   transport.hears = false;
@@ -70,6 +76,10 @@ TEST(Lobby, NamesTheMissingAtOnceAndThenNowAndThen) {
   Lobby fewer;
   here = 2;
   EXPECT_EQ(fewer.news({}, 9, 4, is_here, start).value_or(""),
+            "2 of 9 clients are connected; waiting for 2 more");
+  EXPECT_FALSE(fewer.overdue({}, 9, 4, is_here, 10, start + 10s));
+  EXPECT_FALSE(fewer.overdue({}, 9, 4, is_here, 0, start + 11s));
+  EXPECT_EQ(fewer.overdue({}, 9, 4, is_here, 10, start + 11s),
             "2 of 9 clients are connected; waiting for 2 more");
 }
 

@@ -1,0 +1,58 @@
+"""Evaluations and checkpoints among peers add at most a quarter to the bytes of training."""
+import json
+import unittest
+
+from fleets import Runs, column_in, model_in, summary_in
+
+PEERS, MODEL_BYTES = 4, 4 * 7850
+RUN = (f"--model.name logistic --data.clients {PEERS} --data.digits.samples_per_client 10 "
+       "--data.digits.test_samples 20 --run.threads 1")
+COMPRESSED = "--compression.up one_bit --client.optimizer adam --client.lr 0.01 --client.optimizer_state keep"
+GOSSIP = f"--topology.name gossip {COMPRESSED}"
+
+
+def evaluated_in(folder):
+    lines = map(json.loads, (folder / "metrics.jsonl").read_text().splitlines())
+    return [line["round"] for line in lines if line.get("test_accuracy") is not None]
+
+
+class Traffic(Runs):
+    def run_of(self, keys, rounds, folder=None):
+        folder = folder or self.new_path()
+        self.said = self.finish(self.launch(f"simulate {RUN} {keys} --run.rounds {rounds} --run.out {folder}"))
+        return folder
+
+    def test_they_get_a_quarter(self):
+        for keys in (GOSSIP, f"--topology.name ring {COMPRESSED}", "--topology.name gossip --sync.mode async",
+                     "--topology.name gossip --topology.gossip.method gaia --topology.gossip.significance 0.1"):
+            with self.subTest(keys):
+                folder = self.run_of(keys, 300)
+                training, control = column_in(folder, "bytes_up"), column_in(folder, "bytes_control")
+                reports, last = 300 * min(control), control[-1]
+                # Round 1 has the first models and the first evaluation, and round 10 the first checkpoint.
+                middle = sum(control[1:-1]) - last - reports
+                self.assertLess(middle, sum(training) / 4)
+                self.assertGreater(middle, sum(training) / 16)
+
+    def test_an_evaluation_takes_only_the_models(self):
+        folder = self.run_of(f"{GOSSIP} --run.eval_every 1", 9)
+        self.assertEqual(evaluated_in(folder), list(range(1, 10)))
+        self.assertAlmostEqual(column_in(folder, "bytes_control")[4] / MODEL_BYTES, PEERS, delta=0.1)
+
+    def test_a_ring_that_sends_enough_is_evaluated_in_each_round(self):
+        self.assertEqual(evaluated_in(self.run_of("--topology.name ring", 12)), list(range(1, 13)))
+
+    def test_a_resumed_run_evaluates_the_same_rounds(self):
+        whole = self.run_of(GOSSIP, 150)
+        resumed = self.run_of(f"{GOSSIP} --run.resume", 150, self.run_of(GOSSIP, 70))
+        self.assertEqual(model_in(resumed), model_in(whole))
+        self.assertEqual({*evaluated_in(resumed)}, {*evaluated_in(whole), 70})
+        self.assertIn(len(evaluated_in(whole)), range(4, 12))
+
+    def test_the_last_line_has_the_total(self):
+        summary = summary_in(self.run_of("--topology.name ring", 5))
+        self.assertIn(f"{(summary['bytes_up'] + summary['bytes_control']) / 1e6:.2f} MB sent, ", self.said)
+
+
+if __name__ == "__main__":
+    unittest.main()

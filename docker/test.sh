@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds the image and trains federations of containers:
 #
-# - a server and 10 clients: results in the mounted folder, and the model of a simulation of the same configuration
+# - a server that counts its 12 clients: results in the mounted folder, and the model of a simulation of the same configuration
 # - the same below two aggregators, and with secure aggregation
 # - a client and a server that are killed in the middle of a run, a server that is restarted, and a fleet that is stopped
 # - a table of gossamer init, with plain compose and with scripts/fleet.sh; the status page
@@ -77,14 +77,17 @@ if ! docker image inspect mambaorg/micromamba >/dev/null 2>&1 && command -v micr
 fi
 docker build --network=host -t gossamer -f Dockerfile ..
 
-timeout 900 "${compose[@]}" up || fail "the federation did not end by itself"
+CLIENTS=12
+CLIENTS='' timeout 900 "${compose[@]}" up --scale client=12 || fail "the federation did not end by itself"
 expect_end $((CLIENTS + 1))
 expect_simulations_model federation
 echo "docker/test.sh: $CLIENTS clients, the simulation's model"
 "${compose[@]}" down
 
-COMPOSE_FILE=compose.yml:compose.tree.yml timeout 900 "${compose[@]}" up || fail "the tree did not end by itself"
-COMPOSE_FILE=compose.yml:compose.tree.yml expect_end $((CLIENTS + 3))
+CLIENTS=10
+COMPOSE_FILE=compose.yml:compose.tree.yml timeout 900 "${compose[@]}" up --scale client=11 ||
+  fail "the tree, with a container to spare, did not end by itself"
+COMPOSE_FILE=compose.yml:compose.tree.yml expect_end $((CLIENTS + 4))
 expect_simulations_model federation-2 --topology.name=tree
 echo "docker/test.sh: two aggregators, the simulation's model"
 COMPOSE_FILE=compose.yml:compose.tree.yml "${compose[@]}" down

@@ -115,7 +115,7 @@ std::string read_text(const std::filesystem::path& path, std::size_t limit) {
   std::string content;
   std::size_t size = 0;
   while (true) {
-    if (size > limit) {
+    if (std::max(size, expected) > limit) {
       throw FileError("cannot read " + path.string() + ": it is longer than " + std::to_string(limit) +
                       " bytes");
     }

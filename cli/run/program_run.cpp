@@ -17,6 +17,7 @@
 #include "engine/coordinators.h"
 #include "engine/fleet/emulated_network.h"
 #include "engine/settings/configuration.h"
+#include "pipeline/plan.h"
 
 namespace gossamer {
 namespace {
@@ -74,7 +75,7 @@ std::string traffic_of(const Options& options, const RunSummary& summary) {
   const auto text = [](std::uint64_t bytes) { return readable_bytes(static_cast<double>(bytes)); };
   if (!are_peers(options)) return text(summary.bytes_up) + " up, " + text(summary.bytes_down) + " down";
   return text(summary.bytes_up + summary.bytes_control) + " sent, " + text(summary.bytes_up) +
-         " of them between peers";
+         " of them between " + (is_pipelined(options) ? "stages" : "peers");
 }
 
 }  // namespace

@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <charconv>
 #include <cmath>
-#include <fstream>
-#include <iterator>
+#include <filesystem>
 #include <set>
 #include <sstream>
 #include <utility>
 
 #include "core/error.h"
+#include "core/files.h"
 #include "core/logging.h"
 #include "core/options.h"
 #include "core/rng.h"
@@ -109,14 +109,14 @@ Graph random_regular(int peers, std::int64_t degree, std::uint64_t seed) {
 }
 
 Graph read_edges(const std::string& path, int peers) {
-  std::ifstream file(path);
-  if (!file) {
+  constexpr std::size_t kMostBytes = std::size_t{16} << 20U;
+  if (std::error_code ignored; !std::filesystem::exists(path, ignored)) {
     const std::vector<std::string> known{"ring", "torus", "exponential", "random_regular", "complete"};
     refuse(path, "expected ring, torus, exponential, random_regular, complete (nearest: " +
                      nearest_word(path, known) + ") or a file of edges, and there is no such file");
   }
   Edges edges(peers);
-  std::istringstream text(pasted_text({std::istreambuf_iterator<char>(file), {}}));
+  std::istringstream text(pasted_text(read_text(path, kMostBytes)));
   std::string line;
   bool begun = false, surely = false;
   int weighted = 0;  // the first line with a weight

@@ -14,8 +14,9 @@
 namespace gossamer {
 namespace {
 
-// How long one connection is listened to before the others are looked at.
-constexpr std::chrono::milliseconds kTurn{1};
+// How long the neighbours are listened to before the other connections are looked at. A long wait has long
+// turns, so that hundreds of peers fit on one machine.
+constexpr std::chrono::microseconds kShortestTurn{1'000}, kLongestTurn{50'000};
 
 class ZmqPeers final : public PeerNetwork {
  public:
@@ -42,7 +43,10 @@ class ZmqPeers final : public PeerNetwork {
     if (found != out_.end()) static_cast<void>(found->second->send(0, frame));
   }
 
-  void tell(const Frame& frame) override { static_cast<void>(recorder_.send(0, frame)); }
+  void tell(const Frame& frame) override {
+    last_told_ = Clock::now();
+    static_cast<void>(recorder_.send(0, frame));
+  }
 
   Result<Frame> receive(Clock::time_point deadline) override {
     // Who is alone with the recorder waits for it; otherwise neighbours are waited for, a turn at a time.
@@ -54,7 +58,8 @@ class ZmqPeers final : public PeerNetwork {
       if (message.fault().kind != FaultKind::timeout)
         return Fault{message.fault().kind, message.fault().reason, -1};
       if (!alone) {
-        if (auto frame = from_neighbours(std::min(deadline, now + kTurn))) return std::move(*frame);
+        const auto turn = std::clamp<Clock::duration>((now - last_told_) / 4, kShortestTurn, kLongestTurn);
+        if (auto frame = from_neighbours(std::min(deadline, now + turn))) return std::move(*frame);
       }
       if (Clock::now() >= deadline) return Fault{FaultKind::timeout, "nothing arrived"};
     }
@@ -120,6 +125,7 @@ class ZmqPeers final : public PeerNetwork {
   std::uint64_t run_id_;
   std::chrono::duration<double> patience_;
   Clock::time_point began_ = Clock::now();
+  Clock::time_point last_told_ = began_;  // the recorder answers a report soon, or not for a while
   std::set<ClientId> awaited_;  // the neighbours that have not said hello
   std::map<ClientId, std::unique_ptr<Transport>> out_;
   std::map<Rank, ClientId> neighbours_;  // who speaks over a connection of the inbox

@@ -112,7 +112,8 @@ class RouterWire final : public Wire {
 
   std::string loss_of(Rank rank) const override {
     const auto peer = peers_.find(rank);
-    return "connection from " + (peer == peers_.end() ? "a peer" : peer->second.address) + " was lost";
+    return "connection from " + (peer == peers_.end() ? "a peer" : peer->second.address) + " was lost" +
+           (has_timed_out(rank) ? " after a silence of server.client_timeout_s" : "");
   }
 
   bool has_timed_out(Rank rank) const override { return timed_out_.contains(rank); }

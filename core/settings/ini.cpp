@@ -99,7 +99,7 @@ std::string with_pasted_name(std::string_view line) {
 // A file that is no configuration may have very long lines.
 std::string start_of_line(std::string_view line) {
   constexpr std::size_t kMostShown = 200;
-  return std::string(line.substr(0, kMostShown)) + (line.size() > kMostShown ? "..." : "");
+  return printable(line.substr(0, kMostShown)) + (line.size() > kMostShown ? "..." : "");
 }
 
 // Whether the last name in the path that plain_text() would change exists as it is typed.

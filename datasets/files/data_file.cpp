@@ -168,7 +168,8 @@ std::vector<std::uint8_t> read_data_file(const std::filesystem::path& file, std:
 }
 
 std::vector<std::uint8_t> read_table_file(const std::filesystem::path& file) {
-  if (std::error_code ignored; std::filesystem::file_size(file, ignored) <= kMostTableBytes) check_line_lengths(file);
+  std::error_code ignored;
+  if (std::filesystem::file_size(file, ignored) <= std::min(kMostTableBytes, memory_room().free)) check_line_lengths(file);
   return read_data_file(file, kMostTableBytes);
 }
 

@@ -16,10 +16,17 @@ namespace gossamer {
 void check_number_of_peers(const Options& options) {
   const std::string chosen = setting_with_value(options, "topology.name");
   const std::int64_t clients = options.integer("data.clients");
-  constexpr std::int64_t kMostPeers = 65'536;
+  constexpr std::int64_t kMostPeers = 65'536, kMostPairwisePeers = 8192;
   refuse_if(
       clients > kMostPeers, options, "data.clients",
       "with " + chosen + " each has a model of its own; expected at most " + std::to_string(kMostPeers));
+  const bool has_pairs = is_gossip_run(options)
+                             ? options.text("topology.graph") == "complete"
+                             : !has_reduction_tree(options) && !is_added(options, "topology.name");
+  refuse_if(has_pairs && clients > kMostPairwisePeers, options, "data.clients",
+            "with " + (is_gossip_run(options) ? setting_with_value(options, "topology.graph") : chosen) +
+                " a round has messages for each pair of peers; expected at most " +
+                std::to_string(kMostPairwisePeers));
   refuse_if(options.integer("sync.backup_workers") >= clients, options, "sync.backup_workers",
             "with " + chosen + " they are among the peers; expected less than " +
                 setting_with_value(options, "data.clients"));

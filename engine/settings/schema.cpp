@@ -135,6 +135,7 @@ void add_process_options(OptionSchema& schema) {
                          "under mpirun: seconds without a sign of life from a rank after which the job ends; "
                          "0: no limit")
                  .at_least(0)
+                 .local()
                  .in(Mode::common));
   schema.add(flag_option("security.insecure", false, "let the server bind beyond loopback, without keys")
                  .in(Mode::common | Mode::links));

@@ -97,8 +97,9 @@ class PeerCoordinator final : public VersionedModel {
     return checkpoints_.bytes_without_extra(frame, asks_late() ? progress_.next_round() : header.round,
                                             progress_);
   }
-  // Returns whether model() is that of the round just closed, and would be without extra checkpoints.
-  bool evaluates() const { return checkpoints_.requires_states(version(), progress_); }
+  // Returns whether the round just closed is due for an evaluation. A signal or an extra checkpoint also
+  // brings model() up to date, but must not change when run.patience or a target ends the run.
+  bool evaluates() const { return checkpoints_.budget().evaluates(version()); }
   // Returns how long the last round has waited for states.
   Seconds gathering_s() const noexcept { return gathering_s_; }
 

@@ -115,7 +115,7 @@ void PeerRecorder::cancel_late() {
 
 void PeerRecorder::skip_evaluation(Round round) {
   keeper_.skip_evaluation(round);
-  if (std::exchange(explains_gaps_, false))
+  if (!coordinator_.can_save() && std::exchange(explains_gaps_, false))
     log_info(
         "not every round is evaluated, since that would add much to the peers' traffic; run.eval_every "
         "chooses the rounds");

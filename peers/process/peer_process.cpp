@@ -397,9 +397,9 @@ void PeerProcess::handle_loss(const Fault& fault) {
     if (sums_ && place_.register_again) return register_again(fault);
     throw RunError("the server is lost: " + fault.reason);
   }
-  // Do not warn after the last round: a neighbour that hears of the end first disconnects normally.
+  // The recorder warns of real losses. A neighbour that hears of the end first disconnects too.
   if (!end_ && !protocol_->has_completed_run() && !protocol_->is_lost(fault.peer))
-    log_warning("client " + std::to_string(fault.peer) + " is lost: " + fault.reason);
+    log_info("the link to client " + std::to_string(fault.peer) + " has ended: " + fault.reason);
   lose_peer(fault.peer);
 }
 

@@ -147,7 +147,7 @@ void Connections::wait_in_lobby(std::int64_t needed, const Lobby::IsHere& is_her
   const char* const key = "server.start_timeout_s";
   const auto now = Lobby::Clock::now();
   if (const auto late = lobby_.overdue(rules_.children, all, needed, is_here, options_.real(key), now))
-    throw RunError(*late + " has taken longer than " + key + " = " + options_.raw(key));
+    throw RunError(key + (" = " + options_.raw(key)) + " is over, and only " + *late);
   const auto line = lobby_.news(rules_.children, all, needed, is_here, now);
   // Sites of a private or secure run do not tell the server why they stay away.
   const bool are_silent = !rules_.children.are_aggregators &&

@@ -1,5 +1,6 @@
 """Evaluations and checkpoints among peers add at most a quarter to the bytes of training."""
 import json
+import signal
 import unittest
 
 from fleets import Runs, column_in, model_in, summary_in
@@ -48,6 +49,17 @@ class Traffic(Runs):
         self.assertEqual(model_in(resumed), model_in(whole))
         self.assertEqual({*evaluated_in(resumed)}, {*evaluated_in(whole), 70})
         self.assertIn(len(evaluated_in(whole)), range(4, 12))
+
+    def test_a_signal_adds_no_evaluation_and_saves_whole_states(self):
+        whole, folder = self.run_of(GOSSIP, 600), self.new_path()
+        stopped = self.launch(f"simulate {RUN} {GOSSIP} --run.rounds 600 --run.out {folder}")
+        self.wait_until(lambda: "round 12/" in stopped.said(), stopped)
+        stopped.process.send_signal(signal.SIGINT)
+        self.assertIn("stopped: ", self.finish(stopped))
+        last = summary_in(folder)["rounds"]
+        self.run_of(f"{GOSSIP} --run.resume", 600, folder)
+        self.assertIn(f"checkpoint of round {last}\n", self.said)
+        self.assertEqual((model_in(folder), evaluated_in(folder)), (model_in(whole), evaluated_in(whole)))
 
     def test_the_last_line_has_the_total(self):
         summary = summary_in(self.run_of("--topology.name ring", 5))

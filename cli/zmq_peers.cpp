@@ -7,6 +7,7 @@
 #include "client/intervals.h"
 #include "comms/codec.h"
 #include "comms/collectives/zmq_link_source.h"
+#include "comms/liveness/heartbeat_spacing.h"
 #include "comms/messages/final_model.h"
 #include "core/error.h"
 #include "core/errors/run_ended.h"
@@ -82,7 +83,10 @@ int run_peer(Federation& federation, Transport& transport, ClientId client) {
   const std::string listen = options.text("client.listen");
   check_reachable("client.listen", listen, "the other peers");
   ZmqLimits limits = zmq_limits(federation);
-  if (plan) limits.needed = {};  // gossip goes on without a neighbour
+  if (plan) {
+    limits.needed = {};  // gossip goes on without a neighbour
+    space_heartbeats(limits, static_cast<int>(options.integer("data.clients")));
+  }
   const auto keys = peer_keys(options);
   const auto timeout = patience(options, "client.server_timeout_s");
 

@@ -7,6 +7,7 @@
 #include <zmq.hpp>
 
 #include "comms/collectives/zmq_link.h"
+#include "comms/liveness/heartbeat_spacing.h"
 #include "comms/liveness/tcp_watch.h"
 #include "comms/security/zap_handler.h"
 #include "comms/zmq/zmq_route.h"
@@ -75,12 +76,9 @@ struct ZmqEndpoint::Socket {
                is_tcp(at) ? 0 : zmq_milliseconds(settings.heartbeat_timeout));
   }
 
-  // Heartbeats between all pairs would grow with the square of the ranks. Call it before connecting.
+  // Call it before connecting.
   void space_heartbeats(int world_size) {
-    const auto interval = world_size * std::chrono::milliseconds(50);
-    if (world_size <= 20 || interval <= settings.heartbeat_interval) return;
-    settings.heartbeat_interval = interval;
-    settings.heartbeat_timeout = std::max(settings.heartbeat_timeout, 4 * interval);
+    gossamer::space_heartbeats(settings, world_size);
     watch = TcpWatch(settings.heartbeat_timeout);
     watch.allow_any_length();
   }

@@ -228,9 +228,12 @@ class ZmqTransport final : public Transport {
   void watch(bool reading) {
     TcpWatch& watch = wire_->watch();
     if (const Clock::time_point now = Clock::now(); now >= next_look_) {
-      next_look_ = now + watch.interval();
+      // Links with spaced heartbeats are many, and are looked at less often too.
+      const auto interval =
+          std::max(watch.interval(), std::min(limits_.heartbeat_interval, limits_.heartbeat_timeout) / 10);
+      next_look_ = now + interval;
       watch.look(reading);
-      if (reading) end_crawlers(watch.interval());
+      if (reading) end_crawlers(interval);
     }
     last_heard_.store(watch.last_heard().time_since_epoch().count(), std::memory_order_relaxed);
   }

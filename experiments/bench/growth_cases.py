@@ -20,7 +20,8 @@ Job = str | Callable[[], object]  # a shell command, or a call
 Jobs = tuple[Job, Job | None]  # Gossamer's, and the same with pandas or PyTorch
 SMALL = "--data.digits.samples_per_client 10 --data.digits.test_samples 50 --run.threads 1 -q"
 ONE_ROUND = "--run.rounds 1 --run.threads 1 --run.out run -q"
-ON_TABLE = f"--data.dataset csv --data.path t.csv --model.name logistic --data.clients 4 --client.batch_size 256 {ONE_ROUND}"
+ON_TABLE = ("--data.dataset csv --data.path t.csv --model.name logistic --data.clients 4 --client.batch_size 256 "
+            + ONE_ROUND)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -145,16 +146,20 @@ def plan(n: int) -> Jobs:
 PEERS = f"--model.name mlp --model.mlp.hidden 64 --data.partition iid --data.clients {{n}} --run.rounds 1 {SMALL}"
 LOGISTIC = f"--model.name logistic {SMALL}"
 SPLIT = f"--model.name lenet --split.cut conv1 --split.exit_weight 1 --data.clients 2 {ONE_ROUND}"
-command("`simulate`, clients", 10 ** 7, f"gossamer simulate --data.clients {{n}} --cohort.size 10 --run.rounds 1 {LOGISTIC}")
+command("`simulate`, clients", 10 ** 7,
+        f"gossamer simulate --data.clients {{n}} --cohort.size 10 --run.rounds 1 {LOGISTIC}")
 command("`simulate`, rounds", 500, f"gossamer simulate --data.clients 4 --run.rounds {{n}} {LOGISTIC}")
 command("`simulate`, peers of a ring", 100, f"gossamer simulate --topology.name ring {PEERS}")
-command("`simulate`, peers of a ring with `one_bit`", 51, f"gossamer simulate --topology.name ring --compression.up one_bit {PEERS}")
+command("`simulate`, peers of a ring with `one_bit`", 51,
+        f"gossamer simulate --topology.name ring --compression.up one_bit {PEERS}")
 command("`simulate`, peers of pairwise gossip", 300,
-        f"gossamer simulate --topology.name gossip --topology.gossip.method pairwise --data.clients {{n}} --run.rounds 5 {LOGISTIC}")
-command("`train`, clients", 300, f"mpirun -n 2 gossamer train --data.clients {{n}} --cohort.fraction 1 --run.rounds 2 {LOGISTIC}")
+        f"gossamer simulate --topology.name gossip --topology.gossip.method pairwise --data.clients {{n}} "
+        f"--run.rounds 5 {LOGISTIC}")
+command("`train`, clients", 300,
+        f"mpirun -n 2 gossamer train --data.clients {{n}} --cohort.fraction 1 --run.rounds 2 {LOGISTIC}")
 command("`server` and `clients`, clients", 20,
-        f"gossamer server --server.listen {{address}} --data.clients {{n}} --cohort.fraction 1 --run.rounds 2 {LOGISTIC} & "
-        "gossamer clients --ids 0-{last} --server.connect {address} -q && wait")
+        f"gossamer server --server.listen {{address}} --data.clients {{n}} --cohort.fraction 1 --run.rounds 2 "
+        f"{LOGISTIC} & gossamer clients --ids 0-{{last}} --server.connect {{address}} -q && wait")
 command("`export`, channels of ResNet-18", 6, "gossamer export run/model.safetensors --out net.onnx",
         "gossamer simulate --model.name resnet18 --model.resnet18.channels {n} --data.clients 1 --client.local_steps 1 "
         f"--server.evaluate never {ONE_ROUND}")
@@ -247,7 +252,8 @@ def ddp(n: int) -> Jobs:
     net = blocks(n)
 
     def ours() -> None:
-        with gossamer.torch.DistributedDataParallel(net, free_address(), [optimizer := sgd(net)], rank=0, world_size=1) as wrapped:
+        optimizer = sgd(net)
+        with gossamer.torch.DistributedDataParallel(net, free_address(), [optimizer], rank=0, world_size=1) as wrapped:
             train(wrapped, optimizer)
 
     def theirs() -> None:

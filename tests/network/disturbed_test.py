@@ -28,7 +28,8 @@ TOPOLOGIES = {
     "tree": f"{SERVER} --topology.name tree",
     "shards": f"{SERVER} --server.shards 2",
     "ring": "--topology.name ring",
-    "stripes": "--algorithm.name sync_sgd --client.local_steps 1 --compression.up one_bit --compression.all_reduce stripes",
+    "stripes": "--algorithm.name sync_sgd --client.local_steps 1 --compression.up one_bit "
+               "--compression.all_reduce stripes",
     "all_to_all": "--topology.name all_to_all",
     "grouped_ring": "--topology.name grouped_ring",
     "reduction_tree": "--topology.name reduction_tree",
@@ -143,9 +144,10 @@ def check(seed):
 def run_in_namespace(seed):
     with tempfile.TemporaryDirectory(dir="/tmp") as folder:
         # The end of the namespace's first process ends all others.
-        return subprocess.run(["unshare", "-rnpf", "--mount-proc", "--kill-child", os.path.abspath(__file__), "--inside",
-                               str(seed)], cwd=folder, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              env=os.environ | {"GOSSAMER": PROGRAM, "GOSSAMER_STATE": f"{folder}/state", "TMPDIR": folder})
+        unshare = ["unshare", "-rnpf", "--mount-proc", "--kill-child"]
+        variables = {"GOSSAMER": PROGRAM, "GOSSAMER_STATE": f"{folder}/state", "TMPDIR": folder}
+        return subprocess.run([*unshare, os.path.abspath(__file__), "--inside", str(seed)], cwd=folder, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=os.environ | variables)
 
 
 def main():

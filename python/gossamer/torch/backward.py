@@ -31,6 +31,7 @@ class BackwardHooks:
         self._expected: list[int] | None = None  # accumulations per gradient; None until a pass has shown them
         self._counts = [0] * len(parameters)
         self._sent, self._is_void = 0, False
+        self._complete = 0  # so many gradients of the next bucket, from its first on, are known to be complete
         self._has_begun = self._syncs = False
         self._queued: Callable[[], object] = lambda: None  # weak reference to this pass's callback
         self._lock = threading.Lock()  # autograd runs one thread per device
@@ -77,20 +78,25 @@ class BackwardHooks:
         with self._lock:
             self._queue_end_of_pass()
             if not self._has_begun:
-                self._counts = [0] * len(self._counts)
+                self._counts, self._complete = [0] * len(self._counts), 0
                 self._is_void = self._sent > 0  # void if an exception ended the last pass after it had sent buckets
                 self._syncs, self._has_begun = self._begin(), True
             self._counts[index] += 1
             if not self._syncs or self._expected is None:
                 return
             self._is_void |= self._bucket_of[index] < self._sent
-            while self._sent < len(self._buckets) and all(self._counts[one] >= self._expected[one]
-                                                          for one in reversed(self._buckets[self._sent])):
+            while self._sent < len(self._buckets) and self._is_next_bucket_complete(self._expected):
                 self._send_next_bucket()
+
+    def _is_next_bucket_complete(self, expected: Sequence[int]) -> bool:
+        bucket = self._buckets[self._sent]
+        while self._complete < len(bucket) and self._counts[one := bucket[self._complete]] >= expected[one]:
+            self._complete += 1
+        return self._complete == len(bucket)
 
     def _send_next_bucket(self) -> None:
         self._listener.send(self._sent)
-        self._sent += 1
+        self._sent, self._complete = self._sent + 1, 0
 
     def _end_pass(self) -> None:
         has_begun, self._has_begun, self._queued = self._has_begun, False, lambda: None

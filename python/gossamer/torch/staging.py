@@ -12,18 +12,21 @@ from ..library import copied
 class StagedTensors:
     """Contiguous host addresses for tensors, which may be None: their own memory if possible, or else a copy."""
 
-    def __init__(self, tensors: Sequence[Any], reads: bool = True) -> None:
-        """Stages the tensors. Without `reads` the copies are left uninitialized."""
+    def __init__(self, tensors: Sequence[Any], reads: bool = True, separately: bool = False) -> None:
+        """Stages the tensors. Without `reads` the copies are left uninitialized.
+
+        If they are staged `separately`, a device needs no room for all of them once more.
+        """
         self._tensors = tensors
         self.addresses: list[int | None] = [None] * len(tensors)
-        groups: dict[tuple[Any, Any], list[int]] = {}
+        groups: dict[tuple[Any, Any, int], list[int]] = {}
         for index, tensor in enumerate(tensors):
             if tensor is not None and tensor.is_cpu and tensor.is_contiguous():
                 self.addresses[index] = tensor.data_ptr()
             elif tensor is not None:
-                groups.setdefault((tensor.device, tensor.dtype), []).append(index)
+                groups.setdefault((tensor.device, tensor.dtype, index if separately else 0), []).append(index)
         self._copies = []
-        for (_, dtype), indices in groups.items():
+        for (_, dtype, _), indices in groups.items():
             parts = [tensors[index].data for index in indices]
             sizes = [part.numel() for part in parts]
             flat = (torch.cat([part.reshape(-1) for part in parts]).cpu() if reads

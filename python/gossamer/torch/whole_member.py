@@ -3,7 +3,7 @@
 import contextlib
 import math
 import zlib
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 import torch
@@ -18,16 +18,8 @@ from .member import Member
 from .staging import StagedTensors
 
 
-class HostArrays:
-    """Host addresses for tensors, each staged separately, so that a device needs no room for a second model."""
-
-    def __init__(self, tensors: Iterable[Any], reads: bool = True) -> None:
-        self._parts = [StagedTensors([tensor], reads) for tensor in tensors]
-        self.addresses = [part.addresses[0] for part in self._parts]
-
-    def write_back(self) -> None:
-        for part in self._parts:
-            part.write_back()
+def host_arrays(tensors: Sequence[Any], reads: bool = True) -> StagedTensors:
+    return StagedTensors(tensors, reads, separately=True)
 
 
 @contextlib.contextmanager
@@ -99,7 +91,7 @@ class WholeModelMember(Member):
 
     def end(self, terms: str = "", is_void: bool = False) -> None:
         model, is_void = self._staged_model(), is_void or self.has_overflow
-        gradients = HostArrays([] if self.is_local else gradients_of(self._tensors, self.layout))
+        gradients = host_arrays([] if self.is_local else gradients_of(self._tensors, self.layout))
         try:
             with explain_buffer_errors(self.layout):
                 self.peer.start(model.addresses, gradients.addresses, 0 if is_void else self._weight, self.loss,
@@ -128,8 +120,8 @@ class WholeModelMember(Member):
         self.has_overflow = news.is_void
         return news._replace(is_void=False)  # the step is skipped, not repeated
 
-    def _staged_model(self) -> HostArrays:
-        return HostArrays(self._tensors)
+    def _staged_model(self) -> StagedTensors:
+        return host_arrays(self._tensors)
 
     def _unsent_tensors(self) -> dict[str, Any]:
         return {}
@@ -149,7 +141,7 @@ class WholeModelMember(Member):
         keeps_parameters = news.event != ADOPTED and not self.is_local
         written = [None if self.has_overflow or (keeps_parameters and spec.role == "parameter") else tensor
                    for spec, tensor in pairs]
-        model, gradients = HostArrays(written, reads=False), HostArrays(means, reads=False)
+        model, gradients = host_arrays(written, reads=False), host_arrays(means, reads=False)
         self.peer.load(model.addresses, gradients.addresses)
         model.write_back()
         gradients.write_back()

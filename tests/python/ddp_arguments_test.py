@@ -1,9 +1,12 @@
 """What DistributedDataParallel sends and compares, by its arguments and its weight."""
 
 import dataclasses
+import math
+import types
 import unittest
 
 import torch
+from gossamer.torch.backward import BackwardHooks
 from torch import nn
 from torch.utils.checkpoint import checkpoint
 
@@ -112,6 +115,22 @@ class Arguments(ForkedPeers):
                 ddp(batch(ddp.steps, 0)[0].requires_grad_()).losses[0].backward()
                 return ddp.steps
         self.assertEqual(self.fork(train).result(), 1)
+
+
+class Buckets(ForkedPeers):
+    def test_a_bucket_leaves_with_its_last_gradient_from_the_second_pass_on(self):
+        def passes():
+            weights, sent = [torch.ones(1, requires_grad=True) for _ in range(5)], []
+            listener = types.SimpleNamespace(send=lambda _: sent.append(sum(one.grad is not None for one in weights)),
+                                             end_backward=sent.append)
+            hooks = BackwardHooks(weights, [[3, 4], [1, 2], [0]], lambda: True, listener, overlaps=True)
+            for _ in range(3):
+                math.prod(weights).backward()
+                for one in weights:
+                    one.grad = None
+            hooks.remove()
+            return sent
+        self.assertEqual(self.fork(passes).result(), [5, 5, 5, False] + 2 * [2, 4, 5, False])
 
 
 if __name__ == "__main__":

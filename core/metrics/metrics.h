@@ -168,6 +168,8 @@ class RunRecorder {
 
   // Rounds come in order. Throws RunError where the line cannot be written.
   void add(const RoundMetrics& metrics);
+  // Counts the last round's evaluation for the summary, and writes no line.
+  void follow_evaluation(const RoundMetrics& metrics);
   // Writes the evaluation of the initial model as round 0, which counts for no total, best value or target.
   void add_initial(const RoundMetrics& metrics);
   void note(ClientFault fault);

@@ -54,6 +54,10 @@ void RunRecorder::add(const RoundMetrics& metrics) {
     totals_.client_accuracy = metrics.client_accuracy;
     totals_.sites = metrics.sites;
   }
+  follow_evaluation(metrics);
+}
+
+void RunRecorder::follow_evaluation(const RoundMetrics& metrics) {
   if (!metrics.is_evaluated()) return;
   totals_.final_measures = metrics.measures;
   totals_.final_measures.loss = metrics.test_loss;

@@ -2,6 +2,7 @@
 
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "core/checkpoint.h"
 #include "core/metrics/followed_metric.h"
@@ -35,6 +36,8 @@ class BestRound {
   }
   // Makes this round no evaluation round.
   void skip(Round round) noexcept { skipped_ = round; }
+  // Undoes that, and returns whether this round was skipped.
+  bool unskip(Round round) noexcept { return std::exchange(skipped_, -1) == round; }
   // Returns whether run.metric should have a value in this round.
   bool looks_at(const RoundMetrics& metrics) const noexcept;
   // Returns whether this round has the latest value, and the value has reached run.target_metric.

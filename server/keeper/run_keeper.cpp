@@ -188,17 +188,20 @@ void RunKeeper::evaluate(RoundMetrics& metrics, const VersionedModel& subject, b
   }
 }
 
+bool RunKeeper::keep_if_best(const RoundMetrics& metrics, const VersionedModel& subject) {
+  if (!best_round_.add(metrics)) return false;
+  best_ = subject.model();
+  is_best_written_ = false;
+  return true;
+}
+
 void RunKeeper::record(const RoundMetrics& metrics, const VersionedModel& subject) {
   // First: if it fails, the round is not recorded, and no checkpoint pairs its model with an older state.
   if (services_.strategy != nullptr) {
     services_.strategy->after_round(metrics, *subject.model());
     if (services_.strategy->has_ended_run()) end_ = kByStrategy;
   }
-  const bool is_best = best_round_.add(metrics);
-  if (is_best) {
-    best_ = subject.model();
-    is_best_written_ = false;
-  }
+  const bool is_best = keep_if_best(metrics, subject);
   if (services_.remote_sha256 || (!is_best && best_ && !keeps_best())) save_best(subject);
   reductions_.note_names(metrics);
   recorder_->add(metrics);
@@ -240,6 +243,16 @@ void RunKeeper::save_now(VersionedModel& subject) {
   if (is_recorded && checkpoints_.lacks(subject.version())) checkpoint(subject);
 }
 
+// The summary must describe the saved model, also if its round was skipped. This follows the last checkpoint,
+// so a resumed run does not know of it, and ends as if it had never stopped.
+void RunKeeper::evaluate_stopped(const VersionedModel& subject) {
+  if (last_.round != subject.version() || !subject.can_save() || last_.is_evaluated()) return;
+  if (!evaluates_at_server(options_) || !best_round_.unskip(last_.round)) return;
+  evaluate(last_, subject, /*is_last=*/true);
+  keep_if_best(last_, subject);
+  recorder_->follow_evaluation(last_);
+}
+
 RunSummary RunKeeper::finish(VersionedModel& subject, const std::string& stopped_by) {
   if (repeated_) return *repeated_;
   progress_.finish();
@@ -251,6 +264,7 @@ RunSummary RunKeeper::finish(VersionedModel& subject, const std::string& stopped
   if (privacy_) privacy_->sync();
   folder_.check_still_held();
   services_.save_model(*subject.model(), folder_.model());
+  if (stopped_by == "signal") evaluate_stopped(subject);
   if (privacy_) is_best_written_ = false;  // all rounds have chosen it, so it states their epsilon
   save_best(subject);
   RunSummary summary = recorder_->summary(

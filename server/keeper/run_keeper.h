@@ -156,6 +156,9 @@ class RunKeeper {
  private:
   void checkpoint(VersionedModel& subject, std::uint64_t client_files = 0);
   void record(const RoundMetrics& metrics, const VersionedModel& subject);
+  // Returns whether this round's model is now the best.
+  bool keep_if_best(const RoundMetrics& metrics, const VersionedModel& subject);
+  void evaluate_stopped(const VersionedModel& subject);
   void save_best(const VersionedModel& subject);
   bool keeps_best() const;
   void evaluate(RoundMetrics& metrics, const VersionedModel& subject, bool is_last);

@@ -17,6 +17,12 @@ def evaluated_in(folder):
     return [line["round"] for line in lines if line.get("test_accuracy") is not None]
 
 
+def results_in(folder):
+    summary = summary_in(folder)
+    fields = ("model_sha256", "final_test_accuracy", "final_test_loss", "best_round", "best_test_accuracy")
+    return {field: summary[field] for field in fields}
+
+
 class Traffic(Runs):
     def run_of(self, keys, rounds, folder=None):
         folder = folder or self.new_path()
@@ -50,16 +56,17 @@ class Traffic(Runs):
         self.assertEqual({*evaluated_in(resumed)}, {*evaluated_in(whole), 70})
         self.assertIn(len(evaluated_in(whole)), range(4, 12))
 
-    def test_a_signal_adds_no_evaluation_and_saves_whole_states(self):
+    def test_a_stopped_run_reports_its_last_model_and_resumes_as_if_undisturbed(self):
         whole, folder = self.run_of(GOSSIP, 600), self.new_path()
         stopped = self.launch(f"simulate {RUN} {GOSSIP} --run.rounds 600 --run.out {folder}")
         self.wait_until(lambda: "round 12/" in stopped.said(), stopped)
         stopped.process.send_signal(signal.SIGINT)
         self.assertIn("stopped: ", self.finish(stopped))
         last = summary_in(folder)["rounds"]
+        self.assertEqual(results_in(folder), results_in(self.run_of(GOSSIP, last)))
         self.run_of(f"{GOSSIP} --run.resume", 600, folder)
         self.assertIn(f"checkpoint of round {last}\n", self.said)
-        self.assertEqual((model_in(folder), evaluated_in(folder)), (model_in(whole), evaluated_in(whole)))
+        self.assertEqual((results_in(folder), evaluated_in(folder)), (results_in(whole), evaluated_in(whole)))
 
     def test_the_last_line_has_the_total(self):
         summary = summary_in(self.run_of("--topology.name ring", 5))

@@ -28,7 +28,7 @@ TEST(SurvivingPeers, WithoutALossTheModelAndTheBytesAreThoseOfASimulation) {
 // Client 0 shows the models. After it has come back it is the only witness of the model that it was sent.
 TEST(SurvivingPeers, AKilledPeerIsLeftOutAndJoinsAgainWithTheModel) {
   const TemporaryFolder folder;
-  Fleet fleet(kEndlessPeers + Words{"--topology.name", "ring"}, folder, kThree);
+  Fleet fleet(kEndlessPeers + Words{"--topology.name", "ring", "--run.eval_every", "1"}, folder, kThree);
   ASSERT_TRUE(fleet.wait_for_rounds(5)) << fleet.root().output();
   fleet.client(0).signal(SIGKILL);
   Fleet::expect_end(fleet.client(0), 128 + SIGKILL);

@@ -138,6 +138,7 @@ nav:
           - arrays.md
           - images.md
           - large_data.md
+          - published_data.md
           - modules.md
           - model_file.md
           - metrics.md

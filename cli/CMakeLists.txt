@@ -17,6 +17,7 @@ set(sources
   help/man_page.cpp
   help/usage.cpp
   help/version.cpp
+  partition.cpp
   pca.cpp
   peers.cpp
   picture.cpp
@@ -38,6 +39,7 @@ set(sources
   drawing/figure.cpp
   drawing/label_text.cpp
   drawing/panels.cpp
+  drawing/partition_picture.cpp
   drawing/plot_fields.cpp
   drawing/report_page.cpp
   init/column_roles.cpp

@@ -6,6 +6,7 @@ namespace gossamer {
 
 // One function a command, each in the file of its name. They return the exit code and throw gossamer::Error.
 int init_command(const CommandLine& line);  // in init/command.cpp
+int partition_command(const CommandLine& line);
 int simulate_command(const CommandLine& line);
 int train_command(const CommandLine& line);
 int server_command(const CommandLine& line);

@@ -36,6 +36,7 @@
 #include "engine/rules/forecast.h"
 #include "engine/rules/notices.h"
 #include "engine/settings/configuration.h"
+#include "models/files/described_model.h"
 #include "models/losses.h"
 #include "models/torchscript/module_checksum.h"
 #include "server/phases/registry.h"
@@ -132,7 +133,7 @@ Federation::Federation(const CommandLine& line, DataUser user) : ProgramRun(line
     withdraw_guesses_of_data(options, place);
     if (begins_run && is_private_run(options)) use_public_characters(options);
     if (is_new_private_run) options.unset("data.shared_scale");  // an earlier run has measured it
-    data = make_dataset(options, user, is_new_run);
+    data = with_labels_of_module(options, make_dataset(options, user, is_new_run));
   };
   read_data();
   if (is_new_run && has_other_examples(line.options, options)) {
@@ -213,7 +214,10 @@ void Federation::make_whole_model() {
   model = make_federated_model(options, data->shape());
   if (const std::string warning = model->warning(); !warning.empty()) log_warning(warning);
   check_prunable(options, *model->layout());
-  if (!options.text("model.initial").empty()) initial_kind = load_initial_model(options, *model);
+  if (const std::string& file = options.text("model.initial"); !file.empty()) {
+    announce_new_head(file, load_initial_model(options, *model));
+    initial_kind = kind_of_initial_model(options);
+  }
   if (!is_split_learning(options)) {  // whose noise is on activations
     check_example_gradients(options, *model);
     announce_privacy(options, *data);

@@ -36,26 +36,6 @@ std::string style(std::size_t index) {
   return std::string("lw 2.2 dt ") + kDashes[SeriesStyle(index).dash] + colour(index);
 }
 
-// In gnuplot's single quotes nothing but the quote itself means anything. Its SVG escapes < and most &, but
-// neither the > of "]]>" nor the & of "&#x": that is how the others get through.
-std::string gnuplot_text(const std::string& text, bool png) {
-  std::string inside;
-  for (const char c : printable_label(text)) {
-    if (c == '\'') inside += '\'';
-    // gnuplot 6 reads \U+0041 as a letter, even there. U+2060 is invisible.
-    if (c == '+' && inside.ends_with("\\U")) {
-      inside += png ? "\u2060+" : "&#x2B;";
-      continue;
-    }
-    if (!png && (c == '&' || c == '>')) {
-      inside += c == '&' ? "&#x26;" : "&#x3E;";
-    } else {
-      inside += c;
-    }
-  }
-  return "'" + inside + "'";
-}
-
 // Curves of few points are marked, so that one sees where a run was evaluated.
 constexpr std::size_t kMostMarks = 30;
 
@@ -255,21 +235,7 @@ std::string legend_script(const Picture& picture, const Canvas& canvas) {
 
 std::string script_of(const Picture& picture, bool png) {
   const Canvas canvas = canvas_of(picture, png);
-  const std::string size = " size " + shortest(canvas.width) + "," + shortest(canvas.height);
-  std::string script = data_of(picture);
-  // A PNG is drawn at twice the size, for screens with fine pixels.
-  script += png ? "set terminal pngcairo noenhanced fontscale 2 linewidth 2 pointscale 2 font 'DejaVu "
-                  "Sans,11' size " +
-                      shortest(2 * canvas.width) + "," + shortest(2 * canvas.height) +
-                      " background '#ffffff'\n"
-                : "set terminal svg noenhanced font 'Helvetica,Arial,DejaVu Sans,sans-serif,15' background "
-                  "'#ffffff'" +
-                      size + "\n";
-  script +=
-      "set encoding utf8\nset multiplot\nunset key\n"
-      "set border 3 lc rgb '#666666' lw 1\nset tics nomirror out scale 0.5 textcolor rgb '#333333'\n"
-      "set grid lc rgb '#dddddd' lt 1 lw 0.8\nset format '%g'\n"
-      "set xlabel textcolor rgb '#222222' offset 0,0.4\n";
+  std::string script = data_of(picture) + gnuplot_preamble(canvas.width, canvas.height, png);
   for (std::size_t i = 0; i < picture.panels.size(); ++i) script += panel_script(picture, canvas, i);
   return script + legend_script(picture, canvas) + "unset multiplot\nset output\n";
 }
@@ -294,6 +260,46 @@ std::string first_line_with_text(std::FILE* file) {
     if (text.find_first_not_of(" \t^") != std::string::npos) return text;
   }
   return "no reason given";
+}
+
+}  // namespace
+
+// In gnuplot's single quotes nothing but the quote itself means anything. Its SVG escapes < and most &, but
+// neither the > of "]]>" nor the & of "&#x": that is how the others get through.
+std::string gnuplot_text(const std::string& text, bool png) {
+  std::string inside;
+  for (const char c : printable_label(text)) {
+    if (c == '\'') inside += '\'';
+    // gnuplot 6 reads \U+0041 as a letter, even there. U+2060 is invisible.
+    if (c == '+' && inside.ends_with("\\U")) {
+      inside += png ? "\u2060+" : "&#x2B;";
+      continue;
+    }
+    if (!png && (c == '&' || c == '>')) {
+      inside += c == '&' ? "&#x26;" : "&#x3E;";
+    } else {
+      inside += c;
+    }
+  }
+  return "'" + inside + "'";
+}
+
+std::string gnuplot_preamble(double width, double height, bool png) {
+  const std::string size = " size " + shortest(width) + "," + shortest(height);
+  // A PNG is drawn at twice the size, for screens with fine pixels.
+  std::string script = png ? "set terminal pngcairo noenhanced fontscale 2 linewidth 2 pointscale 2 font 'DejaVu "
+                  "Sans,11' size " +
+                      shortest(2 * width) + "," + shortest(2 * height) +
+                      " background '#ffffff'\n"
+                : "set terminal svg noenhanced font 'Helvetica,Arial,DejaVu Sans,sans-serif,15' background "
+                  "'#ffffff'" +
+                      size + "\n";
+  script +=
+      "set encoding utf8\nset multiplot\nunset key\n"
+      "set border 3 lc rgb '#666666' lw 1\nset tics nomirror out scale 0.5 textcolor rgb '#333333'\n"
+      "set grid lc rgb '#dddddd' lt 1 lw 0.8\nset format '%g'\n"
+      "set xlabel textcolor rgb '#222222' offset 0,0.4\n";
+  return script;
 }
 
 // The script goes in by a file, not through a pipe or a shell: nothing in it is interpreted by anybody but
@@ -341,8 +347,6 @@ std::string run_gnuplot(const std::string& script) {
     picture.append(block.data(), count);
   return picture;
 }
-
-}  // namespace
 
 void draw(const Picture& picture, const fs::path& out) {
   write_atomically(out, run_gnuplot(script_of(picture, out.extension() == ".png")));

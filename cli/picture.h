@@ -49,4 +49,10 @@ struct Picture {
 // fails, or `out` cannot be written.
 void draw(const Picture& picture, const std::filesystem::path& out);
 
+// For other pictures: a text in gnuplot's quotes, the commands that begin a picture of so many pixels, and
+// the picture that a script draws. The last throws like draw().
+std::string gnuplot_text(const std::string& text, bool png);
+std::string gnuplot_preamble(double width, double height, bool png);
+std::string run_gnuplot(const std::string& script);
+
 }  // namespace gossamer

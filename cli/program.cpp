@@ -45,6 +45,7 @@ int list_or_write(const CommandLine& line) {
 std::map<std::string, Command> command_table() {
   return {
       {"init", init_command},
+      {"partition", partition_command},
       {"experiment", experiment_command},
       {"simulate", simulate_command},
 #ifdef GOSSAMER_HAVE_MPI

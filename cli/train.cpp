@@ -274,7 +274,8 @@ int run_rank(CommandLine line, MpiSession& session) {
   std::optional<Federation> made;
   log_once_per_job(session, [&] {
     for (const std::string& warning : line.warnings) log_warning(warning);
-    const bool has_sites = line.options.flag("data.own") && line.options.given("data.dataset") && has_natural_clients(line.options);
+    const bool has_sites = !line.options.text("data.partition_file").empty() ||
+                           (line.options.flag("data.own") && line.options.given("data.dataset") && has_natural_clients(line.options));
     fit_peers_to_ranks(line.options, session.world_size(), has_sites);
     made.emplace(line);
   });

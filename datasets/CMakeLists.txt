@@ -27,7 +27,9 @@ gossamer_library(gossamer_datasets
     pictures/formats/tiff.cpp pictures/formats/webp.cpp pictures/formats/stb.cpp pictures/fast_scaler.cpp
     pictures/scaling.cpp pictures/crops.cpp pictures/picture_remarks.cpp arrays/stored_array.cpp
     arrays/stored_examples.cpp arrays/token_files.cpp on_demand/pass_results.cpp on_demand/passes.cpp
-    files/part_names.cpp pictures/label_tables.cpp arrays/token_layouts.cpp
+    files/part_names.cpp pictures/label_tables.cpp arrays/token_layouts.cpp preparation/offsets.cpp
+    partitions/partition_file.cpp splits/file_split.cpp pictures/picture_set.cpp pictures/picture_table.cpp
+    leaf/last_labels.cpp
   LINKS gossamer_core gossamer_dataset_descriptions
   PACKAGES PkgConfig::ZLIB nlohmann_json::nlohmann_json PkgConfig::HWY)
 target_link_libraries(gossamer_datasets PRIVATE PkgConfig::JPEG PkgConfig::PNG PkgConfig::TIFF PkgConfig::WEBP)

@@ -33,6 +33,31 @@ void add_split_option(OptionSchema& schema) {
                  .in(Mode::inputs));
 }
 
+void add_column_options(OptionSchema& schema) {
+  schema.add(
+      text_option("data.label", "",
+                  "csv, or a table of pictures: the label column, by its name or its number from 1; empty: "
+                  "the one named "
+                  "label, class or target, else the last one apart from data.drop and data.client_column")
+          .local()
+          .by_default()
+          .in(Mode::inputs));
+  schema.add(
+      text_option(
+          "data.client_column", "",
+          "csv, or a table of pictures: the column that names each row's client, by its name or number")
+          .local()
+          .by_default()
+          .in(Mode::inputs));
+  schema.add(
+      text_option("data.offsets", "",
+                  "subtracted from columns in 64 bits, before all else, so that large numbers keep their "
+                  "differences: time=1.7e9,data.label=1e7; if not set, as standardized data needs")
+          .newer()
+          .shared()
+          .in(Mode::inputs));
+}
+
 void add_array_options(OptionSchema& schema) {
   schema.add(text_option("data.inputs", "x",
                          "npy: the arrays NAME_train and NAME_test that are the inputs, in the order of "
@@ -131,13 +156,12 @@ void add_normalisation_options(OptionSchema& schema) {
 }
 
 void add_data_options(OptionSchema& schema) {
-  schema.add(
-      text_option(
-          "data.path", "",
-          "folder (csv, npy, shakespeare, tokens: or file) of the data; empty: $GOSSAMER_DATA/<dataset>, "
-          "else ./data/<dataset>")
-          .path(FileUse::input)
-          .in(Mode::inputs));
+  schema.add(text_option("data.path", "",
+                         "folder (csv, npy, pictures, shakespeare, tokens: or file) of the data; empty: "
+                         "$GOSSAMER_DATA/<dataset>, "
+                         "else ./data/<dataset>")
+                 .path(FileUse::input)
+                 .in(Mode::inputs));
   schema.add(
       text_option("data.test_path", "",
                   "csv, pictures, tokens: the test examples, in place of a held-out part; a folder of tables "
@@ -169,11 +193,12 @@ void add_data_options(OptionSchema& schema) {
                  .newer()
                  .in(Mode::inputs));
   schema.add(
-      integer_option("data.reader_version", 2,
-                     "1, which runs begun with version 0.3.0 or older keep: only x_test has test arrays, and "
-                     "a .bin file of tokens has no header")
+      integer_option(
+          "data.reader_version", 3,
+          "a resumed run keeps its own. 2: no client_test, classes or folders of sites among images, and "
+          "a client may be -1; 1: also, only x_test has test arrays, and a .bin file of tokens has no header")
           .at_least(1)
-          .at_most(2)
+          .at_most(3)
           .local()
           .shared()
           .in(Mode::inputs));
@@ -208,6 +233,7 @@ void add_data_options(OptionSchema& schema) {
                  .newer()
                  .in(Mode::inputs));
   add_array_options(schema);
+  add_column_options(schema);
   schema.add(
       text_option("data.classes", "",
                   "number of classes, or their names in the order of their numbers, separated by commas; "
@@ -223,6 +249,13 @@ void add_data_options(OptionSchema& schema) {
           .local()
           .in(Mode::inputs));
   add_methods(schema, partitions().describe(), Mode::inputs);
+  schema.add(
+      text_option("data.partition_file", "",
+                  "a JSON file with the indices of each client's examples, as gossamer partition writes it; "
+                  "it replaces data.partition and data.clients")
+          .local()
+          .path(FileUse::input)
+          .in(Mode::inputs));
   OptionSpec shards = integer_option("data.shards_per_client", 2, "shards per client").at_least(1);
   shards.choosers = {"data.partition"};
   shards.method = "shards";

@@ -9,8 +9,10 @@
 #include "core/settings/run_kind.h"
 #include "core/text/text.h"
 #include "datasets/arrays/array_options.h"
-#include "datasets/arrays/npy.h"
+#include "datasets/arrays/npy_folder.h"
+#include "datasets/arrays/token_layouts.h"
 #include "datasets/files/data_file.h"
+#include "datasets/pictures/picture_set.h"
 #include "datasets/tables/csv_files.h"
 
 namespace gossamer {
@@ -28,9 +30,12 @@ std::int64_t parse_count_up_to(const std::string& text, std::int64_t most) {
 
 bool has_natural_clients(const Options& options) {
   const std::string& name = options.text("data.dataset");
-  if (name == "csv")
-    return !options.text("data.client_column").empty() || chosen_tables(options).train.size() > 1;
-  if (name == "npy") return npy_has_owners(data_path(options, name));
+  if (!options.text("data.partition_file").empty() || !options.text("data.client_column").empty()) return true;
+  const std::filesystem::path place = data_path(options, name);
+  if (name == "csv") return chosen_tables(options).train.size() > 1;
+  if (name == "npy") return npy_has_owners(place) || !array_sites(place).empty();
+  if (name == "pictures") return pictures_have_sites(options);
+  if (name == "tokens") return !find_token_files(place).sites.empty();
   return name == "digits" || name == "shakespeare" || name == "leaf";
 }
 
@@ -55,6 +60,11 @@ void check_test_examples(const Options& options) {
 void check_target(const Options& options) {
   const std::string chosen = "data.target = " + options.text("data.target");
   const std::string& name = options.text("data.dataset");
+  for (const char* key : {"data.label", "data.client_column"}) {
+    if (options.changed(key) && name != "csv" && name != "pictures")
+      throw ConfigError(std::string(key) + " = " + options.text(key) +
+                        ": only used with data.dataset = csv or pictures, but data.dataset = " + name);
+  }
   if (!has_numbers(options) && options.flag("data.standardize_target"))
     throw ConfigError("data.standardize_target = true: only used with data.target = number, but " + chosen);
   if (!has_numbers(options)) return;

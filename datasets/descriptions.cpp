@@ -64,11 +64,6 @@ MethodGroup built_in_datasets() {
            {real_option("data.csv.test_fraction", 0.2, "another name of data.test_fraction")
                 .above(0)
                 .at_most(0.9),
-            text_option("data.label", "",
-                        "the label column: its name, or its number from 1; empty: the one named label, class "
-                        "or target, else the last one apart from data.drop and data.client_column")
-                .local()
-                .by_default(),
             text_option("data.merge_classes", "",
                         "merges the labels of the files into classes, in place of data.classes: "
                         "healthy=0,disease=1+2+3+4")
@@ -86,11 +81,6 @@ MethodGroup built_in_datasets() {
                 "strings: names or numbers, separated by commas; columns of words are detected")
                 .local()
                 .by_default(),
-            text_option(
-                "data.client_column", "",
-                "column that names each row's client, for data.partition = natural: its name or number")
-                .local()
-                .by_default(),
             text_option("data.drop", "",
                         "columns to ignore: names or numbers, separated by commas; an unnamed column of row "
                         "numbers is ignored automatically")
@@ -103,7 +93,8 @@ MethodGroup built_in_datasets() {
            "Caldas et al., LEAF: a benchmark for federated settings, 2018",
            {}},
           {"pictures",
-           "images in one folder per class, optionally inside the folders train and test",
+           "images in one folder per class, optionally inside the folders train and test or those of sites; "
+           "or a table of their paths and labels",
            "",
            {integer_option("data.pictures.size", 0,
                            "images are resized to this width and height; 0: all must have the same size")

@@ -94,6 +94,7 @@ class DividedData final : public FederatedData {
   std::shared_ptr<const ExampleSet> client(ClientId client) const override;
   std::shared_ptr<const ExampleSet> test() const override { return test_; }
   Preparation preparation(std::optional<ClientId> client) const override;
+  const std::shared_ptr<const Division>& division() const { return division_; }
 
  private:
   std::shared_ptr<const ExampleSet> train_;

@@ -5,6 +5,7 @@
 #include <map>
 #include <utility>
 
+#include "core/checksum.h"
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/settings/run_kind.h"
@@ -14,8 +15,10 @@
 #include "datasets/example_sets.h"
 #include "datasets/on_demand/file_examples.h"
 #include "datasets/partitions/partition.h"
+#include "datasets/partitions/partition_file.h"
 #include "datasets/preparation/shared_scale.h"
 #include "datasets/splits/content_split.h"
+#include "datasets/splits/file_split.h"
 #include "datasets/splits/held_out.h"
 #include "datasets/splits/sites_data.h"
 #include "datasets/tables/missing.h"
@@ -25,25 +28,6 @@ namespace gossamer {
 namespace {
 
 constexpr std::uint64_t kDealt = 2;  // the random stream that assigns examples to clients by content
-
-// Keeps only the examples of the owners that `stays` marks, and renumbers these owners from 0, in order.
-void keep_examples_of_owners(LabelledExamples& examples, const std::vector<bool>& stays) {
-  std::vector<std::int32_t> numbers(stays.size(), -1);
-  std::vector<std::string> names;
-  for (std::size_t owner = 0; owner < stays.size(); ++owner) {
-    if (!stays[owner]) continue;
-    numbers[owner] = static_cast<std::int32_t>(names.size());
-    names.push_back(examples.owner_names[owner]);
-  }
-  examples.owner_names = std::move(names);
-  std::vector<std::uint32_t> chosen;
-  for (std::uint32_t i = 0; i < examples.owners.size(); ++i) {
-    std::int32_t& owner = examples.owners[i];
-    owner = numbers[static_cast<std::size_t>(owner)];
-    if (owner >= 0) chosen.push_back(i);
-  }
-  if (chosen.size() < examples.owners.size()) keep_examples(examples, std::move(chosen));
-}
 
 Division divide_by_content(const Partition& partition, const PartitionTask& task,
                            const LabelledExamples& examples) {
@@ -182,13 +166,16 @@ std::unique_ptr<FederatedData> divide_among_owners(const Options& options, const
                                                    LabelledExamples train, LabelledExamples test,
                                                    DataSource source) {
   const std::unique_ptr<Partition> partition = partitions().make(options);
-  const bool natural = partition->one_source() && !train.owners.empty();
+  const std::optional<PartitionFile> file = read_partition_file(options);
+  const bool natural = partition->one_source() && (file || !train.owners.empty());
   const bool by_site = splits_by_site(options);
   const bool by_content = by_site || splits_by_content(options);
   const bool validates = options.real("data.validation_fraction") > 0;
   SiteFacts facts{std::move(source)};
   facts.source.checksum = checksum_of_examples(train, test.set.get());
-  facts.source.held_out |= test.set == nullptr || validates;
+  if (file) facts.source.checksum = *facts.source.checksum ^ checksum_of(to_json(*file));
+  const bool holds_out = test.set == nullptr || (file && file->held_out);
+  facts.source.held_out |= holds_out || validates;
   facts.source.kind = train.set->shape().kind;
   if (train.set->is_on_demand()) {
     facts.source.passes = train.set->origin(0).files->passes();
@@ -203,7 +190,7 @@ std::unique_ptr<FederatedData> divide_among_owners(const Options& options, const
   if (by_site) train.names_decide = false;  // the split must not depend on the name of a site's file
   // In a split by content all owners count alike, so that no example decides which owners become clients.
   const std::vector<std::int64_t> alike(examples_per_owner(train.owners).size(), 1);
-  const bool has_names = !train.owner_names.empty();
+  bool has_names = !train.owner_names.empty();
   if (!has_names) {
     train.names_decide = false;
     for (std::size_t i = 0; i < alike.size(); ++i) train.owner_names.push_back(std::to_string(i));
@@ -213,12 +200,19 @@ std::unique_ptr<FederatedData> divide_among_owners(const Options& options, const
     if (!by_content) drop_empty_owners(train);
     if (test.set) drop_incomplete_examples(dataset, "test ", test);
   }
+  // Clients that a file has made up share their statistics, as those of any other partition do.
+  const bool are_sites = natural && (!file || (has_names && names_owners(*file, train)));
+  if (file) {
+    divide_by_file(options, *file, train, test);
+    has_names = are_sites || !has_plain_ids(*file);
+  }
   if (!test.set) test = hold_out(options, dataset, HoldOutPurpose::testing, natural, train);
   if (validates) test = hold_out(options, dataset, HoldOutPurpose::validation, natural, train);
   const std::int64_t clients =
-      natural ? choose_owners_as_clients(options, dataset, train,
-                                         by_content ? alike : examples_per_owner(train.owners))
-              : options.integer("data.clients");
+      file      ? std::ssize(train.owner_names)
+      : natural ? choose_owners_as_clients(options, dataset, train,
+                                           by_content ? alike : examples_per_owner(train.owners))
+                : options.integer("data.clients");
 
   if (natural) {
     train.owner_names.resize(static_cast<std::size_t>(clients));
@@ -236,8 +230,8 @@ std::unique_ptr<FederatedData> divide_among_owners(const Options& options, const
   if (missing_rule(options) == MissingRule::mean) log_missing_values(options, *train.set, *test.set);
   warn_of_unscaled_data(scaling, train.set);
   Division division = divide_training_examples(options, dataset, *partition, train, clients);
-  if (by_site && !is_private_run(options)) warn_of_empty_clients(division);
-  if (by_site && natural && computes_own_statistics(options)) {
+  if (by_site && !file && !is_private_run(options)) warn_of_empty_clients(division);
+  if (by_site && are_sites && computes_own_statistics(options)) {
     facts.own = preparations_per_client(options, train, division, facts.preparation);
     facts.plain_test = test.set;
   } else {
@@ -245,6 +239,8 @@ std::unique_ptr<FederatedData> divide_among_owners(const Options& options, const
   }
   auto data = std::make_unique<DividedData>(std::move(train.set), prepared(test.set, facts.preparation),
                                             std::move(division));
+  facts.source.places = std::make_shared<const ExamplePlaces>(
+      data->division(), std::move(train.places), std::move(test.places), facts.test_clients, holds_out);
   return with_site_facts(std::move(data), std::move(facts));
 }
 

@@ -19,6 +19,9 @@ struct LabelledExamples {
   std::vector<std::int32_t> owners{};      // the natural client of each, numbered from 0; empty: not known
   std::vector<std::string> owner_names{};  // indexed by owner number; empty: not known
   bool names_decide = true;  // a split by content uses owner_names to order owners and seed draws
+  // The index of each among the `stored` examples of the files. Empty: they are all, and in that order.
+  std::vector<std::uint32_t> places{};
+  std::int64_t stored = 0;
 };
 
 template <class Examples>

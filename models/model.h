@@ -19,6 +19,9 @@ class Objective;
 
 using NamedTensors = std::vector<std::pair<std::string, at::Tensor>>;
 
+// Whether a file may have a last layer with another number of outputs. The model then keeps its own.
+enum class NewHead { refused, allowed };
+
 // A layer of a network that is a plain stack: a dense layer (weight [out, in]) or a convolution of stride 1
 // (weight [out, in, kernel, kernel]), then ReLU, and behind a convolution a max-pool of 2x2.
 struct StackLayer {
@@ -157,7 +160,9 @@ class Model {
   // Reads values that save() wrote, or Python for the same module. Throws FileError for a file that is
   // missing or corrupt, or whose tensors differ from this model's in name, shape or type; the model is then
   // unchanged.
-  virtual void load(const std::string& path) = 0;
+  void load(const std::string& path) { load_tensors(path, NewHead::refused); }
+  // The same, but a head may be new. Returns the tensors that are not loaded for that reason.
+  virtual std::vector<std::string> load_tensors(const std::string& path, NewHead head) = 0;
 
  protected:
   Model() = default;

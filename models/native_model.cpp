@@ -145,6 +145,8 @@ void NativeModel::seal() { adopt(parameters_, buffers_); }
 
 void NativeModel::save(const std::string& path) const { save_state_dict(path, state_); }
 
-void NativeModel::load(const std::string& path) { load_state_dict(path, state_); }
+std::vector<std::string> NativeModel::load_tensors(const std::string& path, NewHead head) {
+  return load_state_dict(path, state_, head);
+}
 
 }  // namespace gossamer

@@ -30,7 +30,7 @@ class NativeModel : public Model {
   at::Tensor forward_traced(const at::Tensor& features, std::vector<LayerTrace>& traces) override;
   void set_training(bool training) override { training_ = training; }
   void save(const std::string& path) const override;
-  void load(const std::string& path) override;
+  std::vector<std::string> load_tensors(const std::string& path, NewHead head) override;
 
  protected:
   // Reads run.seed and model.loss.

@@ -4,7 +4,6 @@
 #include <array>
 #include <cmath>
 #include <cstdint>
-#include <numeric>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -18,6 +17,7 @@
 #include "core/settings/pasted_text.h"
 #include "core/straggler.h"
 #include "core/text/text.h"
+#include "core/text/words.h"
 #include "datasets/tables/table_text.h"
 
 namespace gossamer {
@@ -33,30 +33,30 @@ Rng stream(std::uint64_t seed, Purpose purpose, ClientId client, std::uint64_t r
 
 constexpr std::size_t kNoPlace = SIZE_MAX;  // a column of something else
 
-// Which columns have samples/s, Mbit/s up and down: the first three, unless names above them say otherwise.
-std::vector<std::size_t> places_by(const std::vector<std::string_view>& names) {
-  std::vector<std::size_t> places(names.size()), named(names.size(), kNoPlace);
-  std::iota(places.begin(), places.end(), std::size_t{0});
-  std::array<int, 3> found{};
-  std::size_t others = 0;
-  for (std::size_t i = 0; i < names.size(); ++i) {
-    const std::string name = in_lower_case(names[i]);
-    const auto has = [&](const char* word) { return name.find(word) != std::string::npos; };
-    const bool is_speed = has("speed") || has("sample");
-    const std::size_t what = has("down") ? 2 : has("up") ? 1 : 0;
-    if (what == 0 && !is_speed && ++others > 0) continue;
-    named[i] = what;
-    ++found[what];
+// Returns what each named column has: samples/s (0), Mbit/s up (1) or down (2).
+std::vector<std::size_t> places_by(const std::string& path, const std::vector<std::string_view>& names) {
+  std::vector<std::size_t> places;
+  std::vector<std::string> others;
+  for (const std::string_view name : names) {
+    const std::vector<std::string> words = words_of(name);
+    const auto has = [&](std::initializer_list<std::string_view> any) {
+      return std::ranges::find_first_of(words, any) != words.end();
+    };
+    const std::size_t place = has({"down", "download", "downlink"}) ? 2
+                              : has({"up", "upload", "uplink"})     ? 1
+                              : has({"speed", "samples", "sample"}) ? 0
+                                                                    : kNoPlace;
+    if (place != kNoPlace && std::ranges::contains(places, place))
+      throw FileError(path + ": the columns " + std::string(names[static_cast<std::size_t>(std::ranges::find(places, place) - places.begin())]) +
+                      " and " + std::string(name) + " name the same; rename one");
+    if (place == kNoPlace && !name.empty()) others.emplace_back(name);
+    places.push_back(place);
   }
-  // One other name is that of the speed; more are remarks, if it is there.
-  if (found[0] == 0 && others == 1) {
-    *std::ranges::find(named, kNoPlace) = 0;
-    found[0] = 1;
-    others = 0;
-  }
-  const bool once = std::ranges::all_of(found, [](int count) { return count <= 1; }) && found[0] == 1;
-  const bool all = found[1] == 1 && found[2] == 1;
-  return once && (others == 0 || all) ? named : places;
+  if (!others.empty() && !std::ranges::contains(places, 0U))
+    throw FileError(path + ": has the column " + joined(others) +
+                    ", and none named speed; expected speed (samples/s), and at most up and down (Mbit/s)");
+  if (!others.empty()) log_info(path + ": not used: column " + joined(others));
+  return places;
 }
 
 // The columns of a trace. Those that are named after keys of [energy] stand apart from the others.
@@ -67,14 +67,14 @@ struct TraceColumns {
   EnergyConstant constant_at(std::size_t i) const { return i < constants.size() ? constants[i] : nullptr; }
 };
 
-TraceColumns trace_columns_by(const std::vector<std::string_view>& names) {
+TraceColumns trace_columns_by(const std::string& path, const std::vector<std::string_view>& names) {
   TraceColumns columns{{}, {}};
   std::vector<std::string_view> others;
   for (const std::string_view name : names) {
     columns.constants.push_back(energy_constant(in_lower_case(name)));
     if (columns.constants.back() == nullptr) others.push_back(name);
   }
-  const std::vector<std::size_t> places = places_by(others);
+  const std::vector<std::size_t> places = places_by(path, others);
   std::size_t next = 0;
   for (const EnergyConstant constant : columns.constants)
     columns.places.push_back(constant == nullptr ? places[next++] : kNoPlace);
@@ -274,7 +274,10 @@ double DeviceModel::transmissions(ClientId client, Round round, bool up) const {
 // A line a device: samples/s, and where they differ from the configuration's Mbit/s up and down.
 void DeviceModel::read_trace(const std::string& path, bool with_energy) {
   constexpr std::size_t kMostTraceBytes = std::size_t{256} << 20U;
-  const std::string text = pasted_text(read_text(path, kMostTraceBytes));
+  std::string text = read_text(path, kMostTraceBytes);
+  if (text.starts_with('\x80'))
+    throw FileError(path + ": a pickle is not read; save the devices as CSV, with the columns speed, up and down");
+  text = pasted_text(text);
   TableText table(text);
   table.skip_title();
   TableText::Row row;
@@ -291,7 +294,7 @@ void DeviceModel::read_trace(const std::string& path, bool with_energy) {
     if (trace_.empty() && !named && !is_error && !table.number(row.fields[0])) {
       named = true;  // a line of names
       if (with_energy) check_energy_names(path, row.fields);
-      columns = trace_columns_by(row.fields);
+      columns = trace_columns_by(path, row.fields);
       continue;
     }
     std::array<double, 3> values{common_.speed, common_.up / kBytesPerMegabit,

@@ -20,6 +20,7 @@
 #include "datasets/arrays/array_options.h"
 #include "datasets/data_options.h"
 #include "datasets/labelled_data.h"
+#include "datasets/preparation/offsets.h"
 #include "models/losses.h"
 #include "models/torchscript/script_dropout.h"
 
@@ -44,6 +45,7 @@ class DatasetExamples final : public ExampleSet {
                (training == nullptr ? ": example " : ": test example ")),
         data_(std::move(data)),
         ignored_(options.integer("data.ignore_index")),
+        offsets_(options.text("data.offsets")),
         gives_targets_back_(has_own_loss(options) || has_own_loop(options)) {
     if (data_.size == 0 || data_.size > INT32_MAX)
       throw std::runtime_error("size() is " + std::to_string(data_.size) +
@@ -81,6 +83,25 @@ class DatasetExamples final : public ExampleSet {
     return sample;
   }
 
+  // Returns the entries that data.offsets lacks, judging by some examples.
+  std::vector<std::string> lacking_offsets() const {
+    constexpr std::int64_t kTried = 64;
+    const std::scoped_lock turn(shared_dataset_state().turns);
+    std::vector<NumberRange> columns, target;
+    const auto add = [](const std::vector<at::Tensor>& tensors, std::vector<NumberRange>& ranges) {
+      if (tensors.size() != 1 || tensors[0].dim() > 1 || tensors[0].scalar_type() != at::kDouble) return;
+      const at::Tensor values = tensors[0].cpu().contiguous();
+      ranges.resize(std::max<std::size_t>(ranges.size(), values.numel()));
+      for (std::int64_t i = 0; i < values.numel(); ++i) ranges[i].add(values.data_ptr<double>()[i]);
+    };
+    for (std::int64_t i = 0; i < kTried; ++i) {
+      const ExampleBatch example = get(i * size() / kTried);
+      add(example.inputs, columns);
+      if (shape_.has_numbers()) add(example.targets, target);
+    }
+    return needed_offsets({}, columns, target.size() == 1 ? target[0] : NumberRange());
+  }
+
   // Reads every example, and returns the labels; empty if each example has an array of them.
   std::vector<std::int32_t> read_scalar_labels() const {
     std::vector<std::int32_t> labels(data_.size);
@@ -97,6 +118,12 @@ class DatasetExamples final : public ExampleSet {
     for (auto* tensors : {&example.inputs, &example.targets}) {
       for (at::Tensor& tensor : *tensors) tensor = data_.is_stacked ? tensor.squeeze(0) : tensor;
     }
+    if (at::Tensor& x = example.inputs.at(0); x.dim() == 1) {
+      if (const auto offsets = offsets_.of_columns({}, x.numel()); !offsets.empty())
+        x = x.cpu() - torch::tensor(offsets, at::kDouble);
+    }
+    if (offsets_.of_target() != 0)
+      example.targets.at(0) = example.targets[0].to(at::kDouble) - offsets_.of_target();
     return example;
   }
 
@@ -219,6 +246,7 @@ class DatasetExamples final : public ExampleSet {
   std::string place_;
   detail::AnyDataset data_;
   std::int64_t ignored_;
+  Offsets offsets_;
   bool gives_targets_back_;  // the user's code gets the targets back, in their original type
   ExampleShape shape_;
   ExampleBatch first_;  // the first example, whose shapes all others must have
@@ -261,7 +289,8 @@ std::unique_ptr<FederatedData> partition_added_dataset(const Options& options, b
   // one later would reveal something about that example.
   if (options.text("data.partition") != "iid" || is_private_run(options))
     labelled.labels = training->read_scalar_labels();
-  return divide_labelled(options, name, std::move(labelled), test);
+  return divide_among_owners(options, name, std::move(labelled), {test, {}},
+                             {.needed_offsets = training->lacking_offsets()});
 }
 
 }  // namespace

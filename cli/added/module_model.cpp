@@ -298,7 +298,9 @@ void ModuleModel::reset_local_state() noexcept {
 
 void ModuleModel::save(const std::string& path) const { state_.save(path); }
 
-void ModuleModel::load(const std::string& path) { state_.load(path, /*keeps_local=*/true); }
+std::vector<std::string> ModuleModel::load_tensors(const std::string& path, NewHead head) {
+  return state_.load(path, /*keeps_local=*/true, head);
+}
 
 void detail::add_module(const std::string& name, bool has_loss, const MakeNet& make) {
   ThreadGenerator::install();

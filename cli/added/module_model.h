@@ -23,7 +23,7 @@ class ModuleModel final : public UsersModule {
   void set_training(bool training) override;
   void reset_local_state() noexcept override;
   void save(const std::string& path) const override;
-  void load(const std::string& path) override;
+  std::vector<std::string> load_tensors(const std::string& path, NewHead head) override;
 
   torch::nn::Module& module() { return *net_.module; }
   // Returns a batch in the form that the user's code gets.

@@ -71,7 +71,7 @@ void ModuleTensors::save(const std::string& path) const {
   save_state_dict(path, state);
 }
 
-void ModuleTensors::load(const std::string& path, bool keeps_local) const {
+std::vector<std::string> ModuleTensors::load(const std::string& path, bool keeps_local, NewHead head) const {
   using Rule = WeightSlot::Rule;
   std::vector<WeightSlot> slots;
   for (const auto& entry : all) {
@@ -82,7 +82,7 @@ void ModuleTensors::load(const std::string& path, bool keeps_local) const {
                      : is_batch_counter(entry.first)    ? Rule::ignored
                                                         : Rule::fixed});
   }
-  fill_slots(path, tensors_in_file(path), slots);
+  return fill_slots(path, tensors_in_file(path), slots, head);
 }
 
 void load(torch::nn::Module& net, const std::string& file) {
@@ -92,7 +92,7 @@ void load(torch::nn::Module& net, const std::string& file) {
       is_safetensors_file(beside) ? inspect_model_file(beside).description : std::nullopt;
   if (description && beside == file)
     check_described_weights(file, description->weights_sha256, tensors.local);
-  tensors.load(file, /*keeps_local=*/false);
+  tensors.load(file, /*keeps_local=*/false, NewHead::refused);
   if (!description) return;
   const Preparation& preparation = description->data.preparation;
   if (description->lacks_scale || !preparation.scales.empty() || !preparation.target.is_identity())

@@ -14,7 +14,7 @@ struct ModuleTensors {
 
   void save(const std::string& path) const;
   // Loads the tensors. With `keeps_local`, refuses a file whose `local` tensors differ. Throws FileError.
-  void load(const std::string& path, bool keeps_local) const;
+  std::vector<std::string> load(const std::string& path, bool keeps_local, NewHead head) const;
 
   NamedTensors all;
   NamedTensors parameters, frozen, buffers;

@@ -202,6 +202,7 @@ DataDescription exported_data_description(const ModelDescription& description,
                                           const std::optional<Projection>& projection) {
   DataDescription data = description.data;
   if (projection) {
+    data.offsets = projection->source.offsets;
     const TargetScale& first = projection->source.preparation.target;
     TargetScale& target = data.preparation.target;
     target = {static_cast<float>(first.in_units(target.mean)), first.deviation * target.deviation};

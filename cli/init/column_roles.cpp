@@ -9,7 +9,9 @@
 #include "cli/init/draft.h"
 #include "core/error.h"
 #include "core/text/text.h"
+#include "core/text/words.h"
 #include "datasets/files/data_file.h"
+#include "datasets/files/part_names.h"
 #include "datasets/tables/categories.h"
 #include "datasets/tables/feature_columns.h"
 
@@ -22,46 +24,24 @@ constexpr std::size_t kFewValues = 20;
 constexpr double kNearlyUnique = 1.1;  // rows per value
 constexpr double kWellRepeated = 5;
 
-// Returns the heading's words in lower case, so that PassengerId and passenger_id give the same two.
-std::vector<std::string> heading_words(const ColumnProfile& column) {
-  std::vector<std::string> words;
-  unsigned char before = ' ';
-  const auto in_word = [](unsigned char c) { return std::isalnum(c) != 0 || c >= 0x80; };
-  for (const unsigned char c : column.heading) {
-    if (in_word(c)) {
-      if (!in_word(before) || (std::islower(before) != 0 && std::isupper(c) != 0)) words.emplace_back();
-      words.back() += static_cast<char>(std::tolower(c));
-    }
-    before = c;
-  }
-  return words;
-}
-
 bool is_among(std::string_view word, Names names) { return std::ranges::contains(names, word); }
 
 bool has_heading_among(const ColumnProfile& column, Names names) {
-  return is_among(joined(heading_words(column), "_"), names);
+  return is_among(joined(words_of(column.heading), "_"), names);
 }
 
 bool heading_has_word(const ColumnProfile& column, Names names) {
-  return std::ranges::any_of(heading_words(column),
+  return std::ranges::any_of(words_of(column.heading),
                              [&](const std::string& word) { return is_among(word, names); });
 }
 
 bool heading_ends_with_word(const ColumnProfile& column, Names names) {
-  const std::vector<std::string> words = heading_words(column);
+  const std::vector<std::string> words = words_of(column.heading);
   return !words.empty() && is_among(words.back(), names);
 }
 
 bool has_repeated_values(const ColumnProfile& column) {
   return column.values.size() <= kMostFoundCategories && column.rows_per_value() >= kWellRepeated;
-}
-
-bool is_named_like_site(const ColumnProfile& column) {
-  std::vector<std::string> words = heading_words(column);
-  if (words.size() == 2 && is_among(words[1], {"id", "name", "code", "no", "number"})) words.pop_back();
-  return words.size() == 1 && is_among(words[0], {"site", "hospital", "clinic", "center", "centre", "client",
-                                                  "institution", "facility", "silo"});
 }
 
 // Returns whether a column has codes without an order, such as ids or postcodes.
@@ -225,7 +205,7 @@ class RoleFinder {
     } else {
       const std::vector<std::size_t> wanted = listed_columns("data.categorical");
       for (const std::size_t i : features()) {
-        if (!is_named_like_site(column(i)) || !column(i).are_whole || std::ranges::contains(wanted, i))
+        if (!is_site_name(column(i).heading) || !column(i).are_whole || std::ranges::contains(wanted, i))
           continue;
         if (files_are_sites || column(i).sorted_distinct_values().size() == 1) {
           exclude_column(i, "the site's name");
@@ -246,32 +226,39 @@ class RoleFinder {
     return i;
   }
 
-  // Returns the column whose name suggests a label; of several, the last one.
+  // Returns the column whose name suggests a label most. Throws ConfigError if several do so alike.
   std::optional<std::size_t> label_by_name(const std::vector<std::size_t>& candidates) const {
-    const auto last_with = [&](const auto& fits) {
-      std::optional<std::size_t> last;
+    const auto only_with = [&](const auto& fits) {
+      std::optional<std::size_t> only;
+      std::vector<std::string> names;
       for (const std::size_t i : candidates) {
-        if (fits(column(i))) last = i;
+        if (!fits(column(i))) continue;
+        only = i;
+        names.push_back(column(i).name);
       }
-      return last;
+      if (names.size() < 2) return only;
+      if (only != candidates.back()) names.push_back(column(candidates.back()).name + " (the last)");
+      throw ConfigError(file_ + ": the label may be any of the columns " + shortened_list(names) +
+                        "; name it with --data.label, and others that new rows will lack with --data.drop");
     };
     const Names plain{"label", "labels", "target", "outcome"};
     const Names usual{"diagnosis", "survived", "churn",     "churned", "exited", "attrition",
                       "fraud",     "response", "mortality", "died",    "death",  "readmitted"};
     // A column "y" is the label if it is last, or if no column "x" suggests that it is a coordinate.
-    const bool y_is_label = has_heading_among(column(candidates.back()), {"y"}) ||
-                            !last_with([](const auto& c) { return has_heading_among(c, {"x"}); });
-    if (const auto i = last_with([&](const auto& c) { return has_heading_among(c, plain); })) return i;
-    if (const auto i = last_with([&](const auto& c) { return y_is_label && has_heading_among(c, {"y"}); }))
+    const bool y_is_label =
+        has_heading_among(column(candidates.back()), {"y"}) ||
+        std::ranges::none_of(candidates, [&](std::size_t i) { return has_heading_among(column(i), {"x"}); });
+    if (const auto i = only_with([&](const auto& c) { return has_heading_among(c, plain); })) return i;
+    if (const auto i = only_with([&](const auto& c) { return y_is_label && has_heading_among(c, {"y"}); }))
       return i;
     if (const auto i =
-            last_with([&](const auto& c) { return heading_has_word(c, plain) && would_hold_classes(c); }))
+            only_with([&](const auto& c) { return heading_has_word(c, plain) && would_hold_classes(c); }))
       return i;
     if (has_heading_among(column(candidates.back()), {"class"})) return candidates.back();
     if (const auto i =
-            last_with([&](const auto& c) { return heading_has_word(c, usual) && would_hold_classes(c); }))
+            only_with([&](const auto& c) { return heading_has_word(c, usual) && would_hold_classes(c); }))
       return i;
-    return last_with([](const auto& c) { return has_heading_among(c, {"class", "species"}); });
+    return only_with([](const auto& c) { return has_heading_among(c, {"class", "species"}); });
   }
 
   // Returns whether the first column seems to be the label, as is common in tables of measurements.

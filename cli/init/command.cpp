@@ -14,6 +14,7 @@
 #include "cli/init/module_trial.h"
 #include "cli/init/settings.h"
 #include "cli/run/initial_model.h"
+#include "client/trainers/federated_model.h"
 #include "core/error.h"
 #include "core/files.h"
 #include "core/logging.h"
@@ -79,7 +80,14 @@ Options configure_from_data(Draft& draft, const std::string& place) {
   Options loaded = draft.options();
   name_run(draft, place);
   // The data is read as a run reads it, so a file that a run would refuse is refused now.
-  const std::unique_ptr<FederatedData> data = make_dataset(loaded);
+  std::unique_ptr<FederatedData> data = make_dataset(loaded);
+  if (choose_offsets(loaded, *data)) {
+    draft.guess("data.offsets", loaded.text("data.offsets"),
+                "Subtracted first, since floats would lose the differences.");
+    data.reset();
+    data = make_dataset(loaded = draft.options());
+  }
+  data = with_labels_of_module(loaded, std::move(data));
   choose_training_settings(draft, loaded, *data);
   Options options = draft.resolve(loaded);
   try_model_gradient(options, *data, /*has_examples=*/true);

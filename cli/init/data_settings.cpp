@@ -19,6 +19,7 @@
 #include "datasets/arrays/array_inputs.h"
 #include "datasets/arrays/array_options.h"
 #include "datasets/arrays/npy.h"
+#include "datasets/arrays/npy_folder.h"
 #include "datasets/arrays/stored_examples.h"
 #include "datasets/arrays/token_files.h"
 #include "datasets/arrays/token_layouts.h"
@@ -26,7 +27,7 @@
 #include "datasets/files/data_kind.h"
 #include "datasets/methods.h"
 #include "datasets/pictures/formats/raster.h"
-#include "datasets/pictures/picture_folders.h"
+#include "datasets/pictures/picture_set.h"
 #include "models/exported/exported_archive.h"
 
 namespace gossamer::init {
@@ -71,10 +72,11 @@ std::optional<std::string> published_dataset_at(const fs::path& place) {
   return std::nullopt;
 }
 
-std::string detect_dataset_kind(const fs::path& place) {
+std::string detect_dataset_kind(const Options& given, const fs::path& place) {
   if (std::optional<std::string> kind = published_dataset_at(place)) return std::move(*kind);
-  if (std::optional<std::string> kind = dataset_at(place)) return std::move(*kind);
+  if (std::optional<std::string> kind = dataset_at(place, names_features(given))) return std::move(*kind);
   refuse_several_kinds(place);
+  refuse_foreign_format(place);
   throw FileError(
       place.string() +
       ": no data of a known kind; expected a table saved as CSV, or a folder with tables, NumPy arrays, "
@@ -98,7 +100,7 @@ bool labels_are_quantities(const ArrayFile& labels) {
   const std::vector<std::int32_t> all = npy_numbers(labels.file, array, bytes);
   for (const std::int32_t bits : all) {
     const auto value = std::bit_cast<float>(bits);
-    if (value != std::floor(value)) return true;
+    if (value != std::floor(value) || value >= kMostClasses) return true;
     values.insert(value);
   }
   // Many distinct values are quantities if they have gaps or rarely repeat, unlike class numbers.
@@ -216,7 +218,8 @@ void choose_input_arrays(Draft& draft, const ArrayFiles& arrays) {
 }
 
 void choose_array_settings(Draft& draft, const fs::path& place) {
-  ArrayFiles arrays(place);
+  const std::vector<fs::path> sites = array_sites(place);
+  ArrayFiles arrays(sites.empty() ? place : sites.front());
   choose_input_arrays(draft, arrays);
   choose_array_target(draft, sample_of_targets(arrays));
   std::uint64_t bytes = 0;
@@ -235,7 +238,8 @@ void choose_array_settings(Draft& draft, const fs::path& place) {
   if (may_miss) draft.guess("data.missing", "mean", "NaN is replaced by the mean of its feature.");
   if (may_scale) choose_shared_scale(draft);
   draft.note("data", "NumPy arrays");
-  choose_site_settings(draft, npy_has_owners(place), bytes >= kLargeSetBytes);
+  choose_site_settings(draft, !sites.empty() || npy_has_owners(place),
+                       sites.empty() && bytes >= kLargeSetBytes);
 }
 
 // Returns the shape of the module's input; empty unless it is exported and has one input.
@@ -270,10 +274,25 @@ struct PictureSample {
   }
 };
 
+void choose_picture_columns(Draft& draft, const PictureSet& set) {
+  if (set.label.empty())
+    return draft.note("data", set.train.owners.names.empty()
+                                  ? "images in a folder per class"
+                                  : "images in a folder per site, and in these one per class");
+  draft.note("data", "images, listed in " + set.train.place.string());
+  draft.guess("data.label", set.label, "The column to predict.");
+  draft.note("label", "column " + set.label + " (--data.label COLUMN names another)");
+  if (set.likely_owner.empty() || !set.train.owners.names.empty() ||
+      draft.given().given("data.client_column"))
+    return;
+  draft.guess("data.client_column", set.likely_owner, "Each value of this column is a site.");
+  draft.note("site",
+             "column " + set.likely_owner + " (by its name; --data.client_column COLUMN names another)");
+}
+
 void choose_picture_settings(Draft& draft, const fs::path& place) {
-  PictureFolders folders = find_picture_folders(place);
-  std::vector<std::string> files;
-  for (ClassFolder& folder : folders.train) std::ranges::move(folder.pictures, std::back_inserter(files));
+  PictureSet set = find_picture_set(place, "data.path", picture_layout(draft.given()));
+  std::vector<std::string> files = std::move(set.train.files);
   PictureSample sample;
   if (!files.empty()) sample.add(files.front());
   const bool has_size = fit_pictures_to_module(draft);
@@ -288,7 +307,7 @@ void choose_picture_settings(Draft& draft, const fs::path& place) {
   } else {
     // Read every picture's size, since a run refuses mixed sizes unless data.pictures.size is set. Stop at a
     // side longer than kLargestPicture: all pictures are then scaled, so the other sizes do not matter.
-    for (ClassFolder& folder : folders.test) std::ranges::move(folder.pictures, std::back_inserter(files));
+    std::ranges::move(set.test.files, std::back_inserter(files));
     for (std::size_t i = 1; i < files.size() && sample.longest <= kLargestPicture; ++i) sample.add(files[i]);
   }
   // Scale to a square, unless all pictures are small and have the same non-square size.
@@ -299,16 +318,17 @@ void choose_picture_settings(Draft& draft, const fs::path& place) {
                 "All images are scaled to so many pixels each way.");
   // Standardize 16-bit scans, since they use only a small part of their range.
   if (sample.is_deep) choose_shared_scale(draft);
-  draft.note("data", "images in a folder per class");
-  if (!folders.test_place.empty() && !draft.given().given("data.test_path"))
-    draft.note("test",
-               folders.test_place.string() +
-                   (folders.test_table.empty() ? "" : ", with the labels of " + folders.test_table.string()));
-  choose_site_settings(draft, false, is_large);
+  choose_picture_columns(draft, set);
+  if (!set.test.place.empty() && !draft.given().given("data.test_path"))
+    draft.note("test", set.test.place.string() +
+                           (set.test_table.empty() ? "" : ", with the labels of " + set.test_table.string()));
+  choose_site_settings(
+      draft, !set.train.owners.names.empty() || draft.options().changed("data.client_column"), is_large);
 }
 
 void choose_token_settings(Draft& draft, const fs::path& place) {
-  const std::vector<fs::path> files = find_token_files(place).train;
+  const TokenFiles found = find_token_files(place);
+  const std::vector<fs::path>& files = found.train;
   if (const auto type =
           !files.empty() && ending_of(files[0]) == ".bin" ? likely_token_type(files[0]) : std::nullopt)
     draft.guess("data.tokens.type", *type);
@@ -318,7 +338,7 @@ void choose_token_settings(Draft& draft, const fs::path& place) {
   const std::string type = draft.options().text("data.tokens.type");
   draft.note("data", "tokens" + (type == "auto" ? "" : " of type " + type) + " in " +
                          count_with_noun(std::ssize(files), "file"));
-  choose_site_settings(draft, false, /*is_large=*/true);
+  choose_site_settings(draft, !found.sites.empty(), /*is_large=*/true);
 }
 
 }  // namespace
@@ -333,7 +353,7 @@ void choose_site_settings(Draft& draft, bool has_sites, bool is_large) {
   draft.guess("data.split", is_large ? "position" : "site",
               is_large ? "The other splits read every example before the first step."
                        : "A site holds out the same test examples in a simulation and in a fleet.");
-  if (!has_sites)
+  if (!has_sites && !draft.given().changed("data.partition_file"))
     draft.guess("data.clients", "4", "The number of sites. A simulation divides the data among them.");
   draft.guess_with_fallback("server.evaluate", "clients",
                             "Each site tests every model on its own held-out examples.");
@@ -354,7 +374,7 @@ void choose_dataset_kind(Draft& draft, const fs::path& place) {
   const fs::path whole = classes.value_or(dataset_path_of(place));
   const bool is_chosen =
       given.given("data.dataset") || (is_added(given, "data.dataset") && !dataset_at(whole));
-  const std::string kind = is_chosen ? given.text("data.dataset") : detect_dataset_kind(whole);
+  const std::string kind = is_chosen ? given.text("data.dataset") : detect_dataset_kind(given, whole);
   if (kind == "digits")
     throw ConfigError("data.dataset = digits: these are synthetic, and have no files; leave the setting out");
   draft.guess("data.dataset", kind);
@@ -377,7 +397,7 @@ void choose_data_settings(Draft& draft) {
     draft.note("data", kind);
     if (const auto name = emnist_split_at(whole); name && kind == "emnist")
       draft.guess("data.emnist.split", *name);
-    if (kind != "leaf" && kind != "shakespeare")
+    if (kind != "leaf" && kind != "shakespeare" && !drafted.changed("data.partition_file"))
       draft.guess("data.clients", "10", "The examples are divided among them; data.partition chooses how.");
   }
 }

@@ -37,7 +37,8 @@ std::vector<std::size_t> match_columns(TableProfile& table, const std::vector<st
   return places;
 }
 
-void add_file(TableProfile& table, const std::filesystem::path& file) {
+void add_file(TableProfile& table, const std::filesystem::path& file,
+              const std::optional<std::string>& label) {
   const auto bytes = read_table_file(file);
   std::string converted;
   TableText rows(plain_view({reinterpret_cast<const char*>(bytes.data()), bytes.size()}, converted));
@@ -51,6 +52,9 @@ void add_file(TableProfile& table, const std::filesystem::path& file) {
     throw FileError(file.string() + (named ? ": has a header" : ": has no header") +
                     ", unlike the files before it; give all of them the same header");
   const std::vector<std::size_t> places = match_columns(table, row.fields);
+  for (ColumnProfile& column : table.columns) {
+    if (column.name == label) column.most_values = kMostClasses;
+  }
   const std::vector<std::string> header(row.fields.begin(), row.fields.end());
   if (named) rows.next(row);
 
@@ -116,9 +120,10 @@ double ColumnProfile::rows_per_value() const {
   return values.empty() ? 0 : static_cast<double>(sampled) / static_cast<double>(values.size());
 }
 
-TableProfile profile_tables(const std::vector<std::filesystem::path>& files) {
+TableProfile profile_tables(const std::vector<std::filesystem::path>& files,
+                            const std::optional<std::string>& label) {
   TableProfile table;
-  for (const std::filesystem::path& file : files) add_file(table, file);
+  for (const std::filesystem::path& file : files) add_file(table, file, label);
   return table;
 }
 

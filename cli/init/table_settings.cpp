@@ -1,5 +1,6 @@
 // Guesses the settings that read a table, or a folder with one table per site.
 #include <algorithm>
+#include <format>
 #include <string>
 #include <vector>
 
@@ -10,6 +11,8 @@
 #include "core/logging.h"
 #include "core/text/text.h"
 #include "datasets/files/data_file.h"
+#include "datasets/files/data_kind.h"
+#include "datasets/pictures/formats/raster.h"
 #include "datasets/tables/csv_files.h"
 #include "datasets/tables/feature_columns.h"
 
@@ -30,11 +33,9 @@ CsvFiles choose_table_files(Draft& draft, const std::filesystem::path& place) {
   }
   if (files.train.empty())
     throw FileError(place.string() + ": no table; expected a file of rows, or a folder with one per site");
-  const auto train =
-      std::ranges::find_if(files.train, [](const auto& file) { return is_named(file, "train"); });
-  if (train == files.train.end() || *train == place) return files;
-  files.train = std::vector<std::filesystem::path>(1, *train);
-  draft.override_setting("data.path", files.train[0].string());
+  files.train = training_tables(files.train);
+  if (files.train.size() == 1 && is_named(files.train[0], "train") && files.train[0] != place)
+    draft.override_setting("data.path", files.train[0].string());
   return files;
 }
 
@@ -115,8 +116,7 @@ void choose_label(Draft& draft, const TableProfile& table, const ColumnRoles& fo
   }
   draft.guess("data.target", "number");
   draft.guess("data.standardize_target", "true", "Scaled for training; predictions have the file's units.");
-  draft.note("target", "a number from " + shortest_float(static_cast<float>(label.least)) + " to " +
-                           shortest_float(static_cast<float>(label.most)) +
+  draft.note("target", std::format("a number from {:.12g} to {:.12g}", label.least, label.most) +
                            (label.are_whole && label.knows_all_distinct_values()
                                 ? " (--data.target class if these are classes)"
                                 : ""));
@@ -159,6 +159,9 @@ void choose_features(Draft& draft, const TableProfile& table, const ColumnRoles&
         log_warning("column " + dropped.back() + " is left out for values like " + shown(column.first_word) +
                     "; to use it, save it with plain numbers and empty fields");
     }
+    if (role == Role::left_out && has_picture_ending(column.first_word) && !names_features(draft.given()))
+      log_warning("column " + column.name + " names images, such as " + shown(column.first_word) +
+                  ", which are left out; to train on them, put the table beside them or their folder");
     if (role != Role::number && role != Role::categories) continue;
     columns.push_back(column_list_entry(column, role));
     (role == Role::number ? numbers : categories).push_back(column.name);
@@ -188,8 +191,11 @@ void choose_features(Draft& draft, const TableProfile& table, const ColumnRoles&
 void choose_table_settings(Draft& draft, const std::filesystem::path& place) {
   const CsvFiles files = choose_table_files(draft, place);
   const bool files_are_sites = files.train.size() > 1;
-  const TableProfile table = profile_tables(files.train);
+  TableProfile table = profile_tables(files.train);
   const ColumnRoles found = assign_roles(table, draft.given(), files_are_sites, place.string());
+  if (const ColumnProfile label = table.columns[found.label];
+      !label.knows_all_distinct_values() && (label.is_text() || label.are_whole))
+    table = profile_tables(files.train, label.name);
   draft.note("data", count_with_noun(std::ssize(files.train), "table") +
                          (table.has_header ? "" : " without a header") + ", " +
                          count_with_noun(table.rows, "row") + ", " +

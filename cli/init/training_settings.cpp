@@ -57,7 +57,7 @@ void record_data_shape(Draft& draft, const Options& loaded, const FederatedData&
   draft.note("examples", std::to_string(sizes.examples + data.test()->size()) +
                              (data.source().held_out ? ", about " : ", ") + std::to_string(tests) +
                              " of them to test on, each of " + joined(extents, " x ") + " values");
-  const bool natural = loaded.text("data.partition") == "natural";
+  const bool natural = loaded.text("data.partition") == "natural" || loaded.changed("data.partition_file");
   draft.note("clients", !sites.empty() ? shortened_list(sites)
                         : natural
                             ? std::to_string(sizes.clients) + ", as the data has them"

@@ -21,6 +21,7 @@
 #include "core/text/printable.h"
 #include "core/text/text.h"
 #include "datasets/preparation/new_examples.h"
+#include "datasets/preparation/offsets.h"
 #include "datasets/tables/missing.h"
 
 namespace gossamer {
@@ -31,6 +32,7 @@ class PredictionTable {
  public:
   PredictionTable(const CommandLine& line, const SavedModel& saved, std::vector<std::string> files)
       : data_(saved.description.data),
+        offset_(Offsets(data_.offsets).of_target()),
         files_(std::move(files)),
         has_all_classes_(line.extra.contains("probabilities")),
         is_for_terminal_(!line.extra.contains("out") && ::isatty(STDOUT_FILENO) != 0) {
@@ -51,7 +53,7 @@ class PredictionTable {
       return false;
     }
     if (data_.shape.has_numbers()) {
-      text_ += shortest(data_.preparation.target.in_units(static_cast<double>(outputs[0])));
+      text_ += shortest(data_.preparation.target.in_units(static_cast<double>(outputs[0])) + offset_);
     } else {
       text_ += escaped_field(class_name(best.index));
       text_ += std::format(",{:.7f}", 1 / best.sum);
@@ -87,6 +89,7 @@ class PredictionTable {
   }
 
   const DataDescription& data_;
+  double offset_;
   std::vector<std::string> files_;
   bool has_all_classes_, is_for_terminal_;
   bool has_warned_ = false;

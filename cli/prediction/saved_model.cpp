@@ -93,7 +93,14 @@ void describe_by_configuration(const CommandLine& line, SavedModel& saved) {
   if (saved.description.lacks_scale) throw_missing_feature_scale(saved);
   announce_remeasured_scale(line.options, saved);
   saved.model = std::move(saved.federation->model);
-  load_weights(*saved.model, saved.file);
+  try {
+    load_weights(*saved.model, saved.file);
+  } catch (const FileError&) {
+    if (!saved.is_safetensors || line.options.given("model.name") || has_users_module(line.options)) throw;
+    throw FileError(saved.file +
+                    ": has weights, but no architecture, like the file of a Python run; load it in Python, "
+                    "or give model.file and a configuration of the data");
+  }
   for (const TensorSpec& tensor : saved.model->layout()->tensors()) {
     if (tensor.personal) saved.description.personal.push_back(tensor.name);
   }

@@ -11,8 +11,11 @@
 #include "core/text/text.h"
 #include "datasets/arrays/array_inputs.h"
 #include "datasets/arrays/array_options.h"
+#include "datasets/arrays/npy_folder.h"
 #include "datasets/checks/data_changes.h"
 #include "datasets/example_sets.h"
+#include "datasets/files/data_kind.h"
+#include "datasets/leaf/last_labels.h"
 #include "datasets/pictures/pictures.h"
 #include "datasets/preparation/new_examples.h"
 #include "datasets/splits/content_split.h"
@@ -89,36 +92,6 @@ TestSet prepare_test_set(const SavedModel& saved, std::string name, const Labell
   return {std::move(name), prepared(pick(raw.set, std::move(chosen)), preparation), preparation.target};
 }
 
-void add_test_sets_from_input(const SavedModel& saved, const std::string& input, bool by_site,
-                              std::vector<TestSet>& sets) {
-  const DataDescription& data = saved.description.data;
-  if (data.shape.has_label_array() || data.shape.arrays.size() > 1)
-    throw ConfigError("--input = " + input + ": the model's examples are arrays; give them as data.path");
-  if (saved_dataset_name(saved) == "tokens")
-    throw ConfigError("--input = " + input +
-                      ": give a file of tokens as data.test_path, with the run's configuration");
-  check_form_of_input(saved, input);
-  LabelledExamples raw;
-  if (saved_dataset_name(saved) == "pictures") {
-    ExampleShape shape = data.shape;
-    shape.kind = FeatureKind::pixels;
-    raw.set = read_labelled_pictures(shape, input);
-  } else if (data.shape.features.size() == 1 && data.shape.kind == FeatureKind::reals &&
-             !input.ends_with(".npy") && !input.ends_with(".npz")) {
-    raw = read_test_rows(data, input);
-  } else {
-    throw ConfigError(
-        "--input = " + input + ": expected a table, or images for a model of data.dataset = " +
-        "pictures; give other data as data.path, with data.dataset = " + saved_dataset_name(saved));
-  }
-  if (!by_site || raw.owners.empty()) {
-    sets.push_back(prepare_test_set(saved, input, raw));
-    return;
-  }
-  for (std::size_t owner = 0; owner < raw.owner_names.size(); ++owner)
-    sets.push_back(prepare_test_set(saved, raw.owner_names[owner], raw, static_cast<std::int32_t>(owner)));
-}
-
 // Returns the configuration changed to read its files' raw values, in the model's columns and classes.
 Options options_for_raw_values(Options options, const SavedModel& saved) {
   const DataDescription& data = saved.description.data;
@@ -130,6 +103,7 @@ Options options_for_raw_values(Options options, const SavedModel& saved) {
       if (Options::is_app_key(key) && !options.app().contains(key)) options.set(key, value);
     }
   }
+  options.set("data.offsets", data.offsets);
   const std::string name = options.text("data.dataset");
   if (name == "pictures" && data.shape.crop > 0 && !options.given("data.pictures.crop"))
     options.set("data.pictures.crop", shortest(data.shape.crop));
@@ -177,6 +151,43 @@ void check_shape_fits_model(const SavedModel& saved, const ExampleShape& found) 
                       std::to_string(shape.feature_count()) + " and " + std::to_string(shape.classes));
 }
 
+void add_test_sets_from_input(const CommandLine& line, const SavedModel& saved, const std::string& input,
+                              std::vector<TestSet>& sets) {
+  const DataDescription& data = saved.description.data;
+  const bool are_arrays = saved_dataset_name(saved) == "npy" && dataset_at(input) == "npy";
+  if (!are_arrays && (data.shape.has_label_array() || data.shape.arrays.size() > 1))
+    throw ConfigError("--input = " + input +
+                      ": the model's examples are arrays; give a folder or an archive of them");
+  if (saved_dataset_name(saved) == "tokens")
+    throw ConfigError("--input = " + input +
+                      ": give a file of tokens as data.test_path, with the run's configuration");
+  check_form_of_input(saved, input);
+  LabelledExamples raw;
+  if (are_arrays) {
+    Options given = line.options;
+    given.set("data.path", input);
+    raw = read_test_arrays(options_for_raw_values(std::move(given), saved), input);
+    check_shape_fits_model(saved, raw.set->shape());
+  } else if (saved_dataset_name(saved) == "pictures") {
+    ExampleShape shape = data.shape;
+    shape.kind = FeatureKind::pixels;
+    raw = read_labelled_pictures(shape, input, line.options);
+  } else if (data.shape.features.size() == 1 && data.shape.kind == FeatureKind::reals &&
+             !input.ends_with(".npy") && !input.ends_with(".npz")) {
+    raw = read_test_rows(data, input);
+  } else {
+    throw ConfigError(
+        "--input = " + input + ": expected a table, or images for a model of data.dataset = " +
+        "pictures; give other data as data.path, with data.dataset = " + saved_dataset_name(saved));
+  }
+  if (!line.extra.contains("by_site") || raw.owners.empty()) {
+    sets.push_back(prepare_test_set(saved, input, raw));
+    return;
+  }
+  for (std::size_t owner = 0; owner < raw.owner_names.size(); ++owner)
+    sets.push_back(prepare_test_set(saved, raw.owner_names[owner], raw, static_cast<std::int32_t>(owner)));
+}
+
 // Returns the sites to test one by one. A single entry without a client means all test examples.
 std::vector<std::optional<ClientId>> tested_sites(const CommandLine& line, const FederatedData& data) {
   if (!line.extra.contains("by_site") || data_user_of(line.options) == DataUser::client)
@@ -195,7 +206,7 @@ std::vector<std::optional<ClientId>> tested_sites(const CommandLine& line, const
 TestSets test_sets_for(const CommandLine& line, const SavedModel& saved) {
   TestSets tests;
   for (const std::string& input : test_input_files(line, saved))
-    add_test_sets_from_input(saved, input, line.extra.contains("by_site"), tests.sets);
+    add_test_sets_from_input(line, saved, input, tests.sets);
   if (!tests.sets.empty()) return tests;
 
   if (!saved.federation) {
@@ -205,6 +216,9 @@ TestSets test_sets_for(const CommandLine& line, const SavedModel& saved) {
     const bool timestamps = options.flag("run.timestamps");
     if (!steps.scales.empty() || !steps.target.is_identity()) set_up_logging(-2, timestamps);
     tests.data = make_dataset(options, data_user_of(options));
+    if (const ExampleShape& shape = saved.description.data.shape;
+        shape.kind == FeatureKind::tokens && shape.labels == 1 && options.text("data.dataset") == "leaf")
+      tests.data = with_last_labels(std::move(tests.data));
     set_up_logging(line.verbosity, timestamps);
     check_shape_fits_model(saved, describe_data(options, *tests.data).shape);
   } else if (!saved.federation->has_data) {

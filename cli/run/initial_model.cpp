@@ -170,11 +170,15 @@ void fit_sparsity(Options& options, const Model& model) {
   adopt(options, key, shortest(std::clamp(zeros / all, 0.25 / all, options.schema().find(key)->maximum)));
 }
 
-std::optional<FeatureKind> load_initial_model(const Options& options, Model& model) {
+std::vector<std::string> load_initial_model(const Options& options, Model& model) {
   const std::string& file = options.text("model.initial");
-  load_weights(model, file);
+  std::vector<std::string> kept = load_weights(model, file, NewHead::allowed);
   check_frozen_values(file, model);
-  const std::optional<ModelDescription> description = inspect_model_file(file).description;
+  return kept;
+}
+
+std::optional<FeatureKind> kind_of_initial_model(const Options& options) {
+  const std::optional<ModelDescription> description = initial_model_description(options);
   return description ? std::optional(description->data.shape.kind) : std::nullopt;
 }
 

@@ -25,7 +25,9 @@ void take_keys_of_initial_model(Options& options, DataUser user);
 bool keep_pruning(Options& options, const std::function<void(Options&)>& resolve);
 void fit_sparsity(Options& options, const Model& model);
 
-// Loads model.initial. Returns the kind of features that it describes.
-std::optional<FeatureKind> load_initial_model(const Options& options, Model& model);
+// Loads model.initial. Returns the tensors of a head that begins anew.
+std::vector<std::string> load_initial_model(const Options& options, Model& model);
+// Returns the kind of features that model.initial describes.
+std::optional<FeatureKind> kind_of_initial_model(const Options& options);
 
 }  // namespace gossamer

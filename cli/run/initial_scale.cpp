@@ -105,6 +105,9 @@ bool InitialScale::has_features_of(const ExampleShape& shape) const {
 }
 
 void InitialScale::take_as_constants(Options& options) const {
+  // Its weights and its scale are for numbers less these offsets.
+  if (description_ && options.source("data.offsets").origin != Origin::given)
+    options.set("data.offsets", description_->data.offsets, {Origin::stored, "as in model.initial"});
   if (!has_scale() || !is_scaled_by_channel(description_->data) || options.changed("data.standardize") ||
       options.given("data.mean") || options.given("data.deviation"))
     return;
@@ -144,7 +147,7 @@ void InitialScale::warn_of_differences(const Options& options, const FederatedDa
   if (names_differ(then.shape.names, now.shape.names))
     log_warning(trained + "columns, or in another order; data.columns = " + joined(then.shape.names, ",") +
                 " has its own");
-  if (names_differ(then.shape.class_names, now.shape.class_names))
+  if (then.shape.classes == now.shape.classes && names_differ(then.shape.class_names, now.shape.class_names))
     log_warning(trained + "classes, or in another order; data.classes = " +
                 joined(then.shape.class_names, ",") + " has its own");
   if (!has_features_of(now.shape)) return;

@@ -60,7 +60,7 @@ ModelDescription describe_model(const Federation& federation, std::optional<Clie
   description.is_torchscript = !options.text("model.file").empty();
   description.is_pruned = pruning_plan(options).prunes();
   for (const OptionSpec& spec : options.schema().specs()) {
-    if (!is_key_of_model_file(spec)) continue;
+    if (!is_key_of_model_file(spec) || (spec.key == "data.offsets" && !options.changed(spec.key))) continue;
     const std::string& chooser = spec.choosers.empty() ? spec.key : spec.choosers.front();
     if (description.is_torchscript && chooser == "model.name") continue;
     if (spec.choosers.empty() || options.raw(chooser) == spec.method)

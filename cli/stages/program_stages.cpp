@@ -96,7 +96,9 @@ class ModelInStages final : public Model {
   }
   void set_training(bool) override {}
   void save(const std::string&) const override { throw std::logic_error("a remote model has no weights"); }
-  void load(const std::string&) override { throw std::logic_error("a remote model has no weights"); }
+  std::vector<std::string> load_tensors(const std::string&, NewHead) override {
+    throw std::logic_error("a remote model has no weights");
+  }
 
  private:
   ModelLoss loss_;

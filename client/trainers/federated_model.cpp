@@ -12,6 +12,7 @@
 #include "core/settings/added_methods.h"
 #include "core/settings/line_search.h"
 #include "core/text/text.h"
+#include "datasets/leaf/last_labels.h"
 #include "models/files/described_model.h"
 
 namespace gossamer {
@@ -56,6 +57,21 @@ void check_training_data(const Options& options, const ExampleShape& shape) {
   static_cast<void>(ClassWeights(options, shape));  // validates the setting before the run begins
 }
 
+std::unique_ptr<FederatedData> with_labels_of_module(Options options, std::unique_ptr<FederatedData> data) {
+  ExampleShape once = data->shape();
+  if (options.text("data.dataset") != "leaf" || once.kind != FeatureKind::tokens ||
+      !has_users_module(options))
+    return data;
+  once.labels = 1;
+  options.set("model.fast_layers", "false");  // verifying them is slow
+  try {
+    if (!make_model(options, once)->traits().predicts()) return data;
+  } catch (const Error&) {
+    return data;  // it predicts every position, or the run reports what is wrong with it
+  }
+  return with_last_labels(std::move(data));
+}
+
 std::unique_ptr<Model> make_federated_model(const Options& options, const ExampleShape& shape) {
   check_training_data(options, shape);
   auto model = make_model(options, shape);
@@ -72,7 +88,7 @@ std::unique_ptr<Model> make_federated_model(const Options& options, const Exampl
     model->set_personal(split(personal));
   // Personal layers never travel with a model, so each replica begins with those of model.initial.
   if (!options.text("model.personal").empty() && !options.text("model.initial").empty())
-    load_weights(*model, options.text("model.initial"));
+    load_weights(*model, options.text("model.initial"), NewHead::allowed);
   return model;
 }
 

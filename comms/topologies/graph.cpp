@@ -15,6 +15,7 @@
 #include "core/rng.h"
 #include "core/settings/key_hint.h"
 #include "core/settings/pasted_text.h"
+#include "core/text/parsing.h"
 
 namespace gossamer {
 namespace {
@@ -137,6 +138,11 @@ Graph read_edges(const std::string& path, int peers) {
     std::int64_t a = 0, b = 0;
     std::string weight, rest;
     if (line.find_first_not_of(" \t\r") == std::string::npos) continue;
+    if (const auto count = begun ? std::nullopt : parse_number<std::int64_t>(trimmed(line))) {
+      if (*count != peers)
+        throw FileError(path + ": begins with the number of its peers, " + std::to_string(*count) + ", but the run has " + std::to_string(peers));
+      continue;
+    }
     if (!std::exchange(begun, true) && line.find_first_of("0123456789") == std::string::npos) {
       surely = static_cast<bool>(words >> rest >> rest >> rest);  // names of three columns
       continue;

@@ -24,8 +24,9 @@ struct OlderSetting {
   bool needs_preset = false;  // its method may be chosen by the algorithm, which has not yet had its turn
 };
 
-bool has_arrays_or_tokens(const Options& options) {
-  return options.text("data.dataset") == "npy" || options.text("data.dataset") == "tokens";
+bool has_versioned_reader(const Options& options) {
+  const std::string& name = options.text("data.dataset");
+  return name == "npy" || name == "tokens" || name == "pictures";
 }
 
 bool scales_pictures(const Options& options) { return options.integer("data.pictures.size") > 0; }
@@ -87,8 +88,9 @@ constexpr auto kOlderSettings = std::to_array<OlderSetting>({
     {"compression.random_mask.density"},
     {"compression.top_k.density"},
     {"compression.wangni.density"},
+    {"data.offsets"},
     {"data.pictures.scaler", "stb", scales_pictures},
-    {"data.reader_version", "1", has_arrays_or_tokens},
+    {"data.reader_version", "1", has_versioned_reader},
     {"data.standardize"},
     {"data.standardize_target"},
     {"privacy.delta"},

@@ -147,6 +147,13 @@ std::string_view decoded_by_bom(std::string_view bytes, std::string& converted) 
 
 }  // namespace
 
+std::string utf8_of(char32_t code) {
+  const auto point = static_cast<utf8proc_int32_t>(code);
+  std::array<utf8proc_uint8_t, 4> bytes{};
+  const auto length = utf8proc_encode_char(utf8proc_codepoint_valid(point) ? point : 0xFFFD, bytes.data());
+  return {bytes.begin(), bytes.begin() + length};
+}
+
 bool is_utf8(std::string_view text) noexcept {
   for (utf8proc_int32_t code = 0; !text.empty();) {
     const auto length = utf8proc_iterate(unsigned_bytes(text), std::ssize(text), &code);

@@ -18,6 +18,9 @@ std::string composed_text(std::string_view text);
 // Converts only the encoding and the line endings; all characters stay as they were typed.
 std::string decoded_text(std::string_view bytes);
 
+// Returns one character in UTF-8; U+FFFD if `code` is none.
+std::string utf8_of(char32_t code);
+
 // Returns whether the text is valid UTF-8. Non-ASCII text in a legacy code page is not.
 bool is_utf8(std::string_view text) noexcept;
 

@@ -6,7 +6,6 @@
 #include <string>
 #include <utility>
 
-#include "core/logging.h"
 #include "core/system/input_memory.h"
 #include "datasets/arrays/array_inputs.h"
 #include "datasets/arrays/array_options.h"
@@ -47,11 +46,12 @@ InputArray describe_input(const std::string& file, const NpyArray& x, const std:
                           bool is_alone) {
   if (x.shape.size() < 2 && is_alone)
     refuse_file(file, 0, "one dimension; expected examples x features, or examples x channels x ...");
-  InputArray array{name, {x.shape.begin() + 1, x.shape.end()}, input_type_of(x.type)};
-  if (has_channels_last(array))
-    log_info(file + ": read as images of " + std::to_string(x.shape[1]) + " x " + std::to_string(x.shape[2]) +
-             " pixels with the channels last");
-  return array;
+  return {name, {x.shape.begin() + 1, x.shape.end()}, input_type_of(x.type)};
+}
+
+std::vector<double> offsets_of(const NpyArray& x, const InputReading& reading) {
+  return reading.offsets.of_columns(reading.columns,
+                                    x.shape.size() == 2 ? static_cast<std::size_t>(x.shape[1]) : 0);
 }
 
 void check_example_count(const std::string& file, std::int64_t found, std::int64_t expected,
@@ -62,11 +62,16 @@ void check_example_count(const std::string& file, std::int64_t found, std::int64
         std::to_string(found) + " examples; expected " + std::to_string(expected) + " as in " + first);
 }
 
-ArrayFeatures read_input_array(ArrayFile file, const std::string& name, bool may_miss, bool is_alone) {
+ArrayFeatures read_input_array(ArrayFile file, const std::string& name, const InputReading& reading,
+                               bool is_alone) {
   ArrayFeatures features;
   std::vector<std::uint8_t>& x_bytes = file.bytes;
   NpyArray x = parse_npy(file.file, std::as_bytes(std::span(x_bytes)));
   InputArray array = describe_input(file.file, x, name, is_alone);
+  if (is_alone && x.shape.size() == 2) {
+    x.subtracted = offsets_of(x, reading);
+    features.ranges = npy_ranges(x, std::as_bytes(std::span(x_bytes)).subspan(x.offset));
+  }
   std::vector<std::int64_t> strides = npy_strides(x);
   if (has_channels_last(array)) {
     std::rotate(x.shape.begin() + 1, x.shape.end() - 1, x.shape.end());
@@ -78,7 +83,7 @@ ArrayFeatures read_input_array(ArrayFile file, const std::string& name, bool may
     if (!ordered) features.pixels = {to_row_major(features.pixels.values(), x.shape, strides), 0};
   } else {
     features.shape.kind = FeatureKind::reals;
-    features.values = npy_floats(file.file, x, std::as_bytes(std::span(x_bytes)), may_miss);
+    features.values = npy_floats(file.file, x, std::as_bytes(std::span(x_bytes)), reading.may_miss);
     if (!ordered) features.values = to_row_major(std::span<const float>(features.values), x.shape, strides);
   }
   set_arrays({std::move(array)}, features.shape);
@@ -134,21 +139,25 @@ void set_arrays(std::vector<InputArray> arrays, ExampleShape& shape) {
   for (const InputArray& array : shape.arrays) shape.features[0] += product_of(array.extents);
 }
 
-ArrayFeatures read_features(ArrayFile file, bool may_miss) {
-  return read_input_array(std::move(file), "x", may_miss, true);
+ArrayFeatures read_features(ArrayFile file, const InputReading& reading) {
+  return read_input_array(std::move(file), "x", reading, true);
 }
 
 std::optional<ArrayFeatures> open_inputs(const std::vector<std::filesystem::path>& files,
-                                         const std::vector<std::string>& names, bool may_miss) {
+                                         const std::vector<std::string>& names, const InputReading& reading) {
   ArrayFeatures features;
   std::uint64_t bytes = 0;
   for (const std::filesystem::path& file : files) {
-    if (!features.stored.emplace_back(StoredArray::open(file))) return std::nullopt;
-    bytes += features.stored.back()->bytes();
+    const auto stored = StoredArray::open(file);
+    if (!stored) return std::nullopt;
+    bytes += stored->bytes();
+    if (files.size() == 1 && bytes >= kLargeSetBytes)
+      features.ranges = stored->subtract(offsets_of(stored->array(), reading));
+    features.stored.push_back(stored);
   }
   if (bytes < kLargeSetBytes) return std::nullopt;
   features.examples = features.stored.front()->array().shape[0];
-  features.may_miss = may_miss;
+  features.may_miss = reading.may_miss;
   std::vector<InputArray> arrays;
   for (const auto& stored : features.stored) {
     check_example_count(stored->name(), stored->array().shape[0], features.examples, names.front());
@@ -162,19 +171,19 @@ std::optional<ArrayFeatures> open_inputs(const std::vector<std::filesystem::path
 }
 
 ArrayFeatures read_inputs(ArrayFiles& files, const std::vector<std::string>& names,
-                          const std::vector<std::string>& suffixes, bool may_miss) {
+                          const std::vector<std::string>& suffixes, const InputReading& reading) {
   const auto spellings_of = [&](const std::string& name) {
     return std::vector{name + suffixes.front(), name + suffixes.back()};
   };
   std::vector<std::filesystem::path> paths;
   paths.reserve(names.size());
   for (const std::string& name : names) paths.push_back(files.path_of(spellings_of(name)));
-  if (auto large = open_inputs(paths, names, may_miss)) return std::move(*large);
+  if (auto large = open_inputs(paths, names, reading)) return std::move(*large);
   std::vector<ArrayFeatures> inputs;
   for (const std::string& name : names) {
     ArrayFile file = files.get(spellings_of(name));
     const std::string place = file.file;
-    inputs.push_back(read_input_array(std::move(file), name, may_miss, names.size() == 1));
+    inputs.push_back(read_input_array(std::move(file), name, reading, names.size() == 1));
     check_example_count(place, inputs.back().examples, inputs.front().examples, names.front());
   }
   return inputs.size() == 1 ? std::move(inputs.front()) : concatenated_inputs(inputs);

@@ -5,6 +5,7 @@
 #include <fstream>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -19,14 +20,18 @@ struct ArrayFile {
 };
 
 // Finds NumPy arrays by lower-case name: in a folder of NAME.npy or NAME.npy.gz, or in a numpy.savez archive,
-// given directly or as a folder's only archive. Methods throw FileError for unreadable files.
+// given directly or as a folder's only archive. MedMNIST's train_images and train_labels are found as x_train
+// and y_train, and so for each part. Methods throw FileError for unreadable files.
 class ArrayFiles {
  public:
-  explicit ArrayFiles(std::filesystem::path place);
+  // With `reads_whole`, path_of() finds no file, so that no array is read on demand.
+  explicit ArrayFiles(std::filesystem::path place, bool reads_whole = false);
 
   bool has(const std::string& name) const;
-  // Returns the names of all arrays, sorted.
-  std::vector<std::string> names() const;
+  // Returns the arrays other than `used`, sorted, by their stored names.
+  std::vector<std::string> names_except(const std::vector<std::string>& used) const;
+  // Returns the archives of a folder that has several, and no other arrays.
+  std::vector<std::filesystem::path> archives() const;
   // Returns the file that find() would read; empty if the array is in an archive.
   std::filesystem::path path_of(const std::vector<std::string>& names) const;
   // Reads the array with the first of these names that exists; not set if none does.
@@ -36,8 +41,11 @@ class ArrayFiles {
 
  private:
   void add(const std::filesystem::path& file);
+  std::string stored_name(const std::string& name) const;
 
   std::filesystem::path place_;
+  bool reads_whole_;
+  std::set<std::string> names_;
   std::map<std::string, std::filesystem::path> files_;
   std::vector<std::filesystem::path> archives_;
   std::ifstream in_;

@@ -18,12 +18,12 @@ void set_arrays(std::vector<InputArray> arrays, ExampleShape& shape);
 // Opens the features of a large set for reading on demand, one file per name. Not set if they have to be read
 // whole. Throws FileError.
 std::optional<ArrayFeatures> open_inputs(const std::vector<std::filesystem::path>& files,
-                                         const std::vector<std::string>& names, bool may_miss);
+                                         const std::vector<std::string>& names, const InputReading& reading);
 
 // Reads the features of the inputs `names` from the arrays NAME + suffix, with the first of one or two
 // `suffixes` that exists. Throws FileError.
 ArrayFeatures read_inputs(ArrayFiles& files, const std::vector<std::string>& names,
-                          const std::vector<std::string>& suffixes, bool may_miss);
+                          const std::vector<std::string>& suffixes, const InputReading& reading);
 
 // Returns whether examples of the two shapes have interchangeable features.
 bool have_same_features(const ExampleShape& one, const ExampleShape& other);

@@ -7,6 +7,7 @@
 #include <charconv>
 #include <cmath>
 #include <cstring>
+#include <format>
 #include <numeric>
 #include <stdexcept>
 #include <string>
@@ -15,6 +16,7 @@
 
 #include "core/checksum.h"
 #include "core/system/input_memory.h"
+#include "core/text/plain_text.h"
 #include "core/text/text.h"
 #include "datasets/files/data_file.h"
 
@@ -50,7 +52,7 @@ class HeaderParser {
   HeaderParser(std::string_view file, std::string_view text, std::size_t offset)
       : file_(file), text_(text), offset_(offset) {}
 
-  void parse(NpyArray& array) {
+  void parse(NpyArray& array, bool may_be_texts) {
     bool has_type = false;
     bool has_order = false;
     bool has_shape = false;
@@ -59,7 +61,7 @@ class HeaderParser {
       const std::string_view key = quoted();
       expect(':');
       if (key == "descr") {
-        array.type = type();
+        read_type(array, may_be_texts);
         has_type = true;
       } else if (key == "fortran_order") {
         array.fortran_order = flag();
@@ -109,18 +111,22 @@ class HeaderParser {
     return word;
   }
 
-  NpyType type() {
+  void read_type(NpyArray& array, bool may_be_texts) {
     skip_spaces();
     const std::size_t before = at_;
     const std::string_view descr = quoted();
-    const auto found = std::ranges::find(kTypes, descr, &TypeName::descr);
+    const bool is_text = may_be_texts && (descr.starts_with("<U") || descr.starts_with("|S"));
+    array.letters = is_text ? parse_number<std::uint16_t>(descr.substr(2)).value_or(0) : 0;
+    const std::string_view name = array.letters == 0 ? descr : descr[1] == 'U' ? "<u4" : "|u1";
+    const auto found = std::ranges::find(kTypes, name, &TypeName::descr);
+    if (found == kTypes.end() && may_be_texts) refuse("expected whole numbers or texts; save names.astype(str)");
     if (found == kTypes.end()) {
       at_ = before;
       refuse(
           "an array type that is not read ('" + std::string(descr.substr(0, 16)) +
           "'); expected whole numbers or floats of 16 to 64 bits, little-endian: save x.astype('float32')");
     }
-    return found->type;
+    array.type = found->type;
   }
 
   bool flag() {
@@ -211,6 +217,26 @@ T value_at(const NpyArray& array, std::span<const std::byte> bytes, std::size_t 
   return value;
 }
 
+// The column of value number `i`, in an array of at most two dimensions.
+std::size_t column_of(const NpyArray& array, std::uint64_t i) {
+  if (array.shape.size() == 1) return 0;
+  return array.fortran_order ? i / static_cast<std::uint64_t>(array.shape[0])
+                             : i % static_cast<std::uint64_t>(array.shape[1]);
+}
+
+// Returns text number `i`. NumPy has it in UTF-32 or as bytes, filled up with zeros.
+std::string text_at(const NpyArray& array, std::span<const std::byte> bytes, std::size_t i) {
+  std::string text;
+  for (std::size_t at = i * array.letters; at < (i + 1) * array.letters; ++at) {
+    if (array.type == NpyType::uint8) {
+      text += static_cast<char>(value_at<std::uint8_t>(array, bytes, at));
+    } else {
+      text += utf8_of(value_at<std::uint32_t>(array, bytes, at));
+    }
+  }
+  return text.substr(0, text.find('\0'));
+}
+
 // The class that a row of a one-hot array names; -1 if it names not exactly one.
 template <class T>
 std::int64_t hot_column(const NpyArray& array, std::span<const std::byte> bytes, std::int64_t row) {
@@ -250,11 +276,11 @@ bool has_floats(NpyType type) {
 
 std::size_t npy_value_bytes(NpyType type) { return std::ranges::find(kTypes, type, &TypeName::type)->bytes; }
 
-NpyArray parse_npy(std::string_view file, std::span<const std::byte> bytes) {
-  return parse_npy_head(file, bytes, bytes.size());
+NpyArray parse_npy(std::string_view file, std::span<const std::byte> bytes, bool may_be_texts) {
+  return parse_npy_head(file, bytes, bytes.size(), may_be_texts);
 }
 
-NpyArray parse_npy_head(std::string_view file, std::span<const std::byte> head, std::uint64_t size) {
+NpyArray parse_npy_head(std::string_view file, std::span<const std::byte> head, std::uint64_t size, bool may_be_texts) {
   const std::string_view text(reinterpret_cast<const char*>(head.data()), head.size());
   if (text.empty()) refuse_file(file, 0, "empty; expected a NumPy array file");
   if (!text.starts_with(kMagic)) refuse_file(file, 0, "not a NumPy array file");
@@ -275,10 +301,10 @@ NpyArray parse_npy_head(std::string_view file, std::span<const std::byte> head, 
         "a header of " + std::to_string(length) + " bytes; the file or what is accepted ends earlier");
   }
   NpyArray array;
-  HeaderParser(file, text.substr(start, length), start).parse(array);
+  HeaderParser(file, text.substr(start, length), start).parse(array, may_be_texts);
   array.offset = start + length;
 
-  std::uint64_t values = 1;
+  std::uint64_t values = std::max<std::size_t>(1, array.letters);
   for (std::int64_t extent : array.shape) {
     if (static_cast<std::uint64_t>(extent) > kMostValues / values) {
       refuse_file(file, start, "header: more values than are accepted");
@@ -321,6 +347,9 @@ void npy_to_floats(std::string_view file, const NpyArray& array, std::uint64_t f
     const NpyArray bare{array.type, {}};
     for (std::size_t i = 0; i < values.size(); ++i)
       values[i] = static_cast<float>(value_at<T>(bare, part, i));
+    for (std::size_t i = 0; i < values.size() && !array.subtracted.empty(); ++i)
+      values[i] = static_cast<float>(static_cast<double>(value_at<T>(bare, part, i)) -
+                                     array.subtracted[column_of(array, first + i)]);
   });
   if (all_finite(std::as_bytes(values))) return;
   for (std::size_t i = 0; i < values.size(); ++i) {
@@ -331,6 +360,22 @@ void npy_to_floats(std::string_view file, const NpyArray& array, std::uint64_t f
         "value " + std::to_string(first + i) + " is not a finite 32-bit float" +
             (missing ? " but NaN (data.missing = mean or drop takes features without a value)" : ""));
   }
+}
+
+std::vector<NumberRange> npy_ranges(const NpyArray& array, std::span<const std::byte> part) {
+  const std::size_t each = npy_value_bytes(array.type);
+  if (array.shape.size() > 2 || each < sizeof(float) || array.type == NpyType::float32) return {};
+  const auto width = static_cast<std::size_t>(array.shape.size() == 1 ? 1 : array.shape[1]);
+  std::vector<NumberRange> ranges(std::min(width, part.size() / each));
+  with_type(array.type, [&]<class T>(T) {
+    const NpyArray bare{array.type, {}};
+    for (std::size_t i = 0; i < part.size() / each; ++i) {
+      const std::size_t column = column_of(array, i);
+      ranges[column].add(static_cast<double>(value_at<T>(bare, part, i)) -
+                         (array.subtracted.empty() ? 0 : array.subtracted[column]));
+    }
+  });
+  return ranges;
 }
 
 std::vector<std::int32_t> npy_labels(std::string_view file, const NpyArray& array,
@@ -377,28 +422,25 @@ std::vector<std::int32_t> npy_numbers(std::string_view file, const NpyArray& arr
   return bits;
 }
 
-std::vector<std::int32_t> npy_owners(std::string_view file, const NpyArray& array,
-                                     std::span<const std::byte> bytes) {
+NumberedNames npy_names(std::string_view file, std::span<const std::byte> bytes) {
+  const NpyArray array = parse_npy(file, bytes, /*may_be_texts=*/true);
   if (array.shape.size() > 2 || (array.shape.size() == 2 && array.shape[1] != 1))
-    refuse_file(file, 0, "several numbers for each example; expected one, of its client");
-  return with_type(array.type, [&]<class T>(T) {
-    std::vector<T> ids(static_cast<std::size_t>(array.shape[0]));
-    for (std::size_t i = 0; i < ids.size(); ++i) {
-      ids[i] = value_at<T>(array, bytes, i);
-      const auto id = static_cast<double>(ids[i]);
-      if (id != std::floor(id))
+    refuse_file(file, 0, "several values for each example; expected one number or name");
+  NumberedNames found;
+  with_type(array.type, [&]<class T>(T) {
+    for (std::size_t i = 0; std::cmp_less(i, array.shape[0]); ++i) {
+      if (array.letters > 0) {
+        found.add(text_at(array, bytes, i));
+        continue;
+      }
+      const T id = value_at<T>(array, bytes, i);
+      if (const auto number = static_cast<double>(id); number != std::floor(number))
         refuse_file(file, array.offset + i * npy_value_bytes(array.type),
-                    "client " + shortest(id) + "; expected a whole number for each example");
+                    "client " + shortest(number) + "; expected a whole number for each example");
+      found.add(std::is_integral_v<T> ? std::to_string(id) : std::format("{:.0f}", static_cast<double>(id) + 0.0));
     }
-    std::vector<T> known = ids;
-    std::ranges::sort(known);
-    known.erase(std::unique(known.begin(), known.end()), known.end());
-    std::vector<std::int32_t> owners;
-    owners.reserve(ids.size());
-    for (const T id : ids)
-      owners.push_back(static_cast<std::int32_t>(std::ranges::lower_bound(known, id) - known.begin()));
-    return owners;
   });
+  return found;
 }
 
 std::string npy_text(std::span<const float> values, const std::vector<std::int64_t>& shape) {

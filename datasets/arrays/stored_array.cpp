@@ -27,14 +27,22 @@ StoredArray::StoredArray(const std::filesystem::path& path, std::optional<NpyTyp
   array_ = parse_npy_head(name_, head, bytes());
 }
 
-std::shared_ptr<const StoredArray> StoredArray::open(const std::filesystem::path& path) {
+std::shared_ptr<StoredArray> StoredArray::open(const std::filesystem::path& path) {
   constexpr int kFirstOfMagic = 0x93;
   std::error_code ignored;
   if (!std::filesystem::is_regular_file(path, ignored) || std::ifstream(path).get() != kFirstOfMagic)
     return nullptr;
-  auto stored = std::make_shared<const StoredArray>(path);
+  auto stored = std::make_shared<StoredArray>(path);
   if (stored->array_.fortran_order) return nullptr;
   return stored;
+}
+
+std::vector<NumberRange> StoredArray::subtract(std::vector<double> offsets) {
+  constexpr std::uint64_t kSampleBytes = 1U << 22U;
+  array_.subtracted = std::move(offsets);
+  std::vector<std::byte> sample(std::min(bytes() - array_.offset, kSampleBytes));
+  file_.read(array_.offset, sample);
+  return npy_ranges(array_, sample);
 }
 
 void StoredArray::read(std::int64_t first, std::span<float> values, ReadOptions reading) const {

@@ -20,7 +20,9 @@ class StoredArray {
   explicit StoredArray(const std::filesystem::path& path, std::optional<NpyType> type = std::nullopt,
                        std::size_t offset = 0);
   // Returns null unless the path is an uncompressed .npy file in which each example lies in one piece.
-  static std::shared_ptr<const StoredArray> open(const std::filesystem::path& path);
+  static std::shared_ptr<StoredArray> open(const std::filesystem::path& path);
+  // Sets NpyArray::subtracted, and returns npy_ranges() of the first examples. Call it before any read().
+  std::vector<NumberRange> subtract(std::vector<double> offsets);
 
   const std::string& name() const { return name_; }
   const NpyArray& array() const { return array_; }

@@ -16,10 +16,12 @@
 #include "datasets/arrays/token_layouts.h"
 #include "datasets/data_options.h"
 #include "datasets/files/data_file.h"
+#include "datasets/files/numbered_names.h"
 #include "datasets/files/part_names.h"
 #include "datasets/labelled_data.h"
 #include "datasets/methods.h"
 #include "datasets/splits/content_split.h"
+#include "datasets/splits/held_out.h"
 
 namespace gossamer {
 namespace {
@@ -178,6 +180,40 @@ TokenFiles chosen_token_files(const Options& options) {
   return files;
 }
 
+LabelledExamples owned_windows(const ExampleShape& shape, const TokenWindowRange& range,
+                               const TokenFiles& files, std::shared_ptr<PassResults> passes) {
+  if (range.count == 0) return {};
+  NumberedNames owners;
+  for (const TokenShard& shard : files.sites.empty() ? std::span<const TokenShard>() : range.shards) {
+    const auto site = files.sites.find(shard.file->name());
+    if (const std::int64_t count = shard.file->array().shape[0] / (shape.labels + 1); count > 0)
+      owners.add(site == files.sites.end() ? "" : site->second, static_cast<std::size_t>(count));
+  }
+  return {std::make_shared<const TokenWindows>(shape, range, std::move(passes)),
+          {},
+          std::move(owners.numbers),
+          std::move(owners.names)};
+}
+
+std::int64_t held_out_windows(const Options& options, std::int64_t count) {
+  return std::min<std::int64_t>(
+      std::max(1LL, std::llround(test_fraction(options) * static_cast<double>(count))), count - 1);
+}
+
+// Moves the last windows of each site into the result.
+LabelledExamples hold_out_last_windows(const Options& options, LabelledExamples& train) {
+  std::vector<std::uint32_t> kept, held;
+  for (std::uint32_t next = 0; const std::int64_t count : examples_per_owner(train.owners)) {
+    const std::int64_t first_held = count - held_out_windows(options, count);
+    for (std::int64_t i = 0; i < count; ++i) (i < first_held ? kept : held).push_back(next++);
+  }
+  LabelledExamples tests = train;
+  keep_examples(tests, std::move(held));
+  keep_examples(train, std::move(kept));
+  tests.places.clear();
+  return tests;
+}
+
 }  // namespace
 
 bool has_token_files(const std::filesystem::path& place) {
@@ -202,18 +238,16 @@ std::unique_ptr<FederatedData> make_tokens(const Options& options) {
   // The end of the file is held out, since neighbouring windows share their documents.
   DataSource source;
   source.held_out = files.test.empty() && !splits_by_content(options) && !splits_by_site(options);
-  if (source.held_out) {
-    const std::int64_t held = std::clamp<std::int64_t>(
-        std::llround(test_fraction(options) * static_cast<double>(train.count)), 1, train.count - 1);
+  if (source.held_out && files.sites.empty()) {
+    const std::int64_t held = held_out_windows(options, train.count);
     train.count -= held;
     test = {train.shards, train.count, held};
   }
-  LabelledExamples tests;
-  if (test.count > 0)
-    tests.set = std::make_shared<const TokenWindows>(shape, test, std::make_shared<PassResults>());
-  return divide_among_owners(options, "tokens",
-                             {std::make_shared<const TokenWindows>(shape, train, passes), {}},
-                             std::move(tests), std::move(source));
+  LabelledExamples examples = owned_windows(shape, train, files, passes);
+  LabelledExamples tests = source.held_out && !files.sites.empty()
+                               ? hold_out_last_windows(options, examples)
+                               : owned_windows(shape, test, files, std::make_shared<PassResults>());
+  return divide_among_owners(options, "tokens", std::move(examples), std::move(tests), std::move(source));
 }
 
 }  // namespace gossamer

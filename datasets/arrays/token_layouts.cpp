@@ -31,9 +31,7 @@ Paths extract_split_files(std::set<std::filesystem::path>& files, std::string_vi
   return found;
 }
 
-}  // namespace
-
-TokenFiles find_token_files(const std::filesystem::path& place) {
+TokenFiles find_parts(const std::filesystem::path& place) {
   std::error_code ignored;
   if (std::filesystem::is_regular_file(place, ignored)) return {{place}, {}, {}};
   std::set<std::filesystem::path> files;
@@ -48,6 +46,30 @@ TokenFiles find_token_files(const std::filesystem::path& place) {
     if (found.test.empty()) found.test = extract_split_files(files, name);
   }
   found.others.assign(files.begin(), files.end());
+  return found;
+}
+
+}  // namespace
+
+TokenFiles find_token_files(const std::filesystem::path& place) {
+  TokenFiles found = find_parts(place);
+  if (!found.train.empty()) return found;
+  const auto is_part = [](const std::filesystem::path& file) { return is_part_name(file.stem().string()); };
+  if (found.others.size() > 1 && std::ranges::none_of(found.others, is_part)) {
+    found.train = std::exchange(found.others, {});
+    for (const std::filesystem::path& file : found.train) found.sites[file] = file.stem().string();
+    return found;
+  }
+  for (const auto& folder :
+       site_folders(place, [](const auto& one) { return !find_parts(one).train.empty(); })) {
+    const TokenFiles site = find_parts(folder);
+    found.train.append_range(site.train);
+    found.test.append_range(site.test);
+    found.others.append_range(site.others);
+    for (const Paths* part : {&site.train, &site.test}) {
+      for (const std::filesystem::path& file : *part) found.sites[file] = folder.filename().string();
+    }
+  }
   return found;
 }
 

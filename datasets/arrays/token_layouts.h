@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <filesystem>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -11,9 +12,10 @@ namespace gossamer {
 
 // The token files of a data set. `train` is train.npy or train.bin, or else shards such as
 // fineweb_train_000001.bin, sorted by name; `test` likewise, for the first of kTestNames that exists. If
-// `place` is a file, it is the only one.
+// `place` is a file, it is the only one. Without such names, each file or each folder is one site's.
 struct TokenFiles {
   std::vector<std::filesystem::path> train, test, others;
+  std::map<std::filesystem::path, std::string> sites{};  // of each file, if there are several
 };
 TokenFiles find_token_files(const std::filesystem::path& place);
 

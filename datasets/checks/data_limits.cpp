@@ -10,7 +10,7 @@
 #include "core/settings/pooled_data.h"
 #include "core/settings/run_kind.h"
 #include "core/text/text.h"
-#include "datasets/arrays/npy.h"
+#include "datasets/arrays/npy_folder.h"
 #include "datasets/shakespeare.h"
 #include "datasets/splits/absent_data.h"
 #include "datasets/splits/content_split.h"
@@ -51,7 +51,7 @@ bool infers_classes(const Options& options, const ExampleShape& shape) {
 // Returns whether the examples name their owners; otherwise there are no owners, or each has a file.
 bool examples_have_owners(const Options& options) {
   const std::string& name = options.text("data.dataset");
-  if (name == "csv") return !options.text("data.client_column").empty();
+  if (name == "csv" || name == "pictures") return !options.text("data.client_column").empty();
   if (name == "npy") return npy_has_owners(data_path(options, name));
   return name == "leaf" || name == "shakespeare";
 }

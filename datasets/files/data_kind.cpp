@@ -3,14 +3,18 @@
 #include <algorithm>
 #include <array>
 #include <initializer_list>
+#include <map>
 #include <string_view>
 #include <vector>
 
 #include "core/error.h"
 #include "core/logging.h"
 #include "core/text/text.h"
+#include "datasets/arrays/npy_folder.h"
 #include "datasets/arrays/token_files.h"
 #include "datasets/files/data_file.h"
+#include "datasets/pictures/picture_folders.h"
+#include "datasets/pictures/picture_table.h"
 #include "datasets/tables/csv_files.h"
 
 namespace gossamer {
@@ -48,7 +52,14 @@ std::vector<std::string> dataset_kinds_in_folder(const std::filesystem::path& pl
       std::ranges::any_of(std::array{"train", "Train", "training", "Training"},
                           [&](const char* name) { return has_picture_folders(place / name, 2); });
   if (has_classes || has_picture_folders(place, 1)) kinds.emplace_back("pictures");
-  if (!has_classes && !find_tables(place).train.empty()) kinds.emplace_back("csv");
+  // Folders of pictures or arrays may have a table each, which is not a site's data.
+  const std::vector<std::filesystem::path> tables = find_tables(place).train;
+  const bool has_site_tables =
+      tables.size() > 1 && tables.front().parent_path() != tables.back().parent_path();
+  if (!has_classes && !tables.empty() && !has_site_tables) kinds.emplace_back("csv");
+  if (kinds.empty() && !find_picture_sites(place, {}).empty()) kinds.emplace_back("pictures");
+  if (kinds.empty() && !array_sites(place).empty()) kinds.emplace_back("npy");
+  if (kinds.empty() && !has_tokens && has_site_tables) kinds.emplace_back("csv");
   if (has_tokens && kinds.size() == 1)
     log_warning(place.string() + ": read as data.dataset = " + kinds.front() + ", but tokens would fit too");
   if (has_tokens && kinds.empty()) kinds.emplace_back("tokens");
@@ -57,8 +68,9 @@ std::vector<std::string> dataset_kinds_in_folder(const std::filesystem::path& pl
 
 }  // namespace
 
-std::optional<std::string> dataset_at(const std::filesystem::path& place) {
+std::optional<std::string> dataset_at(const std::filesystem::path& place, bool names_features) {
   std::error_code ignored;
+  if (!names_features && !find_picture_tables(place).train.empty()) return "pictures";
   if (!std::filesystem::is_directory(place, ignored)) {
     if (ending_of(place) == ".npz") return "npy";
     if (ending_of(place) == ".csv" || looks_like_table(place)) return "csv";
@@ -67,6 +79,30 @@ std::optional<std::string> dataset_at(const std::filesystem::path& place) {
   }
   const std::vector<std::string> kinds = dataset_kinds_in_folder(place);
   return kinds.size() == 1 ? std::optional(kinds.front()) : std::nullopt;
+}
+
+bool names_features(const Options& options) {
+  return options.changed("data.columns") || options.changed("data.drop") ||
+         options.changed("data.categorical");
+}
+
+void refuse_foreign_format(const std::filesystem::path& place) {
+  constexpr int kMostEntries = 1000;
+  const std::map<std::string, std::string> formats{
+      {".parquet", "Parquet"}, {".arrow", "Arrow"},  {".h5", "HDF5"},
+      {".hdf5", "HDF5"},       {".pkl", "a pickle"}, {".pickle", "a pickle"},
+      {".pt", "a pickle"},     {".pth", "a pickle"}, {".tfrecord", "TFRecord"}};
+  const auto check = [&](const std::filesystem::path& file) {
+    if (const auto format = formats.find(ending_of(file)); format != formats.end())
+      throw FileError(
+          file.string() + ": " + format->second +
+          " is not read; open it in Python, and write it with gossamer.save_data() (docs/published_data.md)");
+  };
+  std::error_code failed;
+  if (std::filesystem::is_regular_file(place, failed)) return check(place);
+  std::filesystem::recursive_directory_iterator entry(place, failed), end;
+  for (int seen = 0; !failed && entry != end && seen < kMostEntries; entry.increment(failed), ++seen)
+    check(entry->path());
 }
 
 std::optional<std::filesystem::path> class_folders_below(const std::filesystem::path& place) {

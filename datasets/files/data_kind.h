@@ -4,11 +4,18 @@
 #include <optional>
 #include <string>
 
+#include "core/options.h"
+
 namespace gossamer {
 
 // Guesses data.dataset (csv, npy, leaf, pictures or tokens) from the names and first bytes of a file or
-// folder. Not set if they are ambiguous.
-std::optional<std::string> dataset_at(const std::filesystem::path& place);
+// folder. Not set if they are ambiguous. With `names_features`, a table is csv even if it lists pictures.
+std::optional<std::string> dataset_at(const std::filesystem::path& place, bool names_features = false);
+// Returns whether the settings say how to use a table's columns as features.
+bool names_features(const Options& options);
+
+// Throws FileError, naming the way through Python, if `place` is or has a file of Parquet, HDF5 or the like.
+void refuse_foreign_format(const std::filesystem::path& place);
 
 // Returns the subfolder `images` if it has all pictures, in a folder per class, as Food-101 and CUB-200 do.
 // Not set if CSV files or arrays lie beside it, which may be the data.

@@ -48,8 +48,9 @@ class UserReader {
 
   bool string(const std::string& text) {
     if (part_ == Part::none) return true;
-    if (depth_ != 4) return refuse("x has lists of strings, which are not read; expected numbers");
+    if (depth_ != 4) return refuse_raw("lists of strings, as Sent140 does");
     if (part_ == Part::x) {
+      if (text.ends_with(".jpg") && !text.contains(' ')) return refuse_raw("names of images, as CelebA does");
       texts_ += text;
       return count_example(text.size(), true);
     }
@@ -104,6 +105,11 @@ class UserReader {
   bool refuse(const std::string& reason) {
     reason_ = (user_.name.empty() ? "" : "user " + shown(user_.name) + ": ") + reason;
     return false;
+  }
+
+  bool refuse_raw(const std::string& what) {
+    return refuse("x has " + what +
+                  "; turn them into arrays in Python, and write these with gossamer.save_data()");
   }
 
   bool on_other_value(const char* what) {

@@ -68,6 +68,7 @@ const Registry<Partition>& partitions() {
             "",
             {}},
            make_natural_partition},
+          {{"file", "as data.partition_file lists them; that setting chooses it", "", {}}, make_natural_partition},
       }};
   return table;
 }

@@ -2,11 +2,14 @@
 
 #include <algorithm>
 #include <array>
+#include <ranges>
+#include <set>
 #include <span>
 #include <string_view>
 
 #include "core/error.h"
 #include "core/logging.h"
+#include "core/text/plain_text.h"
 #include "core/text/text.h"
 #include "datasets/files/part_names.h"
 #include "datasets/pictures/formats/raster.h"
@@ -149,7 +152,88 @@ void find_test_split(const FolderEntries& entries, const std::filesystem::path& 
   }
 }
 
+// Returns the folder train in `place`, or else `place`.
+std::filesystem::path training_folder(const std::filesystem::path& place) {
+  std::error_code ignored;
+  for (const char* name : {"train", "Train", "training", "Training"}) {
+    if (std::filesystem::is_directory(place / name, ignored)) return place / name;
+  }
+  return place;
+}
+
+// Returns whether a picture is among the first entries of a folder, which may have very many.
+bool begins_with_pictures(const std::filesystem::path& folder) {
+  std::error_code ignored;
+  for (int left = 20; const auto& entry : std::filesystem::directory_iterator(folder, ignored)) {
+    if (entry.is_directory(ignored) || has_hidden_name(entry)) continue;
+    if (is_picture_file(entry)) return true;
+    if (--left == 0) break;
+  }
+  return false;
+}
+
+void add_site(std::vector<ClassFolder> classes, const std::string& site, std::vector<ClassFolder>& all) {
+  for (ClassFolder& one : classes) one.site = site;
+  all.append_range(std::views::as_rvalue(classes));
+}
+
 }  // namespace
+
+std::vector<std::filesystem::path> find_picture_sites(const std::filesystem::path& place,
+                                                      const std::vector<std::string>& classes) {
+  const std::filesystem::path top = training_folder(place);
+  std::multiset<std::string> inner;
+  bool has_direct = false;
+  std::vector<std::filesystem::path> sites = site_folders(top, [&](const std::filesystem::path& site) {
+    has_direct = has_direct || begins_with_pictures(training_folder(site));
+    if (has_direct) return false;
+    const std::size_t before = inner.size();
+    for (const std::filesystem::path& folder : plain_subfolders(training_folder(site))) {
+      if (begins_with_pictures(folder)) inner.insert(folder.filename().string());
+    }
+    return inner.size() > before;
+  });
+  if (has_direct || sites.empty()) return {};
+  const std::string first = sites.front().filename().string();
+  if (!classes.empty()) {
+    const auto is_class = [&](const std::string& name) {
+      return std::ranges::contains(classes, plain_text(name), plain_text);
+    };
+    return !is_class(first) && is_class(*inner.begin()) ? sites : std::vector<std::filesystem::path>();
+  }
+  const bool is_named = std::ranges::all_of(sites, [](const std::filesystem::path& site) {
+    const std::string name = in_lower_case(site.filename().string());
+    return is_site_name(name.substr(0, name.find_first_not_of("abcdefghijklmnopqrstuvwxyz")));
+  });
+  const bool is_in_split = top != place || has_word(place.filename().string(), "train");
+  const bool share_classes = std::ranges::adjacent_find(inner) != inner.end();
+  if (*inner.begin() == *inner.rbegin() || (!is_named && (is_in_split || !share_classes))) sites.clear();
+  return sites;
+}
+
+PictureFolders find_folders_of_sites(const std::filesystem::path& place,
+                                     const std::vector<std::filesystem::path>& sites) {
+  PictureFolders all;
+  all.train_place = training_folder(place);
+  const std::filesystem::path shared = find_split_folder(sorted_entries(place), kTestNames);
+  for (const std::filesystem::path& site : sites) {
+    const std::string name = site.filename().string();
+    PictureFolders own = find_picture_folders(site);
+    if (!shared.empty() && is_picture_folder(shared / name))
+      own.test.append_range(class_folders(sorted_entries(shared / name), place, own));
+    add_site(std::move(own.train), name, all.train);
+    add_site(std::move(own.test), name, all.test);
+    all.left_out.append_range(own.left_out);
+  }
+  if (!shared.empty() && all.test.empty() && !lacks_class_folders(shared, all.train))
+    all.test = class_folders(sorted_entries(shared), place, all);
+  if (!all.test.empty()) all.test_place = shared.empty() ? place : shared;
+  for (const auto& entry : sorted_entries(all.train_place)) {
+    if (!std::ranges::binary_search(sites, entry.path()) && entry.path() != all.test_place)
+      record_ignored(entry, all);
+  }
+  return all;
+}
 
 PictureList list_pictures(const std::filesystem::path& folder) { return files_below(folder, {}); }
 

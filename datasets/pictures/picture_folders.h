@@ -17,6 +17,7 @@ PictureList list_pictures(const std::filesystem::path& folder);
 struct ClassFolder {
   std::filesystem::path folder;
   std::vector<std::string> pictures;  // strings, since paths would take four times the memory
+  std::string site{};                 // empty unless the data set has a folder per site
 };
 
 // The layout of a picture data set: one folder per class, at its top or in its folders train and test.
@@ -29,6 +30,14 @@ struct PictureFolders {
 };
 // Scans a data set. Opens only tables and files with unknown extensions, and logs nothing. Throws FileError.
 PictureFolders find_picture_folders(const std::filesystem::path& place);
+
+// Returns the folders of a layout SITE/CLASS/IMAGE, in `place` or its folder train; empty for another one.
+// CLASS/SUBFOLDER/IMAGE looks alike, so the names in `classes` decide if there are any.
+std::vector<std::filesystem::path> find_picture_sites(const std::filesystem::path& place,
+                                                      const std::vector<std::string>& classes);
+// Scans such a data set like find_picture_folders(). Each site may have folders train and test.
+PictureFolders find_folders_of_sites(const std::filesystem::path& place,
+                                     const std::vector<std::filesystem::path>& sites);
 
 // Logs one warning with the number of skipped files and one of their names, if there are any.
 void warn_of_skipped_files(const std::vector<std::filesystem::path>& files);

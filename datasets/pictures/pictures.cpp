@@ -1,9 +1,7 @@
-// Pictures in a folder for each class.
 #include "datasets/pictures/pictures.h"
 
 #include <algorithm>
 #include <cmath>
-#include <iterator>
 #include <utility>
 
 #include "core/error.h"
@@ -13,100 +11,58 @@
 #include "core/text/plain_text.h"
 #include "core/text/text.h"
 #include "datasets/data_options.h"
-#include "datasets/files/part_names.h"
 #include "datasets/labelled_data.h"
 #include "datasets/methods.h"
 #include "datasets/pictures/picture_folders.h"
 #include "datasets/pictures/picture_reader.h"
+#include "datasets/pictures/picture_set.h"
 
 namespace gossamer {
 namespace {
 
 constexpr std::int64_t kMostListedClasses = 50;
 
-PictureFolders require_picture_folders(const std::filesystem::path& place, const std::string& key) {
-  if (std::error_code ignored; !std::filesystem::is_directory(place, ignored))
-    throw FileError(place.string() + ": no such folder; " + key + " names one with a folder for each class");
-  return find_picture_folders(place);
-}
-
-// Returns the class names: those of data.classes if it lists any, or else the folders' names.
-std::vector<std::string> class_names(const Options& options, const PictureFolders& folders) {
-  if (auto given = chosen_classes(options).names; !given.empty()) return given;
-  std::vector<std::string> names;
-  names.reserve(folders.train.size());
-  for (const ClassFolder& one : folders.train) {
-    names.push_back(one.folder.filename().string());
-    if (names.back().contains(','))
-      throw FileError(one.folder.string() + ": the name has a comma, which separates the names of classes");
+// Returns the class names: those of data.classes if it lists any, or else the data's. A table's class numbers
+// are kept, as a module expects them.
+std::vector<std::string> class_names(const Options& options, const PictureSet& set) {
+  const Classes given = chosen_classes(options);
+  if (!given.names.empty()) return given.names;
+  const std::vector<std::string>& names = set.train.classes.names;
+  for (const std::string& name : names) {
+    if (name.contains(','))
+      throw FileError((set.train.place / name).string() +
+                      ": the name has a comma, which separates the names of classes");
   }
-  return names;
+  const auto is_number = [](const std::string& name) {
+    return parse_number<std::uint16_t>(name).has_value();
+  };
+  if (set.label.empty() || names.empty() || !std::ranges::all_of(names, is_number)) return names;
+  std::vector<std::string> numbers;
+  for (std::int64_t i = 0, end = count_classes(options, set.train.place.string(), std::stoi(names.back()));
+       i < end; ++i)
+    numbers.push_back(std::to_string(i));
+  return numbers;
 }
 
-// Returns a folder's class index. Falls back to plain_text(), since macOS encodes accents differently.
-std::int32_t class_of_folder(const std::filesystem::path& folder, const std::vector<std::string>& names) {
-  const std::string name = folder.filename().string();
-  auto found = std::ranges::find(names, name);
-  if (found == names.end()) found = std::ranges::find(names, plain_text(name), plain_text);
-  if (found == names.end())
-    throw FileError(folder.string() + ": no such class; expected one of " + joined(names));
-  return static_cast<std::int32_t>(found - names.begin());
-}
-
-// Moves the file names out of `folders` into one labelled list.
-LabelledFiles labelled_files(std::vector<ClassFolder>& folders, const std::vector<std::string>& names) {
-  LabelledFiles all;
-  for (ClassFolder& one : folders) {
-    std::ranges::move(std::exchange(one.pictures, {}), std::back_inserter(all.files));
-    all.labels.resize(all.files.size(), class_of_folder(one.folder, names));
+// Returns each picture's class index. Falls back to plain_text(), since macOS encodes accents differently.
+std::vector<std::int32_t> labels_of_part(const PicturePart& part, const std::vector<std::string>& names) {
+  std::vector<std::int32_t> indices;
+  for (const std::string& name : part.classes.names) {
+    auto found = std::ranges::find(names, name);
+    if (found == names.end()) found = std::ranges::find(names, plain_text(name), plain_text);
+    if (found == names.end())
+      throw FileError((part.place / name).string() + ": no such class; expected one of " + joined(names));
+    indices.push_back(static_cast<std::int32_t>(found - names.begin()));
   }
-  return all;
+  std::vector<std::int32_t> labels = part.classes.numbers;
+  for (std::int32_t& label : labels) label = indices[static_cast<std::size_t>(label)];
+  return labels;
 }
 
-// Returns the folder of a split's classes, which may lie in a further folder of the same name.
-std::string classes_of_part(const std::filesystem::path& part) {
-  std::error_code ignored;
-  const std::filesystem::path inner = part / part.filename();
-  return (std::filesystem::is_directory(inner, ignored) ? inner : part).string();
-}
-
-// Refuses two classes whose names differ only as seg_train and seg_test do, since they are parts of a split.
-void refuse_splits_as_classes(const std::vector<ClassFolder>& classes) {
-  constexpr std::string_view kTrain = "train";
-  const auto name_of = [](const ClassFolder& one) { return in_lower_case(one.folder.filename().string()); };
-  for (const ClassFolder& train : classes) {
-    const std::size_t at = name_of(train).find(kTrain);
-    if (at == std::string::npos) continue;
-    for (const std::string_view word : kTestNames) {
-      const auto test = std::ranges::find(classes, name_of(train).replace(at, kTrain.size(), word), name_of);
-      if (test != classes.end())
-        throw FileError(train.folder.string() + ": a part of a split, not a class; give data.path = " +
-                        classes_of_part(train.folder) +
-                        " and data.test_path = " + classes_of_part(test->folder));
-    }
-  }
-}
-
-// Warns of empty classes, and of a data.path that seems one level too high, which would give wrong classes.
-void check_class_folders(const PictureFolders& folders) {
-  const ClassFolder* nested = nullptr;
-  bool has_direct = false;
-  for (const ClassFolder& one : folders.train) {
-    if (one.pictures.empty()) log_warning(one.folder.string() + ": a class without images");
-    for (const std::string& file : one.pictures) {
-      has_direct = has_direct || std::filesystem::path(file).parent_path() == one.folder;
-      if (nested == nullptr) nested = &one;
-    }
-  }
-  // Nested folders are expected in the layout train/CLASS/images.
-  const bool are_classes =
-      folders.train.size() > 1 && has_word(folders.train_place.filename().string(), "train");
-  if (has_direct || nested == nullptr || are_classes) return;
-  refuse_splits_as_classes(folders.train);
-  log_warning(
-      nested->folder.string() +
-      " is taken for one class, with all its subfolders; if these are the classes, give data.path = " +
-      nested->folder.string());
+LabelledExamples read_part(PicturePart part, const PictureReadOptions& reading, const ExampleShape& shape) {
+  std::vector<std::int32_t> labels = labels_of_part(part, shape.class_names);
+  return {read_picture_files({std::move(part.files), labels}, reading, shape), std::move(labels),
+          std::move(part.owners.numbers), std::move(part.owners.names)};
 }
 
 PictureReadOptions read_options_for_model(const ExampleShape& shape, const std::filesystem::path& place) {
@@ -117,20 +73,19 @@ PictureReadOptions read_options_for_model(const ExampleShape& shape, const std::
           static_cast<int>(shape.features[2]), true};
 }
 
-std::shared_ptr<const ExampleSet> read_test_pictures(PictureFolders& folders, const ExampleShape& shape,
-                                                     const PictureReadOptions& chosen) {
-  const bool has_part = !folders.test_place.empty();
-  const std::filesystem::path& place = has_part ? folders.test_place : folders.train_place;
-  PictureReadOptions extents = read_options_for_model(shape, place);
+// Reads the test pictures of `set`, or all if it has no such part.
+LabelledExamples read_test_pictures(PictureSet& set, const ExampleShape& shape,
+                                    const PictureReadOptions& chosen) {
+  PicturePart& part = set.test.place.empty() ? set.train : set.test;
+  PictureReadOptions extents = read_options_for_model(shape, part.place);
   extents.scales = chosen.scales;
   extents.scaler = chosen.scaler;
   extents.budget = chosen.budget;
-  if (!folders.test_table.empty())
-    log_info(place.string() + ": its labels are in " + folders.test_table.string());
-  LabelledFiles test = labelled_files(has_part ? folders.test : folders.train, shape.class_names);
-  if (test.files.empty())
-    throw FileError(place.string() + ": no images; expected a folder for each class, with its images");
-  return read_picture_files(std::move(test), extents, shape);
+  if (!set.test_table.empty())
+    log_info(part.place.string() + ": its labels are in " + set.test_table.string());
+  if (part.files.empty())
+    throw FileError(part.place.string() + ": no images; expected a folder for each class, with its images");
+  return read_part(std::move(part), extents, shape);
 }
 
 std::int64_t cache_bytes(const Options& options) {
@@ -151,22 +106,27 @@ PictureReadOptions reading_options(const Options& options) {
           std::make_shared<PassResults>(options)};
 }
 
-// Reads the test pictures; null if there are none.
-std::shared_ptr<const ExampleSet> test_pictures(const Options& options, PictureFolders& folders,
-                                                const ExampleShape& shape, const PictureReadOptions& chosen) {
+// Reads the test pictures; without a set if there are none.
+LabelledExamples test_pictures(const Options& options, PictureSet& set, const ExampleShape& shape,
+                               const PictureReadOptions& chosen) {
   const std::string& path = options.text("data.test_path");
-  if (path.empty()) return folders.test_place.empty() ? nullptr : read_test_pictures(folders, shape, chosen);
-  PictureFolders others = require_picture_folders(path, "data.test_path");
-  const std::filesystem::path& place = others.test_place.empty() ? others.train_place : others.test_place;
+  if (path.empty())
+    return set.test.place.empty() ? LabelledExamples() : read_test_pictures(set, shape, chosen);
+  PictureLayout layout = picture_layout(options);
+  layout.classes = shape.class_names;
+  layout.label = set.label;
+  layout.is_test = true;
+  PictureSet others = find_picture_set(path, "data.test_path", layout);
+  const std::filesystem::path& place = (others.test.place.empty() ? others.train : others.test).place;
   const auto is_place = [&](const std::filesystem::path& folder) {
     std::error_code ignored;
     return std::filesystem::equivalent(place, folder, ignored);
   };
-  if (is_place(folders.train_place) || std::ranges::any_of(folders.train, is_place, &ClassFolder::folder))
+  const auto is_class = [&](const std::string& name) { return is_place(set.train.place / name); };
+  if (is_place(set.train.place) || std::ranges::any_of(shape.class_names, is_class))
     throw ConfigError("data.test_path = " + path + ": its images are trained on; expected a folder outside " +
-                      folders.train_place.string());
-  if (!folders.test_place.empty() && !is_place(folders.test_place))
-    warn_of_skipped_files({folders.test_place});
+                      set.train.place.string());
+  if (!set.test.place.empty() && !is_place(set.test.place)) warn_of_skipped_files({set.test.place});
   warn_of_skipped_files(others.left_out);
   return read_test_pictures(others, shape, chosen);
 }
@@ -174,28 +134,31 @@ std::shared_ptr<const ExampleSet> test_pictures(const Options& options, PictureF
 }  // namespace
 
 std::unique_ptr<FederatedData> make_pictures(const Options& options) {
-  PictureFolders folders = require_picture_folders(data_path(options, "pictures"), "data.path = DIR");
-  warn_of_skipped_files(folders.left_out);
+  PictureSet set =
+      find_picture_set(data_path(options, "pictures"), "data.path = DIR", picture_layout(options));
+  warn_of_skipped_files(set.left_out);
   ExampleShape shape;
-  shape.class_names = class_names(options, folders);
+  shape.class_names = class_names(options, set);
   shape.classes = std::max<std::int64_t>(2, std::ssize(shape.class_names));
   shape.crop = options.real("data.pictures.crop");
-  std::size_t count = 0;
-  for (const ClassFolder& one : folders.train) count += one.pictures.size();
+  const std::filesystem::path place = set.train.place;
+  const std::size_t count = set.train.files.size();
   if (count < 2)
-    throw FileError(folders.train_place.string() + ": " + (count == 0 ? "no images" : "one image") +
+    throw FileError(place.string() + ": " + (count == 0 ? "no images" : "one image") +
                     "; expected a folder for each class, with its images");
-  check_class_folders(folders);
-  LabelledFiles train = labelled_files(folders.train, shape.class_names);
+  for (const std::string& warning : set.warnings) log_warning(warning);
   const PictureReadOptions reading = reading_options(options);
-  auto examples = read_picture_files({std::move(train.files), train.labels}, reading, shape);
-  shape = examples->shape();
-  log_info(folders.train_place.string() + ": " + std::to_string(count) + " images of " +
-           std::to_string(shape.features[2]) + " x " + std::to_string(shape.features[1]) + " pixels in " +
-           (shape.features[0] == 1 ? "grey, " : "colour, ") + std::to_string(shape.class_names.size()) +
-           " classes" + (shape.classes <= kMostListedClasses ? ": " + joined(shape.class_names) : ""));
-  return divide_labelled(options, "pictures", {.set = std::move(examples), .labels = std::move(train.labels)},
-                         test_pictures(options, folders, shape, reading));
+  LabelledExamples train = read_part(std::exchange(set.train, {place, {}, {}, {}}), reading, shape);
+  shape = train.set->shape();
+  log_info(place.string() + ": " + std::to_string(count) + " images of " + std::to_string(shape.features[2]) +
+           " x " + std::to_string(shape.features[1]) + " pixels in " +
+           (shape.features[0] == 1 ? "grey, " : "colour, ") +
+           (train.owners.empty() ? "" : std::to_string(train.owner_names.size()) + " sites, ") +
+           std::to_string(shape.class_names.size()) + " classes" +
+           (set.label.empty() ? "" : " from column " + set.label) +
+           (shape.classes <= kMostListedClasses ? ": " + joined(shape.class_names) : ""));
+  return divide_among_owners(options, "pictures", std::move(train),
+                             test_pictures(options, set, shape, reading));
 }
 
 NamedPictures read_named_pictures(const ExampleShape& shape, const std::filesystem::path& place) {
@@ -214,15 +177,18 @@ NamedPictures read_named_pictures(const ExampleShape& shape, const std::filesyst
   return named;
 }
 
-std::shared_ptr<const ExampleSet> read_labelled_pictures(const ExampleShape& shape,
-                                                         const std::filesystem::path& place) {
-  PictureFolders folders = require_picture_folders(place, "--input");
-  warn_of_skipped_files(folders.left_out);
+LabelledExamples read_labelled_pictures(const ExampleShape& shape, const std::filesystem::path& place,
+                                        const Options& given) {
   ExampleShape named = shape;
   // A model that was trained on arrays has no class names, so its folders are named by number.
   for (std::int64_t i = 0; shape.class_names.empty() && i < shape.classes; ++i)
     named.class_names.push_back(std::to_string(i));
-  return read_test_pictures(folders, named, {.scales = true});
+  PictureLayout layout = picture_layout(given);
+  layout.classes = named.class_names;
+  layout.is_test = true;
+  PictureSet set = find_picture_set(place, "--input", layout);
+  warn_of_skipped_files(set.left_out);
+  return read_test_pictures(set, named, {.scales = true});
 }
 
 }  // namespace gossamer

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "datasets/dataset.h"
+#include "datasets/labelled_data.h"
 
 namespace gossamer {
 
@@ -19,8 +19,9 @@ struct NamedPictures {
 // Reads one picture, or all pictures of a folder and its subfolders, sorted by path.
 NamedPictures read_named_pictures(const ExampleShape& shape, const std::filesystem::path& place);
 
-// Reads pictures from one folder per class of shape.class_names, inside the subfolder test if it exists.
-std::shared_ptr<const ExampleSet> read_labelled_pictures(const ExampleShape& shape,
-                                                         const std::filesystem::path& place);
+// Reads a data set's test pictures, or all if it has none. Their classes are among shape.class_names. `given`
+// may name a table's columns.
+LabelledExamples read_labelled_pictures(const ExampleShape& shape, const std::filesystem::path& place,
+                                        const Options& given);
 
 }  // namespace gossamer

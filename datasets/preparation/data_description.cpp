@@ -52,6 +52,7 @@ CsvColumns described_columns(const DataDescription& description) {
   columns.numbers = shape.has_numbers();
   if (columns.classes.empty() && !columns.numbers) columns.classes = {std::to_string(shape.classes)};
   columns.merges = description.merges;
+  columns.offsets = description.offsets;
   columns.features = shape.names;
   columns.known_features = feature_column_count(shape);
   columns.form = description.form;
@@ -89,6 +90,7 @@ bool is_valid_table_form(const TableForm& form, std::size_t columns) {
 DataDescription describe_table(const Options& options, ExampleShape shape, const DataSource& source) {
   DataDescription description{std::move(shape)};
   description.missing = missing_rule(options);
+  description.offsets = options.text("data.offsets");
   ExampleShape& described = description.shape;
   described.fill.clear();
   described.crop = options.real("data.pictures.crop");
@@ -160,12 +162,22 @@ void check_description(const DataDescription& description, const std::string& fi
   require(are_finite_floats({steps.target.mean, steps.target.deviation}) && steps.target.deviation > 0 &&
               (steps.target.is_identity() || shape.has_numbers()),
           "scale of the number");
-  if (description.merges.empty()) return;
+  const char* part = "offsets";
   try {
-    require(MergedClasses(description.merges).names() == shape.class_names, "merged classes");
+    check_offsets(description.offsets, shape);
+    part = "merged classes";
+    require(description.merges.empty() || MergedClasses(description.merges).names() == shape.class_names,
+            part);
   } catch (const ConfigError&) {
-    require(false, "merged classes");
+    require(false, part);
   }
+}
+
+void check_offsets(const std::string& offsets, const ExampleShape& shape) {
+  const bool has_columns =
+      shape.kind == FeatureKind::reals && shape.features.size() == 1 && shape.arrays.size() < 2;
+  Offsets(offsets).check(shape.names, has_columns ? feature_column_count(shape) : 0,
+                         shape.has_numbers() && shape.labels == 1);
 }
 
 std::shared_ptr<const ExampleSet> read_new_rows(const DataDescription& description,
@@ -177,7 +189,7 @@ std::shared_ptr<const ExampleSet> read_new_rows(const DataDescription& descripti
 
 LabelledExamples read_test_rows(const DataDescription& description, const std::filesystem::path& place) {
   CsvFiles files = find_tables(place);
-  if (!files.test.empty()) files.train = {files.test};
+  files.train = test_tables(files);
   if (files.train.empty()) throw FileError(place.string() + ": no such file, and no folder with tables");
   CsvColumns columns = described_columns(description);
   columns.client = description.client_column;

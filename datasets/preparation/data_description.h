@@ -19,6 +19,7 @@ struct DataDescription {
   ExampleShape shape;
   Preparation preparation{};
   MissingRule missing = MissingRule::refuse;
+  std::string offsets{};  // data.offsets
   // The remaining members apply to tables only.
   TableForm form{};
   std::string label{};          // name or number of the label column; empty: found as in training
@@ -36,6 +37,9 @@ DataDescription describe_table(const Options& options, ExampleShape shape, const
 
 // Throws FileError, prefixed with `file`, if a description read from that file is inconsistent.
 void check_description(const DataDescription& description, const std::string& file);
+
+// Throws ConfigError unless this value of data.offsets fits examples of this shape.
+void check_offsets(const std::string& offsets, const ExampleShape& shape);
 
 // Reads one example per row of a table, which needs no labels; a row of empty fields counts. The result is
 // not yet prepared(): missing values are NaN. Throws FileError, and ConfigError if a column is missing.

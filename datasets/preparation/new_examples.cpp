@@ -29,12 +29,13 @@ std::vector<std::string> names_of_inputs(const ExampleShape& shape) {
 
 ArrayFeatures read_new_features(const DataDescription& description, const std::filesystem::path& file) {
   const bool may_miss = description.missing != MissingRule::refuse;
+  const InputReading reading{may_miss, Offsets(description.offsets), description.shape.names};
   if (ending_of(file) == ".npy") {
-    if (auto large = open_inputs({file}, {"x"}, may_miss)) return std::move(*large);
-    return read_features({file.string(), read_data_file(file, kMostNewArrayBytes)}, may_miss);
+    if (auto large = open_inputs({file}, {"x"}, reading)) return std::move(*large);
+    return read_features({file.string(), read_data_file(file, kMostNewArrayBytes)}, reading);
   }
   ArrayFiles files(file);
-  return read_inputs(files, names_of_inputs(description.shape), {"", "_test"}, may_miss);
+  return read_inputs(files, names_of_inputs(description.shape), {"", "_test"}, reading);
 }
 
 std::shared_ptr<const ExampleSet> read_new_array(const DataDescription& description,

@@ -13,6 +13,7 @@
 namespace gossamer {
 
 class PassResults;
+struct ExamplePlaces;
 
 // data.standardize_target: a model learns (number - mean) / deviation.
 struct TargetScale {
@@ -48,7 +49,9 @@ struct DataSource {
     bool has_doubtful_commas = false;
   };
   ColumnMismatches misfits{};
-  std::shared_ptr<PassResults> passes{};  // null unless the examples are read on demand
+  std::shared_ptr<PassResults> passes{};          // null unless the examples are read on demand
+  std::vector<std::string> needed_offsets{};      // entries that data.offsets lacks
+  std::shared_ptr<const ExamplePlaces> places{};  // null unless the examples were divided from files
 };
 
 // Returns the examples with `preparation` applied. Requires numeric features, and sizes that fit their shape.

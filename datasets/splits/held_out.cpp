@@ -89,16 +89,40 @@ std::vector<std::int64_t> examples_per_owner(std::span<const std::int32_t> owner
 }
 
 void keep_examples(LabelledExamples& examples, std::vector<std::uint32_t> chosen) {
-  const auto pick_from = [&](std::vector<std::int32_t>& all) {
+  const auto pick_from = [&]<class T>(std::vector<T>& all) {
     if (all.empty()) return;
-    std::vector<std::int32_t> some;
+    std::vector<T> some;
     some.reserve(chosen.size());
     for (const std::uint32_t i : chosen) some.push_back(all[i]);
     all = std::move(some);
   };
+  if (examples.places.empty()) {
+    examples.stored = examples.set->size();
+    examples.places = chosen;
+  } else {
+    pick_from(examples.places);
+  }
   pick_from(examples.labels);
   pick_from(examples.owners);
   examples.set = pick(std::move(examples.set), std::move(chosen));
+}
+
+void keep_examples_of_owners(LabelledExamples& examples, const std::vector<bool>& stays) {
+  std::vector<std::int32_t> numbers(stays.size(), -1);
+  std::vector<std::string> names;
+  for (std::size_t owner = 0; owner < stays.size(); ++owner) {
+    if (!stays[owner]) continue;
+    numbers[owner] = static_cast<std::int32_t>(names.size());
+    names.push_back(examples.owner_names[owner]);
+  }
+  examples.owner_names = std::move(names);
+  std::vector<std::uint32_t> chosen;
+  for (std::uint32_t i = 0; i < examples.owners.size(); ++i) {
+    std::int32_t& owner = examples.owners[i];
+    owner = numbers[static_cast<std::size_t>(owner)];
+    if (owner >= 0) chosen.push_back(i);
+  }
+  if (chosen.size() < examples.owners.size()) keep_examples(examples, std::move(chosen));
 }
 
 std::vector<std::uint32_t> all_indices(std::int64_t examples) {

@@ -12,8 +12,11 @@ namespace gossamer {
 // The number of examples of each owner.
 std::vector<std::int64_t> examples_per_owner(std::span<const std::int32_t> owners);
 
-// Keeps only the `chosen` examples, in that order, with their labels and owners.
+// Keeps only the `chosen` examples, in that order, with their labels, owners and places.
 void keep_examples(LabelledExamples& examples, std::vector<std::uint32_t> chosen);
+
+// Keeps only the examples of the owners that `stays` marks, and renumbers these owners from 0, in order.
+void keep_examples_of_owners(LabelledExamples& examples, const std::vector<bool>& stays);
 
 // Returns 0, 1, ..., examples - 1.
 std::vector<std::uint32_t> all_indices(std::int64_t examples);

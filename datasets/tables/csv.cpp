@@ -38,6 +38,8 @@ class Parser {
   Parser(std::string_view file, const CsvColumns& wanted)
       : file_(file), wanted_(wanted), merged_(wanted.merges) {
     for (std::string& name : wanted_.classes) name = composed_text(name);  // as the table's text is
+    for (const std::string& name : wanted_.classes) listed_.emplace(name, std::ssize(listed_));
+    if (listed_.size() < wanted_.classes.size()) listed_.clear();  // a repeated name shifts the numbers
   }
 
   CsvTable parse(std::string_view text) {
@@ -74,6 +76,7 @@ class Parser {
                         (plan_.label ? 1 : 0) - (plan_.client ? 1 : 0);
       if (named_) rows.next(row);
       choose_categorical(rows);
+      choose_offsets();
       table_.has_mixed_names = named_ && has_odd_numbers(rows, top);
       // Each row needs a line of predictions, so that both can be joined.
       if (wanted_.unlabelled_features > 0) rows.keep_empty_rows(fields_ == 1);
@@ -145,6 +148,19 @@ class Parser {
     counts_rows_.resize(found.size(), true);
   }
 
+  void choose_offsets() {
+    const Offsets offsets(wanted_.offsets);
+    offsets_ = offsets.of_columns(named_ ? plan_.names : wanted_.features, plan_.features.size());
+    offsets_.resize(plan_.features.size());
+    target_offset_ = offsets.of_target();
+    table_.ranges.resize(plan_.features.size());
+  }
+
+  void add_label(std::int32_t label) {
+    table_.places.push_back(static_cast<std::uint32_t>(std::ssize(table_.labels) + table_.unlabelled));
+    table_.labels.push_back(label);
+  }
+
   void add_owner(std::string_view name) {
     const auto [found, is_new] = clients_.emplace(name, static_cast<std::int32_t>(table_.clients.size()));
     if (is_new) table_.clients.emplace_back(name);
@@ -157,7 +173,7 @@ class Parser {
     };
     if (std::ranges::all_of(row.fields, [](std::string_view field) { return field.empty(); })) {
       table_.values.insert(table_.values.end(), plan_.features.size(), NAN);
-      table_.labels.push_back(0);
+      add_label(0);
       return;
     }
     if (row.fields.size() != fields_)
@@ -185,17 +201,19 @@ class Parser {
       table_.values.push_back(value);
       // From the second row on.
       counts_rows_[i] =
-          counts_rows_[i] && !categories_[i] && !(value != last_[i] + 1 && !table_.labels.empty());
+          counts_rows_[i] && !categories_[i] && (value - last_[i] == 1 || table_.labels.empty());
       last_[i] = value;
     }
-    table_.labels.push_back(*label);
+    add_label(*label);
     if (plan_.client) add_owner(row.fields[*plan_.client]);
   }
 
   template <class Refuse>
   float feature_of(const TableText& text, std::string_view field, std::size_t feature, const Refuse& refuse) {
     const auto value = text.number(field);
-    const auto narrow = static_cast<float>(value.value_or(NAN));
+    const double wide = value.value_or(NAN) - offsets_[feature];
+    const auto narrow = static_cast<float>(wide);
+    table_.ranges[feature].add(wide);
     if (const auto other = text.separator() == ',' ? std::nullopt : marks_.note(field))
       refuse(shown(field) + " beside " + shown(*other) +
              "; expected one decimal mark, and nothing between thousands");
@@ -232,7 +250,9 @@ class Parser {
   std::optional<std::int32_t> label_of(const TableText& text, std::string_view field, const Refuse& refuse) {
     if (wanted_.numbers) {
       if (is_missing_number(field)) return std::nullopt;
-      const auto value = static_cast<float>(text.number(field).value_or(NAN));
+      const double wide = text.number(field).value_or(NAN) - target_offset_;
+      const auto value = static_cast<float>(wide);
+      table_.target_range.add(wide);
       if (!std::isfinite(value)) refuse("label " + shown(field) + "; expected a finite number");
       return std::bit_cast<std::int32_t>(value);
     }
@@ -245,6 +265,7 @@ class Parser {
     }
     const std::vector<std::string>& classes = wanted_.classes;
     if (classes.size() > 1) {
+      if (const auto exact = listed_.find(field); exact != listed_.end()) return exact->second;
       // Classes that are numbers may be written otherwise: 1 and 1.0.
       const auto found = std::ranges::find_if(classes, [&](const std::string& name) {
         return name == field || (text.number(field) && text.number(name) == text.number(field));
@@ -348,12 +369,14 @@ class Parser {
       if (table_.labels[i] < 0) continue;
       for (std::size_t f = 0; f < width; ++f) table_.values[kept * width + f] = table_.values[i * width + f];
       if (!table_.owners.empty()) table_.owners[kept] = table_.owners[i];
+      table_.places[kept] = table_.places[i];
       table_.labels[kept++] = table_.labels[i];
     }
     table_.unlabelled += static_cast<std::int64_t>(table_.labels.size() - kept);
     table_.values.resize(kept * width);
     if (!table_.owners.empty()) table_.owners.resize(kept);
     table_.labels.resize(kept);
+    table_.places.resize(kept);
     names_.clear();
   }
 
@@ -400,6 +423,9 @@ class Parser {
   std::vector<bool> counts_rows_;                      // features that grow by one per row
   std::map<std::string, std::int32_t, std::less<>> clients_;
   std::map<std::string, std::int32_t, std::less<>> names_;  // classes, numbered as they come
+  std::map<std::string, std::int32_t, std::less<>> listed_;  // the classes of data.classes
+  std::vector<double> offsets_;                              // per feature
+  double target_offset_ = 0;
   CsvTable table_;
 };
 

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "datasets/preparation/offsets.h"
 #include "datasets/tables/csv_columns.h"
 #include "datasets/tables/table_text.h"
 
@@ -36,6 +37,9 @@ struct CsvTable {
   std::vector<std::string> absent{};  // listed columns that the file lacks
   std::vector<bool> blank{};          // per field: empty in all rows
   std::int64_t spare = 0;             // as in CsvPlan
+  std::vector<std::uint32_t> places{};  // of each example, among the rows with and without a label
+  std::vector<NumberRange> ranges{};    // per feature column
+  NumberRange target_range{};
 };
 
 // Whether the first of these rows, after skip_title(), has the names of the columns.

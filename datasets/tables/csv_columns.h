@@ -44,6 +44,7 @@ struct CsvColumns {
   bool is_test = false;                    // test file: the client column, or values in it, may be absent
   bool is_part = false;           // one of several files: others may add classes, or fill empty columns
   std::vector<bool> undecided{};  // per feature: no value seen yet, so `kinds_known` does not apply
+  std::string offsets{};          // data.offsets
   std::string label_hint{};       // appended to the error message if the label column is missing
 };
 

@@ -53,6 +53,7 @@ CsvColumns column_settings(const Options& options) {
   if (const std::string& count = options.text("data.features"); !count.contains(','))
     std::from_chars(count.data(), count.data() + count.size(), columns.known_features);
   columns.merges = options.text("data.merge_classes");
+  columns.offsets = options.text("data.offsets");
   return columns;
 }
 
@@ -179,13 +180,12 @@ void warn_of_other_files(const std::filesystem::path& place, const CsvFiles& fil
 // Returns the tables of test examples; may be empty.
 std::vector<std::filesystem::path> test_files(const Options& options, const CsvFiles& files) {
   const std::string& path = options.text("data.test_path");
-  if (path.empty())
-    return files.test.empty() ? std::vector<std::filesystem::path>{} : std::vector{files.test};
+  if (path.empty()) return files.test.empty() ? files.site_tests : std::vector{files.test};
   const CsvFiles found = find_tables(path);
   if (found.train.empty() && found.test.empty())
     throw FileError("data.test_path = " + path + ": no such file, and no folder with tables");
   warn_of_other_files(path, found);
-  return found.test.empty() ? found.train : std::vector{found.test};
+  return test_tables(found);
 }
 
 CsvTable read_test_tables(const Options& options, const std::vector<std::filesystem::path>& files,
@@ -269,6 +269,7 @@ std::unique_ptr<FederatedData> make_csv(const Options& options) {
     refuse_file(what, 0, "one row; expected at least one to train and one to test on");
   DataSource source;
   source.form = table.form;
+  source.needed_offsets = needed_offsets(table.names, table.ranges, table.target_range);
   if (own) source.misfits = column_mismatches(table);
   if (table.form.has_header) source.label = table.label_column;
   std::int64_t classes = table.classes;

@@ -10,24 +10,12 @@
 #include "core/text/plain_text.h"
 #include "core/text/text.h"
 #include "datasets/files/data_file.h"
+#include "datasets/files/part_names.h"
 #include "datasets/tables/csv_files.h"
 #include "datasets/tables/table_text.h"
 
 namespace gossamer {
 namespace {
-
-// Returns the complete lines among a file's first bytes, unpacked; empty if it cannot be read.
-std::string read_first_lines(const std::filesystem::path& file) {
-  constexpr unsigned kBytes = 1U << 18U;
-  const std::unique_ptr<gzFile_s, int (*)(gzFile)> in(gzopen(file.c_str(), "rb"), gzclose);
-  if (!in) return {};
-  std::string bytes(kBytes, '\0');
-  bytes.resize(static_cast<std::size_t>(std::max(0, gzread(in.get(), bytes.data(), kBytes))));
-  const bool is_cut = bytes.size() == kBytes;
-  std::string text = plain_text(std::move(bytes));
-  if (const std::size_t end = text.rfind('\n'); is_cut && end != std::string::npos) text.resize(end);
-  return text;
-}
 
 // The name without its ending and .gz, in lower case.
 std::string bare_file_name(const std::filesystem::path& file) {
@@ -83,7 +71,44 @@ CsvFiles find_table_files(const std::filesystem::path& place, bool all_endings) 
   return found;
 }
 
+CsvFiles find_tables_or_sites(const std::filesystem::path& place, bool all_endings) {
+  CsvFiles found = find_table_files(place, all_endings);
+  if (!found.train.empty()) return found;
+  const auto has_one_table = [&](const std::filesystem::path& folder) {
+    return training_tables(find_table_files(folder, all_endings).train).size() == 1;
+  };
+  for (const std::filesystem::path& folder : site_folders(place, has_one_table)) {
+    const CsvFiles site = find_table_files(folder, all_endings);
+    found.train.push_back(training_tables(site.train).front());
+    if (!site.test.empty()) found.site_tests.push_back(site.test);
+  }
+  return found;
+}
+
 }  // namespace
+
+std::string read_first_lines(const std::filesystem::path& file) {
+  constexpr unsigned kBytes = 1U << 18U;
+  const std::unique_ptr<gzFile_s, int (*)(gzFile)> in(gzopen(file.c_str(), "rb"), gzclose);
+  if (!in) return {};
+  std::string bytes(kBytes, '\0');
+  bytes.resize(static_cast<std::size_t>(std::max(0, gzread(in.get(), bytes.data(), kBytes))));
+  const bool is_cut = bytes.size() == kBytes;
+  std::string text = plain_text(std::move(bytes));
+  if (const std::size_t end = text.rfind('\n'); is_cut && end != std::string::npos) text.resize(end);
+  return text;
+}
+
+std::vector<std::filesystem::path> test_tables(const CsvFiles& files) {
+  if (!files.test.empty()) return {files.test};
+  return files.site_tests.empty() ? files.train : files.site_tests;
+}
+
+std::vector<std::filesystem::path> training_tables(const std::vector<std::filesystem::path>& files) {
+  const auto train = std::ranges::find(files, "train", bare_file_name);
+  const bool are_sites = !files.empty() && files.front().parent_path() != files.back().parent_path();
+  return train == files.end() || are_sites ? files : std::vector{*train};
+}
 
 bool looks_like_table(const std::filesystem::path& file) {
   constexpr int kJudged = 20;
@@ -105,8 +130,8 @@ bool looks_like_table(const std::filesystem::path& file) {
   return judged > 0 && alike * 10 >= judged * 9 && (has_number || (rows.separator() != ' ' && judged > 3));
 }
 
-CsvFiles find_csv_files(const std::filesystem::path& place) { return find_table_files(place, false); }
+CsvFiles find_csv_files(const std::filesystem::path& place) { return find_tables_or_sites(place, false); }
 
-CsvFiles find_tables(const std::filesystem::path& place) { return find_table_files(place, true); }
+CsvFiles find_tables(const std::filesystem::path& place) { return find_tables_or_sites(place, true); }
 
 }  // namespace gossamer

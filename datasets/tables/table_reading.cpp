@@ -212,7 +212,10 @@ CsvTable read_tables(const std::vector<std::filesystem::path>& files, const CsvC
                   std::to_string(table.columns) + " features; expected " + std::to_string(all.columns) +
                       " as in " + files.front().string());
     if (table.clients.empty() && files.size() > 1) {
-      table.clients = {files_per_name[site_name(file)] > 1 ? file.filename().string() : site_name(file)};
+      const bool has_folder = files.front().parent_path() != files.back().parent_path();
+      table.clients = {has_folder                            ? file.parent_path().filename().string()
+                       : files_per_name[site_name(file)] > 1 ? file.filename().string()
+                                                             : site_name(file)};
       table.owners.assign(table.labels.size(), 0);
     }
     for (std::int32_t& owner : table.owners) {
@@ -228,6 +231,12 @@ CsvTable read_tables(const std::vector<std::filesystem::path>& files, const CsvC
     join_classes(all, table, file);
     join_categories(all, table);
     all.form.spellings.merge(table.form.spellings);
+    for (std::uint32_t& place : table.places)
+      place += static_cast<std::uint32_t>(std::ssize(all.labels) + all.unlabelled);
+    all.unlabelled += table.unlabelled;
+    append(all.places, table.places);
+    join_ranges(all.ranges, table.ranges);
+    all.target_range.add(table.target_range);
     append(all.values, table.values);
     append(all.labels, table.labels);
     append(all.owners, table.owners);
@@ -248,6 +257,8 @@ LabelledExamples examples_of_table(CsvTable table, std::int64_t classes) {
   shape.class_names = std::move(table.class_names);
   LabelledExamples examples;
   examples.labels = table.labels;
+  examples.places = std::move(table.places);
+  examples.stored = std::ssize(table.labels) + table.unlabelled;
   examples.owners = std::move(table.owners);
   examples.owner_names = std::move(table.clients);
   const bool categorical = have_categories(table.names);

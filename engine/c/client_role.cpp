@@ -168,7 +168,7 @@ class ClientRole final : public LoopRole {
       if (layout_->fingerprint() != run_.layout_fingerprint)
         throw CallError(GOSSAMER_ERROR_TENSOR, "the frozen tensors have other values here than in the run");
       if (!options_.text(kFrozenChecksumKey).empty())
-        check_frozen_checksum(options_, frozen_checksum(tensors));
+        check_frozen_checksum(options_.text(kFrozenChecksumKey), tensors);
       warn_of_unchecked_frozen_tensors(options_, run_.tensors, tensors);
       examples_ = examples;
       announce_privacy(options_);

@@ -6,13 +6,25 @@
 #include <utility>
 
 #include "core/error.h"
+#include "core/settings/stored_values.h"
 #include "core/settings/strategy_rules.h"
+#include "core/system/file_mapping.h"
+#include "core/tensors/safetensors.h"
 #include "engine/c/loop_strategy.h"
 #include "engine/c/questions.h"
 #include "server/coordinator.h"
 
 namespace gossamer {
 namespace {
+
+// Returns the checksum of the run that is resumed, or else of model.initial; empty if there is none.
+std::string stored_frozen_checksum(const Options& options) {
+  if (auto stored = stored_value(options, kFrozenChecksumKey)) return *stored;
+  const std::string& initial = options.text("model.initial");
+  if (!initial.ends_with(".safetensors")) return "";
+  const FileMapping file(initial);
+  return parse_safetensors(initial, file.text()).metadata["gossamer_frozen"];
+}
 
 class HostingRole final : public LoopRole {
  public:
@@ -35,8 +47,10 @@ class HostingRole final : public LoopRole {
     else if (options_.text("model.initial").empty())
       setup.initial = std::make_shared<const Parameters>(
           declared_model(tensors, strategy_ && !strategy_->extras().empty()));
-    const std::string frozen = frozen_checksum(tensors);
-    check_frozen_checksum(options_, frozen);
+    std::string frozen = check_frozen_checksum(options_.text(kFrozenChecksumKey), tensors);
+    if (const std::string stored = stored_frozen_checksum(options_);
+        !stored.empty() && stored != frozen && stored == frozen_checksum(tensors, /*with_unused=*/true))
+      frozen = stored;
     if (!frozen.empty()) setup.options.set(kFrozenChecksumKey, frozen);
     if (evaluates_) setup.evaluate = [this](const Parameters& model) { return evaluate_in_loop(model); };
     setup.stop_requested = [this] { return is_stopping_.load(); };

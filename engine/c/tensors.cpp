@@ -234,11 +234,13 @@ ParameterLayout declared_layout(RunTensors run, LoopTensors loop) {
   return ParameterLayout({run.begin(), run.end()}, frozen_values(run, match_loop_tensors(run, loop, true)));
 }
 
-std::string frozen_checksum(LoopTensors loop) {
+std::string frozen_checksum(LoopTensors loop, bool with_unused) {
   std::string listing;
   std::size_t count = 0;
   for (const auto& [name, tensor] : index_tensors_by_name(loop, true)) {
-    if (tensor.spec.role != TensorRole::frozen) continue;
+    // PEFT keeps an unused copy of each module that it replaces. A new head's is random in each process.
+    if (tensor.spec.role != TensorRole::frozen || (!with_unused && name.contains(".original_module.")))
+      continue;
     ++count;
     listing += name + ' ' + to_message_text(tensor.spec.shape) + ' ' + to_message_text(tensor.spec.type) +
                ' ' + std::to_string(checksum_of(tensor.bytes)) + '\n';
@@ -246,9 +248,11 @@ std::string frozen_checksum(LoopTensors loop) {
   return count == 0 ? "" : std::to_string(count) + ':' + std::to_string(checksum_of(listing));
 }
 
-void check_frozen_checksum(const Options& run, const std::string& checksum) {
-  const std::string& theirs = run.text(kFrozenChecksumKey);
-  if (theirs.empty() || checksum.empty() || theirs == checksum) return;
+std::string check_frozen_checksum(const std::string& theirs, LoopTensors loop) {
+  std::string checksum = frozen_checksum(loop);
+  if (theirs.empty() || theirs == checksum) return checksum;
+  const std::string whole = frozen_checksum(loop, /*with_unused=*/true);
+  if (whole.empty() || theirs == whole) return whole;
   throw CallError(GOSSAMER_ERROR_TENSOR,
                   "the frozen tensors have other values, names or types here than in the run (" +
                       std::string(kFrozenChecksumKey) + " = " + checksum + " here, " + theirs +

@@ -39,9 +39,11 @@ ParameterLayout declared_layout(RunTensors run, LoopTensors loop);
 
 // Returns the value of kFrozenChecksumKey: a checksum of the frozen tensors' names, shapes, types and bytes,
 // independent of their order. Empty without frozen tensors.
-std::string frozen_checksum(LoopTensors loop);
-// Compares the loop's frozen_checksum() with the run's, unless either is empty.
-void check_frozen_checksum(const Options& run, const std::string& checksum);
+// `with_unused` counts PEFT's replaced modules too, as the files of version 0.4.0 do.
+std::string frozen_checksum(LoopTensors loop, bool with_unused = false);
+// Compares the loop's frozen_checksum() with the run's, unless either is empty. Returns the run's from now
+// on.
+std::string check_frozen_checksum(const std::string& theirs, LoopTensors loop);
 
 // Returns the loop's memory for each tensor of the run; empty unless the tensor is_exchanged().
 std::vector<std::span<std::byte>> loop_tensor_memory(RunTensors run, LoopTensors loop);

@@ -23,8 +23,10 @@
 #include "datasets/files/data_kind.h"
 #include "datasets/partitions/partition.h"
 #include "datasets/pictures/crops.h"
+#include "datasets/preparation/data_description.h"
 #include "datasets/preparation/merged_classes.h"
 #include "datasets/preparation/normalised.h"
+#include "datasets/preparation/offsets.h"
 #include "datasets/preparation/preparation.h"
 #include "datasets/preparation/shared_scale.h"
 #include "datasets/shakespeare.h"
@@ -195,9 +197,44 @@ void record_chosen_scales(Options& options, const Preparation& preparation) {
     options.fit("data.standardize_target", "true", "the number to learn is far from 1");
 }
 
+void choose_partition_file(Options& options) {
+  const std::string &path = options.text("data.partition_file"), &name = options.text("data.dataset");
+  if (path.empty() && options.text("data.partition") != "file") return;
+  const std::string chosen = path.empty() ? "data.partition = file" : "data.partition_file = " + path;
+  if (name == "digits" || name == "shakespeare")
+    throw ConfigError(chosen + ": data.dataset = " + name + " has no file of single examples; leave it out");
+  if (is_private_run(options))
+    throw ConfigError(chosen +
+                      ": not in a private run, since one example less would move all later ones to " +
+                      "other clients; give a column or an array of owners, or a folder per site");
+  options.unset("data.shards_per_client");
+  options.fit("data.partition", "file", "data.partition_file is given");
+}
+
+void count_clients_of_file(Options& options, const FederatedData& data) {
+  const char* const key = "data.clients";
+  if (options.text("data.partition") != "file") return;
+  if (options.source(key).origin == Origin::given && options.integer(key) != data.clients())
+    throw ConfigError("data.clients = " + options.raw(key) + ": " + options.text("data.partition_file") +
+                      " has " + std::to_string(data.clients()) + " clients; leave it out");
+  options.fit(key, std::to_string(data.clients()), "as in data.partition_file");
+}
+
+// Standardizing hides an offset. Values that the user has given in the file's units would not fit it.
+bool may_choose_offset(const Options& options, const std::string& entry) {
+  if (options.given("data.offsets") || options.changed("data.shared_scale") ||
+      !options.text("model.initial").empty())
+    return false;
+  if (entry.starts_with(kTargetOffset)) return options.flag("data.standardize_target");
+  return options.raw("data.standardize") != "false" && options.text("distillation.teacher").empty() &&
+         !options.changed("data.fill") && !options.changed("data.mean");
+}
+
 void choose_before_reading(Options& options) {
   choose_dataset(options);
   keep_stored_values(options, StoredPart::data);
+  if (is_private_run(options) && is_derived(options, "data.offsets")) options.unset("data.offsets");
+  choose_partition_file(options);
   set_implied_settings(options);
   check_target(options);
   check_array_options(options);
@@ -241,7 +278,24 @@ void choose_within_limits(Options& options, const ExampleShape& shape, bool held
   forget_derived();
 }
 
+void warn_of_lost_digits(const Options& options, const FederatedData& data) {
+  const std::vector<std::string> needed = data.source().needed_offsets;
+  if (!needed.empty() && !is_private_run(options))
+    log_warning("the data has large numbers whose small differences 32-bit floats lose; to keep them, add " +
+                joined(needed, ",") + " to the run's data.offsets");
+}
+
 }  // namespace
+
+bool choose_offsets(Options& options, const FederatedData& data) {
+  if (is_private_run(options)) return false;
+  std::vector<std::string> entries = data.source().needed_offsets;
+  std::erase_if(entries, [&](const std::string& entry) { return !may_choose_offset(options, entry); });
+  if (entries.empty()) return false;
+  options.fit("data.offsets", joined(entries, ","),
+              "32-bit floats would lose the differences of these numbers");
+  return true;
+}
 
 void choose_dataset(Options& options) {
   if (is_added(options, "data.dataset") && !options.given("data.dataset") && options.changed("data.path"))
@@ -265,11 +319,12 @@ void choose_dataset(Options& options) {
       options.fit("data.dataset", "csv", "data.columns is given");
     return;
   }
-  const std::optional<std::string> kind = dataset_at(path);
+  const std::optional<std::string> kind = dataset_at(path, names_features(options));
   if (!kind) {
     if (std::error_code ignored; !std::filesystem::exists(path, ignored))
       throw FileError(key + " = " + path + ": no such file or folder");
     refuse_several_kinds(path);
+    refuse_foreign_format(path);
     throw ConfigError(key + " = " + path + ": the kind of its data is not clear; give data.dataset = csv, " +
                       "npy, pictures, tokens, leaf, shakespeare, mnist, fashion_mnist, emnist or cifar10");
   }
@@ -300,18 +355,32 @@ std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user, boo
     options.set_default("data.partition", "natural", "the data names the owners of its examples");
   if (one_site && user == DataUser::client && name == "csv") check_own_tables(options);
   const bool may_scale = is_new_run && may_choose_scale(options);
-  std::unique_ptr<FederatedData> data = within_memory(data_path(options, name).string(), [&] {
-    return datasets().make(one_site    ? for_one_client(options)
-                           : may_scale ? with_open_scales(options)
-                                       : options);
-  });
+  const auto read = [&] {
+    return within_memory(data_path(options, name).string(), [&] {
+      return datasets().make(one_site    ? for_one_client(options)
+                             : may_scale ? with_open_scales(options)
+                                         : options);
+    });
+  };
+  if (std::error_code ignored; !is_added(options, "data.dataset") && name != "digits" &&
+                               std::filesystem::is_regular_file(options.text("data.path"), ignored))
+    refuse_foreign_format(options.text("data.path"));
+  std::unique_ptr<FederatedData> data = read();
   if (may_scale) record_chosen_scales(options, data->preparation(std::nullopt));
+  if (is_new_run && choose_offsets(options, *data)) {
+    data.reset();
+    data = read();
+  }
+  if (user != DataUser::client && options.changed("data.offsets"))
+    check_offsets(options.text("data.offsets"), describe_data(options, *data).shape);
+  if (is_new_run || user == DataUser::client) warn_of_lost_digits(options, *data);
   const bool held_out = data->source().held_out;
   if (user != DataUser::client) settle_checksum(options, *data);
   if (one_site) {
     data = make_own_data(std::move(data), options.integer("data.clients"));
   } else {
     data = with_shared_examples(options, std::move(data));
+    count_clients_of_file(options, *data);
     options.set_default("data.clients", std::to_string(data->clients()), kAsInData);
     if (own && !splits_by_site(options))
       log_info("data.own = true: this process has the data of all clients; data.partition divides it");

@@ -18,6 +18,10 @@ namespace gossamer {
 std::unique_ptr<FederatedData> make_dataset(Options& options, DataUser user = DataUser::all_clients,
                                             bool is_new_run = false);
 
+// Sets data.offsets if a run that standardizes this data needs them, as make_dataset() does for a new run.
+// Returns whether it has, and so the data must be read again.
+bool choose_offsets(Options& options, const FederatedData& data);
+
 // Sets data.dataset by data.path if only the latter is given. Throws ConfigError if the kind is not clear.
 void choose_dataset(Options& options);
 

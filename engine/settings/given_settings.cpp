@@ -243,10 +243,13 @@ std::string drop_replaced_methods(Options& options, const Flags& flags) {
 }  // namespace
 
 std::vector<std::string> derived_settings(const Options& options, bool is_plain) {
-  constexpr std::array kLimitOfKey{
-      std::pair{"data.classes", "classes"},    std::pair{"data.columns", "categories"},
-      std::pair{"data.pictures.channels", ""}, std::pair{"data.pictures.size", ""},
-      std::pair{"data.features", ""},          std::pair{"data.split", ""}};
+  constexpr std::array kLimitOfKey{std::pair{"data.classes", "classes"},
+                                   std::pair{"data.columns", "categories"},
+                                   std::pair{"data.pictures.channels", ""},
+                                   std::pair{"data.pictures.size", ""},
+                                   std::pair{"data.features", ""},
+                                   std::pair{"data.split", ""},
+                                   std::pair{"data.offsets", ""}};
   std::vector<std::string> keys;
   for (const auto& [key, limit] : kLimitOfKey) {
     if (options.changed(key) && (is_plain || is_not_covered(options, limit))) keys.emplace_back(key);

@@ -6,9 +6,9 @@ namespace gossamer {
 
 std::string to_text(const OnnxPort& port) {
   static const std::map<OnnxType, const char*> names{
-      {OnnxType::float32, "float32"}, {OnnxType::uint8, "uint8"}, {OnnxType::int8, "int8"},
-      {OnnxType::int32, "int32"},     {OnnxType::int64, "int64"}, {OnnxType::text, "string"},
-      {OnnxType::flag, "bool"}};
+      {OnnxType::float32, "float32"}, {OnnxType::uint8, "uint8"},    {OnnxType::int8, "int8"},
+      {OnnxType::int32, "int32"},     {OnnxType::int64, "int64"},    {OnnxType::text, "string"},
+      {OnnxType::flag, "bool"},       {OnnxType::float64, "float64"}};
   std::string text = port.name + ": " + names.at(port.type) + " [n";
   for (const std::int64_t extent : port.shape) text += ", " + std::to_string(extent);
   return text + ']';

@@ -20,12 +20,14 @@ enum class OnnxType : std::uint8_t {
   int32 = 6,
   int64 = 7,
   text = 8,
-  flag = 9
+  flag = 9,
+  float64 = 11
 };
 
 template <class T>
 constexpr OnnxType onnx_type_of() {
   if constexpr (std::is_same_v<T, float>) return OnnxType::float32;
+  if constexpr (std::is_same_v<T, double>) return OnnxType::float64;
   if constexpr (std::is_same_v<T, std::uint8_t>) return OnnxType::uint8;
   if constexpr (std::is_same_v<T, std::int8_t>) return OnnxType::int8;
   return std::is_same_v<T, std::int32_t> ? OnnxType::int32 : OnnxType::int64;

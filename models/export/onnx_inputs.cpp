@@ -9,6 +9,7 @@
 
 #include "core/text/text.h"
 #include "datasets/arrays/array_inputs.h"
+#include "datasets/preparation/offsets.h"
 #include "datasets/tables/feature_columns.h"
 #include "models/networks/network.h"
 
@@ -116,17 +117,38 @@ std::string add_bytes_to_floats(OnnxGraph& graph, const std::string& bytes) {
   return graph.node("Div", {graph.cast(bytes, OnnxType::float32), graph.scalar("white", 255.0F)});
 }
 
+std::string add_offsets(OnnxGraph& graph, const std::string& doubles, const std::vector<double>& offsets) {
+  return graph.cast(graph.node("Sub", {doubles, graph.list("offsets", offsets)}), OnnxType::float32);
+}
+
+// Returns one offset per feature, or none.
+std::vector<double> offsets_per_feature(const DataDescription& data) {
+  const std::vector<std::string>& names = data.shape.names;
+  const auto count = names.empty() ? static_cast<std::size_t>(data.shape.feature_count()) : names.size();
+  std::vector<double> offsets;
+  for (std::size_t i = 0; const double offset : Offsets(data.offsets).of_columns(names, count)) {
+    const std::size_t categories = names.empty() ? 0 : parse_column(names[i++]).categories.size();
+    offsets.insert(offsets.end(), std::max<std::size_t>(categories, 1), categories == 0 ? offset : 0);
+  }
+  return offsets;
+}
+
 // Adds one input per column and returns their features. Inputs come first, so they get the columns' names.
 std::vector<std::string> add_column_inputs(OnnxGraph& graph, const std::vector<std::string>& names,
-                                           const Spellings& seen) {
+                                           const DataDescription& data) {
+  std::vector<double> offsets = Offsets(data.offsets).of_columns(names, names.size());
+  offsets.resize(names.size());
   std::vector<std::string> parts;
-  for (const std::string& name : names) {
-    const FeatureColumn column = parse_column(name);
-    parts.push_back(
-        graph.input(column.name, categories_as_numbers(column) ? OnnxType::float32 : OnnxType::text, {}));
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    const FeatureColumn column = parse_column(names[i]);
+    if (!column.categories.empty()) offsets[i] = 0;
+    const OnnxType numbers = offsets[i] != 0 ? OnnxType::float64 : OnnxType::float32;
+    parts.push_back(graph.input(column.name, categories_as_numbers(column) ? numbers : OnnxType::text, {}));
   }
-  for (std::size_t i = 0; i < names.size(); ++i)
-    parts[i] = add_column_features(graph, parts[i], parse_column(names[i]), seen);
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    if (offsets[i] != 0) parts[i] = add_offsets(graph, parts[i], {offsets[i]});
+    parts[i] = add_column_features(graph, parts[i], parse_column(names[i]), data.form.spellings);
+  }
   return parts;
 }
 
@@ -168,11 +190,13 @@ std::string add_inputs(OnnxGraph& graph, const DataDescription& data, bool as_fl
   if (shape.kind == FeatureKind::tokens) return graph.input("tokens", OnnxType::int64, shape.features);
   if (!as_floats && (shape.arrays.size() > 1 || (!shape.names.empty() && shape.kind == FeatureKind::reals))) {
     const auto parts = shape.arrays.size() > 1 ? add_array_inputs(graph, shape.arrays)
-                                               : add_column_inputs(graph, shape.names, data.form.spellings);
+                                               : add_column_inputs(graph, shape.names, data);
     return graph.reshape_to_batch(graph.node("Concat", parts, {{"axis", std::int64_t{1}}}), shape.features);
   }
   if (!as_floats && shape.kind == FeatureKind::pixels)
     return add_bytes_to_floats(graph, graph.input("pixels", OnnxType::uint8, shape.features));
+  if (const std::vector<double> offsets = offsets_per_feature(data); !offsets.empty())
+    return add_offsets(graph, graph.input("features", OnnxType::float64, shape.features), offsets);
   return graph.input("features", OnnxType::float32, shape.features);
 }
 

@@ -2,6 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "datasets/preparation/offsets.h"
 #include "models/export/onnx_inputs.h"
 #include "models/export/onnx_layers.h"
 
@@ -36,14 +37,20 @@ void add_outputs(OnnxGraph& graph, std::string logits, const std::string& validi
   const auto if_valid = [&](const std::string& value) {
     return validity.empty() ? value : graph.node("Add", {value, validity});
   };
-  const OnnxShape labels = shape.kind == FeatureKind::tokens ? OnnxShape{shape.labels} : shape.label_extents;
+  const OnnxShape labels =
+      shape.kind == FeatureKind::tokens && shape.labels > 1 ? OnnxShape{shape.labels} : shape.label_extents;
   if (shape.has_numbers()) {
     const TargetScale& target = data.preparation.target;
     if (!target.is_identity())
       logits =
           graph.node("Add", {graph.node("Mul", {logits, graph.scalar("target.deviation", target.deviation)}),
                              graph.scalar("target.mean", target.mean)});
-    graph.output(if_valid(logits), {kNumberOutput, OnnxType::float32, labels});
+    logits = if_valid(logits);
+    const double offset = Offsets(data.offsets).of_target();
+    if (offset != 0)
+      logits =
+          graph.node("Add", {graph.cast(logits, OnnxType::float64), graph.scalar("target.offset", offset)});
+    graph.output(logits, {kNumberOutput, offset != 0 ? OnnxType::float64 : OnnxType::float32, labels});
     return;
   }
   std::string chosen;

@@ -9,6 +9,7 @@
 #include <sstream>
 
 #include "core/error.h"
+#include "core/logging.h"
 #include "core/system/file_mapping.h"
 #include "core/tensors/safetensors.h"
 #include "core/text/text.h"
@@ -86,7 +87,7 @@ bool is_key_of_model_file(const OptionSpec& spec) {
   for (const char* key :
        {"model.name", "model.loss", "data.dataset", "data.target", "data.emnist.split",
         "data.shakespeare.window", "data.pictures.size", "model.arrays", "data.inputs", "data.ignore_index",
-        "data.pictures.crop", "data.tokens.window", "data.tokens.type"}) {
+        "data.pictures.crop", "data.tokens.window", "data.tokens.type", "data.offsets"}) {
     if (spec.key == key) return true;
   }
   return std::ranges::contains(spec.choosers, "model.name");
@@ -169,16 +170,39 @@ ModelFileFacts inspect_model_file(const std::string& path) {
   return facts;
 }
 
-void load_weights(Model& model, const std::string& path) {
+std::vector<std::string> load_weights(Model& model, const std::string& path, NewHead head) {
   const std::optional<ModelDescription> description =
       is_safetensors_file(path) ? stored_description(path, parse_safetensors(path, read_weights_file(path)))
                                 : std::nullopt;
-  if (!description || description->weights_sha256.empty()) return model.load(path);
+  if (!description || description->weights_sha256.empty()) return model.load_tensors(path, head);
   const FloatBuffer before(model.values().begin(), model.values().end());
-  model.load(path);
-  if (description->weights_sha256 == weights_sha256(*model.layout(), model.values())) return;
+  std::vector<std::string> kept = model.load_tensors(path, head);
+  if (!kept.empty()) check_whole_model_checksum(path, map_weights(path), model.layout()->tensors());
+  if (!kept.empty() || description->weights_sha256 == weights_sha256(*model.layout(), model.values()))
+    return kept;
   std::ranges::copy(before, model.values().begin());
   refuse_damaged_weights(path);
+}
+
+void check_whole_model_checksum(const std::string& path, const NamedTensors& found,
+                                const std::vector<TensorSpec>& tensors) {
+  const std::optional<ModelDescription> description =
+      is_safetensors_file(path) ? inspect_model_file(path).description : std::nullopt;
+  if (!description || description->weights_sha256.empty()) return;
+  std::vector<std::span<const float>> parts;
+  for (const TensorSpec& spec : tensors) {
+    if (spec.role == TensorRole::companion) continue;
+    const auto entry = std::ranges::find(found, spec.name, &NamedTensors::value_type::first);
+    if (entry == found.end() || entry->second.scalar_type() != at::kFloat) refuse_damaged_weights(path);
+    parts.emplace_back(entry->second.data_ptr<float>(), static_cast<std::size_t>(entry->second.numel()));
+  }
+  if (sha256_of_parts(parts) != description->weights_sha256) refuse_damaged_weights(path);
+}
+
+void announce_new_head(const std::string& path, const std::vector<std::string>& tensors) {
+  if (!tensors.empty())
+    log_info("model.initial = " + path +
+             ": has another number of outputs, so these begin anew: " + joined(tensors));
 }
 
 void refuse_damaged_weights(const std::string& path) {

@@ -41,8 +41,15 @@ struct ModelFileFacts {
 // description or too few weights for it.
 ModelFileFacts inspect_model_file(const std::string& path);
 
-// Calls Model::load(), and verifies the checksum in a safetensors file's description. Throws FileError.
-void load_weights(Model& model, const std::string& path);
+// Calls Model::load_tensors(), and verifies the checksum in a safetensors file's description. Throws
+// FileError.
+std::vector<std::string> load_weights(Model& model, const std::string& path, NewHead head = NewHead::refused);
+// Verifies that checksum on the file's own tensors. Those of another type or name than `tensors` count as
+// changed.
+void check_whole_model_checksum(const std::string& path, const NamedTensors& found,
+                                const std::vector<TensorSpec>& tensors);
+// Logs the tensors that model.initial has with another size, if there are any.
+void announce_new_head(const std::string& path, const std::vector<std::string>& tensors);
 [[noreturn]] void refuse_damaged_weights(const std::string& path);
 
 // Returns the described model with the weights of `file`. `module_file` has the code of a TorchScript module,

@@ -334,6 +334,8 @@ ModelDescription parse_model_description(const std::string& file, std::string_vi
   }
   if (const auto crop = description.keys.find("data.pictures.crop"); crop != description.keys.end())
     description.data.shape.crop = std::strtod(crop->second.c_str(), nullptr);
+  if (description.keys.contains("data.offsets"))
+    description.data.offsets = description.keys.at("data.offsets");
   check_description(description.data, file);
   return description;
 }

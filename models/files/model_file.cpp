@@ -147,18 +147,14 @@ void save_state_dict(const std::string& path, const NamedTensors& state) {
   file.commit();
 }
 
-void load_state_dict(const std::string& path, const NamedTensors& state) {
-  copy_state(path, read_weights(path), state);
-}
-
-void copy_state(const std::string& path, const NamedTensors& found, const NamedTensors& state) {
+std::vector<std::string> load_state_dict(const std::string& path, const NamedTensors& state, NewHead head) {
   std::vector<WeightSlot> slots;
   for (const auto& [name, tensor] : state) {
     // The program's safetensors files lack the counters of batch norms.
     slots.push_back(
         {name, tensor, tensor.is_floating_point() ? WeightSlot::Rule::needed : WeightSlot::Rule::optional});
   }
-  fill_slots(path, found, slots);
+  return fill_slots(path, read_weights(path), slots, head);
 }
 
 }  // namespace gossamer

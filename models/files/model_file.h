@@ -14,10 +14,9 @@ void save_state_dict(const std::string& path, const NamedTensors& state);
 // Copies the tensors of such a file, of a state_dict or checkpoint saved by Python, or of a safetensors file
 // into `state`. Floats are converted, and names may differ by a wrapper's prefix. Throws FileError for a file
 // that is missing or corrupt, or whose tensors differ in name or shape; nothing is then copied.
-void load_state_dict(const std::string& path, const NamedTensors& state);
-
-// Copies `found` into `state`, as load_state_dict() does.
-void copy_state(const std::string& path, const NamedTensors& found, const NamedTensors& state);
+// Returns like Model::load_tensors().
+std::vector<std::string> load_state_dict(const std::string& path, const NamedTensors& state,
+                                         NewHead head = NewHead::refused);
 
 // Writes `bytes` to a temporary file beside `path` and renames it. Throws RunError with the system's reason.
 void replace_file(const std::string& path, const std::string& bytes);

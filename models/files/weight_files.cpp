@@ -139,6 +139,25 @@ void check_tensor_fits_slot(const std::string& path, const std::string& name, co
     throw FileError(path + ": " + differs_from_module_clause(name));
 }
 
+// Returns the slots of the last trained matrix and its like, such as its bias, if the file has them with
+// another number of rows.
+std::vector<std::size_t> slots_of_new_head(const NamedTensors& found, const std::vector<WeightSlot>& slots,
+                                           const std::vector<std::optional<std::size_t>>& places) {
+  std::vector<std::size_t> resized;
+  std::optional<std::size_t> last;
+  for (std::size_t i = 0; i < slots.size(); ++i) {
+    if (slots[i].rule != WeightSlot::Rule::needed || !places[i]) continue;
+    const at::IntArrayRef ours = slots[i].tensor.sizes(), theirs = found[*places[i]].second.sizes();
+    if (ours.size() > 1 && slots[i].tensor.requires_grad()) last = i;
+    if (!ours.empty() && !theirs.empty() && ours[0] != theirs[0] && ours.slice(1) == theirs.slice(1))
+      resized.push_back(i);
+  }
+  if (!last || !std::ranges::contains(resized, *last)) return {};
+  std::erase_if(resized,
+                [&](std::size_t i) { return slots[i].tensor.size(0) != slots[*last].tensor.size(0); });
+  return resized;
+}
+
 }  // namespace
 
 bool is_safetensors_file(const std::string& path) {
@@ -206,7 +225,8 @@ bool has_stored_values(const at::Tensor& tensor, const at::Tensor& stored) {
   return ours.eq(theirs).logical_or(ours.isnan().logical_and(theirs.isnan())).all().item<bool>();
 }
 
-void fill_slots(const std::string& path, const NamedTensors& found, const std::vector<WeightSlot>& slots) {
+std::vector<std::string> fill_slots(const std::string& path, const NamedTensors& found,
+                                    std::vector<WeightSlot> slots, NewHead head) {
   const at::NoGradGuard no_grad;
   std::vector<std::string> ours, theirs;
   ours.reserve(slots.size());
@@ -214,6 +234,12 @@ void fill_slots(const std::string& path, const NamedTensors& found, const std::v
   for (const WeightSlot& slot : slots) ours.push_back(slot.name);
   for (const auto& entry : found) theirs.push_back(entry.first);
   const std::vector<std::optional<std::size_t>> places = match_weight_names(ours, theirs);
+  std::vector<std::string> kept;
+  for (const std::size_t i :
+       head == NewHead::allowed ? slots_of_new_head(found, slots, places) : std::vector<std::size_t>()) {
+    slots[i].rule = WeightSlot::Rule::ignored;
+    kept.push_back(slots[i].name);
+  }
 
   std::map<const at::TensorImpl*, std::size_t> sources;
   std::vector<bool> is_used(found.size());
@@ -243,6 +269,7 @@ void fill_slots(const std::string& path, const NamedTensors& found, const std::v
     if (slot.rule != WeightSlot::Rule::frozen || !has_stored_values(slot.tensor, source))
       slot.tensor.copy_(source);
   }
+  return kept;
 }
 
 }  // namespace gossamer

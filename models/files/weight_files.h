@@ -43,7 +43,8 @@ struct WeightSlot {
 
 // Copies `found`, the tensors of the file `path`, into the slots. Floats are converted. The names may differ
 // by a wrapper's prefix on either side, such as "module."; extra integer tensors are ignored. Throws
-// FileError before anything is copied.
-void fill_slots(const std::string& path, const NamedTensors& found, const std::vector<WeightSlot>& slots);
+// FileError before anything is copied. Returns like Model::load_tensors().
+std::vector<std::string> fill_slots(const std::string& path, const NamedTensors& found,
+                                    std::vector<WeightSlot> slots, NewHead head);
 
 }  // namespace gossamer

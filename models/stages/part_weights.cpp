@@ -20,21 +20,6 @@ NamedTensors map_module_weights(const std::string& path) {
   return found;
 }
 
-// Verifies the file's checksum. Weights of another type or name than the model's count as changed.
-void check_whole_model_checksum(const std::string& path, const NamedTensors& found,
-                                const std::vector<TensorSpec>& tensors) {
-  const std::optional<ModelDescription> description =
-      is_safetensors_file(path) ? inspect_model_file(path).description : std::nullopt;
-  if (!description || description->weights_sha256.empty()) return;
-  std::vector<std::span<const float>> parts;
-  for (const TensorSpec& spec : tensors) {
-    const auto entry = std::ranges::find(found, spec.name, &NamedTensors::value_type::first);
-    if (entry == found.end() || entry->second.scalar_type() != at::kFloat) refuse_damaged_weights(path);
-    parts.emplace_back(entry->second.data_ptr<float>(), static_cast<std::size_t>(entry->second.numel()));
-  }
-  if (sha256_of_parts(parts) != description->weights_sha256) refuse_damaged_weights(path);
-}
-
 // Returns a tensor's loading rule, as in load_module_weights(). Frozen tensors always come from model.file.
 WeightSlot::Rule loading_rule_of(const TensorSpec& tensor) {
   if (tensor.role == TensorRole::frozen) return WeightSlot::Rule::fixed;
@@ -60,7 +45,7 @@ void load_part_weights(Model& part, const ModelOutline& whole, const std::string
     }
   }
   for (const std::string& name : whole.other_tensors) slots.push_back({name, {}, WeightSlot::Rule::ignored});
-  fill_slots(path, found, slots);
+  announce_new_head(path, fill_slots(path, found, slots, NewHead::allowed));
   check_whole_model_checksum(path, found, all);
 }
 

@@ -103,9 +103,10 @@ class ScriptModel final : public UsersModule {
     replace_file(path, bytes.str());
   }
 
-  void load(const std::string& path) override {
-    load_module_weights(path, module_, state_.tensors());
+  std::vector<std::string> load_tensors(const std::string& path, NewHead head) override {
+    std::vector<std::string> kept = load_module_weights(path, module_, state_.tensors(), head);
     state_.reset_local();
+    return kept;
   }
 
  private:

@@ -125,7 +125,7 @@ at::Tensor ScriptOutputs::rows(const at::Tensor& prediction) const {
 
 at::Tensor ScriptOutputs::target(const at::Tensor& prediction, const at::Tensor& labels) const {
   std::vector<std::int64_t> extents = shape_.label_extents;
-  if (shape_.kind == FeatureKind::tokens) extents = {shape_.labels};
+  if (shape_.kind == FeatureKind::tokens && shape_.labels > 1) extents = {shape_.labels};
   extents.insert(extents.begin(), -1);
   if (has_prediction_ && (shape_.has_numbers() || shape_.is_multi_label)) extents = prediction.sizes().vec();
   if (shape_.has_numbers()) return numbers_in(labels).reshape(extents);

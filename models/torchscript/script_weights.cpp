@@ -9,8 +9,8 @@
 
 namespace gossamer {
 
-void load_module_weights(const std::string& path, const torch::jit::Module& module,
-                         const ScriptState::Tensors& tensors) {
+std::vector<std::string> load_module_weights(const std::string& path, const torch::jit::Module& module,
+                                             const ScriptState::Tensors& tensors, NewHead head) {
   using Rule = WeightSlot::Rule;
   std::map<const at::TensorImpl*, Rule> rules;
   for (const auto& [name, tensor] : tensors.all)
@@ -31,10 +31,10 @@ void load_module_weights(const std::string& path, const torch::jit::Module& modu
     // A tensor without a rule is a view, such as a transpose: it is ignored, and changes with its owner.
     slots.push_back({attribute.name, tensor, rule == rules.end() ? Rule::ignored : rule->second});
   }
-  fill_slots(
+  return fill_slots(
       path,
       is_module_file(path) ? ScriptState(load_module(path), {}, path).tensors().all : read_weights(path),
-      slots);
+      slots, head);
 }
 
 }  // namespace gossamer

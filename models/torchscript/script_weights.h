@@ -8,9 +8,9 @@
 
 namespace gossamer {
 
-// Implements Model::load() for a TorchScript module with these tensors, from another such module, a
+// Implements Model::load_tensors() for a TorchScript module with these tensors, from another such module, a
 // state_dict or a safetensors file. The file may lack untrained tensors, except the statistics of norms.
-void load_module_weights(const std::string& path, const torch::jit::Module& module,
-                         const ScriptState::Tensors& tensors);
+std::vector<std::string> load_module_weights(const std::string& path, const torch::jit::Module& module,
+                                             const ScriptState::Tensors& tensors, NewHead head);
 
 }  // namespace gossamer

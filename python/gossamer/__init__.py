@@ -13,6 +13,7 @@ from .client import Client, join
 from .compression import Compressor
 from .config import catalogue as _catalogue
 from .config import Config, methods
+from .data_files import save_data
 from .errors import ConfigError, Error, FileError, ForkError, NumberError, RunError, TensorError, UsageError
 from .keys import Keys, keygen
 from .privacy import Account, account
@@ -31,8 +32,8 @@ if TYPE_CHECKING:
 __all__ = [
     "Account", "Answers", "Batch", "Client", "ClientError", "Compressor", "Config", "ConfigError", "Error", "Failure",
     "FileError", "ForkError", "Keys", "Mean", "NumberError", "Reply", "Run", "RunError", "Sites", "Strategy",
-    "TensorError", "UsageError", "Work", "WorkerError", "account", "answer", "join", "keygen", "methods", "serve",
-    "simulate", "sites",
+    "TensorError", "UsageError", "Work", "WorkerError", "account", "answer", "join", "keygen", "methods",
+    "save_data", "serve", "simulate", "sites",
 ]
 
 if not TYPE_CHECKING:  # with __getattr__, a type checker would accept every name

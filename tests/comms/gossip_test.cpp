@@ -65,6 +65,10 @@ TEST(Graph, ComesFromAFileOfEdges) {
   // Pasted from a web page, and joined with another file.
   std::ofstream(path) << "\u200B0\u20091\n\uFEFF0 2\n0 3\u200B\n";
   EXPECT_EQ(make_graph(path, 4, 0, 1).neighbours, graph.neighbours);
+  // As decentralizepy writes it.
+  std::ofstream(path) << "4\n0 1\n0 2\n0 3\n";
+  EXPECT_EQ(make_graph(path, 4, 0, 1).neighbours, graph.neighbours);
+  EXPECT_THROW(make_graph(path, 5, 0, 1), FileError);
   // As a spreadsheet does.
   std::ofstream(path) << "\"Source\";\"Target\"\r\n0;1\r\n0;2\r\n0;3\r\n";
   EXPECT_EQ(make_graph(path, 4, 0, 1).neighbours, graph.neighbours);

@@ -53,8 +53,14 @@ double rows_at_client(const PlacedRows& rows, ClientId client) {
       std::ranges::count_if(rows, [&](const auto& row) { return row.first == client; }));
 }
 
+std::vector<std::string> private_partitions() {
+  std::vector<std::string> names = partitions().names();
+  std::erase(names, "file");  // private runs refuse it
+  return names;
+}
+
 class ContentSplit : public ::testing::TestWithParam<std::string> {};
-INSTANTIATE_TEST_SUITE_P(Partitions, ContentSplit, ::testing::ValuesIn(partitions().names()),
+INSTANTIATE_TEST_SUITE_P(Partitions, ContentSplit, ::testing::ValuesIn(private_partitions()),
                          [](const auto& test) { return test.param; });
 
 TEST_P(ContentSplit, ARowLessMovesNoOther) {

@@ -69,7 +69,8 @@ TEST(Leaf, RefusalsNameFileOffsetAndReason) {
   EXPECT_THAT(of_user(R"("x": [[1e300]], "y": [1])"), HasSubstr("a number that is too large"));
   EXPECT_THAT(of_user(R"("x": [[]], "y": [1])"), HasSubstr("an example without numbers"));
   EXPECT_THAT(of_user(R"("x": ["abc"], "y": ["de"])"), HasSubstr("y has a text of 2 bytes"));
-  EXPECT_THAT(of_user(R"("x": ["photo.jpg"], "y": [1])"), HasSubstr("in y; expected as many"));
+  EXPECT_THAT(of_user(R"("x": ["a text"], "y": [1])"), HasSubstr("in y; expected as many"));
+  EXPECT_THAT(of_user(R"("x": ["photo.jpg"], "y": [1])"), HasSubstr("names of images"));
   EXPECT_THAT(leaf_refusal(std::string(1'000'000, '[')), HasSubstr("not JSON")) << "depth takes no stack";
 }
 

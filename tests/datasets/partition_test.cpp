@@ -83,7 +83,7 @@ TEST_P(EveryPartition, DependsOnTheSeedOnly) {
     return all;
   };
   EXPECT_EQ(lists(1), lists(1));
-  if (GetParam() != "natural") {
+  if (GetParam() != "natural" && GetParam() != "file") {
     EXPECT_NE(lists(1), lists(2));
   }
 }

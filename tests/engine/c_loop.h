@@ -80,12 +80,13 @@ class TestLoop {
 
   std::array<float, 2> values{10, 20};
   std::vector<float> base;
+  const char* base_name = "base";
 
  private:
   std::array<gossamer_tensor, 2> tensors() {
     extents_ = {2, std::ssize(base)};
     return {{{"w", GOSSAMER_F32, GOSSAMER_PARAMETER, 1, &extents_[0], values.data()},
-             {"base", GOSSAMER_F32, GOSSAMER_FROZEN, 1, &extents_[1], base.data()}}};
+             {base_name, GOSSAMER_F32, GOSSAMER_FROZEN, 1, &extents_[1], base.data()}}};
   }
 
   std::unique_ptr<gossamer_handle, decltype(&gossamer_close)> handle_{nullptr, gossamer_close};

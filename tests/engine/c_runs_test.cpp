@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "core/checkpoint.h"
+#include "core/checksum.h"
 #include "core/files.h"
 #include "core/metrics/metrics.h"
 #include "core/tensors/safetensors.h"
@@ -54,6 +55,7 @@ class CRuns : public testing::Test {
   TestLoop serve(const std::string& settings, std::uint32_t flags = 0) {
     TestLoop server = open_server(settings, flags);
     server.base = base;
+    server.base_name = base_name;
     require_ok(server.try_declare());
     const gossamer_request& listening = server.expect(GOSSAMER_LISTENING);
     EXPECT_EQ(listening.folder, out);
@@ -96,6 +98,7 @@ class CRuns : public testing::Test {
   const TemporaryFolder folder;
   std::filesystem::path out = folder / "run";
   std::string connect;
+  const char* base_name = "base";
   std::vector<float> base;
 };
 
@@ -293,6 +296,30 @@ TEST_F(CRuns, FrozenTensorsAreComparedAndNeitherSentNorStored) {
   client.answer({.examples = 1});
   client.expect(GOSSAMER_TRAIN);
   EXPECT_THAT(client.values, ElementsAre(11, 20));
+}
+
+TEST_F(CRuns, TheUnusedCopiesOfPeftMayDifferUnlessAStoredFileCountsThem) {
+  base = {1, 2};
+  base_name = "head.original_module.weight";
+  const auto declare_other = [&] {
+    TestLoop client(gossamer_join, connect);
+    client.base = {1, 3};
+    client.base_name = base_name;
+    return client.try_declare();
+  };
+  {
+    const TestLoop server = serve("");
+    require_ok(declare_other());
+  }
+  const std::array<float, 2> values{1, 2};
+  const auto bytes = std::as_bytes(std::span(values));
+  const std::string stored =
+      "1:" +
+      std::to_string(checksum_of(base_name + " [2] float32 "s + std::to_string(checksum_of(bytes)) + '\n'));
+  write_safetensors(folder / "old.safetensors", {{{"w", "F32", {2}, bytes}}, {{"gossamer_frozen", stored}}});
+  out = folder / "second";
+  const TestLoop server = serve("model.initial=" + (folder / "old.safetensors").string());
+  expect_error(declare_other(), GOSSAMER_ERROR_TENSOR, "frozen tensors have other values");
 }
 
 TEST_F(CRuns, AFileMayHoldTheValuesOfFrozenTensors) {

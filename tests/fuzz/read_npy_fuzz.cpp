@@ -13,10 +13,16 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   } catch (const gossamer::FileError&) {
   }
   try {
+    const gossamer::NumberedNames owners = gossamer::npy_names("input", bytes);
+    if (owners.names.empty() || owners.names.size() > owners.numbers.size()) __builtin_trap();
+  } catch (const gossamer::FileError&) {
+  }
+  try {
     const gossamer::NpyArray array = gossamer::parse_npy("input", bytes);
     std::int64_t values = 1;
     for (std::int64_t extent : array.shape) values *= extent;
     if (size % 2 == 0) {
+      gossamer::npy_ranges(array, bytes.subspan(array.offset));
       const std::size_t read = gossamer::npy_floats("input", array, bytes).size();
       if (read != static_cast<std::size_t>(values)) __builtin_trap();
     } else {

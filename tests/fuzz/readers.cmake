@@ -1,5 +1,5 @@
 # The file readers, on bytes that are no file.
-foreach(reader cifar csv idx leaf npy picture shakespeare zip)
+foreach(reader cifar csv idx leaf npy partition picture picture_table shakespeare zip)
   gossamer_fuzzer(read_${reader}_fuzz SOURCES read_${reader}_fuzz.cpp LINKS gossamer_datasets)
 endforeach()
 set(exported ${PROJECT_SOURCE_DIR}/models/exported)

@@ -128,6 +128,14 @@ class Guides(PageTest):
     def test_non_iid(self):
         self.follow("non_iid")
 
+    def test_published_data(self):
+        for site, counts in ("east", (30, 10)), ("north", (40, 40)), ("west", (30, 90)):
+            for name, shade, count in zip(("benign", "malignant"), (60, 190), counts):
+                (folder := self.top / "scans" / site / name).mkdir(parents=True)
+                for i in range(count):
+                    (folder / f"{i}.pgm").write_bytes(b"P5 8 8 255\n" + bytes([shade] * 63 + [i]))
+        self.follow("published_data")
+
     def test_fedavg_and_easgd_on_a_table_with_label_skew(self):
         rng = random.Random(0)
         rows = [(site, rng.random() < (0.9 if site < 2 else 0.1)) for site in range(4) for _ in range(100)]

@@ -71,6 +71,17 @@ class Tables(Exports):
         exported, _ = self.export(model, "run/config.ini", "--input", "new.csv", "--int8")
         np.testing.assert_allclose(exported.run(**columns)["probabilities"], floats, atol=0.03)
 
+    def test_large_numbers_go_in_and_out_as_doubles(self):
+        columns = {"dose": np.arange(50, dtype="float32") % 3, "time": 1.7e9 + np.arange(50) / 7}
+        x, y = np.stack(list(columns.values()), 1), 1e7 + np.arange(50) / 70
+        np.savetxt(self.top / "t.csv", np.column_stack([x, y]), "%.17g", ",", header="dose,time,y", comments="")
+        np.savez(self.top / "a.npz", x=x, y=y)
+        for file, inputs in ("t.csv", columns), ("a.npz", {"features": x}):
+            model = self.train(file[0], f"--data.path {file} --data.target number --model.name logistic")
+            wanted = [float(row["number"]) for row in self.predicted(model, file)]
+            self.assertGreater(np.ptp(wanted), .1)
+            np.testing.assert_allclose(self.export(model)[0].run(**inputs)["predicted_number"], wanted, rtol=0, atol=1e-5)
+
     def write_wards(self, name, wards):
         """Returns the inputs of the export."""
         with open(self.top / name, "w", newline="", encoding="utf-8") as file:

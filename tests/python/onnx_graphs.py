@@ -10,7 +10,7 @@ try:
 except ImportError:
     onnxruntime = None
 
-TYPES = {onnx.TensorProto.FLOAT: np.float32, onnx.TensorProto.INT64: np.int64}
+TYPES = {onnx.TensorProto.FLOAT: np.float32, onnx.TensorProto.DOUBLE: np.float64, onnx.TensorProto.INT64: np.int64}
 
 
 def windows(x, kernel_shape, strides, pads):

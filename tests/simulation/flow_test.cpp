@@ -272,12 +272,14 @@ TEST(Devices, ATraceGivesEachClientItsLine) {
   for (const char* text :
        {"Phones of May,,\nspeed,up,down\n10,8,16\n20,8,16\n", "speed,up,down,\n10,8,16,\n20,8,16,\n",
         "name,speed,up,down,remarks\nA,10,8,16,old\nB,20,8,16,\n", "sep=;\n10;8;16\n20;8;16\n",
+        "device,group,Speed,latency_ms,uploadMbps\n1,1,10,5,8\n2,1,20,5,8\n",
         "\u200B10,8,16\n\uFEFF20,8,16\n"}) {
     write_atomically(folder.path() / "devices.csv", text);
     EXPECT_DOUBLE_EQ(DeviceModel(options).upload_seconds(1'000'000, 1, 1), 1) << text;
     EXPECT_DOUBLE_EQ(DeviceModel(options).training_seconds(100, 1, 1), 5) << text;
   }
   for (const char* bad : {"1.200;8,5;16\n", "", "#DIV/0!,8,16\n10\n", "# nothing\n", "fast\n", "10,\n",
+                          "device,up\n1,8\n", "speed,samples\n1,2\n", "\x80\x04pickle",
                           "10,1,1,1\n", "-1\n", "nan\n"}) {
     write_atomically(folder.path() / "devices.csv", bad);
     EXPECT_THROW(DeviceModel{options}, FileError) << bad;

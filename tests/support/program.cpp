@@ -29,7 +29,7 @@ void preload_program() { program_main(); }
 void become_program(int argc, char** argv) {
   settle_environment();
   const char* const path = std::getenv("PATH");
-  if (path != nullptr && argc > 1 && std::string(argv[1]) != "plot")
+  if (path != nullptr && argc > 1 && std::string(argv[1]) != "plot" && std::string(argv[1]) != "partition")
     setenv("PATH", (in_build("no_gnuplot") + ':' + path).c_str(), 1);
   end_process(program_main()(argc, argv));
 }

@@ -123,6 +123,7 @@ void check_teacher_data(const Options& options, const ModelDescription& teacher,
                                 " = " + joined(then, ","));
   };
   compare(own.names, student.names, "columns");
+  compare({teacher.data.offsets}, {options.text("data.offsets")}, "offsets");
   compare(own.class_names, student.class_names, "classes");
   if ((own.kind == FeatureKind::pixels) != (student.kind == FeatureKind::pixels))
     refuse_teacher(options, own.kind == FeatureKind::pixels ? "reads pixels, and the data has other numbers"

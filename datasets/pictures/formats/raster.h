@@ -83,6 +83,7 @@ Raster read_picture(const std::filesystem::path& file, const WantedRegion* part 
 Raster decode_picture(std::string_view name, std::span<const std::uint8_t> bytes,
                       int most_extent = kMostPictureExtent, const WantedRegion* part = nullptr);
 
+bool has_picture_ending(const std::filesystem::path& file);
 // Returns whether the extension or the first bytes are a picture's, even of an unsupported format.
 bool is_picture_file(const std::filesystem::path& file);
 

@@ -49,16 +49,19 @@ std::optional<PictureFormat> format_by_content(std::string_view start) {
 
 }  // namespace
 
-bool is_picture_file(const std::filesystem::path& file) {
+bool has_picture_ending(const std::filesystem::path& file) {
   constexpr auto kEndings = std::to_array<std::string_view>(
       {".png", ".jpg", ".jpeg", ".jfif", ".tif", ".tiff", ".webp", ".bmp",  ".gif", ".pbm",
        ".pgm", ".ppm", ".pnm",  ".tga",  ".dcm", ".heic", ".heif", ".avif", ".jp2", ".jxl"});
+  return std::ranges::contains(kEndings, ending_of(file));
+}
+
+bool is_picture_file(const std::filesystem::path& file) {
   // Cameras' raw files are skipped: they begin as TIFF does, but mostly duplicate a photo beside them.
   constexpr auto kRawEndings = std::to_array<std::string_view>({".arw", ".cr2", ".dng", ".nef", ".pef"});
-  const std::string ending = ending_of(file);
-  if (std::ranges::contains(kEndings, ending)) return true;
+  if (has_picture_ending(file)) return true;
   std::error_code ignored;
-  if (std::ranges::contains(kRawEndings, ending) || !std::filesystem::is_regular_file(file, ignored))
+  if (std::ranges::contains(kRawEndings, ending_of(file)) || !std::filesystem::is_regular_file(file, ignored))
     return false;
   std::array<char, kSignatureBytes> start{};
   std::ifstream in(file, std::ios::binary);

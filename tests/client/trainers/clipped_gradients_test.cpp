@@ -319,7 +319,7 @@ class BlackBox final : public Model {
   }
   void set_training(bool) override {}
   void save(const std::string&) const override {}
-  void load(const std::string&) override {}
+  std::vector<std::string> load_tensors(const std::string&, NewHead) override { return {}; }
 
  private:
   bool counts_;

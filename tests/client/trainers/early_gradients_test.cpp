@@ -59,7 +59,7 @@ class TangledModel final : public Model {
   at::Tensor loss(const at::Tensor& y, const at::Tensor&) override { return y.square().mean(); }
   void set_training(bool) override {}
   void save(const std::string&) const override {}
-  void load(const std::string&) override {}
+  std::vector<std::string> load_tensors(const std::string&, NewHead) override { return {}; }
 
   void nest_a_pass() {
     const at::AutoGradMode with_gradients(true);

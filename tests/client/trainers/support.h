@@ -65,7 +65,7 @@ class Quadratic final : public Model {
   at::Tensor loss(const at::Tensor& logits, const at::Tensor& labels) override;
   void set_training(bool) override {}
   void save(const std::string&) const override {}
-  void load(const std::string&) override {}
+  std::vector<std::string> load_tensors(const std::string&, NewHead) override { return {}; }
 
  private:
   at::Tensor x_;

@@ -26,6 +26,7 @@ TEXTS = {"topology.tree.fanout": ["1", "3", "2,2", "1,2"], "topology.tree.sync":
          "data.classes": ["10", "3"], "data.columns": ["c,a,b"], "data.label": ["label", "kind"],
          "client.class_weights": ["balanced", "1,2,0.5", "1,2,3,4,5,4,3,2,1,0.5"],
          "data.merge_classes": ["x=0+2,y=1", "2,1,0"], "data.test_path": ["{inputs}/csv/test.csv"],
+         "data.partition_file": ["{inputs}/lists.json", "{inputs}/parts.json"], "data.offsets": ["a=3", "b=1,c=-2"],
          "pipeline.cuts": ["fc1", "fc2", "fc1,fc2"],
          "data.checksum": ["new"], "pruning.skip": ["fc1", "fc2"],
          "compression.qsgd.schedule": ["1:8,3:4,5:2", "2:2,4:8"],
@@ -188,6 +189,8 @@ class Draw:
             self.split()
         elif key.startswith("attack.") and "attack.name" not in self.keys:
             self.vary("attack.name")
+        elif (key, self.keys[key]) == ("data.partition", "file"):
+            self.vary("data.partition_file")
         elif key.startswith("data.") and key not in self.schema.choosers and key != "data.clients":
             self.table()
 

@@ -83,6 +83,10 @@ def write_inputs(folder):
     speeches = (f"ROLE {turn % SITES}:\n" + " ".join(rng.choices(words, k=40)) for turn in range(16))
     write(folder / "shakespeare/input.txt", "\n\n".join(speeches) + "\n")
     write(folder / "tokens/train.npy", npy("i", (9000,), rng.choices(range(10), k=9000)))
+    write(folder / "lists.json", json.dumps([list(range(site * site * 5, (site + 1) ** 2 * 5)) for site in range(SITES)]))
+    write(folder / "parts.json", json.dumps({
+        f"site{site}": {"train": list(range(32 + site, 90, SITES)), "test": list(range(site, 30, SITES))}
+        for site in range(SITES)}))
     write(folder / "devices.csv", "500\n2000,5,20\n1000\n")
     write(folder / "batteries.csv", "speed,budget_j\n500,0.2\n2000,\n1000,0.4\n")
     subprocess.run([sys.executable, Path(__file__).with_name("modules.py"), folder, str(FEATURES), str(CLASSES)],
